@@ -6,15 +6,13 @@
 #
 # One node with its data in memory (/dev/shm) goes first, then three nodes on the disk that has TMPDIR. Prints two tables, in
 # Markdown: store/BENCHMARKS.md has those of ours. ROUNDS=5 for more than three rounds; GROWLER=… for a binary that is there.
-# Takes about half a minute a server and round.
+# BEFORE=… is another binary of growler, whose three nodes take turns with these. Takes about half a minute a server and round.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 rounds=${ROUNDS:-3} port=${PORT:-8100}
-cargo build --release --quiet -p growler-store --example measure
-if [ -z "${GROWLER:-}" ]; then
-  cargo build --release --quiet
-  GROWLER=target/release/growler
-fi
+# With the program's package, so that the store is built once, with the same libraries.
+cargo build --release --quiet --bins --example measure
+GROWLER=${GROWLER:-target/release/growler}
 started=()
 trap 'for one in "${started[@]}"; do kill "$one" 2>/dev/null || true; done; wait 2>/dev/null || true' EXIT
 
@@ -40,8 +38,12 @@ done
 printf 'One node, data in memory:\n\n'
 target/release/examples/measure "$rounds" 16 "${servers[@]}"
 
-port=$((port + 10))
-store "${TMPDIR:-/tmp}" 3
-nodes=http://127.0.0.1:$port,http://127.0.0.1:$((port + 1)),http://127.0.0.1:$((port + 2))
+servers=()
+for build in "growler=$GROWLER" ${BEFORE:+"before=$BEFORE"}; do
+  port=$((port + 10))
+  GROWLER=${build#*=} store "${TMPDIR:-/tmp}" 3
+  nodes=http://127.0.0.1:$port,http://127.0.0.1:$((port + 1)),http://127.0.0.1:$((port + 2))
+  servers+=("${build%%=*}=$nodes@$(children $!)")
+done
 printf '\nThree nodes, durable:\n\n'
-target/release/examples/measure "$rounds" 64 "growler=$nodes@$(children $!)"
+target/release/examples/measure "$rounds" 64 "${servers[@]}"

@@ -5,8 +5,8 @@
 //! its next request when the last one was answered. Prints a table: the processor time of the processes `PID` for an
 //! operation (the least of all rounds: these machines are shared), the highest rate, and the median and the 99th percentile
 //! of that round. After that, requests come at half of that rate whether or not earlier ones have their answer, and the 99th
-//! percentile counts from when each was due. `examples/measure/run.sh` starts the servers. `ONLY=PutItem` measures the
-//! operations whose names begin so.
+//! percentile counts from when each was due, over as many rounds together. `examples/measure/run.sh` starts the servers.
+//! `ONLY='PutItem;GetItem, strong'` measures the operations with these names.
 
 use std::io::Write;
 use std::sync::Arc;
@@ -206,8 +206,8 @@ struct Measured {
     rate: f64,
     median: Duration,
     slowest: Duration,
-    /// The 99th percentile at half of that rate.
-    at_half: Duration,
+    /// How long the requests of all rounds took at half of that rate, sorted.
+    at_half: Vec<Duration>,
     refused: f64,
 }
 
@@ -299,7 +299,8 @@ impl Server {
     async fn take_it_easy(&mut self, at: usize, connections: usize) -> Result<(), Error> {
         let pace = Duration::from_secs_f64(2.0 * connections as f64 / self.measured[at].rate.max(1.0));
         let (latencies, _) = self.load(at, connections, Some(pace)).await?;
-        self.measured[at].at_half = latencies[(latencies.len() - 1) * 99 / 100];
+        self.measured[at].at_half.extend(latencies);
+        self.measured[at].at_half.sort();
         Ok(())
     }
 
@@ -365,7 +366,7 @@ async fn main() -> Result<(), Error> {
         server.fill().await?;
     }
     let only = std::env::var("ONLY").unwrap_or_default();
-    let asked = |at: &usize| ALL[*at].1.starts_with(&only);
+    let asked = |at: &usize| only.is_empty() || only.split(';').any(|name| name == ALL[*at].1);
     for _ in 0..rounds {
         for at in (0..ALL.len()).filter(asked) {
             for server in &mut servers {
@@ -373,7 +374,7 @@ async fn main() -> Result<(), Error> {
             }
         }
     }
-    for at in (0..ALL.len()).filter(asked) {
+    for at in (0..rounds).flat_map(|_| 0..ALL.len()).filter(asked) {
         for server in &mut servers {
             server.take_it_easy(at, connections).await?;
         }
@@ -391,7 +392,7 @@ async fn main() -> Result<(), Error> {
                 "| {name} | {server} | {cpu} | {rate:.0} | {:.2} ms | {:.2} ms | {:.2} ms | {:.1} % |",
                 median.as_secs_f64() * 1000.0,
                 slowest.as_secs_f64() * 1000.0,
-                at_half.as_secs_f64() * 1000.0,
+                at_half[(at_half.len() - 1) * 99 / 100].as_secs_f64() * 1000.0,
                 100.0 * refused
             );
         }

@@ -20,10 +20,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 
 pub use error::EngineError;
-pub use tables::{Direction, GroupRead, GroupRows, GroupSnapshot, GroupWrite, KeyRange, Visit};
+pub use tables::{Direction, GroupRead, GroupRows, GroupSnapshot, GroupWrite, KeyRange, OfGroup, Visit};
 pub use wal::{Flushed, GroupWal, LogBounds, Wal, WalOptions};
 
-use self::tables::Tables;
+use self::tables::{Replacement, Tables};
 use crate::world::{Disk, DiskLock, Spawn};
 
 /// The number of a replica group; the same on all nodes of a cluster.
@@ -32,12 +32,15 @@ pub type GroupId = u32;
 /// The number of a table within a group.
 pub type TableId = u64;
 
+/// How many checkpoints' worth of changes may be in memory.
+const BACKLOG: usize = 4;
+
 /// How the engine works.
 #[derive(Clone, Debug)]
 pub struct EngineOptions {
     /// The log's own options, among them the planted bug `no-fsync`.
     pub wal: WalOptions,
-    /// A checkpoint follows when this many bytes of rows were changed.
+    /// A checkpoint follows when this many bytes of rows were changed; at [`BACKLOG`] times as many, writers wait for it.
     pub checkpoint_bytes: usize,
     /// How much memory the tables may use for pages, in bytes.
     pub cache_bytes: usize,
@@ -102,10 +105,7 @@ impl Engine {
     }
 
     /// A consistent look at the rows of `group`, as of the last finished [`write`](Engine::write).
-    ///
-    /// # Errors
-    /// The table file cannot be read.
-    pub fn read(&self, group: GroupId) -> Result<GroupRead, EngineError> {
+    pub fn read(&self, group: GroupId) -> GroupRead {
         self.inner.tables.read(group)
     }
 
@@ -120,7 +120,10 @@ impl Engine {
         group: GroupId,
         change: impl FnOnce(&mut GroupWrite<'_>) -> Result<T, E>,
     ) -> Result<T, E> {
-        let outcome = self.inner.tables.write(group, change).await?;
+        if self.inner.tables.dirty_bytes() / BACKLOG >= self.inner.options.checkpoint_bytes {
+            self.checkpoint().await?;
+        }
+        let outcome = self.inner.tables.write(group, change)?;
         if self.inner.tables.dirty_bytes() >= self.inner.options.checkpoint_bytes {
             self.checkpoint_soon();
         }
@@ -132,12 +135,17 @@ impl Engine {
     /// # Errors
     /// The log or the table file cannot be synced.
     pub async fn checkpoint(&self) -> Result<(), EngineError> {
+        self.save(None).await
+    }
+
+    async fn save(&self, replacement: Option<Replacement>) -> Result<(), EngineError> {
+        let frozen = self.inner.tables.freeze().await;
         let (sender, receiver) = tokio::sync::oneshot::channel();
         self.inner.wal.sync(Box::new(move |outcome| drop(sender.send(outcome))));
         let synced =
             receiver.await.unwrap_or_else(|_| Err(std::io::Error::other("the node is shutting down")));
         synced.map_err(EngineError::io("sync", "wal"))?;
-        self.inner.tables.checkpoint().await
+        self.inner.tables.save(frozen, replacement).await
     }
 
     /// Starts a checkpoint beside the caller, unless one is on its way.
@@ -178,20 +186,17 @@ impl Engine {
     }
 
     /// A snapshot of `group`, to be read chunk by chunk.
-    ///
-    /// # Errors
-    /// The table file cannot be read.
-    pub fn snapshot(&self, group: GroupId) -> Result<GroupSnapshot, EngineError> {
+    pub fn snapshot(&self, group: GroupId) -> GroupSnapshot {
         self.inner.tables.snapshot(group)
     }
 
     /// Replaces all rows of `group` by those of a snapshot, given as all its chunks, durably and at once:
-    /// after a crash either the old or the new state is there.
+    /// after a crash either the old or the new state is there. Nobody may write to the group meanwhile.
     ///
     /// # Errors
     /// The chunks are not a whole snapshot, or the table file cannot be changed; nothing has changed
     /// then.
     pub async fn install(&self, group: GroupId, chunks: Vec<Bytes>) -> Result<(), EngineError> {
-        self.inner.tables.install(group, chunks).await
+        self.save(Some((group, chunks))).await
     }
 }

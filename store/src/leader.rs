@@ -4,7 +4,7 @@
 //! store (Backend) ─► tables ─► route ─► raft_group ─► machine ─► state ─► engine
 //!                                │          │           ├─► items ─► entries (indexes), changelog (streams)
 //!                                │          │           └─► ledger (transactions)
-//!                                │          └─► log_store, network, runtime: what openraft asks for
+//!                                │          └─► log_store, network (pipeline), runtime: what openraft asks for
 //!                                └─► wire ─► peer ─► service
 //! coordinator, reader: transactions that write and that read, through the router
 //! admission: whether there is capacity for a request
@@ -31,6 +31,7 @@ pub mod machine;
 pub mod member;
 pub mod network;
 pub mod options;
+mod pipeline;
 mod planted;
 mod propose;
 pub mod raft_group;

@@ -9,6 +9,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
@@ -139,7 +140,7 @@ impl Foundation {
         if !members.contains(&plan.name) {
             return Err(MemberError::NotAMember(plan.name.clone()));
         }
-        let engine = open_engine(&plan.name, plan.bugs, world).await?;
+        let engine = open_engine(&plan.name, plan.members.len() > 1, plan.bugs, world).await?;
         let marked = members.iter().map(String::as_str).chain(mark).map(str::to_owned).collect();
         keep_layout(&engine, &Layout { partitions, members: marked }).await?;
         let identity =
@@ -193,8 +194,12 @@ impl Drop for Foundation {
     }
 }
 
-async fn open_engine(node: &str, bugs: Bugs, world: &World) -> Result<Engine, MemberError> {
+async fn open_engine(node: &str, has_peers: bool, bugs: Bugs, world: &World) -> Result<Engine, MemberError> {
     let mut options = EngineOptions::default();
+    if has_peers {
+        // Each batch costs messages too. A node that is alone would only be slower for waiting.
+        options.wal.gathering = Duration::from_millis(2);
+    }
     if bugs.has(Bug::NoFsync) {
         options.wal.no_fsync = true;
         options.checkpoint_bytes = usize::MAX;
@@ -210,7 +215,7 @@ async fn open_engine(node: &str, bugs: Bugs, world: &World) -> Result<Engine, Me
 
 /// Checks that the data is of this layout; notes it in a new folder.
 async fn keep_layout(engine: &Engine, layout: &Layout) -> Result<(), MemberError> {
-    let Some(found) = engine.read(OWN_GROUP)?.meta(LAYOUT)? else {
+    let Some(found) = engine.read(OWN_GROUP).meta(LAYOUT)? else {
         let bytes = postcard::to_stdvec(layout).map_err(io::Error::other)?;
         engine.write(OWN_GROUP, |rows| rows.set_meta(LAYOUT, Some(&bytes))).await?;
         return Ok(engine.checkpoint().await?);

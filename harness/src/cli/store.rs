@@ -2,12 +2,14 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
+use std::{io, thread};
 
 use anyhow::anyhow;
 use clap::{Args, Subcommand};
 use growler_results::verdict::Verdict;
 use growler_store::node::{NodeConfig, Style};
 use growler_store::peer::Secret;
+use tokio::runtime::{Builder, Runtime};
 
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
@@ -107,10 +109,12 @@ struct NodeCommand {
 
 impl StoreCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
-        let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().environment()?;
         match self.node {
-            Some(Node::Node(node)) => runtime.block_on(node.run()),
-            None => runtime.block_on(self.serve()),
+            Some(Node::Node(node)) => node.runtime().environment()?.block_on(node.run()),
+            None => {
+                let runtime = Builder::new_multi_thread().enable_all().build();
+                runtime.environment()?.block_on(self.serve())
+            }
         }
     }
 
@@ -199,6 +203,21 @@ fn authority(endpoint: &growler_workloads::dynamodb::Endpoint) -> String {
 }
 
 impl NodeCommand {
+    /// All nodes are on this machine, and each takes its part of the processors: threads that only take turns spend
+    /// their time waking each other.
+    fn runtime(&self) -> io::Result<Runtime> {
+        let processors = thread::available_parallelism().map_or(1, usize::from);
+        let mut runtime = match processors.div_ceil(self.peer.len() + 1) {
+            1 => Builder::new_current_thread(),
+            threads => {
+                let mut runtime = Builder::new_multi_thread();
+                runtime.worker_threads(threads);
+                runtime
+            }
+        };
+        runtime.enable_all().build()
+    }
+
     async fn run(self) -> Result<Verdict, CommandError> {
         let interrupt = Interrupt::install().environment()?;
         let secret = Secret::read(&self.secret).environment()?;

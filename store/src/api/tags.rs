@@ -40,6 +40,7 @@ struct Tags {
 }
 
 pub(super) async fn tag_resource(backend: &dyn Backend, request: TagRequest) -> Result<Reply, ApiError> {
+    request.arn()?;
     let tags = request.tags.as_ref().ok_or_else(|| missing("tags"))?;
     let table = request.table("TagResource")?;
     if tags.is_empty() {
@@ -55,6 +56,7 @@ pub(super) async fn tag_resource(backend: &dyn Backend, request: TagRequest) -> 
 }
 
 pub(super) async fn untag_resource(backend: &dyn Backend, request: TagRequest) -> Result<Reply, ApiError> {
+    request.arn()?;
     let keys = request.tag_keys.as_ref().ok_or_else(|| missing("tagKeys"))?;
     let table = request.table("UntagResource")?;
     if keys.is_empty() {
@@ -76,10 +78,14 @@ pub(super) async fn list_tags(backend: &dyn Backend, request: TagRequest) -> Res
 }
 
 impl TagRequest {
+    /// The name that was given. That there is none is told before any other mistake.
+    fn arn(&self) -> Result<&str, ApiError> {
+        self.resource_arn.as_deref().ok_or_else(|| ApiError::validation("Invalid TableArn"))
+    }
+
     /// The table whose name was given.
     fn table(&self, operation: &str) -> Result<&str, ApiError> {
-        let arn = self.resource_arn.as_deref().ok_or_else(|| ApiError::validation("Invalid TableArn"))?;
-        Ok(arn::read(arn, operation)?.0)
+        Ok(arn::read(self.arn()?, operation)?.0)
     }
 
     fn not_found(&self, error: BackendError) -> ApiError {

@@ -2,36 +2,38 @@
 //!
 //! A row is an item: group, table, encoded key, and opaque bytes. Beside the rows each group has named
 //! metadata (catalogue entries, membership) and the position up to which its log is applied. A change
-//! to a group is one transaction, the applied position included, so that a group is always exactly the
+//! to a group is one step, the applied position included, so that a group is always exactly the
 //! sum of its log up to there.
 //!
-//! Changes are committed without durability: the write-ahead log has them. A *checkpoint* makes all
-//! that was committed durable with one sync; after a crash the tables are those of the last checkpoint
-//! and the log brings them up to date. The log may therefore be purged only up to what a checkpoint
-//! covers ([`Tables::durable_index`]).
+//! Changes stay in memory ([`buffer`]): the write-ahead log has them. A *checkpoint* writes them to the file in one
+//! transaction; after a crash the tables are those of the last checkpoint and the log brings them up to date. The log may
+//! therefore be purged only up to what a checkpoint covers ([`Tables::durable_index`]).
 //!
-//! redb has one writer at a time. Writers wait for each other without blocking a thread; a checkpoint,
-//! which waits for the disk, runs as a blocking job.
+//! There is one writer at a time, and one checkpoint, which runs as a blocking job. Neither waits for the other's disk, and
+//! readers wait for nobody.
 
 mod backend;
+mod buffer;
 mod keys;
+mod moment;
 mod rows;
 mod snapshot;
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
-use parking_lot::Mutex;
-use redb::{Database, Durability, ReadableDatabase, ReadableTable, TableDefinition, WriteTransaction};
+use bytes::Bytes;
+use parking_lot::{Mutex, RwLock, RwLockUpgradableReadGuard};
+use redb::Database;
 use tokio::sync::OwnedMutexGuard;
 
+pub use self::buffer::{Direction, Visit};
 pub use self::keys::KeyRange;
-pub use self::rows::{Direction, GroupRead, GroupRows, GroupWrite, Visit};
+pub use self::rows::{GroupRead, GroupRows, GroupWrite, OfGroup};
 pub use self::snapshot::GroupSnapshot;
 
 use self::backend::Backend;
+use self::moment::{FileTables, Moment};
 use super::{EngineError, GroupId};
 use crate::world::{Disk, OpenMode, Spawn};
 
@@ -40,13 +42,6 @@ const FILE: &str = "tables.redb";
 /// What it is called before it is whole.
 const UNBORN: &str = "tables.unborn";
 
-/// Items, by group, table and key.
-const ITEMS: TableDefinition<'static, &[u8], &[u8]> = TableDefinition::new("items");
-/// Metadata, by group and name.
-const META: TableDefinition<'static, &[u8], &[u8]> = TableDefinition::new("meta");
-/// Index and encoded log id of the last applied entry, by group.
-const APPLIED: TableDefinition<'static, GroupId, (u64, &[u8])> = TableDefinition::new("applied");
-
 /// The tables of a node. Clones share them.
 #[derive(Clone)]
 pub(super) struct Tables {
@@ -54,14 +49,25 @@ pub(super) struct Tables {
 }
 
 struct Inner {
-    database: Database,
+    /// As of the last change.
+    latest: RwLock<Arc<Moment>>,
+    /// As of the last checkpoint.
+    durable: Mutex<Moment>,
+    /// Whose turn it is to take a checkpoint.
+    turn: Arc<tokio::sync::Mutex<()>>,
     spawn: Arc<dyn Spawn>,
-    writer: Arc<tokio::sync::Mutex<()>>,
-    /// Of each group, the last index that a checkpoint covers.
-    durable: Mutex<BTreeMap<GroupId, u64>>,
-    /// Bytes changed since the last checkpoint.
-    dirty: AtomicUsize,
+    /// Last, so that it outlives those who read it.
+    database: Database,
 }
+
+/// What a checkpoint is going to save. No other one begins while this is held.
+pub(super) struct Frozen {
+    moment: Arc<Moment>,
+    _turn: OwnedMutexGuard<()>,
+}
+
+/// A group, and all chunks of the snapshot that takes its place.
+pub(super) type Replacement = (GroupId, Vec<Bytes>);
 
 /// For `map_err`: the table engine refused.
 fn refused(error: impl Into<redb::Error>) -> EngineError {
@@ -85,8 +91,9 @@ impl Tables {
         let mut builder = Database::builder();
         builder.set_cache_size(cache_bytes);
         let database = builder.create_with_backend(Backend::new(file)).map_err(refused)?;
-        let durable = Mutex::new(all_applied(&database)?);
-        let inner = Inner { database, spawn, writer: Arc::default(), durable, dirty: AtomicUsize::new(0) };
+        let moment = Moment::of(&database)?;
+        let (latest, durable) = (RwLock::new(Arc::new(moment.clone())), Mutex::new(moment));
+        let inner = Inner { latest, durable, turn: Arc::default(), spawn, database };
         Ok(Tables { inner: Arc::new(inner) })
     }
 
@@ -104,9 +111,7 @@ impl Tables {
         let database =
             Database::builder().create_with_backend(Backend::new(Arc::clone(&file))).map_err(refused)?;
         let transaction = database.begin_write().map_err(refused)?;
-        transaction.open_table(ITEMS).map_err(refused)?;
-        transaction.open_table(META).map_err(refused)?;
-        transaction.open_table(APPLIED).map_err(refused)?;
+        FileTables::open(&transaction)?;
         transaction.commit().map_err(refused)?;
         drop(database);
         let named = || {
@@ -118,85 +123,46 @@ impl Tables {
     }
 
     /// A consistent look at one group.
-    pub(super) fn read(&self, group: GroupId) -> Result<GroupRead, EngineError> {
-        GroupRead::new(&self.inner.database.begin_read().map_err(refused)?, group)
+    pub(super) fn read(&self, group: GroupId) -> GroupRead {
+        GroupRead { group, moment: self.inner.latest.read().clone() }
     }
 
-    /// Changes one group in one transaction, which is committed when `change` succeeds and forgotten
-    /// otherwise. What is committed survives a crash once a checkpoint has followed.
-    pub(super) async fn write<T, E: From<EngineError>>(
+    /// Changes one group in one step, which counts when `change` succeeds and is forgotten otherwise. It survives a crash
+    /// once a checkpoint has followed.
+    pub(super) fn write<T, E>(
         &self,
         group: GroupId,
         change: impl FnOnce(&mut GroupWrite<'_>) -> Result<T, E>,
     ) -> Result<T, E> {
-        let _turn = self.inner.writer.lock().await;
-        let transaction = self.transaction(Durability::None)?;
-        let mut write = GroupWrite::new(&transaction, group)?;
-        let outcome = change(&mut write)?;
-        let bytes = write.bytes();
-        drop(write);
-        transaction.commit().map_err(refused)?;
-        self.inner.dirty.fetch_add(bytes, Ordering::Relaxed);
+        let latest = self.inner.latest.upgradable_read();
+        let mut draft = Moment::clone(&latest);
+        let outcome = change(&mut GroupWrite { group, moment: &mut draft })?;
+        *RwLockUpgradableReadGuard::upgrade(latest) = Arc::new(draft);
         Ok(outcome)
     }
 
-    /// Makes everything committed so far durable.
-    pub(super) async fn checkpoint(&self) -> Result<(), EngineError> {
-        self.blocking(|tables| tables.commit_durably(|_| Ok(()))).await
+    /// Begins a checkpoint of all changes so far, when the one before it has ended.
+    pub(super) async fn freeze(&self) -> Frozen {
+        let _turn = Arc::clone(&self.inner.turn).lock_owned().await;
+        let mut latest = self.inner.latest.write();
+        let moment = Arc::make_mut(&mut latest);
+        moment.items.freeze();
+        moment.meta.freeze();
+        Frozen { moment: latest.clone(), _turn }
     }
 
-    /// Replaces all of a group by what the chunks of a snapshot say, in one durable step.
-    pub(super) async fn install(&self, group: GroupId, chunks: Vec<bytes::Bytes>) -> Result<(), EngineError> {
-        self.blocking(move |tables| {
-            tables.commit_durably(|transaction| snapshot::install(transaction, group, &chunks))
-        })
-        .await
-    }
-
-    /// A snapshot of one group as it is now; it stays as it is while the group goes on.
-    pub(super) fn snapshot(&self, group: GroupId) -> Result<GroupSnapshot, EngineError> {
-        Ok(GroupSnapshot::new(self.read(group)?))
-    }
-
-    /// The last log index of `group` that a checkpoint covers.
-    pub(super) fn durable_index(&self, group: GroupId) -> Option<u64> {
-        self.inner.durable.lock().get(&group).copied()
-    }
-
-    /// Bytes changed since the last checkpoint.
-    pub(super) fn dirty_bytes(&self) -> usize {
-        self.inner.dirty.load(Ordering::Relaxed)
-    }
-
-    fn transaction(&self, durability: Durability) -> Result<WriteTransaction, EngineError> {
-        let mut transaction = self.inner.database.begin_write().map_err(refused)?;
-        transaction.set_durability(durability).map_err(refused)?;
-        Ok(transaction)
-    }
-
-    fn commit_durably(
+    /// Ends a checkpoint: makes what was frozen durable, and in the same step replaces a group, which nobody may change
+    /// meanwhile.
+    pub(super) async fn save(
         &self,
-        change: impl FnOnce(&WriteTransaction) -> Result<(), EngineError>,
+        frozen: Frozen,
+        replacement: Option<Replacement>,
     ) -> Result<(), EngineError> {
-        let transaction = self.transaction(Durability::Immediate)?;
-        change(&transaction)?;
-        transaction.commit().map_err(refused)?;
-        self.inner.dirty.store(0, Ordering::Relaxed);
-        *self.inner.durable.lock() = all_applied(&self.inner.database)?;
-        Ok(())
-    }
-
-    /// Waits for the writer's turn, then runs `job` where it may block.
-    async fn blocking(
-        &self,
-        job: impl FnOnce(&Tables) -> Result<(), EngineError> + Send + 'static,
-    ) -> Result<(), EngineError> {
-        let turn: OwnedMutexGuard<()> = Arc::clone(&self.inner.writer).lock_owned().await;
         let (sender, receiver) = tokio::sync::oneshot::channel();
-        let tables = self.clone();
+        let inner = self.inner.clone();
         self.inner.spawn.blocking(Box::new(move || {
-            let outcome = job(&tables);
-            drop(turn);
+            let outcome = inner.save(&frozen.moment, replacement);
+            drop((frozen, inner));
             // Nobody listens when the caller has given up; the work is done all the same.
             sender.send(outcome).ok();
         }));
@@ -204,16 +170,45 @@ impl Tables {
             |_| EngineError::Tables { file: FILE.into(), what: "the node is shutting down".to_owned() };
         receiver.await.map_err(stopped)?
     }
+
+    /// A snapshot of one group as it is now; it stays as it is while the group goes on.
+    pub(super) fn snapshot(&self, group: GroupId) -> GroupSnapshot {
+        GroupSnapshot::new(self.read(group))
+    }
+
+    /// The last log index of `group` that a checkpoint covers.
+    pub(super) fn durable_index(&self, group: GroupId) -> Option<u64> {
+        self.inner.durable.lock().applied.get(&group).map(|(index, _)| *index)
+    }
+
+    /// Bytes changed since the last checkpoint.
+    pub(super) fn dirty_bytes(&self) -> usize {
+        self.inner.latest.read().dirty
+    }
 }
 
-/// The applied index of every group.
-fn all_applied(database: &Database) -> Result<BTreeMap<GroupId, u64>, EngineError> {
-    let transaction = database.begin_read().map_err(refused)?;
-    let table = transaction.open_table(APPLIED).map_err(refused)?;
-    let mut applied = BTreeMap::new();
-    for row in table.iter().map_err(refused)? {
-        let (group, position) = row.map_err(refused)?;
-        applied.insert(group.value(), position.value().0);
+impl Inner {
+    fn save(&self, frozen: &Moment, replacement: Option<Replacement>) -> Result<(), EngineError> {
+        let transaction = self.database.begin_write().map_err(refused)?;
+        let mut file = FileTables::open(&transaction)?;
+        frozen.save(&mut file)?;
+        if let Some((group, chunks)) = &replacement {
+            snapshot::install(&mut file, *group, chunks)?;
+        }
+        drop(file);
+        transaction.commit().map_err(refused)?;
+        let mut saved = Moment::of(&self.database)?;
+        *self.durable.lock() = saved.clone();
+
+        let mut latest = self.latest.write();
+        let latest = Arc::make_mut(&mut latest);
+        if let Some((group, _)) = replacement {
+            latest.applied.remove(&group);
+            latest.applied.extend(saved.applied.remove_entry(&group));
+        }
+        latest.items.rebase(saved.items);
+        latest.meta.rebase(saved.meta);
+        latest.dirty -= frozen.dirty;
+        Ok(())
     }
-    Ok(applied)
 }

@@ -3,8 +3,9 @@
 //! Every group appends to the same segment files, so that one fsync serves whatever all groups have
 //! queued (group commit). A caller changes the group's state in memory and queues a record, in one
 //! step under one lock; a flush job takes everything queued, writes it, syncs once, and tells the
-//! callers. While a flush runs, the next batch gathers: no timers, no batch sizes to tune. The job
-//! ends when nothing is queued and is started by the next caller.
+//! callers. While a flush runs, the next batch gathers. Those who were told together soon ask again, so after a
+//! batch of many the next one may gather a moment longer (PostgreSQL's `commit_delay`); who writes alone never waits.
+//! The job ends when nothing is queued and is started by the next caller.
 //!
 //! A segment that has reached its size is synced and followed by a new one, which begins with the
 //! state of every group (vote, committed, purged) and with the entries of those that have few, or that
@@ -27,6 +28,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -36,6 +38,9 @@ use self::record::Record;
 use self::writer::{Batch, Heads, Writer};
 use super::{EngineError, GroupId};
 use crate::world::{Disk, Spawn};
+
+/// How much longer a batch gathers for each entry but one that the batch before it had.
+const GATHERING_EACH: Duration = Duration::from_micros(150);
 
 /// With the planted bug `no-fsync`: one batch in so many reaches the disk.
 const WRITE_BACK: u64 = 512;
@@ -51,6 +56,8 @@ pub struct WalOptions {
     pub segment_bytes: u32,
     /// A group whose entries take at most this many bytes carries them into each new segment.
     pub carry_bytes: usize,
+    /// The longest that a batch gathers after the one before it is on disk.
+    pub gathering: Duration,
     /// Planted bug `no-fsync`: steps are acknowledged when written; a sync happens only for a vote, when
     /// a segment ends, at a checkpoint, and now and then as an operating system writes its cache back.
     pub no_fsync: bool,
@@ -58,7 +65,12 @@ pub struct WalOptions {
 
 impl Default for WalOptions {
     fn default() -> Self {
-        WalOptions { segment_bytes: 16 << 20, carry_bytes: 64 << 10, no_fsync: false }
+        WalOptions {
+            segment_bytes: 16 << 20,
+            carry_bytes: 64 << 10,
+            gathering: Duration::ZERO,
+            no_fsync: false,
+        }
     }
 }
 
@@ -117,7 +129,7 @@ impl Wal {
     ) -> Result<Self, EngineError> {
         disk.create_dir(Path::new(segment::FOLDER)).map_err(EngineError::io("create", segment::FOLDER))?;
         let replayed = replay::replay(&*disk)?;
-        let writer = Writer::open(disk, &replayed)?;
+        let writer = Writer::open(disk, &replayed, options.segment_bytes)?;
         let shared = Mutex::new(Shared { groups: replayed.groups, ..Shared::default() });
         Ok(Wal {
             inner: Arc::new(Inner {
@@ -194,6 +206,9 @@ impl Wal {
                         .map_err(|error| io::Error::new(error.kind(), error.to_string())),
                 );
             }
+            let entries = records.iter().filter(|(_, record)| matches!(record, Record::Entry { .. }));
+            let gathering: Duration = entries.skip(1).map(|_| GATHERING_EACH).sum();
+            self.inner.spawn.pause(gathering.min(self.inner.options.gathering));
         }
     }
 

@@ -6,18 +6,23 @@
 //! restart applies again what it had applied before. All writes of a group go through one queue, in
 //! order, which is what openraft demands most.
 //!
+//! What is appended is mostly applied a moment later. Until then it is kept as it was given, so that it need not be decoded.
+//!
 //! What it must never do: report an append before the sync, or leave a hole.
 
+use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::io;
-use std::marker::PhantomData;
 use std::ops::{Bound, Range, RangeBounds};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use futures_util::{Stream, stream};
 use openraft::alias::{LogIdOf, VoteOf};
 use openraft::entry::RaftEntry;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use openraft::{OptionalSend, RaftTypeConfig};
+use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -26,17 +31,22 @@ use crate::engine::{Engine, Flushed, GroupId, GroupWal};
 /// How many bytes of entries one replication request takes along (one entry at least).
 const REPLICATION_BYTES: usize = 1 << 20;
 
+/// How many entries are kept as they were given, and how many bytes one of them may take in the log.
+const FRESH: usize = 256;
+const FRESH_BYTES: usize = 4 << 10;
+
 /// The log of one replica group. Clones share it.
 #[derive(Debug)]
-pub struct LogStore<C> {
+pub struct LogStore<C: RaftTypeConfig> {
     engine: Engine,
     log: GroupWal,
-    types: PhantomData<fn() -> C>,
+    /// The last entries that were appended and not applied yet, without holes.
+    fresh: Arc<Mutex<VecDeque<C::Entry>>>,
 }
 
-impl<C> Clone for LogStore<C> {
+impl<C: RaftTypeConfig> Clone for LogStore<C> {
     fn clone(&self) -> Self {
-        LogStore { engine: self.engine.clone(), log: self.log.clone(), types: PhantomData }
+        LogStore { engine: self.engine.clone(), log: self.log.clone(), fresh: self.fresh.clone() }
     }
 }
 
@@ -59,11 +69,32 @@ impl<C> StoredConfig for C where
 {
 }
 
-impl<C> LogStore<C> {
+impl<C: RaftTypeConfig> LogStore<C> {
     /// The log of `group` in `engine`.
     pub fn new(engine: Engine, group: GroupId) -> Self {
         let log = engine.log(group);
-        LogStore { engine, log, types: PhantomData }
+        LogStore { engine, log, fresh: Arc::default() }
+    }
+
+    fn keep(&self, entry: C::Entry) {
+        let mut fresh = self.fresh.lock();
+        if fresh.back().is_some_and(|last| last.index() + 1 != entry.index()) {
+            fresh.clear();
+        }
+        if fresh.len() == FRESH {
+            fresh.pop_front();
+        }
+        fresh.push_back(entry);
+    }
+
+    /// The entries of `range`, if all of them were kept; each is given once.
+    fn take(&self, range: &Range<u64>) -> Option<Vec<C::Entry>> {
+        let mut fresh = self.fresh.lock();
+        let applied = fresh.partition_point(|entry| entry.index() < range.start);
+        fresh.drain(..applied);
+        let is_whole = fresh.front()?.index() == range.start && fresh.back()?.index() + 1 >= range.end;
+        let end = fresh.partition_point(|entry| entry.index() < range.end);
+        is_whole.then(|| fresh.drain(..end).collect())
     }
 }
 
@@ -110,6 +141,17 @@ impl<C: StoredConfig> RaftLogReader<C> for LogStore<C> {
         range: RB,
     ) -> io::Result<Vec<C::Entry>> {
         self.read(indexes(&range), usize::MAX)
+    }
+
+    /// Asked for what is about to be applied, and by nobody else.
+    async fn entries_stream<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
+        &mut self,
+        range: RB,
+    ) -> impl Stream<Item = io::Result<C::Entry>> + OptionalSend {
+        let range = indexes(&range);
+        let entries = self.take(&range).map_or_else(|| self.read(range, usize::MAX), Ok);
+        let (entries, error) = entries.map_or_else(|error| (Vec::new(), Some(error)), |found| (found, None));
+        stream::iter(entries.into_iter().map(Ok).chain(error.map(Err)))
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<C::Entry>> {
@@ -161,7 +203,11 @@ impl<C: StoredConfig> RaftLogStorage<C> for LogStore<C> {
         let mut encoded = Vec::new();
         for entry in entries {
             first.get_or_insert(entry.index());
-            encoded.push(encode(&entry)?);
+            let bytes = encode(&entry)?;
+            if bytes.len() <= FRESH_BYTES {
+                self.keep(entry);
+            }
+            encoded.push(bytes);
         }
         let done: Flushed = Box::new(move |outcome| callback.io_completed(outcome));
         self.log.append(first.unwrap_or_default(), encoded, done);
@@ -170,6 +216,7 @@ impl<C: StoredConfig> RaftLogStorage<C> for LogStore<C> {
 
     async fn truncate_after(&mut self, last: Option<LogIdOf<C>>) -> io::Result<()> {
         let next = last.map_or(0, |last| last.index() + 1);
+        self.fresh.lock().retain(|entry| entry.index() < next);
         durably(|done| self.log.truncate(next, done)).await
     }
 

@@ -11,19 +11,25 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use futures_util::future::{self, BoxFuture};
+use futures_util::stream::BoxStream;
+use futures_util::{FutureExt, Stream, StreamExt};
 use openraft::alias::SnapshotOf;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{AnyError, EmptyNode, RaftNetworkFactory};
 
 use super::machine::SnapshotContent;
+use super::pipeline::Pipeline;
+use super::runtime::NodeContext;
 use super::types::{NodeId, TypeConfig, Vote};
 use super::wire::{Answer, GroupId, Request, encode};
 use crate::peer::{CallError, Links};
+use crate::world::Clock;
 
 /// How long a follower may take to write entries to its disk.
 const APPEND: Duration = Duration::from_millis(1500);
@@ -63,6 +69,7 @@ impl RaftNetworkFactory<TypeConfig> for GroupNetwork {
             group: self.group,
             target,
             links: self.peers.get(&target).cloned(),
+            clock: NodeContext::current().clock(),
             transfers: self.transfers.clone(),
         }
     }
@@ -74,10 +81,26 @@ pub struct PeerClient {
     group: GroupId,
     target: NodeId,
     links: Option<Links>,
+    clock: Arc<dyn Clock>,
     transfers: Arc<AtomicU64>,
 }
 
+/// The answers to a stream of appends.
+type Answers<'a> =
+    Result<BoxStream<'a, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>, RPCError<TypeConfig>>;
+
 impl PeerClient {
+    /// Also a request without entries waits for the follower's disk, behind those before it. Heartbeats openraft gives up sooner.
+    async fn append(
+        &self,
+        rpc: AppendEntriesRequest<TypeConfig>,
+    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+        match self.call(false, &Request::Append(self.group, rpc), APPEND).await? {
+            Answer::Append(answer) => Ok(answer),
+            other => Err(unfit(other)),
+        }
+    }
+
     async fn call(
         &self,
         bulk: bool,
@@ -113,13 +136,18 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
-        let deadline = if rpc.entries.is_empty() { option.hard_ttl() } else { APPEND };
-        match self.call(false, &Request::Append(self.group, rpc), deadline).await? {
-            Answer::Append(answer) => Ok(answer),
-            other => Err(unfit(other)),
-        }
+        self.append(rpc).await
+    }
+
+    fn stream_append<'s, S>(&'s mut self, requests: S, _option: RPCOption) -> BoxFuture<'s, Answers<'s>>
+    where
+        S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
+    {
+        let this = &*self;
+        let send = Box::new(move |rpc| this.append(rpc).boxed());
+        future::ok(Pipeline::new(requests.boxed(), send, &*this.clock).boxed()).boxed()
     }
 
     async fn vote(

@@ -58,7 +58,8 @@ impl NodeContext {
         self.tasks.clone().task(Box::pin(self.scope(future)));
     }
 
-    fn current() -> Arc<Self> {
+    /// That of the task which asks.
+    pub(super) fn current() -> Arc<Self> {
         CONTEXT.with(Arc::clone)
     }
 }

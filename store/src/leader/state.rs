@@ -65,7 +65,7 @@ impl GroupState {
     /// # Errors
     /// It cannot be read.
     pub fn open(engine: Engine, group: GroupId) -> io::Result<Self> {
-        let position = RwLock::new(position_in(&engine.read(group)?)?);
+        let position = RwLock::new(position_in(&engine.read(group))?);
         Ok(Self { engine, group, position, remembered: Notify::new() })
     }
 
@@ -83,7 +83,7 @@ impl GroupState {
         if !self.has(table) {
             return Ok(Err(NoSuchTable));
         }
-        item(&self.engine.read(self.group)?, table, &key.storage_key()).map(Ok)
+        item(&self.engine.read(self.group), table, &key.storage_key()).map(Ok)
     }
 
     /// Looks at several items as of one moment.
@@ -91,7 +91,7 @@ impl GroupState {
     /// # Errors
     /// The state cannot be read.
     pub fn look(&self, look: &Look) -> io::Result<Result<Vec<Seen>, NoSuchTable>> {
-        let rows = self.engine.read(self.group)?;
+        let rows = self.engine.read(self.group);
         let (mut seen, mut tables) = (Vec::with_capacity(look.keys.len()), None);
         for (table, key) in &look.keys {
             if !self.has(*table) {
@@ -121,13 +121,13 @@ impl GroupState {
 
     /// What there is to do yet for transactions.
     pub(super) fn unfinished(&self) -> io::Result<Unfinished> {
-        ledger::unfinished(&self.engine.read(self.group)?)
+        ledger::unfinished(&self.engine.read(self.group))
     }
 
     /// Whether the time that passes matters to anything here.
     pub(super) fn grows_old(&self) -> io::Result<bool> {
         let has_streams = self.position.read().tables.values().any(|entry| !entry.derived.shards.is_empty());
-        Ok(has_streams || ledger::has_tokens(&self.engine.read(self.group)?)?)
+        Ok(has_streams || ledger::has_tokens(&self.engine.read(self.group))?)
     }
 
     /// Reads a page of items, or of what an index shows of them, and whether it is full.
@@ -145,7 +145,7 @@ impl GroupState {
         if read.max_items == 0 {
             return Ok(Ok((Vec::new(), true)));
         }
-        let rows = self.engine.read(self.group)?;
+        let rows = self.engine.read(self.group);
         let (mut items, mut bytes, mut full, mut outcome) = (Vec::new(), 0, false, Ok(()));
         let mut visit = |_: &[u8], value: &[u8]| match shown(&rows, &schema, read, value) {
             Err(error) => {
@@ -196,7 +196,7 @@ impl GroupState {
         table: TableId,
         read: &ShardRead,
     ) -> io::Result<Result<Option<ShardPart>, NoSuchTable>> {
-        let rows = self.engine.read(self.group)?;
+        let rows = self.engine.read(self.group);
         // As of the rows: a shard that ended a moment later may have had records more.
         let position = position_in(&rows)?;
         let Some(entry) = position.tables.get(&table) else { return Ok(Err(NoSuchTable)) };
@@ -206,7 +206,7 @@ impl GroupState {
 
     /// The changes of a table behind a position of the log.
     pub(super) fn behind(&self, table: TableId, position: u64) -> io::Result<Vec<(u64, Record)>> {
-        changelog::behind(&self.engine.read(self.group)?, table, position)
+        changelog::behind(&self.engine.read(self.group), table, position)
     }
 
     /// Waits until changes are remembered that were not when this was called.
@@ -238,7 +238,7 @@ impl GroupState {
                 let outcome = change(rows, position)?;
                 rows.set_meta(POSITION, Some(&encode(position)?))?;
                 if let Some(applied) = &position.applied {
-                    rows.set_applied(applied.index, &encode(applied)?)?;
+                    rows.set_applied(applied.index, &encode(applied)?);
                 }
                 io::Result::Ok(outcome)
             })
@@ -254,7 +254,7 @@ impl GroupState {
 
     /// The state as it is now, for another replica, with the position that it has.
     pub(super) fn snapshot(&self) -> io::Result<(GroupSnapshot, Position)> {
-        let snapshot = self.engine.snapshot(self.group)?;
+        let snapshot = self.engine.snapshot(self.group);
         let position = position_in(snapshot.rows())?;
         Ok((snapshot, position))
     }
@@ -262,7 +262,7 @@ impl GroupState {
     /// Replaces everything by another replica's snapshot, and returns the position that it has.
     pub(super) async fn replace(&self, chunks: Vec<Bytes>) -> io::Result<Position> {
         self.engine.install(self.group, chunks).await?;
-        let position = position_in(&self.engine.read(self.group)?)?;
+        let position = position_in(&self.engine.read(self.group))?;
         *self.position.write() = position.clone();
         Ok(position)
     }

@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
+use futures_util::FutureExt;
 use tokio::io::{AsyncWriteExt, BufReader, WriteHalf};
 use tokio::sync::{Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
@@ -21,7 +22,7 @@ pub(crate) const GREETINGS: usize = 32;
 
 /// Answers peers until `shutdown`.
 ///
-/// Requests of one connection are answered side by side and in any order.
+/// Requests of one connection are begun in their order, and answered side by side in any.
 pub async fn serve(
     world: World,
     mut listener: Box<dyn Listener>,
@@ -100,11 +101,15 @@ async fn read_requests(
             FrameKind::Request => {
                 let room = answers.clone().reserve_owned().await.map_err(|_| gone())?;
                 let (service, from) = (service.clone(), from.clone());
-                world.spawn.task(Box::pin(async move {
+                let mut answering = Box::pin(async move {
                     if let Some(body) = service.answer(&from, frame.body).await {
                         room.send(Frame::new(FrameKind::Answer, frame.call, body));
                     }
-                }));
+                });
+                // Begun here, since tasks begin in any order: pipelined entries would overtake each other.
+                if answering.as_mut().now_or_never().is_none() {
+                    world.spawn.task(answering);
+                }
             }
             FrameKind::Hello | FrameKind::Proof | FrameKind::Answer | FrameKind::Pong => {
                 return Err(io::Error::new(

@@ -339,7 +339,7 @@ impl Replica {
 impl Inner {
     /// What the tables have of a key.
     fn stored(&self, table: TableId, key: &[u8]) -> io::Result<Option<Row>> {
-        let bytes = self.engine.read(GROUP)?.get(table, key)?;
+        let bytes = self.engine.read(GROUP).get(table, key)?;
         bytes.map(|bytes| log::decode(&bytes)).transpose()
     }
 

@@ -5,6 +5,7 @@
 //! can run wherever the implementation likes, also before the call returns ([`InlineSpawn`]).
 
 use std::fmt::Debug;
+use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -22,6 +23,10 @@ pub trait Spawn: Debug + Send + Sync + 'static {
 
     /// Runs `job`, which may block, off the async threads. It may run before this returns.
     fn blocking(&self, job: Job);
+
+    /// Lets a blocking job wait until others may have caught up with it. Where they cannot, since jobs take turns on one
+    /// thread, it goes on at once.
+    fn pause(&self, _time: Duration) {}
 }
 
 /// Tasks and jobs on a tokio runtime.
@@ -44,6 +49,10 @@ impl Spawn for TokioSpawn {
 
     fn blocking(&self, job: Job) {
         self.runtime.spawn_blocking(job);
+    }
+
+    fn pause(&self, time: Duration) {
+        std::thread::sleep(time);
     }
 }
 

@@ -10,13 +10,17 @@ use growler_store::api::backend::{Ask, Consistency};
 use growler_store::bugs::{Bug, Bugs};
 use growler_store::expression::{Condition, Path};
 use growler_store::item::{AttributeValue, Item, Number, TableSchema};
+use growler_store::leader::options::Options;
 use growler_store::mutation::{Action, Mutation};
 use growler_store::record::ShardRead;
-use growler_store::world::Clock;
+use growler_store::world::{Clock, Crash};
 
 /// A cluster whose items end at the time in `end`.
 async fn mortal(bugs: Bugs) -> LeaderCluster {
-    let cluster = LeaderCluster::with_bugs(defaults(), bugs).await;
+    with_mortal_table(LeaderCluster::with_bugs(defaults(), bugs).await).await
+}
+
+async fn with_mortal_table(cluster: LeaderCluster) -> LeaderCluster {
     let mut schema = followed();
     schema.extras.expiry = Some(String::from("end"));
     cluster.create_table(schema).await;
@@ -59,6 +63,11 @@ async fn an_item_goes_when_its_time_is_over_and_the_stream_says_who_did_it() {
         assert!(is_there(&cluster, item).await, "{item:?}");
     }
     cluster.settled().await;
+    assert_eq!(expired(&cluster).await, [(Some(soon), None)]);
+}
+
+/// What the stream says that the service did: each item before and after.
+async fn expired(cluster: &LeaderCluster) -> Vec<(Option<Item>, Option<Item>)> {
     let schema: TableSchema = cluster.schema("n1").await;
     let stream = schema.extras.streams[0].id;
     let mut expired = Vec::new();
@@ -68,8 +77,31 @@ async fn an_item_goes_when_its_time_is_over_and_the_stream_says_who_did_it() {
         expired
             .extend(part.records.into_iter().map(|(_, record)| record).filter(|record| record.has_expired));
     }
-    assert_eq!(expired.len(), 1);
-    assert_eq!((&expired[0].old, &expired[0].new), (&Some(soon), &None));
+    expired.into_iter().map(|record| (record.old, record.new)).collect()
+}
+
+#[tokio::test]
+async fn an_item_expires_once_at_whichever_write_the_power_goes() {
+    for step in 0.. {
+        let options = Options { partitions: 1, snapshot_entries: 10, ..defaults() };
+        let mut cluster = with_mortal_table(LeaderCluster::alone(options).await).await;
+        let (soon, later) = (ending(&cluster, "key1", 2), ending(&cluster, "key2", 500));
+        assert!(put(&cluster, &soon, None).await && put(&cluster, &later, None).await);
+        let fatal = cluster.disk("n1").steps() + step;
+        cluster.disk("n1").crash_at(fatal);
+        cluster.sleep(Duration::from_secs(5)).await;
+        let is_behind_all = cluster.disk("n1").steps() < fatal;
+        cluster.crash("n1", if step % 2 == 0 { Crash::Clean } else { Crash::Torn(step) });
+        cluster.begin("n1").await;
+        let left = async || cluster.items("n1").await.ok().filter(|items| items.len() < 2);
+        assert_eq!(cluster.eventually("the item to go", left).await, [later], "step {step}");
+        cluster.settled().await;
+        assert_eq!(cluster.broken_stream("n1").await, None, "step {step}");
+        assert_eq!(expired(&cluster).await, [(Some(soon), None)], "step {step}");
+        if is_behind_all {
+            return assert!(step > 6, "{step} steps are no story");
+        }
+    }
 }
 
 /// Whether an item was lost that had been given more time while it was still there.

@@ -19,6 +19,9 @@ impl KeyRange<'_> {
     pub const ALL: KeyRange<'static> = KeyRange { start: Bound::Unbounded, end: Bound::Unbounded };
 }
 
+/// A range of whole keys.
+pub(super) type KeyBounds = (Bound<Vec<u8>>, Bound<Vec<u8>>);
+
 /// Length of what stands before the item's own key.
 pub(super) const PREFIX: usize = 12;
 
@@ -32,16 +35,12 @@ pub(super) fn meta(group: GroupId, name: &str) -> Vec<u8> {
 }
 
 /// The range that begins with `prefix`.
-pub(super) fn with_prefix(prefix: &[u8]) -> (Bound<Vec<u8>>, Bound<Vec<u8>>) {
+pub(super) fn with_prefix(prefix: &[u8]) -> KeyBounds {
     (Bound::Included(prefix.to_vec()), successor(prefix))
 }
 
 /// The part of a table that `range` names.
-pub(super) fn in_table(
-    group: GroupId,
-    table: TableId,
-    range: &KeyRange<'_>,
-) -> (Bound<Vec<u8>>, Bound<Vec<u8>>) {
+pub(super) fn in_table(group: GroupId, table: TableId, range: &KeyRange<'_>) -> KeyBounds {
     let (first, after) = with_prefix(&item(group, table, b""));
     let whole = |bound: Bound<&[u8]>| bound.map(|key| item(group, table, key));
     let start = if range.start == Bound::Unbounded { first } else { whole(range.start) };

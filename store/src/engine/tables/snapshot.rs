@@ -4,13 +4,14 @@
 //! the CRC-32 of the rest (4 bytes), and rows in postcard. Installing checks that all chunks are there,
 //! in order and whole, before it changes anything for good.
 
-use std::ops::Bound;
+use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
-use redb::{ReadableTable, WriteTransaction};
 use serde::{Deserialize, Serialize};
 
-use super::rows::{GroupRead, GroupRows, GroupWrite};
+use super::buffer::Direction;
+use super::moment::FileTables;
+use super::rows::{GroupRead, GroupRows};
 use super::{keys, refused};
 use crate::engine::{EngineError, GroupId, TableId};
 
@@ -72,7 +73,7 @@ impl GroupSnapshot {
     }
 
     fn meta(&self) -> Result<Vec<Row>, EngineError> {
-        let applied = self.read.applied()?;
+        let applied = self.read.applied();
         let applied = applied.map(|(index, log_id)| Row::Applied { index, log_id: log_id.into() });
         let metas = self.read.metas("")?;
         let metas = metas.into_iter().map(|(name, value)| Row::Meta { name, value: value.into() });
@@ -83,20 +84,16 @@ impl GroupSnapshot {
     fn items(&self, after: Option<&[u8]>, bytes: usize) -> Result<(Vec<Row>, Option<Vec<u8>>), EngineError> {
         let (first, end) = keys::with_prefix(&self.read.group.to_be_bytes());
         let start = after.map_or(first, |key| Bound::Excluded(key.to_vec()));
-        let bounds = (start.as_ref().map(Vec::as_slice), end.as_ref().map(Vec::as_slice));
-        let mut rows = Vec::new();
-        let mut size = 0;
-        for row in ReadableTable::range::<&[u8]>(&self.read.items, bounds).map_err(refused)? {
-            let (whole, value) = row.map_err(refused)?;
-            let Some((table, key)) = keys::split_item(whole.value()) else { continue };
-            size += key.len() + value.value().len();
-            let (key, value) = (Bytes::copy_from_slice(key), Bytes::copy_from_slice(value.value()));
+        let (mut rows, mut size, mut last) = (Vec::new(), 0, None);
+        self.read.moment.items.scan(&(start, end), Direction::Forward, &mut |whole, value| {
+            let Some((table, key)) = keys::split_item(whole) else { return ControlFlow::Continue(()) };
+            size += key.len() + value.len();
+            let (key, value) = (Bytes::copy_from_slice(key), Bytes::copy_from_slice(value));
             rows.push(Row::Item { table, key, value });
-            if size >= bytes {
-                return Ok((rows, Some(whole.value().to_vec())));
-            }
-        }
-        Ok((rows, None))
+            last = (size >= bytes).then(|| whole.to_vec());
+            if last.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        })?;
+        Ok((rows, last))
     }
 }
 
@@ -140,24 +137,26 @@ fn invalid(what: &str) -> EngineError {
     EngineError::Snapshot(what.to_owned())
 }
 
-/// Replaces `group` by what `chunks` say, inside `transaction`.
+/// Replaces `group` by what `chunks` say.
 pub(super) fn install(
-    transaction: &WriteTransaction,
+    file: &mut FileTables<'_>,
     group: GroupId,
     chunks: &[Bytes],
 ) -> Result<(), EngineError> {
-    let mut write = GroupWrite::new(transaction, group)?;
-    write.clear()?;
+    file.clear(group)?;
     if chunks.is_empty() {
         return Err(invalid("it has no chunks"));
     }
     for (number, chunk) in (0u32..).zip(chunks) {
         for row in decode(number, number as usize + 1 == chunks.len(), chunk)? {
-            match row {
-                Row::Applied { index, log_id } => write.set_applied(index, &log_id)?,
-                Row::Meta { name, value } => write.set_meta(&name, Some(&value))?,
-                Row::Item { table, key, value } => write.put(table, &key, &value)?,
-            }
+            let inserted = match row {
+                Row::Applied { index, log_id } => file.applied.insert(group, (index, &*log_id)).map(drop),
+                Row::Meta { name, value } => file.meta.insert(&*keys::meta(group, &name), &*value).map(drop),
+                Row::Item { table, key, value } => {
+                    file.items.insert(&*keys::item(group, table, &key), &*value).map(drop)
+                }
+            };
+            inserted.map_err(refused)?;
         }
     }
     Ok(())

@@ -73,6 +73,9 @@ impl GroupLog {
     /// The step does not follow from the state: a hole, an overlap, a truncation of purged entries.
     pub(super) fn take(&mut self, record: &Record) -> io::Result<()> {
         match record {
+            Record::Entry { index: u64::MAX, .. } | Record::Purge { through: u64::MAX, .. } => {
+                return Err(misfit(String::from("an index behind which there is no other")));
+            }
             Record::Head(head) => self.take_head(head)?,
             Record::Entry { index, body } => self.append(*index, body.clone())?,
             Record::Vote(bytes) => self.vote = Some(bytes.clone()),

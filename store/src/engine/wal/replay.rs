@@ -4,7 +4,7 @@
 //! in it is damage. The last may end in a torn tail: a crash keeps any part of what was written since
 //! the last sync, in any order. The first bad record therefore ends the log, unless a later record's
 //! durable mark proves that the bad bytes had been on disk: then it is damage, and cutting there would
-//! lose what was acknowledged.
+//! lose what was acknowledged. Behind the records of the last segment lie zeros, which count as a torn tail.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use bytes::Bytes;
 
 use super::GroupId;
 use super::group::GroupLog;
-use super::record::{Invalid, Record, durable_mark};
+use super::record::{HEADER, Invalid, Record, durable_mark};
 use super::segment::{self, SegmentNumber};
 use crate::engine::EngineError;
 use crate::world::{Disk, OpenMode};
@@ -96,12 +96,10 @@ impl Replayed {
                 Ok(placed) => placed,
                 Err(Invalid::Content(what)) => return Err(damaged(at, what.to_owned())),
                 Err(Invalid::Short | Invalid::Checksum) if last && at >= head && !was_durable(bytes, at) => {
-                    tracing::info!(
-                        segment = number,
-                        at,
-                        cut = bytes.len() - at,
-                        "cutting the log's torn tail"
-                    );
+                    let torn = written(&bytes[at..]).len();
+                    if torn > 0 {
+                        tracing::info!(segment = number, at, torn, "cutting the log's torn tail");
+                    }
                     return Ok(at);
                 }
                 Err(_) => {
@@ -118,7 +116,14 @@ impl Replayed {
     }
 }
 
+/// What was ever written of the rest of a segment: zeros are laid out ahead.
+fn written(bytes: &[u8]) -> &[u8] {
+    &bytes[..bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)]
+}
+
 /// Whether a record behind `bad` says that the bytes at `bad` were on disk when it was written.
 fn was_durable(bytes: &[u8], bad: usize) -> bool {
-    (bad + 1..bytes.len()).any(|at| durable_mark(&bytes[at..]).is_some_and(|mark| mark as usize > bad))
+    // A record may end with zeros of its own.
+    let end = bytes.len().min(written(bytes).len() + HEADER);
+    (bad + 1..end).any(|at| durable_mark(&bytes[at..]).is_some_and(|mark| mark as usize > bad))
 }

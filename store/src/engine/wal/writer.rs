@@ -13,6 +13,10 @@ use super::{Flushed, GroupId};
 use crate::engine::EngineError;
 use crate::world::{Disk, DiskFile, OpenMode};
 
+/// A segment is filled with zeros ahead of its records, by this part of its size at a time: a sync of bytes that the file
+/// already has need not wait for its length and its place on the disk.
+const AHEAD: usize = 64;
+
 /// How many segments a group may hold back before it carries its entries along, however many.
 const MOST_BEHIND: u64 = 3;
 
@@ -39,6 +43,9 @@ pub(super) struct Writer {
     file: Arc<dyn DiskFile>,
     number: SegmentNumber,
     length: u32,
+    /// Up to where the file has bytes, and by how many more it grows.
+    filled: usize,
+    ahead: usize,
     /// How much of the segment is known to be on disk.
     durable: u32,
     needed: Needed,
@@ -52,7 +59,11 @@ pub(super) struct Writer {
 impl Writer {
     /// Goes on where `replayed` ended, behind a tail that is cut here; makes the first segment of a new
     /// log.
-    pub(super) fn open(disk: Arc<dyn Disk>, replayed: &Replayed) -> Result<Self, EngineError> {
+    pub(super) fn open(
+        disk: Arc<dyn Disk>,
+        replayed: &Replayed,
+        segment_bytes: u32,
+    ) -> Result<Self, EngineError> {
         let (number, file, length) = match replayed.end {
             Some((number, end)) => {
                 let path = segment::path(number);
@@ -82,6 +93,8 @@ impl Writer {
             file,
             number,
             length,
+            filled: length as usize,
+            ahead: segment_bytes as usize / AHEAD,
             durable: length,
             needed,
             purged: purged.collect(),
@@ -133,11 +146,18 @@ impl Writer {
                 purges = true;
             }
         }
+        let end = self.length as usize + self.buffer.len();
+        if end > self.filled {
+            self.buffer.resize(self.buffer.len() + self.ahead, 0);
+            self.filled = end + self.ahead;
+        }
         self.file.write_at(u64::from(self.length), &self.buffer)?;
-        let added = u32::try_from(self.buffer.len()).ok();
-        self.length =
-            added.and_then(|added| self.length.checked_add(added)).ok_or(io::ErrorKind::FileTooLarge)?;
-        if (sync || heads.is_some()) && self.durable != self.length {
+        self.length = u32::try_from(end).map_err(|_| io::ErrorKind::FileTooLarge)?;
+        if heads.is_some() {
+            self.file.set_len(end as u64)?;
+            self.file.sync()?;
+            self.durable = self.length;
+        } else if sync && self.durable != self.length {
             self.file.sync()?;
             self.durable = self.length;
         }
@@ -163,6 +183,7 @@ impl Writer {
         }
         let (file, length) = segment::create(&*self.disk, number, &self.buffer)?;
         (self.file, self.number, self.length, self.durable) = (file, number, length, length);
+        self.filled = length as usize;
         Ok(())
     }
 

@@ -209,7 +209,7 @@ impl Inner {
 
     /// Lets the log go that the tables have.
     async fn purge(&self) -> io::Result<()> {
-        let applied = self.engine.read(GROUP)?.applied()?.map(|(index, _)| index);
+        let applied = self.engine.read(GROUP).applied().map(|(index, _)| index);
         let first = self.log.bounds().entries.start;
         match applied {
             Some(applied) if applied >= first + PURGE_EVERY => {
@@ -243,7 +243,7 @@ fn apply_entries(rows: &mut GroupWrite<'_>, batch: &[(u64, Entry)]) -> io::Resul
     }
     if let Some((last, entry)) = batch.last() {
         rows.set_meta(NEXT_EPOCH, Some(&encode(&entry.next_epoch)?))?;
-        rows.set_applied(*last, &[])?;
+        rows.set_applied(*last, &[]);
     }
     Ok(())
 }
@@ -262,7 +262,7 @@ impl Replica {
         world: World,
     ) -> io::Result<Self> {
         let log = engine.log(GROUP);
-        let applied = engine.read(GROUP)?.applied()?.map_or(0, |(index, _)| index + 1);
+        let applied = engine.read(GROUP).applied().map_or(0, |(index, _)| index + 1);
         let bounds = log.bounds();
         let next = bounds.entries.end.max(applied);
         let behind = log.read(applied..next, usize::MAX);
@@ -319,7 +319,7 @@ impl Replica {
 
 /// What the tables say, once everything durable is in them.
 fn load(engine: &Engine, ring: &Ring, world: &World) -> io::Result<(Catalogue, Live)> {
-    let rows = engine.read(GROUP)?;
+    let rows = engine.read(GROUP);
     let mut tables = Catalogue::default();
     for (_, entry) in rows.metas(TABLE)? {
         tables.merge(decode(&entry)?);

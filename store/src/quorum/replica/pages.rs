@@ -97,7 +97,7 @@ impl Replica {
                 .collect();
             let hinted = live.index.hints.keys_of(table).filter(|key| with_hints && contains(range, key));
             let hinted: Vec<Key> = hinted.cloned().collect();
-            (above, hinted, self.inner.engine.read(GROUP)?)
+            (above, hinted, self.inner.engine.read(GROUP))
         };
         for key in hinted {
             let state = self.look(table, &key)?;

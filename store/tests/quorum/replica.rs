@@ -1,7 +1,5 @@
 //! One node's rows across crashes: what was said to be durable is there, and no event is minted twice.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
@@ -27,7 +25,7 @@ fn now<T>(future: impl Future<Output = T>) -> T {
 }
 
 fn try_open(disk: &SimDisk, clock: &ManualClock) -> std::io::Result<Replica> {
-    let wal = WalOptions { segment_bytes: 2000, carry_bytes: 100, no_fsync: false };
+    let wal = WalOptions { segment_bytes: 2000, carry_bytes: 100, ..WalOptions::default() };
     let options = EngineOptions { wal, checkpoint_bytes: 3000, cache_bytes: 1 << 20 };
     let world = World {
         clock: Arc::new(clock.clone()),

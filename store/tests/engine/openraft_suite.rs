@@ -3,8 +3,6 @@
 //! The suite also wants a state machine; the one here keeps its state in memory. It tells the engine
 //! how far it has applied before each purge, because the engine refuses to purge what is nowhere else.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
 use std::fmt::Debug;
 use std::io;
 use std::ops::RangeBounds;
@@ -86,7 +84,10 @@ impl RaftLogStorage<Types> for SteppedLog {
     }
 
     async fn purge(&mut self, log_id: LogIdOf<Types>) -> io::Result<()> {
-        let applied = |write: &mut GroupWrite<'_>| write.set_applied(log_id.index, b"");
+        let applied = |write: &mut GroupWrite<'_>| {
+            write.set_applied(log_id.index, b"");
+            Ok(())
+        };
         self.engine.write::<_, EngineError>(GROUP, applied).await?;
         self.log.purge(log_id).await
     }

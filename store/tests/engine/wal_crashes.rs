@@ -7,8 +7,6 @@
 //! comparison covers it all: nothing acknowledged is lost, votes never go back, no holes, and what was
 //! cut off stays cut off.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -161,7 +159,7 @@ impl Life {
 }
 
 fn options() -> WalOptions {
-    WalOptions { segment_bytes: 700, carry_bytes: 150, no_fsync: false }
+    WalOptions { segment_bytes: 700, carry_bytes: 150, ..WalOptions::default() }
 }
 
 /// Opens the log on `disk`, goes on for `steps` random steps, and tells what should be there.
@@ -404,4 +402,5 @@ fn a_step_that_does_not_fit_is_refused_and_changes_nothing() {
     assert!(refused(&|done| log.append(1, vec![Bytes::new()], done)), "an overlap");
     log.purge(0, Bytes::new(), Box::new(|_| ()));
     assert!(refused(&|done| log.truncate(0, done)), "cutting off what is purged");
+    assert!(refused(&|done| log.purge(u64::MAX, Bytes::new(), done)), "nothing could follow");
 }

@@ -1,8 +1,6 @@
 //! Versions against their meaning: random clients and replicas, side by side with a model that keeps
 //! the whole causal history of every write as a set of writes.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use base64::Engine as _;

@@ -5,26 +5,26 @@
 //! be exactly the sum of its entries up to the applied position, no older than the last checkpoint, and
 //! the log must lead on from there to everything that was acknowledged.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
 use std::collections::BTreeMap;
-use std::ops::ControlFlow;
+use std::ops::{Bound, ControlFlow, RangeBounds};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use growler_store::engine::{
     Direction, Engine, EngineError, EngineOptions, GroupRead, GroupRows, GroupWrite, KeyRange, WalOptions,
 };
-use growler_store::world::{Crash, InlineSpawn, SimDisk};
+use growler_store::world::{Crash, InlineSpawn, Job, SimDisk, Spawn};
+use parking_lot::Mutex;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 const TABLE: u64 = 9;
 
 fn options() -> EngineOptions {
-    let wal = WalOptions { segment_bytes: 900, carry_bytes: 100, no_fsync: false };
+    let wal = WalOptions { segment_bytes: 900, carry_bytes: 100, ..WalOptions::default() };
     EngineOptions { wal, checkpoint_bytes: usize::MAX, cache_bytes: 1 << 20 }
 }
 
@@ -62,7 +62,8 @@ fn apply(engine: &Engine, group: u32, index: u64) -> Result<(), EngineError> {
         let (key, value) = effect(group, index);
         write.put(TABLE, &key, &value)?;
         write.set_meta("last", Some(&index.to_le_bytes()))?;
-        write.set_applied(index, format!("id{index}").as_bytes())
+        write.set_applied(index, format!("id{index}").as_bytes());
+        Ok(())
     }))
 }
 
@@ -94,7 +95,7 @@ fn work(disk: &SimDisk, seed: u64, steps: usize) -> BTreeMap<u32, Promised> {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     for _ in 0..steps {
         let group = rng.random_range(1..=2);
-        let applied = engine.read(group).ok().and_then(|read| read.applied().ok()).flatten();
+        let applied = engine.read(group).applied();
         match rng.random_range(0..10) {
             0..8 => {
                 let index = promised[&group].appended;
@@ -126,8 +127,8 @@ fn work(disk: &SimDisk, seed: u64, steps: usize) -> BTreeMap<u32, Promised> {
 
 fn verify(engine: &Engine, promised: &BTreeMap<u32, Promised>, place: &str) {
     for (&group, promise) in promised {
-        let read = engine.read(group).unwrap();
-        let applied = read.applied().unwrap().map(|(index, log_id)| {
+        let read = engine.read(group);
+        let applied = read.applied().map(|(index, log_id)| {
             assert_eq!(log_id, format!("id{index}").into_bytes());
             index
         });
@@ -178,7 +179,7 @@ fn a_snapshot_installs_whole_or_not_at_all() {
     fill(&source, 1, 30);
     now(source.write(1, |write: &mut GroupWrite<'_>| write.put(TABLE + 1, b"only", b"here")))
         .unwrap_or_else(|error: EngineError| panic!("{error}"));
-    let mut snapshot = source.snapshot(1).unwrap();
+    let mut snapshot = source.snapshot(1);
     apply(&source, 1, 30).unwrap();
     let chunks: Vec<Bytes> = std::iter::from_fn(|| snapshot.next_chunk(100).unwrap()).collect();
     assert!(chunks.len() > 3, "{} chunks are too few for this test", chunks.len());
@@ -194,7 +195,7 @@ fn a_snapshot_installs_whole_or_not_at_all() {
     flipped[1] = bytes.into();
     for bad in [vec![], chunks[..chunks.len() - 1].to_vec(), chunks[1..].to_vec(), swapped, flipped] {
         assert!(matches!(now(target.install(1, bad)), Err(EngineError::Snapshot(_))));
-        assert_eq!(rows(&target.read(1).unwrap(), TABLE), rows_at(1, Some(2)));
+        assert_eq!(rows(&target.read(1), TABLE), rows_at(1, Some(2)));
     }
 
     let whole = SimDisk::new();
@@ -214,16 +215,12 @@ fn a_snapshot_installs_whole_or_not_at_all() {
             disk.crash_at(at);
             let (installed, _) = install(&disk);
             let engine = open(&disk.restart(crash), options()).unwrap();
-            let read = engine.read(1).unwrap();
-            let applied = read.applied().unwrap().map(|(index, _)| index);
+            let read = engine.read(1);
+            let applied = read.applied().map(|(index, _)| index);
             assert!(applied == Some(29) || (applied == Some(2) && !installed), "step {at}: {applied:?}");
             assert_eq!(rows(&read, TABLE), rows_at(1, applied));
             assert_eq!(rows(&read, TABLE + 1).len(), usize::from(applied == Some(29)));
-            assert_eq!(
-                rows(&engine.read(2).unwrap(), TABLE),
-                rows_at(2, Some(2)),
-                "another group was touched"
-            );
+            assert_eq!(rows(&engine.read(2), TABLE), rows_at(2, Some(2)), "another group was touched");
         }
     }
 }
@@ -241,7 +238,7 @@ fn a_purge_waits_for_the_tables() {
     now(engine.purge(1, 3, Bytes::new())).unwrap();
     assert_eq!(engine.log(1).bounds().entries, 4..5);
     let engine = open(&disk.restart(Crash::Clean), options()).unwrap();
-    assert_eq!(engine.read(1).unwrap().applied().unwrap().map(|(index, _)| index), Some(3));
+    assert_eq!(engine.read(1).applied().map(|(index, _)| index), Some(3));
 }
 
 #[test]
@@ -258,7 +255,7 @@ fn a_checkpoint_syncs_the_log_first_even_with_no_fsync() {
     }
     let engine = open(&disk.restart(Crash::Clean), options()).unwrap();
     assert_eq!(engine.log(1).bounds().entries, 0..7);
-    assert_eq!(rows(&engine.read(1).unwrap(), TABLE), rows_at(1, Some(6)));
+    assert_eq!(rows(&engine.read(1), TABLE), rows_at(1, Some(6)));
 }
 
 #[test]
@@ -297,7 +294,7 @@ fn rows_of_other_groups_and_tables_stay_out_of_a_scan() {
     let backwards = KeyRange { start: Included(&[3, 0xff]), end: Excluded(&[1, 0xff]) };
     let upto = KeyRange { start: Unbounded, end: Excluded(&[2, 0xff]) };
     for (group, table) in [(1, 1), (1, u64::MAX), (u32::MAX, u64::MAX)] {
-        let read = engine.read(group).unwrap();
+        let read = engine.read(group);
         assert_eq!(scan(&read, table, KeyRange::ALL, Direction::Forward, 99), [0, 1, 2, 3, 4]);
         assert_eq!(scan(&read, table, KeyRange::ALL, Direction::Backward, 2), [4, 3]);
         assert_eq!(scan(&read, table, between, Direction::Forward, 99), [2, 3]);
@@ -306,15 +303,15 @@ fn rows_of_other_groups_and_tables_stay_out_of_a_scan() {
     }
     let change = |write: &mut GroupWrite<'_>| write.clear_table(1);
     now(engine.write::<_, EngineError>(1, change)).unwrap();
-    assert!(rows(&engine.read(1).unwrap(), 1).is_empty());
-    assert_eq!(rows(&engine.read(1).unwrap(), 2).len(), 5);
+    assert!(rows(&engine.read(1), 1).is_empty());
+    assert_eq!(rows(&engine.read(1), 2).len(), 5);
 }
 
 #[test]
 fn a_failed_change_leaves_nothing_and_a_reader_sees_one_moment() {
     let engine = open(&SimDisk::new(), options()).unwrap();
     apply(&engine, 1, 0).unwrap();
-    let before = engine.read(1).unwrap();
+    let before = engine.read(1);
     let failing = |write: &mut GroupWrite<'_>| {
         write.put(TABLE, b"key9", b"never")?;
         assert_eq!(write.get(TABLE, b"key9")?, Some(b"never".to_vec()), "a change sees itself");
@@ -323,5 +320,72 @@ fn a_failed_change_leaves_nothing_and_a_reader_sees_one_moment() {
     assert!(now(engine.write(1, failing)).is_err());
     apply(&engine, 1, 1).unwrap();
     assert_eq!(rows(&before, TABLE), rows_at(1, Some(0)));
-    assert_eq!(rows(&engine.read(1).unwrap(), TABLE), rows_at(1, Some(1)));
+    assert_eq!(rows(&engine.read(1), TABLE), rows_at(1, Some(1)));
+}
+
+/// Jobs wait until the test lets them run.
+#[derive(Default)]
+struct Later(Mutex<Vec<Job>>);
+
+impl std::fmt::Debug for Later {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.write_str("Later")
+    }
+}
+
+impl Spawn for Later {
+    fn task(&self, _task: BoxFuture<'static, ()>) {
+        unreachable!("checkpoints are taken by the test");
+    }
+
+    fn blocking(&self, job: Job) {
+        self.0.lock().push(job);
+    }
+}
+
+#[test]
+fn rows_are_those_of_an_ordered_map_before_during_and_after_checkpoints() {
+    let (disk, jobs) = (SimDisk::new(), Arc::new(Later::default()));
+    let engine = Engine::open(Arc::new(disk.clone()), jobs.clone(), "n1", options()).unwrap();
+    let (mut rng, mut model) = (ChaCha8Rng::seed_from_u64(1), BTreeMap::<Vec<u8>, Vec<u8>>::new());
+    let (mut checkpoint, mut durable, mut moments) = (None, None, Vec::new());
+    for step in 0..6000_u32 {
+        let [one, other] = [(); 2].map(|()| [rng.random_range(0..16_u8)]);
+        let [start, end] = [&one[..], &other[..]].map(|key| {
+            [Bound::Included(key), Bound::Excluded(key), Bound::Unbounded][rng.random_range(0..3)]
+        });
+        let is_within = |key: &[u8]| RangeBounds::<[u8]>::contains(&(start, end), key);
+        let change = |rows: &mut GroupWrite<'_>| match rng.random_range(0..30) {
+            0 => rows
+                .clear_range(TABLE, KeyRange { start, end })
+                .map(|()| model.retain(|key, _| !is_within(key))),
+            1..10 => rows.delete(TABLE, &one).map(|()| drop(model.remove(&one[..]))),
+            _ => {
+                model.insert(one.to_vec(), step.to_be_bytes().to_vec());
+                rows.put(TABLE, &one, &step.to_be_bytes())
+            }
+        };
+        now(engine.write(1, change)).unwrap();
+        if rng.random_ratio(1, 10) {
+            std::mem::take(&mut *jobs.0.lock()).into_iter().for_each(|job| job());
+            let (going, _) = checkpoint.get_or_insert_with(|| (engine.checkpoint().boxed(), model.clone()));
+            if going.now_or_never().map(Result::unwrap).is_some() {
+                durable = checkpoint.take().map(|(_, frozen)| frozen);
+            }
+            moments.push((engine.read(1), model.clone()));
+        }
+        let read = engine.read(1);
+        assert_eq!(read.get(TABLE, &other).unwrap().as_ref(), model.get(&other[..]), "step {step}");
+        assert_eq!(rows(&read, TABLE), model, "step {step}");
+        let mut expected = model.iter().rev().filter(|(key, _)| is_within(key));
+        let mut visit = |key: &[u8], value: &[u8]| {
+            assert_eq!(expected.next(), Some((&key.to_vec(), &value.to_vec())), "step {step}");
+            ControlFlow::Continue(())
+        };
+        read.scan(TABLE, KeyRange { start, end }, Direction::Backward, &mut visit).unwrap();
+        assert_eq!(expected.next(), None, "step {step}");
+    }
+    assert!(moments.iter().all(|(read, then)| rows(read, TABLE) == *then));
+    let engine = open(&disk.restart(Crash::Clean), options()).unwrap();
+    assert_eq!(Some(rows(&engine.read(1), TABLE)), durable);
 }
