@@ -5,6 +5,7 @@
 //! [`TARGETS`] lets `mutate` do so without it.
 
 pub mod store;
+pub mod stored;
 
 use std::fs;
 use std::path::Path;
@@ -17,7 +18,7 @@ use growler_results::{RunFolder, report};
 pub type Target = (&'static str, fn(&[u8]), &'static [&'static str]);
 
 /// All of them.
-pub const TARGETS: [Target; 7] = [
+pub const TARGETS: [Target; 8] = [
     ("history", history, &[LINES, ARRAY, EDN, LOG, TEXT]),
     ("run", run, &[TEST, PLAN, RESULTS, LINES]),
     ("suite", suite, &[SUITE]),
@@ -25,6 +26,7 @@ pub const TARGETS: [Target; 7] = [
     ("statement", store::statement, store::STATEMENTS),
     ("request", store::request, store::REQUESTS),
     ("peers", store::peers, store::PEERS),
+    ("stored", stored::stored, stored::STORED),
 ];
 
 const LINES: &str = r#"{"index":0,"time":5,"process":0,"client":1,"type":"invoke","f":"cas","key":"k","value":[1,null]}

@@ -50,14 +50,16 @@ impl Random {
     }
 }
 
-/// One change: something put in, taken out, or said twice.
+/// One change: something put in, taken out, overwritten as binary numbers are, or said twice.
 fn change(bytes: &mut Vec<u8>, random: &mut Random) {
     let (from, bit) = (random.below(bytes.len() + 1), BITS[random.below(BITS.len())].as_bytes());
     let to = (from + random.below(12)).min(bytes.len());
-    match random.below(4) {
+    match random.below(6) {
         0 => drop(bytes.splice(from..from, bit.iter().copied())),
         1 => drop(bytes.splice(from..to, bit.iter().copied())),
         2 => drop(bytes.drain(from..to)),
+        3 => bytes[from..to].fill(0xff),
+        4 => bytes[from..to].fill_with(|| u8::try_from(random.below(12)).unwrap_or(0)),
         _ => {
             let again = bytes[from..to].repeat(1 + random.below(300));
             drop(bytes.splice(from..from, again));

@@ -6,9 +6,9 @@ use growler_store::api::{MemoryBackend, Service};
 use growler_store::expression::{Placeholders, parse_condition, parse_projection, parse_update};
 use growler_store::item::json::{RawItem, check_item};
 use growler_store::item::{AttributeValue, Item};
-use growler_store::leader::wire;
 use growler_store::partiql::parse_statement;
 use growler_store::world::HostClock;
+use growler_store::{leader, quorum};
 use http::Request;
 use http_body_util::Full;
 use tokio::runtime::Runtime;
@@ -105,8 +105,13 @@ fn ask((runtime, service): &(Runtime, Service), operation: &str, body: &[u8]) ->
     request.map_or(400, |request| runtime.block_on(service.respond(request)).status().as_u16())
 }
 
-/// What nodes of the leader style say to each other.
+/// What nodes say to each other, in either style.
 pub fn peers(bytes: &[u8]) {
-    let _ = postcard::from_bytes::<wire::Request>(bytes);
-    let _ = postcard::from_bytes::<wire::Answer>(bytes);
+    let Some((&sort, body)) = bytes.split_first() else { return };
+    match sort % 4 {
+        0 => drop(postcard::from_bytes::<leader::wire::Request>(body)),
+        1 => drop(postcard::from_bytes::<leader::wire::Answer>(body)),
+        2 => drop(postcard::from_bytes::<quorum::wire::Request>(body)),
+        _ => drop(postcard::from_bytes::<quorum::wire::Answer>(body)),
+    }
 }
