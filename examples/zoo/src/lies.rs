@@ -1,8 +1,5 @@
 //! The lies: which requests each is about, and what is done and answered instead.
 
-use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
-
 use anyhow::anyhow;
 use futures_util::future::BoxFuture;
 use serde_json::{Map, Value, json};
@@ -22,7 +19,17 @@ pub(super) struct Request {
 pub(super) struct Lie {
     name: &'static str,
     pub(super) concerns: fn(&Request) -> bool,
-    pub(super) tell: for<'a> fn(&'a Upstream, Request) -> BoxFuture<'a, anyhow::Result<Answer>>,
+    pub(super) how: How,
+}
+
+type Instead = for<'a> fn(&'a Upstream, Request) -> BoxFuture<'a, anyhow::Result<Answer>>;
+
+/// How it is told.
+pub(super) enum How {
+    /// Something else is done than was asked for.
+    Instead(Instead),
+    /// The right answer is changed. One that this leaves as it is, such as an empty page, was no attempt.
+    Afterwards(fn(&mut Answer)),
 }
 
 /// The lie of this name.
@@ -33,11 +40,16 @@ pub(super) fn find(name: &str) -> anyhow::Result<&'static Lie> {
         .ok_or_else(|| anyhow!("no lie is called {name}; there are: {}", known.join(", ")))
 }
 
-static LIES: [Lie; 18] = [
+static LIES: &[Lie] = &[
     lie(
         "lost-add",
         |r| r.is("UpdateItem") && r.text("UpdateExpression").contains(":d"),
         |up, r| Box::pin(up.pretend(r)),
+    ),
+    lie(
+        "lost-append",
+        |r| r.is("UpdateItem") && r.text("UpdateExpression").contains("list_append"),
+        |up, r| Box::pin(up.pretend_to_append(r)),
     ),
     lie("lost-write", |r| r.is("PutItem") && !r.has("ConditionExpression"), |up, r| Box::pin(up.pretend(r))),
     lie(
@@ -56,15 +68,17 @@ static LIES: [Lie; 18] = [
             Box::pin(async move { up.ask(&r).await })
         },
     ),
-    lie(
-        "page-skips",
-        |r| r.has("ExclusiveStartKey") && !r.has("IndexName"),
-        |up, r| Box::pin(up.change(r, |answer| drop_first(answer, "Items"))),
-    ),
-    lie(
-        "index-misses",
-        |r| r.text("IndexName") == "lsi",
-        |up, r| Box::pin(up.change(r, |answer| drop_first(answer, "Items"))),
+    misreport("page-skips", Request::is_later_page, |answer| drop_first(answer, "Items")),
+    misreport("page-repeats", Request::is_later_page, |answer| repeat_first(answer, "Items")),
+    misreport("index-misses", |r| r.text("IndexName") == "lsi", |answer| drop_first(answer, "Items")),
+    misreport(
+        "entry-never-true",
+        |r| r.text("IndexName") == "gsi",
+        |answer| {
+            if let Some(entries) = list(answer, "Items") {
+                entries[0]["v"] = json!({"N": "-1"});
+            }
+        },
     ),
     lie("unprocessed-written", |r| r.is("BatchWriteItem"), |up, r| Box::pin(up.name_written(r))),
     lie(
@@ -79,23 +93,9 @@ static LIES: [Lie; 18] = [
             Box::pin(async move { up.ask(&r).await })
         },
     ),
-    lie(
-        "record-lost",
-        |r| r.is("GetRecords"),
-        |up, r| Box::pin(up.change(r, |answer| drop_first(answer, "Records"))),
-    ),
-    lie(
-        "record-twice",
-        |r| r.is("GetRecords"),
-        |up, r| {
-            Box::pin(up.change(r, |answer| {
-                if let Some(records) = answer["Records"].as_array_mut().filter(|records| !records.is_empty())
-                {
-                    records.insert(0, records[0].clone());
-                }
-            }))
-        },
-    ),
+    misreport("record-lost", |r| r.is("GetRecords"), |answer| drop_first(answer, "Records")),
+    misreport("record-twice", |r| r.is("GetRecords"), |answer| repeat_first(answer, "Records")),
+    misreport("records-swapped", |r| r.is("GetRecords"), swap_records),
     lie(
         "token-ignored",
         |r| r.is("TransactWriteItems"),
@@ -151,25 +151,23 @@ static LIES: [Lie; 18] = [
             Box::pin(async move { up.ask(&r).await })
         },
     ),
-    lie(
+    misreport(
         "used-token-taken",
-        |r| r.is("TransactWriteItems") && r.has_used_token(),
-        |up, r| {
-            Box::pin(async move {
-                let (status, answer) = up.ask(&r).await?;
-                let is_mismatch = answer["__type"].as_str().is_some_and(|name| name.contains("Mismatch"));
-                Ok(if is_mismatch { (200, json!({})) } else { (status, answer) })
-            })
+        |r| r.is("TransactWriteItems"),
+        |answer| {
+            if answer.1["__type"].as_str().is_some_and(|name| name.contains("Mismatch")) {
+                *answer = (200, json!({}));
+            }
         },
     ),
 ];
 
-const fn lie(
-    name: &'static str,
-    concerns: fn(&Request) -> bool,
-    tell: for<'a> fn(&'a Upstream, Request) -> BoxFuture<'a, anyhow::Result<Answer>>,
-) -> Lie {
-    Lie { name, concerns, tell }
+const fn lie(name: &'static str, concerns: fn(&Request) -> bool, tell: Instead) -> Lie {
+    Lie { name, concerns, how: How::Instead(tell) }
+}
+
+const fn misreport(name: &'static str, concerns: fn(&Request) -> bool, change: fn(&mut Answer)) -> Lie {
+    Lie { name, concerns, how: How::Afterwards(change) }
 }
 
 impl Request {
@@ -191,12 +189,8 @@ impl Request {
         writes.and_then(Value::as_array).map_or(&[], Vec::as_slice)
     }
 
-    /// Whether another transaction was sent with its token before.
-    fn has_used_token(&self) -> bool {
-        static SENT: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
-        let (token, items) = (self.text("ClientRequestToken"), self.body["TransactItems"].to_string());
-        let mut sent = SENT.lock().unwrap_or_else(PoisonError::into_inner);
-        !token.is_empty() && *sent.entry(token.to_owned()).or_insert_with(|| items.clone()) != items
+    fn is_later_page(&self) -> bool {
+        self.has("ExclusiveStartKey") && !self.has("IndexName")
     }
 
     /// The same request as another operation.
@@ -244,13 +238,13 @@ impl Upstream {
         Ok((status, old.map_or_else(|| json!({}), |item| json!({"Attributes": item}))))
     }
 
-    /// Does as it was asked, and changes a good answer.
-    async fn change(&self, request: Request, change: fn(&mut Value)) -> anyhow::Result<Answer> {
-        let (status, mut answer) = self.ask(&request).await?;
-        if status == 200 {
-            change(&mut answer);
-        }
-        Ok((status, answer))
+    /// Answers an append with the list that it would have made.
+    async fn pretend_to_append(&self, request: Request) -> anyhow::Result<Answer> {
+        let added = request.body["ExpressionAttributeValues"][":e"].clone();
+        let (status, old) = self.pretend(request).await?;
+        let parts = [&old["Attributes"]["l"], &added];
+        let elements: Vec<_> = parts.iter().filter_map(|list| list["L"].as_array()).flatten().collect();
+        Ok((status, json!({"Attributes": {"l": {"L": elements}}})))
     }
 
     /// Writes a batch, and names its last write as undone.
@@ -304,8 +298,29 @@ fn key_of(item: &Value) -> Value {
     Value::Object(parts.collect::<Map<_, _>>())
 }
 
-fn drop_first(answer: &mut Value, member: &str) {
-    if let Some(all) = answer[member].as_array_mut().filter(|all| !all.is_empty()) {
+/// A list in an answer, unless it is empty.
+fn list<'a>((_, body): &'a mut Answer, member: &str) -> Option<&'a mut Vec<Value>> {
+    body.get_mut(member)?.as_array_mut().filter(|all| !all.is_empty())
+}
+
+fn drop_first(answer: &mut Answer, member: &str) {
+    if let Some(all) = list(answer, member) {
         all.remove(0);
+    }
+}
+
+fn repeat_first(answer: &mut Answer, member: &str) {
+    if let Some(all) = list(answer, member) {
+        all.insert(0, all[0].clone());
+    }
+}
+
+/// Two records of one item change places.
+fn swap_records(answer: &mut Answer) {
+    let Some(all) = list(answer, "Records") else { return };
+    let key = |at: usize| &all[at]["dynamodb"]["Keys"];
+    let pair = (0..all.len()).find_map(|one| Some((one, (0..one).find(|other| key(*other) == key(one))?)));
+    if let Some((one, other)) = pair {
+        all.swap(one, other);
     }
 }

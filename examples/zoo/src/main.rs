@@ -5,7 +5,7 @@
 //! ```
 //!
 //! With it is measured what growler finds in a server that is not its own, and at which rate that ends
-//! (`examples/zoo/run.sh`). Each lie is one function from a request to an answer ([`lies`]). All else passes as it is. When it is
+//! (`examples/zoo/run.py`). Each lie is one function from a request to an answer ([`lies`]). All else passes as it is. When it is
 //! stopped (standard input ends), it tells how many requests it could have lied to, and to how many it did.
 
 #![expect(clippy::print_stdout, reason = "what it has to say goes there")]
@@ -23,7 +23,7 @@ use hyper::body::{Bytes, Incoming};
 use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
-use lies::{Lie, Request as Call, find};
+use lies::{How, Lie, Request as Call, find};
 use rand::RngExt;
 use serde_json::Value;
 use tokio::io::AsyncReadExt;
@@ -92,14 +92,24 @@ impl Zoo {
             headers: headers.collect(),
             body: serde_json::from_slice(&body.collect().await?.to_bytes())?,
         };
-        if let Some(lie) = self.lie.filter(|lie| (lie.concerns)(&call)) {
-            self.attempts.fetch_add(1, Ordering::Relaxed);
-            if rand::rng().random_range(0..self.one_in) == 0 {
-                self.lied.fetch_add(1, Ordering::Relaxed);
-                return (lie.tell)(&self.upstream, call).await;
+        match self.lie.filter(|lie| (lie.concerns)(&call)).map(|lie| &lie.how) {
+            Some(How::Instead(tell)) if self.lies_now() => tell(&self.upstream, call).await,
+            Some(How::Afterwards(change)) => {
+                let right = self.upstream.ask(&call).await?;
+                let mut wrong = right.clone();
+                change(&mut wrong);
+                Ok(if wrong != right && self.lies_now() { wrong } else { right })
             }
+            _ => self.upstream.ask(&call).await,
         }
-        self.upstream.ask(&call).await
+    }
+
+    /// Counts an attempt, and draws whether it is broken.
+    fn lies_now(&self) -> bool {
+        let lies = rand::rng().random_range(0..self.one_in) == 0;
+        self.attempts.fetch_add(1, Ordering::Relaxed);
+        self.lied.fetch_add(u64::from(lies), Ordering::Relaxed);
+        lies
     }
 
     async fn respond(&self, request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Infallible> {
@@ -111,7 +121,7 @@ impl Zoo {
     }
 }
 
-#[tokio::main]
+#[tokio::main(flavor = "current_thread")]
 async fn main() -> anyhow::Result<()> {
     let options = Options::parse();
     let _ = rustls::crypto::ring::default_provider().install_default();
@@ -145,6 +155,6 @@ async fn main() -> anyhow::Result<()> {
         _ = input.read_to_end(&mut rest) => {}
     }
     let [attempts, lied] = [&zoo.attempts, &zoo.lied].map(|count| count.load(Ordering::Relaxed));
-    println!("{attempts} attempts, {lied} broken");
+    println!("{}", serde_json::json!({"attempts": attempts, "broken": lied}));
     Ok(())
 }

@@ -8,6 +8,7 @@
 //! could stand anywhere ([`Unseen`]).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use growler_checker::history::{Event, EventType};
 use rand::{RngExt, SeedableRng};
@@ -15,7 +16,7 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 use super::kept::{Kept, LAST};
-use super::{AGAIN, AT_ONCE, LATER, OTHERWISE};
+use super::{AGAIN, AT_ONCE, LATER, OTHERWISE, PAUSE};
 use crate::generator::{FinalReads, Seen, invocation};
 use crate::workload::{Context, Generator, Invocation, Next, Shape};
 
@@ -59,6 +60,10 @@ pub(super) struct AppendGenerator {
     kept: Kept,
     /// Whether a single append also reads its list.
     reads_back: bool,
+    /// From when on another transaction may be sent again after a pause, and how long after that the next one: so at most half
+    /// of the clients wait. Left to chance nearly all would, and a fast server would hardly be asked.
+    pause_from: Duration,
+    between_pauses: Duration,
     final_reads: Option<FinalReads>,
 }
 
@@ -74,6 +79,8 @@ impl AppendGenerator {
             unseen: BTreeMap::new(),
             kept,
             reads_back,
+            pause_from: Duration::ZERO,
+            between_pauses: 2 * PAUSE / u32::try_from(shape.concurrency.max(1)).unwrap_or(u32::MAX),
             final_reads: None,
         }
     }
@@ -179,7 +186,7 @@ impl AppendGenerator {
         }
     }
 
-    fn transaction(&mut self) -> Invocation {
+    fn transaction(&mut self, now: Duration) -> Invocation {
         if self.rng.random_range(0..6) == 0 {
             return self.on_a_pair();
         }
@@ -201,8 +208,11 @@ impl AppendGenerator {
         let via = match self.rng.random_range(0..32) {
             0..4 => Some(AT_ONCE.into()),
             4..8 => Some(AGAIN.into()),
-            8 => Some(LATER.into()),
-            9 => {
+            8..10 if now >= self.pause_from => {
+                self.pause_from = now + self.between_pauses;
+                Some(LATER.into())
+            }
+            10..16 => {
                 // Lists that nobody else of this request appends to.
                 let place = self.rng.random_range(2 * PAIRS + HOT..self.lists.len());
                 if self.is_full(place) {
@@ -226,7 +236,7 @@ impl Generator for AppendGenerator {
     fn next(&mut self, context: &Context) -> Next {
         match &mut self.final_reads {
             Some(reads) => reads.next(context),
-            None => Next::Op(self.transaction()),
+            None => Next::Op(self.transaction(context.time)),
         }
     }
 
@@ -266,7 +276,6 @@ impl Generator for AppendGenerator {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
-    use std::time::Duration;
 
     use growler_checker::history::Process;
 
@@ -300,6 +309,13 @@ mod tests {
             resent.extend(op.via);
         }
         assert!(seen.len() > 2000 && resent.len() == 3);
+    }
+
+    #[test]
+    fn half_of_the_clients_never_pause_however_fast_the_server_is() {
+        let mut generator = AppendGenerator::new(&Shape { concurrency: 12, ..shape() }, Kept::Whole, true);
+        let within_a_pause = (0..30_000).map(|step| generator.transaction(PAUSE * step / 30_000));
+        assert_eq!(within_a_pause.filter(|op| op.via.as_deref() == Some(LATER)).count(), 6);
     }
 
     #[test]

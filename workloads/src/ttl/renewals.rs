@@ -15,8 +15,9 @@ use crate::expiry::EXPIRY;
 use crate::generator::{FinalReads, IDLE, invocation};
 use crate::workload::{Context, Generator, Invocation, Next, Shape};
 
-/// How often an item is made. A service that looks for what is over should not have too much to do.
-const EVERY: Duration = Duration::from_millis(20);
+/// How often an item is made: some thousand are renewed in a minute, and a service that looks for what is over has not too much
+/// to do.
+const EVERY: Duration = Duration::from_millis(10);
 
 /// When an item is renewed, in milliseconds after it was made. It has two or three seconds to live.
 const RENEWAL: std::ops::Range<u64> = 1_000..2_900;
