@@ -161,7 +161,7 @@ impl Tables {
         let (sender, receiver) = tokio::sync::oneshot::channel();
         let inner = self.inner.clone();
         self.inner.spawn.blocking(Box::new(move || {
-            let outcome = inner.save(&frozen.moment, replacement);
+            let outcome = inner.save(&frozen.moment, replacement.as_ref());
             drop((frozen, inner));
             // Nobody listens when the caller has given up; the work is done all the same.
             sender.send(outcome).ok();
@@ -188,11 +188,11 @@ impl Tables {
 }
 
 impl Inner {
-    fn save(&self, frozen: &Moment, replacement: Option<Replacement>) -> Result<(), EngineError> {
+    fn save(&self, frozen: &Moment, replacement: Option<&Replacement>) -> Result<(), EngineError> {
         let transaction = self.database.begin_write().map_err(refused)?;
         let mut file = FileTables::open(&transaction)?;
         frozen.save(&mut file)?;
-        if let Some((group, chunks)) = &replacement {
+        if let Some((group, chunks)) = replacement {
             snapshot::install(&mut file, *group, chunks)?;
         }
         drop(file);
@@ -203,8 +203,8 @@ impl Inner {
         let mut latest = self.latest.write();
         let latest = Arc::make_mut(&mut latest);
         if let Some((group, _)) = replacement {
-            latest.applied.remove(&group);
-            latest.applied.extend(saved.applied.remove_entry(&group));
+            latest.applied.remove(group);
+            latest.applied.extend(saved.applied.remove_entry(group));
         }
         latest.items.rebase(saved.items);
         latest.meta.rebase(saved.meta);

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use openraft::{Config, SnapshotPolicy};
 
+use super::types::NodeId;
 use super::wire::GroupId;
 use crate::bugs::{Bug, Bugs};
 
@@ -64,11 +65,13 @@ impl Timing {
 
     /// After loyalty ended a follower waits between 3/5 and 1 of an election timeout before it
     /// stands for election.
-    pub(super) fn config(&self, group: GroupId, options: &GroupOptions) -> Config {
+    pub(super) fn config(&self, group: GroupId, me: NodeId, options: &GroupOptions) -> Config {
         let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         // A node that lost what it had acknowledged breaks the protocol. Elsewhere that is a reason
         // to stop; with these bugs it is the point, and the others must live with it.
         let forgets = options.bugs.has(Bug::NoFsync) || options.bugs.has(Bug::NoReplay);
+        // Replicas that all save their tables at the same entry would all be slow at once.
+        let sooner = options.snapshot_entries / 32 * (me.saturating_sub(1) % 8);
         Config {
             cluster_name: format!("group {group}"),
             heartbeat_interval: millis(self.heartbeat),
@@ -78,7 +81,7 @@ impl Timing {
             enable_leader_restore: Some(false),
             enable_elect: false,
             max_payload_entries: 512,
-            snapshot_policy: SnapshotPolicy::LogsSinceLast(options.snapshot_entries),
+            snapshot_policy: SnapshotPolicy::LogsSinceLast(options.snapshot_entries - sooner),
             max_in_snapshot_log_to_keep: options.snapshot_entries / 2,
             replication_lag_threshold: options.snapshot_entries,
             purge_batch_size: 64,
@@ -96,7 +99,7 @@ pub struct GroupOptions {
     pub reads: Reads,
     /// The times of consensus.
     pub timing: Timing,
-    /// A snapshot is taken after this many entries; half as many stay in the log behind it.
+    /// A snapshot is taken after this many entries at most; half as many stay in the log behind it.
     pub snapshot_entries: u64,
     /// The planted bug, if any.
     pub bugs: Bugs,

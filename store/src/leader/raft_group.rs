@@ -98,7 +98,7 @@ impl RaftGroup {
         options: GroupOptions,
     ) -> io::Result<Self> {
         let clock = context.clock();
-        let config = options.timing.config(id, &options).validate().map_err(io::Error::other)?;
+        let config = options.timing.config(id, me, &options).validate().map_err(io::Error::other)?;
         let committed = log.read_committed().await?;
         let machine = Machine::new(state.clone(), options.bugs, committed);
         let raft = context

@@ -181,13 +181,16 @@ pub(super) const BUGS: &[BugInfo] = &[
         "an item's entries in local indexes are written with the next change of the table, not with the item",
         OF_INDEXES,
     ),
-    shown_by(
-        &["--workload", "index", "--faults", "kill"],
-        Bug::IndexForgetsOnFailover,
-        "index-forgets-on-failover",
-        "who comes to lead a partition feeds global indexes from then on: what his predecessor had not sent yet is lost",
-        OF_INDEXES,
-    ),
+    BugInfo {
+        quiet: INDEX_ALONE,
+        ..shown_by(
+            &["--workload", "index", "--faults", "kill"],
+            Bug::IndexForgetsOnFailover,
+            "index-forgets-on-failover",
+            "who comes to lead a partition feeds global indexes from then on: what his predecessor had not sent yet is lost",
+            OF_INDEXES,
+        )
+    },
     shown_by(
         INDEX_ALONE,
         Bug::IndexEntryStays,
