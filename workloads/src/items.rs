@@ -66,6 +66,8 @@ const LSI: &str = "lsi";
 const GSI: &str = "gsi";
 /// Through an index in which the item may just be moving: if it is not shown, that says nothing, unless nobody wrote it ([`moves`]).
 const IF_SHOWN: &str = "index-if-shown";
+/// The same of an item that no index should have any more.
+const IF_LEFT: &str = "index-if-left";
 /// A whole item, or none.
 const PUT: &str = "put";
 /// All attributes, each by itself.
@@ -212,6 +214,8 @@ impl Items {
         loop {
             match self.attempt(client, journal, op).await {
                 Ok(()) => return Ok(true),
+                // The batch was taken, and it is its right not to get to an item.
+                Err(failure) if failure.error == UNPROCESSED => return Ok(true),
                 Err(failure)
                     if is_refusal(&failure.error, &failure.message) && !patient.is_settling(&failure) =>
                 {
@@ -232,7 +236,7 @@ fn words(op: &Invocation) -> &'static str {
     match (op.f.as_str(), op.via.as_deref()) {
         ("read", Some(QUERY)) => "Query",
         ("read", Some(LSI)) => "Query of a local index",
-        ("read", Some(GSI | IF_SHOWN)) => "Query of a global index",
+        ("read", Some(GSI | IF_SHOWN | IF_LEFT)) => "Query of a global index",
         ("read", Some(SCAN)) => "Scan",
         ("read", Some(BATCH)) => "BatchGetItem",
         ("read", Some(TXN)) => "TransactGetItems",

@@ -30,6 +30,8 @@ pub(super) enum How {
     Instead(Instead),
     /// The right answer is changed. One that this leaves as it is, such as an empty page, was no attempt.
     Afterwards(fn(&mut Answer)),
+    /// Each element of this list in the right answer is an attempt, and is changed at its place.
+    Each(&'static str, fn(&mut Vec<Value>, usize)),
 }
 
 /// The lie of this name.
@@ -71,15 +73,11 @@ static LIES: &[Lie] = &[
     misreport("page-skips", Request::is_later_page, |answer| drop_first(answer, "Items")),
     misreport("page-repeats", Request::is_later_page, |answer| repeat_first(answer, "Items")),
     misreport("index-misses", |r| r.text("IndexName") == "lsi", |answer| drop_first(answer, "Items")),
-    misreport(
-        "entry-never-true",
-        |r| r.text("IndexName") == "gsi",
-        |answer| {
-            if let Some(entries) = list(answer, "Items") {
-                entries[0]["v"] = json!({"N": "-1"});
-            }
-        },
-    ),
+    Lie {
+        name: "entry-never-true",
+        concerns: |r| r.text("IndexName") == "gsi",
+        how: How::Each("Items", |all, at| all[at]["v"] = json!({"N": "-1"})),
+    },
     lie("unprocessed-written", |r| r.is("BatchWriteItem"), |up, r| Box::pin(up.name_written(r))),
     lie(
         "batch-drops-one",
@@ -93,9 +91,14 @@ static LIES: &[Lie] = &[
             Box::pin(async move { up.ask(&r).await })
         },
     ),
-    misreport("record-lost", |r| r.is("GetRecords"), |answer| drop_first(answer, "Records")),
-    misreport("record-twice", |r| r.is("GetRecords"), |answer| repeat_first(answer, "Records")),
-    misreport("records-swapped", |r| r.is("GetRecords"), swap_records),
+    of_records("record-lost", |all, at| drop(all.remove(at))),
+    of_records("record-twice", |all, at| all.insert(at, all[at].clone())),
+    of_records("records-swapped", |all, at| {
+        let is_of_the_item = |other: &Value| other["dynamodb"]["Keys"] == all[at]["dynamodb"]["Keys"];
+        if let Some(before) = all[..at].iter().rposition(is_of_the_item) {
+            all.swap(before, at);
+        }
+    }),
     lie(
         "token-ignored",
         |r| r.is("TransactWriteItems"),
@@ -168,6 +171,10 @@ const fn lie(name: &'static str, concerns: fn(&Request) -> bool, tell: Instead) 
 
 const fn misreport(name: &'static str, concerns: fn(&Request) -> bool, change: fn(&mut Answer)) -> Lie {
     Lie { name, concerns, how: How::Afterwards(change) }
+}
+
+const fn of_records(name: &'static str, change: fn(&mut Vec<Value>, usize)) -> Lie {
+    Lie { name, concerns: |r| r.is("GetRecords"), how: How::Each("Records", change) }
 }
 
 impl Request {
@@ -299,7 +306,7 @@ fn key_of(item: &Value) -> Value {
 }
 
 /// A list in an answer, unless it is empty.
-fn list<'a>((_, body): &'a mut Answer, member: &str) -> Option<&'a mut Vec<Value>> {
+pub(super) fn list<'a>((_, body): &'a mut Answer, member: &str) -> Option<&'a mut Vec<Value>> {
     body.get_mut(member)?.as_array_mut().filter(|all| !all.is_empty())
 }
 
@@ -312,15 +319,5 @@ fn drop_first(answer: &mut Answer, member: &str) {
 fn repeat_first(answer: &mut Answer, member: &str) {
     if let Some(all) = list(answer, member) {
         all.insert(0, all[0].clone());
-    }
-}
-
-/// Two records of one item change places.
-fn swap_records(answer: &mut Answer) {
-    let Some(all) = list(answer, "Records") else { return };
-    let key = |at: usize| &all[at]["dynamodb"]["Keys"];
-    let pair = (0..all.len()).find_map(|one| Some((one, (0..one).find(|other| key(*other) == key(one))?)));
-    if let Some((one, other)) = pair {
-        all.swap(one, other);
     }
 }

@@ -23,7 +23,7 @@ use hyper::body::{Bytes, Incoming};
 use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
-use lies::{How, Lie, Request as Call, find};
+use lies::{How, Lie, Request as Call, find, list};
 use rand::RngExt;
 use serde_json::Value;
 use tokio::io::AsyncReadExt;
@@ -99,6 +99,13 @@ impl Zoo {
                 let mut wrong = right.clone();
                 change(&mut wrong);
                 Ok(if wrong != right && self.lies_now() { wrong } else { right })
+            }
+            Some(How::Each(member, change)) => {
+                let mut answer = self.upstream.ask(&call).await?;
+                if let Some(all) = list(&mut answer, member) {
+                    (0..all.len()).rev().filter(|_| self.lies_now()).for_each(|at| change(all, at));
+                }
+                Ok(answer)
             }
             _ => self.upstream.ask(&call).await,
         }

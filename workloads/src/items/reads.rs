@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::added::ADDED;
 use super::contents::{self, PLACES};
-use super::{BATCH, GSI, IF_SHOWN, Items, LSI, QUERY, SCAN, Step, TXN, each, key_of, unprocessed};
+use super::{BATCH, GSI, IF_LEFT, IF_SHOWN, Items, LSI, QUERY, SCAN, Step, TXN, each, key_of, unprocessed};
 use crate::dynamodb::request::{
     BatchGetItem, GetItem, Keys, Query, Scan, TransactGetItem, TransactGetItems, TransactGetOutput,
 };
@@ -33,7 +33,7 @@ impl Items {
         match op.via.as_deref() {
             Some(QUERY | LSI) => self.in_pages(client, node, steps).await,
             Some(SCAN) => self.scan(client, node, steps).await,
-            Some(GSI | IF_SHOWN) => self.through_indexes(client, node, steps).await,
+            Some(GSI | IF_SHOWN | IF_LEFT) => self.through_indexes(client, node, steps).await,
             Some(BATCH) => self.batch(client, node, steps).await,
             Some(TXN) => self.at_one_moment(client, node, steps).await,
             _ => {
@@ -88,7 +88,7 @@ impl Items {
         if !is_added || one.with.len() + 1 < steps.len() {
             return one;
         }
-        further_behind(one, self.shown(steps, self.index(client, node, ADDED).await))
+        further_behind(steps, one, self.shown(steps, self.index(client, node, ADDED).await))
     }
 
     /// All items of an index, by Queries or by a Scan.
@@ -181,14 +181,17 @@ impl Items {
             if left.contains(&key) {
                 return unprocessed();
             }
-            let may_move = step.op.via.as_deref() == Some(IF_SHOWN);
+            let may_move = matches!(step.op.via.as_deref(), Some(IF_SHOWN | IF_LEFT));
             let place = self.place(step);
             match shown.get(&Some(key)).map(Vec::as_slice) {
                 None | Some([]) if may_move => Outcome::Fail(Failure::new(NOT_SHOWN, "")),
                 None | Some([]) => Outcome::Ok(Value::Null),
                 Some([item]) => Outcome::Ok(contents::shown(item, place)),
-                // It was met once before it moved, and once after.
-                Some([.., last]) if may_move => Outcome::Ok(contents::shown(last, place)),
+                // It was met once before it moved, and once after: what is torn counts, or else the older one.
+                Some(several) if may_move => {
+                    let values = several.iter().map(|item| contents::shown(item, place));
+                    Outcome::Ok(values.min_by_key(Value::as_i64).unwrap_or_default())
+                }
                 Some(several) => {
                     Outcome::Ok(several.iter().map(|item| contents::shown(item, place)).collect())
                 }
@@ -197,19 +200,27 @@ impl Items {
     }
 }
 
-/// Of each item, what the index shows that is further behind: values grow.
-fn further_behind(one: Completion, other: Completion) -> Completion {
+/// Of each item, what the index shows that is further behind.
+fn further_behind(steps: &[Step<'_>], mut one: Completion, mut other: Completion) -> Completion {
     if one.with.len() != other.with.len() {
         return if other.kind == EventType::Ok { one } else { other };
     }
-    let is_later = |one: &Completion, other: &Completion| match (one.kind, other.kind) {
-        (EventType::Ok, EventType::Ok) => one.value.as_i64() > other.value.as_i64(),
-        (kind, _) => kind == EventType::Ok,
-    };
-    let choose = |(one, other): (Completion, Completion)| if is_later(&one, &other) { other } else { one };
-    let (mut one, mut other) = (one, other);
+    let choose = |(step, (one, other)): (&Step<'_>, _)| worse(step.op.via.as_deref(), one, other);
     let with = std::mem::take(&mut one.with).into_iter().zip(std::mem::take(&mut other.with));
-    Completion { with: with.map(choose).collect(), ..choose((one, other)) }
+    Completion {
+        with: steps[1..].iter().zip(with).map(choose).collect(),
+        ..choose((&steps[0], (one, other)))
+    }
+}
+
+/// The worse of what two indexes show of an item, so that one which is right hides nothing of the other.
+fn worse(via: Option<&str>, one: Completion, other: Completion) -> Completion {
+    std::cmp::min_by_key(one, other, |shown| {
+        let is_whole = shown.value.is_null() || shown.value.is_i64();
+        let is_where_due = (shown.kind == EventType::Ok) != (via == Some(IF_LEFT));
+        // Values grow.
+        (is_whole, is_where_due, shown.value.as_i64())
+    })
 }
 
 /// The answers to parts of one question: the first that failed, or all items.
@@ -222,4 +233,29 @@ fn all_of(answers: Vec<Answer<Vec<Item>>>) -> Answer<Vec<Item>> {
         }
     }
     Answer { outcome: Outcome::Ok(all), partition: None, versioning: None }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::items::read;
+
+    #[test]
+    fn an_index_that_is_right_hides_nothing_of_one_that_is_wrong() {
+        let ended = |outcome| Answer { outcome, partition: None, versioning: None }.completion(&read(GSI));
+        let [old, new, torn] = [json!(3), json!(7), json!({"v": 3, "l": 7})].map(Outcome::Ok).map(ended);
+        let missing = ended(Outcome::Fail(Failure::new(NOT_SHOWN, "")));
+        let cases = [
+            (IF_SHOWN, &old, &new),
+            (IF_SHOWN, &missing, &new),
+            (IF_SHOWN, &torn, &missing),
+            (IF_LEFT, &old, &missing),
+        ];
+        for (via, wrong, right) in cases {
+            assert_eq!(&worse(Some(via), wrong.clone(), right.clone()), wrong);
+            assert_eq!(&worse(Some(via), right.clone(), wrong.clone()), wrong);
+        }
+    }
 }

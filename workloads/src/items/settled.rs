@@ -7,7 +7,7 @@ use growler_checker::history::{Event, EventType, Key, Process};
 use serde_json::Value;
 
 use super::contents::Place;
-use super::{GSI, IF_SHOWN, read};
+use super::{GSI, IF_LEFT, IF_SHOWN, read};
 use crate::generator::{CatchUp, IDLE, Turn, together};
 use crate::workload::{Context, Invocation, Next};
 
@@ -41,8 +41,11 @@ impl Settled {
     fn question(&self, is_last: bool) -> Invocation {
         let ask = |(item, value): (&Key, &Value)| {
             // What has no place in the index may be missing for ever.
-            let is_due = is_last && is_indexed(item, value);
-            let via = if is_due { GSI } else { IF_SHOWN };
+            let via = match (is_indexed(item, value), is_last) {
+                (true, true) => GSI,
+                (true, false) => IF_SHOWN,
+                (false, _) => IF_LEFT,
+            };
             let ask = Invocation { key: Some(item.clone()), via: Some(via.into()), ..read(GSI) };
             if is_last { Invocation { consistency: None, ..ask } } else { ask }
         };
@@ -114,7 +117,7 @@ mod tests {
         answer(&mut settled, [json!(6), Value::Null]);
         let Next::Op(judged) = settled.next(&at(15)) else { panic!("it is not judged") };
         assert_eq!((judged.consistency, judged.via.as_deref()), (None, Some(GSI)));
-        assert_eq!(judged.with[0].via.as_deref(), Some(IF_SHOWN));
+        assert_eq!(judged.with[0].via.as_deref(), Some(IF_LEFT));
         answer(&mut settled, [json!(7), Value::Null]);
         assert_eq!(settled.next(&at(16)), Next::Done);
     }

@@ -112,3 +112,17 @@ async fn a_server_that_refuses_to_delete_what_is_not_there_is_told_as_that() {
     assert!(said.contains("it refuses DeleteItem, where there is no item"), "{said}");
     assert!(said.contains("ItemNotFoundException: item not found"), "{said}");
 }
+
+#[tokio::test]
+async fn a_batch_that_does_not_get_to_its_item_is_offered_all_the_same() {
+    let right = dynamodb(Gaps::default());
+    let busy = move |seen: &Seen| match seen.operation.as_str() {
+        "BatchWriteItem" => Reply::json(200, &json!({"UnprocessedItems": seen.body["RequestItems"]})),
+        "BatchGetItem" => {
+            Reply::json(200, &json!({"Responses": {}, "UnprocessedKeys": seen.body["RequestItems"]}))
+        }
+        _ => right(seen),
+    };
+    let (.., found) = probe("batch", busy).await;
+    assert_eq!(found.unwrap(), Vec::<String>::new());
+}
