@@ -80,6 +80,9 @@ const OTHERWISE: &str = "used-token";
 /// How much later.
 const PAUSE: Duration = Duration::from_secs(3);
 
+/// How many nodes are tried then: where the leader has changed, one of them is likely to be down.
+const RESENDS: usize = 3;
+
 /// Asks for the list as it is after an append.
 const RETURNED: Option<&str> = Some("UPDATED_NEW");
 
@@ -252,12 +255,19 @@ impl Lists {
                 let (one, other) = futures_util::future::join(first, client.send(node + 1, &request)).await;
                 of_both(one, other)
             }
-            Some(how @ (AGAIN | LATER)) => {
-                let one = first.await;
-                if how == LATER {
-                    tokio::time::sleep(PAUSE).await;
+            Some(AGAIN) => of_both(first.await, client.send(node + 1, &request).await),
+            Some(LATER) => {
+                let mut answer = first.await;
+                tokio::time::sleep(PAUSE).await;
+                for other in 1..=RESENDS {
+                    let again = client.send(node + other, &request).await;
+                    let is_turned_away = matches!(again.outcome, Outcome::Fail(_));
+                    answer = of_both(answer, again);
+                    if !is_turned_away {
+                        break;
+                    }
                 }
-                of_both(one, client.send(node + 1, &request).await)
+                answer
             }
             _ => first.await,
         };

@@ -23,6 +23,7 @@ mod transactions;
 mod versions;
 mod writes;
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use async_trait::async_trait;
@@ -31,6 +32,7 @@ use growler_checker::history::{Consistency, Key};
 use growler_checker::promise::Terms;
 use growler_checker::verdict::Check;
 use serde_json::{Value, json};
+use tokio::sync::Mutex;
 
 use crate::dynamodb::outcome::is_refusal;
 use crate::dynamodb::{Answer, Client, Failure, Item, Outcome};
@@ -105,6 +107,8 @@ pub(crate) struct Items {
     /// Requests so far: pages of each have another size.
     requests: AtomicU32,
     added: Added,
+    /// What the table showed last of each item: where two indexes differ, it tells which one is behind.
+    last_read: Mutex<BTreeMap<Key, i64>>,
     moves: Moves,
 }
 
@@ -149,6 +153,7 @@ impl Items {
             table,
             requests: AtomicU32::new(0),
             added: Added::default(),
+            last_read: Mutex::default(),
             moves: Moves::default(),
         }
     }

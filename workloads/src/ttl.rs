@@ -47,6 +47,9 @@ pub(crate) static TTL: Description = Description {
 /// A write of an item that soon expires.
 const SOON: &str = "expires-soon";
 
+/// A write of an item that does not say when it expires.
+const LASTING: &str = "lasting";
+
 /// A write that gives an item more time.
 const RENEWED: &str = "renewed";
 
@@ -77,7 +80,8 @@ struct Register<'a> {
     #[serde(flatten)]
     key: ItemKey<'a>,
     v: Number,
-    e: Number,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    e: Option<Number>,
 }
 
 impl Expiring {
@@ -86,10 +90,11 @@ impl Expiring {
         Self { shape: shape.clone(), table, replaced: Replaced::default() }
     }
 
-    fn put<'a>(&'a self, partition: &'a str, value: i64) -> PutItem<'a, Register<'a>> {
+    fn put<'a>(&'a self, partition: &'a str, value: i64, via: &str) -> PutItem<'a, Register<'a>> {
+        let e = (via == SOON).then(|| in_seconds(SECONDS));
         PutItem {
             table_name: self.table.name(),
-            item: Register { key: self.table.only(partition), v: Number(value), e: in_seconds(SECONDS) },
+            item: Register { key: self.table.only(partition), v: Number(value), e },
             expressions: Expressions::default(),
             return_values: Some(ALL_OLD),
         }
@@ -115,7 +120,7 @@ impl Workload for Expiring {
         let patient = Patient::new(client, TTL.name);
         let time_to_live_specification = TimeToLive { attribute_name: EXPIRES, enabled: true };
         patient.ask(&UpdateTimeToLive { table_name: self.table.name(), time_to_live_specification }).await?;
-        patient.ask(&self.put("probe", 1)).await?;
+        patient.ask(&self.put("probe", 1, SOON)).await?;
         let began = patient.waited();
         while patient.ask(&self.get("probe")).await?.item.is_some() {
             if patient.waited() - began > LONGEST {
@@ -141,8 +146,8 @@ impl Workload for Expiring {
             return answer.map(|got| got.item.map_or(Value::Null, |item| item.recorded("v"))).completion(op);
         }
         let value = op.value.as_i64().unwrap_or_default();
-        let (sent, written) = if op.via.as_deref() == Some(SOON) {
-            (Sent::Put, client.send(node, &self.put(&partition, value)).await)
+        let (sent, written) = if let Some(via @ (SOON | LASTING)) = op.via.as_deref() {
+            (Sent::Put, client.send(node, &self.put(&partition, value, via)).await)
         } else {
             let is_renewal = op.via.as_deref() == Some(RENEWED);
             let values = [(":v", Number(value)), (":e", in_seconds(MONTH))];

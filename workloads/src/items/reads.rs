@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
-use growler_checker::history::EventType;
+use growler_checker::history::{EventType, Key};
 use serde_json::Value;
 
 use super::added::ADDED;
@@ -29,11 +29,24 @@ const SEGMENTS: u32 = 3;
 impl Items {
     /// Reads what the steps of one request are about.
     pub(super) async fn read(&self, client: &Client, node: usize, steps: &[Step<'_>]) -> Completion {
+        if matches!(steps[0].op.via.as_deref(), Some(GSI | IF_SHOWN | IF_LEFT)) {
+            return self.through_indexes(client, node, steps).await;
+        }
+        let read = self.strongly(client, node, steps).await;
+        if self.habits.is_indexed() {
+            let mut last_read = self.last_read.lock().await;
+            let all = steps.iter().zip(std::iter::once(&read).chain(&read.with));
+            let values = all.filter_map(|(step, read)| step.op.key.clone().zip(read.value.as_i64()));
+            last_read.extend(values);
+        }
+        read
+    }
+
+    async fn strongly(&self, client: &Client, node: usize, steps: &[Step<'_>]) -> Completion {
         let op = steps[0].op;
         match op.via.as_deref() {
             Some(QUERY | LSI) => self.in_pages(client, node, steps).await,
             Some(SCAN) => self.scan(client, node, steps).await,
-            Some(GSI | IF_SHOWN | IF_LEFT) => self.through_indexes(client, node, steps).await,
             Some(BATCH) => self.batch(client, node, steps).await,
             Some(TXN) => self.at_one_moment(client, node, steps).await,
             _ => {
@@ -88,7 +101,8 @@ impl Items {
         if !is_added || one.with.len() + 1 < steps.len() {
             return one;
         }
-        further_behind(steps, one, self.shown(steps, self.index(client, node, ADDED).await))
+        let other = self.shown(steps, self.index(client, node, ADDED).await);
+        further_behind(steps, &*self.last_read.lock().await, one, other)
     }
 
     /// All items of an index, by Queries or by a Scan.
@@ -201,11 +215,19 @@ impl Items {
 }
 
 /// Of each item, what the index shows that is further behind.
-fn further_behind(steps: &[Step<'_>], mut one: Completion, mut other: Completion) -> Completion {
+fn further_behind(
+    steps: &[Step<'_>],
+    table: &BTreeMap<Key, i64>,
+    mut one: Completion,
+    mut other: Completion,
+) -> Completion {
     if one.with.len() != other.with.len() {
         return if other.kind == EventType::Ok { one } else { other };
     }
-    let choose = |(step, (one, other)): (&Step<'_>, _)| worse(step.op.via.as_deref(), one, other);
+    let choose = |(step, (one, other)): (&Step<'_>, _)| {
+        let in_table = step.op.key.as_ref().and_then(|key| table.get(key)).copied();
+        worse(step.op.via.as_deref(), in_table, one, other)
+    };
     let with = std::mem::take(&mut one.with).into_iter().zip(std::mem::take(&mut other.with));
     Completion {
         with: steps[1..].iter().zip(with).map(choose).collect(),
@@ -214,12 +236,13 @@ fn further_behind(steps: &[Step<'_>], mut one: Completion, mut other: Completion
 }
 
 /// The worse of what two indexes show of an item, so that one which is right hides nothing of the other.
-fn worse(via: Option<&str>, one: Completion, other: Completion) -> Completion {
+fn worse(via: Option<&str>, in_table: Option<i64>, one: Completion, other: Completion) -> Completion {
     std::cmp::min_by_key(one, other, |shown| {
         let is_whole = shown.value.is_null() || shown.value.is_i64();
         let is_where_due = (shown.kind == EventType::Ok) != (via == Some(IF_LEFT));
-        // Values grow.
-        (is_whole, is_where_due, shown.value.as_i64())
+        // Values grow, but of two writes that race the lower one may be the last.
+        let value = shown.value.as_i64();
+        (is_whole, is_where_due, value.is_some() && value == in_table, value)
     })
 }
 
@@ -248,14 +271,16 @@ mod tests {
         let [old, new, torn] = [json!(3), json!(7), json!({"v": 3, "l": 7})].map(Outcome::Ok).map(ended);
         let missing = ended(Outcome::Fail(Failure::new(NOT_SHOWN, "")));
         let cases = [
-            (IF_SHOWN, &old, &new),
-            (IF_SHOWN, &missing, &new),
-            (IF_SHOWN, &torn, &missing),
-            (IF_LEFT, &old, &missing),
+            (IF_SHOWN, None, &old, &new),
+            (IF_SHOWN, None, &missing, &new),
+            (IF_SHOWN, None, &torn, &missing),
+            (IF_LEFT, Some(3), &old, &missing),
+            (GSI, Some(7), &old, &new),
+            (GSI, Some(3), &new, &old),
         ];
-        for (via, wrong, right) in cases {
-            assert_eq!(&worse(Some(via), wrong.clone(), right.clone()), wrong);
-            assert_eq!(&worse(Some(via), right.clone(), wrong.clone()), wrong);
+        for (via, in_table, wrong, right) in cases {
+            assert_eq!(&worse(Some(via), in_table, wrong.clone(), right.clone()), wrong);
+            assert_eq!(&worse(Some(via), in_table, right.clone(), wrong.clone()), wrong);
         }
     }
 }

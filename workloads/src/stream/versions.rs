@@ -1,5 +1,8 @@
 //! Which item is changed next, and when the stream is looked at. Items live shortly, so that their lists are short. In the end the
 //! consumer is asked for all of them, until it has what was acknowledged.
+//!
+//! Half of the changes are of items that all clients share, so that they race. The others are of the client's own item: only of
+//! changes that follow one another is it known in which order the stream has to tell them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,8 +24,9 @@ const LOOK: u32 = 40;
 /// The generator of `stream`.
 pub(super) struct VersionsGenerator {
     rng: ChaCha8Rng,
-    /// The items in use, each with the changes it had.
+    /// The items in use, each with the changes it had: the shared ones, and then one for each client.
     items: Vec<(usize, u32)>,
+    shared: usize,
     count: usize,
     written: i64,
     /// What was written last and acknowledged, and nobody has tried to remove, by item.
@@ -47,10 +51,12 @@ fn look(item: &str) -> Invocation {
 
 impl VersionsGenerator {
     pub(super) fn new(shape: &Shape) -> Self {
-        let count = shape.keys.max(2);
+        let shared = (shape.keys / 2).max(1);
+        let count = shared + shape.concurrency.max(1);
         Self {
             rng: ChaCha8Rng::seed_from_u64(shape.seed),
             items: (0..count).map(|item| (item, 0)).collect(),
+            shared,
             count,
             written: 0,
             latest: BTreeMap::new(),
@@ -61,8 +67,10 @@ impl VersionsGenerator {
         }
     }
 
-    fn operation(&mut self) -> Invocation {
-        let place = self.rng.random_range(0..self.items.len());
+    fn operation(&mut self, client: u64) -> Invocation {
+        let own =
+            self.shared + usize::try_from(client).unwrap_or_default() % (self.items.len() - self.shared);
+        let place = if self.rng.random() { own } else { self.rng.random_range(0..self.shared) };
         let (item, changes) = &mut self.items[place];
         let name = name(*item);
         if !self.is_looking && self.rng.random_ratio(1, LOOK) {
@@ -99,7 +107,7 @@ impl VersionsGenerator {
 impl Generator for VersionsGenerator {
     fn next(&mut self, context: &Context) -> Next {
         if !self.is_over {
-            return Next::Op(self.operation());
+            return Next::Op(self.operation(context.client));
         }
         match self.catch_up.turn(context) {
             Turn::Wait => Next::Wait(IDLE),
@@ -147,6 +155,17 @@ mod tests {
     use crate::registry::tests::shape;
 
     #[test]
+    fn half_of_the_changes_race_with_nobody() {
+        let mut generator = VersionsGenerator::new(&Shape { concurrency: 8, ..shape() });
+        let mut askers: BTreeMap<String, Vec<u64>> = BTreeMap::new();
+        for client in (0..8).cycle().take(4_000) {
+            askers.entry(generator.operation(client).value[0][1].to_string()).or_default().push(client);
+        }
+        let of_one = askers.values().filter(|all| all.iter().all(|client| *client == all[0]));
+        assert!((1_800..2_200).contains(&of_one.flatten().count()));
+    }
+
+    #[test]
     fn the_stream_is_judged_once_it_has_what_was_acknowledged() {
         let mut generator = VersionsGenerator::new(&shape());
         let at = |seconds| Context { time: Duration::from_secs(seconds), client: 0, nodes: 2 };
@@ -155,7 +174,7 @@ mod tests {
         generator.finish();
         for (second, has_it) in [(1, false), (2, true), (3, true)] {
             let Next::Op(op) = generator.next(&at(second)) else { panic!("nothing is asked") };
-            assert_eq!((op.with.len(), op.consistency.is_none()), (3, second == 3));
+            assert_eq!((op.with.len(), op.consistency.is_none()), (generator.count - 1, second == 3));
             generator.update(&event(EventType::Invoke, op.value));
             let shown = if has_it { json!([7]) } else { json!([]) };
             generator.update(&event(EventType::Ok, json!([["r", "s0", shown]])));

@@ -1,6 +1,9 @@
 //! Which item is made, renewed or looked at next, and when: each has an agenda of its own. It is looked at before its time can be over.
 //! Most are renewed, mostly shortly before they expire. Once that was acknowledged they are written some more times, without a word of
 //! when they expire: each of these writes would find that the item is gone. The others are looked at instead.
+//!
+//! Every other item is there for good before it gets its time. If that write is lost, the value of before shows; an item that is simply
+//! not there might have expired.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,7 +13,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
-use super::{NOT_BEFORE, RENEWED, SOON};
+use super::{LASTING, NOT_BEFORE, RENEWED, SOON};
 use crate::expiry::EXPIRY;
 use crate::generator::{FinalReads, IDLE, invocation};
 use crate::workload::{Context, Generator, Invocation, Next, Shape};
@@ -35,7 +38,7 @@ const AFTERWARDS: std::ops::Range<u64> = 2_500..5_000;
 const MORE: i64 = 4;
 
 /// Values of an item, at most.
-const VALUES: i64 = MORE + 3;
+const VALUES: i64 = MORE + 4;
 
 /// The generator of `ttl`.
 pub(super) struct RenewalGenerator {
@@ -44,7 +47,7 @@ pub(super) struct RenewalGenerator {
     not_before: Option<Duration>,
     /// Items so far.
     made: i64,
-    /// Those whose first write was acknowledged.
+    /// Those whose time was acknowledged.
     there: BTreeSet<i64>,
     next_one: Duration,
     /// What is to be done, by the time at which it is due.
@@ -55,6 +58,8 @@ pub(super) struct RenewalGenerator {
 
 #[derive(Debug, Clone, Copy)]
 enum Task {
+    /// It gets its time.
+    Limit(i64),
     /// It gets more time.
     Renew(i64),
     /// It gets the value of this number, and nothing else.
@@ -102,10 +107,19 @@ impl RenewalGenerator {
         }
     }
 
-    /// A new item, and all that will be done to it.
+    /// A new item.
     fn make(&mut self, now: Duration) -> Invocation {
         let item = self.made;
         self.made += 1;
+        if item % 2 == 0 {
+            return self.limit(item, now);
+        }
+        let write = invocation("write", value(item, MORE + 2).into());
+        Invocation { key: key(item), via: Some(LASTING.into()), ..write }
+    }
+
+    /// Gives an item its time, and plans all that will be done to it.
+    fn limit(&mut self, item: i64, now: Duration) -> Invocation {
         let around = if self.rng.random_ratio(1, 4) { LATE_RENEWAL } else { RENEWAL };
         let renewed = now + Duration::from_millis(self.rng.random_range(around));
         self.plan(now + EARLY, Task::Look(item));
@@ -127,6 +141,7 @@ impl RenewalGenerator {
         if let Some(first) = self.agenda.first_entry().filter(|task| task.key().0 <= now) {
             return Next::Op(match first.remove() {
                 Task::Look(item) => look(item),
+                Task::Limit(item) => self.limit(item, now),
                 Task::Renew(item) => {
                     let write = invocation("write", value(item, 1).into());
                     Invocation { key: key(item), via: Some(RENEWED.into()), ..write }
@@ -161,10 +176,11 @@ impl Generator for RenewalGenerator {
         }
         let item = event.value.as_i64().unwrap_or_default() / VALUES;
         match event.via.as_deref().filter(|_| event.kind == EventType::Ok) {
+            Some(LASTING) => self.plan(Duration::from_nanos(event.time), Task::Limit(item)),
             Some(SOON) => {
                 self.there.insert(item);
             }
-            // If its renewal may have failed, or its first write may still come, it may expire, whoever writes it.
+            // If its renewal may have failed, or its first time may still come, it may expire, whoever writes it.
             Some(RENEWED) if self.there.contains(&item) => {
                 self.afterwards(Duration::from_nanos(event.time), |nth| Task::Write(item, nth + 2));
             }
@@ -181,6 +197,8 @@ impl Generator for RenewalGenerator {
 
 #[cfg(test)]
 mod tests {
+    use growler_checker::history::Process;
+
     use super::*;
     use crate::registry::tests::shape;
 
@@ -194,11 +212,14 @@ mod tests {
             if op.via.as_deref() == Some(SOON) {
                 assert_eq!(op.with[0].value, json!([op.value, null]));
                 made.insert(op.key, time);
+            } else if op.via.as_deref() == Some(LASTING) {
+                let acknowledged = Event::new(Process::Client(0), EventType::Ok, "write", op.value);
+                generator.update(&Event { via: Some(LASTING.into()), ..acknowledged });
             } else if op.f == "write" && renewed.insert(op.key.clone()) {
                 let after = time - made[&op.key];
                 assert!(after.as_millis() >= 1_000 && after.as_millis() < 6_000, "{after:?}");
             }
         }
-        assert!(made.len() > 500 && renewed.len() > made.len() / 2, "{} of {}", renewed.len(), made.len());
+        assert!(made.len() > 1_500 && renewed.len() > made.len() / 2, "{} of {}", renewed.len(), made.len());
     }
 }
