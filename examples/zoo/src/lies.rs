@@ -81,11 +81,11 @@ static LIES: &[Lie] = &[
     lie("unprocessed-written", |r| r.is("BatchWriteItem"), |up, r| Box::pin(up.name_written(r))),
     lie(
         "batch-drops-one",
-        |r| r.is("BatchWriteItem"),
+        |r| r.batched().len() > 1,
         |up, mut r| {
             let tables = r.body["RequestItems"].as_object_mut();
             let writes = tables.and_then(|tables| tables.values_mut().next()).and_then(Value::as_array_mut);
-            if let Some(writes) = writes.filter(|writes| writes.len() > 1) {
+            if let Some(writes) = writes {
                 writes.pop();
             }
             Box::pin(async move { up.ask(&r).await })
@@ -193,6 +193,12 @@ impl Request {
     /// The writes of a transaction.
     fn writes(&self) -> &[Value] {
         let writes = self.body.get("TransactItems").filter(|_| self.is("TransactWriteItems"));
+        writes.and_then(Value::as_array).map_or(&[], Vec::as_slice)
+    }
+
+    /// The writes of a batch, to its first table.
+    fn batched(&self) -> &[Value] {
+        let writes = self.body["RequestItems"].as_object().and_then(|tables| tables.values().next());
         writes.and_then(Value::as_array).map_or(&[], Vec::as_slice)
     }
 
