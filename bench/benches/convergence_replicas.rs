@@ -14,8 +14,8 @@ use growler_checker::convergence::siblings::Siblings;
 use growler_checker::history::Rules;
 use growler_checker::history::{CausalContext, Event, EventType, Key, Name, Process};
 use growler_checker::verdict::Check;
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 const SEED: u64 = 1;

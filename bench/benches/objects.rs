@@ -6,8 +6,8 @@ use std::collections::BinaryHeap;
 use growler_bench::checks::{Bounds, Case, measure};
 use growler_checker::checks_for;
 use growler_checker::history::{Event, EventType, Key, Process};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 
 /// What is promised for a million operations.

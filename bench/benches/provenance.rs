@@ -7,8 +7,8 @@ use growler_bench::checks::{Bounds, Case, measure};
 use growler_bench::simulation_replicas::{Replicas, Versions};
 use growler_checker::history::{Event, EventType, Key, Process};
 use growler_checker::provenance::Provenance;
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 const SEED: u64 = 1;

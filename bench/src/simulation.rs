@@ -19,8 +19,8 @@ use std::collections::{BinaryHeap, HashMap};
 use growler_checker::history::Moment;
 use growler_checker::linearizability::{END, Job};
 use growler_checker::model::register::{ABSENT, Need, RegisterOp, Symbol};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 
 /// Mean time from a call to its answer, in ticks.
 const LATENCY_TICKS: f64 = 10_000.0;

@@ -4,8 +4,8 @@
 use std::collections::VecDeque;
 
 use growler_checker::history::{Event, EventType, Process};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 /// Keys in use at a time.

@@ -16,7 +16,7 @@ use std::process::ExitCode;
 
 use oracle::{larger, work};
 use rand::SeedableRng;
-use rand_chacha::ChaCha8Rng;
+use rand::rngs::ChaCha8Rng;
 
 fn main() -> ExitCode {
     let (mut histories, mut seed, mut threads) = (2_000, 1, 1);

@@ -60,7 +60,7 @@ impl<F: Clone + Send + Sync> Places<F> {
                 Validity::Valid => Err(why(&events)),
             }
         };
-        let sensitivity = Sensitivity { kinds: tallies(kinds, plan, outcome).collect() };
+        let sensitivity = Sensitivity { kinds: tallies(kinds, plan, outcome) };
         (!sensitivity.kinds.is_empty()).then_some(sensitivity)
     }
 }

@@ -12,8 +12,8 @@ use growler_checker::evidence::order::{OrderFault, explains};
 use growler_checker::history::{Event, EventType, History, HistoryBuilder, Key, by_key, pair};
 use growler_checker::linearizability::Linearizable;
 use growler_checker::verdict::{Budget, Check};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 use simulation::Simulation;
 

@@ -20,8 +20,8 @@ use growler_checker::history::{Event, EventType, HistoryBuilder, Names, Number, 
 use growler_checker::transactions::LEVELS;
 use growler_checker::verdict::{Budget, Validity};
 use oracle::{allows, transactions};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 /// How many histories of each model are compared; `ISOLATION_TIMES` of that when it is set.

@@ -13,7 +13,7 @@ use growler_checker::verdict::{Budget, Validity};
 use growler_checker::{checks_for, validate};
 use oracle::{linearizable, operations, random_history};
 use rand::SeedableRng;
-use rand_chacha::ChaCha8Rng;
+use rand::rngs::ChaCha8Rng;
 use serde_json::json;
 
 /// How many histories of each model are compared; `MODELS_TIMES` of that when it is set.

@@ -6,8 +6,8 @@ use growler_checker::history::{Event, EventType, HistoryBuilder, Process, pair};
 use growler_checker::invariants::bank::{Balances, Bank};
 use growler_checker::invariants::transfers::Transfers;
 use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 const NAMES: [&str; 3] = ["a", "b", "c"];

@@ -12,8 +12,8 @@ use growler_checker::history::{Event, EventType, History, HistoryBuilder, Proces
 use growler_checker::verdict::{Anomaly, Budget, CheckResult, Validity};
 use growler_checker::{anomaly, checks_for, infer_model, validate};
 use oracle::{is_right, random_history};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 const MODEL: &str = "unordered-queue";

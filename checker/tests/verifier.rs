@@ -16,8 +16,8 @@ use growler_checker::checks_for;
 use growler_checker::evidence::certificate::{CertificateFault, verify, verify_all};
 use growler_checker::history::{Event, EventType, HistoryBuilder};
 use growler_checker::verdict::{Anomaly, Budget, CheckResult};
+use rand::rngs::ChaCha8Rng;
 use rand::{Rng, RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use simulated::Simulated;
 

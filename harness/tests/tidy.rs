@@ -129,7 +129,7 @@ fn the_store_asks_its_world_and_nobody_else() {
         "TcpStream",
         "UdpSocket",
         "rand::random",
-        "rand::rng",
+        "rand::rng(",
     ];
     // What else stands outside, and why.
     let exceptions = BTreeSet::from([

@@ -8,8 +8,8 @@ pub mod recipes;
 mod schedule;
 
 use rand::RngExt;
+use rand::rngs::ChaCha8Rng;
 use rand::seq::SliceRandom;
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 use crate::cluster::NodeName;

@@ -116,7 +116,7 @@ pub(super) fn measure(
     let amid = kinds.iter().filter(|kind| kind.may_be_amid()).map(|&kind| (kind, true));
     let kinds = calm.chain(amid).enumerate().map(picked).collect();
     let outcome = |change: &Change| outcome(check, &subject, scope, change);
-    let sensitivity = Sensitivity { kinds: tallies(kinds, plan, outcome).collect() };
+    let sensitivity = Sensitivity { kinds: tallies(kinds, plan, outcome) };
     (!sensitivity.kinds.is_empty()).then_some(sensitivity)
 }
 

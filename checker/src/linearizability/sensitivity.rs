@@ -78,7 +78,7 @@ pub(super) fn measure(objects: &[Object<'_>], engine: Engine, plan: &Sensitivity
         kinds[pick.kind.number()].picked.push(pick);
     }
     let outcome = |pick: &Pick| subjects[pick.subject].outcome(*pick, &images, plan.seed);
-    Sensitivity { kinds: tallies(kinds.into(), plan, outcome).collect() }
+    Sensitivity { kinds: tallies(kinds.into(), plan, outcome) }
 }
 
 /// As many faults as the plan asks for, or as it affords.

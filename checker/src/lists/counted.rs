@@ -33,8 +33,8 @@ pub(crate) fn upto<T>(list: &[T], counter: u64, of: impl Fn(&T) -> u64) -> usize
 
 #[cfg(test)]
 mod tests {
+    use rand::rngs::ChaCha8Rng;
     use rand::{RngExt, SeedableRng};
-    use rand_chacha::ChaCha8Rng;
 
     use super::*;
 

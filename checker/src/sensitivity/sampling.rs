@@ -5,6 +5,7 @@
 //! the faults are tried in random order, the kinds in turn, so that those which were tried by then are a fair
 //! sample of each kind, and [`LEAST`] of each are tried in any case.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
 use super::{Dice, LEAST, Reason, SensitivityPlan, Tally};
@@ -22,25 +23,34 @@ pub(crate) fn tallies<T: Send + Sync>(
     mut kinds: Vec<Sampled<T>>,
     plan: &SensitivityPlan<'_>,
     outcome: impl Fn(&T) -> Result<(), &'static Reason> + Sync,
-) -> impl Iterator<Item = (String, Tally)> {
-    let mut tallies: Vec<Tally> =
-        kinds.iter().map(|kind| Tally { places: kind.places, ..Tally::default() }).collect();
-    let mut turns: Vec<(usize, usize)> = Vec::new();
+) -> BTreeMap<String, Tally> {
+    let mut tallies = Vec::new();
+    let mut turns = Vec::new();
     for (number, kind) in kinds.iter_mut().enumerate() {
+        tallies.push((kind.name.clone(), Tally { places: kind.places, ..Tally::default() }));
         Dice::new(plan.seed, SHUFFLES + number as u64).shuffle(&mut kind.picked);
         turns.extend((0..kind.picked.len()).map(|turn| (turn, number)));
     }
+    take_turns(tallies, turns, plan, &|turn, number| outcome(&kinds[number].picked[turn]))
+}
+
+/// Counts each turn in the tally of its kind. It knows nothing of the faults, so that it is built once and not for each check.
+fn take_turns(
+    mut tallies: Vec<(String, Tally)>,
+    mut turns: Vec<(usize, usize)>,
+    plan: &SensitivityPlan<'_>,
+    outcome: &(dyn Fn(usize, usize) -> Result<(), &'static Reason> + Sync),
+) -> BTreeMap<String, Tally> {
     turns.sort_unstable();
     let is_over = || plan.stop.is_some_and(|stop| stop.load(Ordering::Relaxed));
     let tried = in_parallel(turns.iter(), |&(turn, number)| {
         let goes_on = (turn as u64) < LEAST || !is_over();
-        goes_on.then(|| (number, outcome(&kinds[number].picked[turn])))
+        goes_on.then(|| (number, outcome(turn, number)))
     });
     for (number, outcome) in tried.into_iter().flatten() {
-        tallies[number].count(outcome);
+        tallies[number].1.count(outcome);
     }
-    let named = kinds.into_iter().map(|kind| kind.name).zip(tallies);
-    named.filter(|(_, tally)| tally.places > 0)
+    tallies.into_iter().filter(|(_, tally)| tally.places > 0).collect()
 }
 
 /// The streams of the shuffles, beyond those that pick places.
@@ -48,7 +58,6 @@ const SHUFFLES: u64 = 1 << 32;
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
     use std::sync::Mutex;
     use std::sync::atomic::AtomicBool;
 
@@ -67,8 +76,7 @@ mod tests {
     #[test]
     fn without_a_stop_everything_is_tried_once() {
         let plan = SensitivityPlan::new(1);
-        let measured: BTreeMap<_, _> =
-            tallies(vec![kind("a", 100), kind("b", 7), kind("none", 0)], &plan, even).collect();
+        let measured = tallies(vec![kind("a", 100), kind("b", 7), kind("none", 0)], &plan, even);
         assert_eq!(measured.len(), 2, "what has no place has no tally");
         assert_eq!((measured["a"].injected, measured["a"].refuted), (100, 50));
         assert_eq!((measured["b"].injected, measured["b"].refuted), (7, 4));
@@ -85,8 +93,7 @@ mod tests {
             stop.store(seen.len() >= 400, Ordering::Relaxed);
             even(fault)
         };
-        let measured: BTreeMap<_, _> =
-            tallies(vec![kind("a", 10_000), kind("b", 5_000)], &plan, until_enough).collect();
+        let measured = tallies(vec![kind("a", 10_000), kind("b", 5_000)], &plan, until_enough);
         for tally in measured.values() {
             assert!((190..=210).contains(&tally.injected), "{measured:?}");
             assert!((70..130).contains(&tally.refuted), "{measured:?}");
@@ -99,7 +106,7 @@ mod tests {
     fn a_few_of_each_kind_are_tried_in_any_case() {
         let stop = AtomicBool::new(true);
         let plan = SensitivityPlan { stop: Some(&stop), ..SensitivityPlan::new(1) };
-        let measured: BTreeMap<_, _> = tallies(vec![kind("a", 1_000), kind("b", 5)], &plan, even).collect();
+        let measured = tallies(vec![kind("a", 1_000), kind("b", 5)], &plan, even);
         assert_eq!((measured["a"].injected, measured["b"].injected), (LEAST, 5));
     }
 }

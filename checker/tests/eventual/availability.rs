@@ -6,8 +6,8 @@ use std::time::Duration;
 use growler_checker::convergence::availability::{Availability, Floor};
 use growler_checker::history::{Event, EventType, Process};
 use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 const NODES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];

@@ -9,8 +9,8 @@ use growler_checker::convergence::siblings::Siblings;
 use growler_checker::history::Rules;
 use growler_checker::history::{Event, Process};
 use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 
 use crate::reading::keys;
 use crate::rules::{self, Ending, ending};

@@ -7,8 +7,8 @@ use growler_checker::convergence::set_full::SetFull;
 use growler_checker::history::Rules;
 use growler_checker::history::{Event, EventType, HistoryBuilder, Process};
 use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
+use rand::rngs::ChaCha8Rng;
 use rand::{Rng, RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 use crate::reading::{Op, Out, keys};

@@ -4,7 +4,7 @@
 
 use growler_checker::history::{Event, EventType, Process};
 use rand::RngExt;
-use rand_chacha::ChaCha8Rng;
+use rand::rngs::ChaCha8Rng;
 use serde_json::{Value, json};
 
 use crate::state::{Clock, State, Version, join, merged, shown};

@@ -5,8 +5,8 @@ use growler_checker::history::{Event, HistoryBuilder};
 use growler_checker::transactions::Isolation;
 use growler_checker::transactions::online::Monitor;
 use growler_checker::verdict::{Anomaly, Budget, Validity};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::json;
 
 use super::{LEVELS, OF_REGISTERS, random_history, times};

@@ -10,7 +10,7 @@ use crate::oracle::profiles::Sorts;
 use crate::oracle::random::{self, Series};
 use growler_checker::verdict::Budget;
 use rand::SeedableRng;
-use rand_chacha::ChaCha8Rng;
+use rand::rngs::ChaCha8Rng;
 
 /// All that is compared, but the engines by themselves are asked about one way of weakening a history only.
 const QUICK: Thoroughness = Thoroughness { every_weakening: false, ..Thoroughness::FULL };

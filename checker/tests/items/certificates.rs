@@ -11,8 +11,8 @@ use growler_checker::history::Moment;
 use growler_checker::linearizability::{END, Job};
 use growler_checker::model::register::{Need, Register, RegisterOp};
 use growler_checker::verdict::Anomaly;
+use rand::rngs::ChaCha8Rng;
 use rand::{Rng, RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 
 fn anomaly(ops: &[u64]) -> Anomaly {
     Anomaly::claim("nonlinearizable", ops)

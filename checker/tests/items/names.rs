@@ -16,8 +16,8 @@ use crate::oracle::orders::{LATER, Meaning, Needs, as_recorded, meanings, ordera
 use crate::oracle::{profiles, random};
 use growler_checker::linearizability::Linearizable;
 use growler_checker::verdict::{Anomaly, Budget, Check};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 
 /// A history with a finding, and the certificate as bits.
 struct Found<'h> {

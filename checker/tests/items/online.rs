@@ -7,8 +7,8 @@ use growler_checker::history::{Event, EventType};
 use growler_checker::linearizability::Linearizable;
 use growler_checker::linearizability::online::Monitor;
 use growler_checker::verdict::{Budget, Check, Validity};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::json;
 
 /// The completion at which a prefix of the history stops being linearizable, by the check of whole histories.

@@ -4,8 +4,8 @@
 //! operations take effect long after theirs was, and some answers are lies: another value was seen, a
 //! condition that held did not, a write that happened failed.
 
+use rand::rngs::ChaCha8Rng;
 use rand::{Rng, RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 
 use super::compare::{Tally, Thoroughness};
 use super::history::{ABSENT, Answer, Call, NEVER, Op, Value};

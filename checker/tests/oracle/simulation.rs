@@ -1,8 +1,8 @@
 //! A simulated register store: larger histories, linearizable by construction.
 
 use growler_checker::history::{Event, EventType, Key, Number, Process};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 /// What is simulated. Shares are of operations.

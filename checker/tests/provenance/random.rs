@@ -2,8 +2,8 @@
 //! versions, so that everything meets everything.
 
 use growler_checker::history::{Consistency, Event, EventType, Number, Process, Timestamp};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 const CLIENTS: usize = 4;

@@ -5,8 +5,8 @@ use growler_checker::evidence::certificate::verify_all;
 use growler_checker::history::{Event, EventType, HistoryBuilder, Process};
 use growler_checker::promise::checks_for;
 use growler_checker::verdict::{Anomaly, Budget, Check, Validity};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 /// What the check of linearizability finds, with steps for a linear look and no search.

@@ -4,8 +4,8 @@
 //! object that fails answers from what it was some time ago, or forgets a change that it acknowledged.
 
 use growler_checker::history::{Event, EventType, Process};
+use rand::rngs::ChaCha8Rng;
 use rand::{Rng, RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 /// What is simulated. Shares are of operations.

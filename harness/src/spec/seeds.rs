@@ -3,8 +3,8 @@
 //! A stream is known by its name and nothing else, so that a new consumer of randomness never shifts what
 //! the others draw.
 
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 
 /// The root of all random choices of a run.
 #[derive(Debug, Clone, Copy)]

@@ -5,7 +5,7 @@
 //! seed.
 
 use rand::SeedableRng;
-use rand_chacha::ChaCha8Rng;
+use rand::rngs::ChaCha8Rng;
 use serde::Serialize;
 use serde_json::{Value, json};
 

@@ -4,9 +4,9 @@
 //! of it, or as much as was asked for, is spent in episodes; between two episodes nothing is in force for at
 //! least one least window, as far as the time allows. What happens in each is drawn by [`super::draw`].
 
+use rand::rngs::ChaCha8Rng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 
 use super::draw::Draw;
 use super::{PlanError, PlanRequest};

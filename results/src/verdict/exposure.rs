@@ -263,7 +263,7 @@ mod tests {
     #[test]
     fn counting_says_what_looking_at_every_pair_says() {
         for seed in 0..2_000 {
-            let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(seed);
+            let mut rng = rand::rngs::ChaCha8Rng::seed_from_u64(seed);
             let (mut open, mut events) = (vec![None; 4], Vec::new());
             for _ in 0..rng.random_range(2..40) {
                 let process = rng.random_range(0..open.len());

@@ -26,7 +26,7 @@ use std::time::Duration;
 use futures_util::future::{join_all, try_join_all};
 use parking_lot::Mutex;
 use rand::Rng as _;
-use rand_chacha::ChaCha8Rng;
+use rand::rngs::ChaCha8Rng;
 use tokio::sync::oneshot;
 
 use super::command::{Command, Reply};

@@ -18,8 +18,8 @@ use futures_util::future::BoxFuture;
 use openraft::AsyncRuntime;
 use openraft_rt_tokio::{TokioMpsc, TokioMutex, TokioOneshot, TokioRuntime, TokioWatch};
 use parking_lot::Mutex;
+use rand::rngs::ChaCha8Rng;
 use rand::{Rng, TryRng};
-use rand_chacha::ChaCha8Rng;
 
 use crate::world::{Clock, Mono, Spawn, World};
 

@@ -24,7 +24,7 @@ use foca::{
     Timer,
 };
 use parking_lot::{Mutex, RwLock};
-use rand_chacha::ChaCha8Rng;
+use rand::rngs::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
 
 use crate::world::World;

@@ -5,7 +5,7 @@
 //! and the stream's names.
 
 use rand::SeedableRng;
-use rand_chacha::ChaCha8Rng;
+use rand::rngs::ChaCha8Rng;
 
 /// The seed of a node's random streams.
 #[derive(Clone, Debug)]

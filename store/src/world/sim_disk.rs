@@ -11,8 +11,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 
 use super::disk::{Disk, DiskFile, DiskLock, OpenMode};
 use super::platter::Platter;

@@ -67,7 +67,7 @@ async fn write(
     let mut rng = Rng::new(number, "writers").stream("writes");
     for (count, node) in (1..).zip(nodes.iter().cycle()) {
         let key = format!("key{}", rng.random_range(0..9));
-        let value = |rng: &mut rand_chacha::ChaCha8Rng| ["", "a", "b", "c"][rng.random_range(0..4)];
+        let value = |rng: &mut rand::rngs::ChaCha8Rng| ["", "a", "b", "c"][rng.random_range(0..4)];
         let item = followed_item(&key, value(&mut rng), value(&mut rng), count);
         let (operation, body) = if rng.random_bool(0.2) {
             let key = json!({"k": {"S": key}, "n": {"S": key[key.len() - 1..]}});

@@ -18,8 +18,8 @@ use growler_store::engine::{
 };
 use growler_store::world::{Crash, InlineSpawn, Job, SimDisk, Spawn};
 use parking_lot::Mutex;
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 
 const TABLE: u64 = 9;
 

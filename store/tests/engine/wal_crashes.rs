@@ -15,8 +15,8 @@ use bytes::Bytes;
 use growler_store::engine::{EngineError, Flushed, GroupWal, Wal, WalOptions};
 use growler_store::world::{Crash, Disk, Job, OpenMode, SimDisk, Spawn, Task};
 use parking_lot::Mutex;
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 
 const GROUPS: [u32; 2] = [1, 7];
 

@@ -1,7 +1,7 @@
 //! Changes to bytes that a parser may not expect.
 
+use rand::rngs::ChaCha8Rng;
 use rand::{Rng, RngExt};
-use rand_chacha::ChaCha8Rng;
 
 /// The most times that a piece is repeated: deep enough to overflow any stack.
 const MOST_TIMES: usize = 20_000;

@@ -21,8 +21,8 @@ use growler_store::peer::{Identity, Lane, Link, Secret};
 use growler_store::quorum::version::{Actor, Clock, Dot, State, Version};
 use growler_store::quorum::wire::Request as ToQuorum;
 use growler_store::world::{HostClock, Rng, SimDisk, TokioNet, TokioSpawn, World};
+use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
-use rand_chacha::ChaCha8Rng;
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 

@@ -14,8 +14,8 @@ use growler_store::quorum::replica::{Decision, Limits, Replica};
 use growler_store::quorum::ring::Ring;
 use growler_store::quorum::version::{Actor, Context, Resolve, Rules, State, Write};
 use growler_store::world::{Crash, InlineSpawn, ManualClock, Mono, Rng, SimDisk, TokioNet, World};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 
 const TABLE: u64 = 77;
 const RULES: Rules = Rules { resolve: Resolve::Siblings, bugs: Bugs::NONE };

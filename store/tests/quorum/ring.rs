@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use growler_store::quorum::merkle::{FAN_OUT, LEAVES, Tree, leaf_of};
 use growler_store::quorum::ring::{Ring, partition_name};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 
 fn names(count: usize) -> Vec<String> {
     (1..=count).map(|n| format!("n{n}")).collect()

@@ -8,8 +8,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use growler_store::bugs::Bugs;
 use growler_store::item::{AttributeValue, Item};
 use growler_store::quorum::version::{Actor, BadContext, Context, Resolve, Rules, State, Write};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 
 const SIBLINGS: Rules = Rules { resolve: Resolve::Siblings, bugs: Bugs::NONE };
 const LWW: Rules = Rules { resolve: Resolve::Lww, bugs: Bugs::NONE };

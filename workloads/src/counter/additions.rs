@@ -2,8 +2,8 @@
 //! so many operations and is then replaced by another one; in the end all are read.
 
 use growler_checker::history::{Event, Key};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 
 use super::BY_SET;

@@ -54,7 +54,7 @@ impl Hops {
 mod tests {
     use super::*;
     use rand::SeedableRng;
-    use rand_chacha::ChaCha8Rng;
+    use rand::rngs::ChaCha8Rng;
     use std::time::Duration;
 
     fn nodes_of(client: u64, nodes: usize, hops: &mut Hops) -> Vec<usize> {

@@ -216,7 +216,7 @@ mod tests {
     use growler_checker::history::Process;
     use growler_checker::promise::Terms;
     use rand::SeedableRng;
-    use rand_chacha::ChaCha8Rng;
+    use rand::rngs::ChaCha8Rng;
     use serde_json::json;
     use std::time::Duration;
 

@@ -42,7 +42,7 @@ impl Sampler {
 mod tests {
     use super::*;
     use rand::SeedableRng;
-    use rand_chacha::ChaCha8Rng;
+    use rand::rngs::ChaCha8Rng;
 
     fn shares(popularity: Popularity) -> Vec<f64> {
         let (sampler, mut rng) = (Sampler::new(popularity, 4), ChaCha8Rng::seed_from_u64(1));

@@ -8,8 +8,8 @@
 //! again.
 
 use growler_checker::history::{Event, Key};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 use super::contents::Place;

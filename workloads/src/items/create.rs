@@ -2,8 +2,8 @@
 //! it, each in another way; what is there is read, removed, or written over.
 
 use growler_checker::history::{Event, Key};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 use super::{BATCH, GET, Offered, PUT, UPDATE, read, write};

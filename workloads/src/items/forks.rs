@@ -6,8 +6,8 @@
 
 use growler_checker::history::Event;
 use rand::SeedableRng;
+use rand::rngs::ChaCha8Rng;
 use rand::seq::SliceRandom;
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 use super::{PUT, TXN};

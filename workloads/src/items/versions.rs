@@ -4,8 +4,8 @@
 //! read at one moment, group by group.
 
 use growler_checker::history::{Event, EventType};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 use super::{BATCH, GET, Habits, Offered, PUT, QUERY, TXN};

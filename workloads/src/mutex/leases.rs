@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use growler_checker::history::{CONDITION_FAILED, Event, EventType, Key};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 
 use super::FOR_A_SECOND;

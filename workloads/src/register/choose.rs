@@ -14,8 +14,8 @@
 //! runs report is what this is tuned by.
 
 use growler_checker::history::{Event, EventType, Key};
+use rand::rngs::ChaCha8Rng;
 use rand::{Rng, RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 use crate::generator::{FinalReads, IDLE, KeyPool, KeyState, invocation};

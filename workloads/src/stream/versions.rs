@@ -7,8 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::history::{Consistency, Event, EventType};
+use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 use super::PUT;

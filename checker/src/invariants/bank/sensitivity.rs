@@ -80,7 +80,7 @@ pub(super) fn measure(bank: &Bank, history: &History<'_>, plan: &SensitivityPlan
     let subject = Subject::new(bank, history);
     let kinds = FaultKind::ALL.map(|kind| subject.picked(kind, plan));
     let outcome = |fault: &Fault| subject.outcome(*fault, plan.seed);
-    let sensitivity = Sensitivity { kinds: tallies(kinds.into(), plan, outcome).collect() };
+    let sensitivity = Sensitivity { kinds: tallies(kinds.into(), plan, outcome) };
     (!sensitivity.kinds.is_empty()).then_some(sensitivity)
 }
 

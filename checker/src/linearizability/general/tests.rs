@@ -139,7 +139,7 @@ fn replays<M: Model>(model: &M, jobs: &[Job<M::Op>], order: &[JobId]) -> bool {
 
 #[test]
 fn the_order_of_a_linearizable_problem_replays() {
-    let mut random = rand_chacha::ChaCha8Rng::seed_from_u64(1);
+    let mut random = rand::rngs::ChaCha8Rng::seed_from_u64(1);
     let mut found = 0;
     for _ in 0..20_000 {
         let values = random.random_range(2..5);
@@ -181,7 +181,7 @@ fn random_job(random: &mut impl Rng, values: u32) -> Job<RegisterOp> {
 
 #[test]
 fn however_narrow_the_first_walk_the_answer_is_the_same() {
-    let mut random = rand_chacha::ChaCha8Rng::seed_from_u64(2);
+    let mut random = rand::rngs::ChaCha8Rng::seed_from_u64(2);
     let (mut yes, mut no) = (0, 0);
     for _ in 0..5_000 {
         let values = random.random_range(2..4);
