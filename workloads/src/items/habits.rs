@@ -167,7 +167,7 @@ pub(crate) static RW_REGISTER: Habits = Habits {
 pub(crate) static LONG_FORK: Habits = Habits {
     description: Description {
         name: "long-fork",
-        about: "Items that are written once each, while everybody reads them all at one moment: all must see the same order",
+        about: "Items that are written once each, while everybody reads the newest at one moment: all must see the same order",
         needs: &["CreateTable", "DescribeTable", "DeleteTable", "PutItem", "TransactGetItems"],
         ..RW_REGISTER.description
     },

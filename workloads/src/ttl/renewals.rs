@@ -28,8 +28,8 @@ const RENEWAL: std::ops::Range<u64> = 1_000..2_900;
 /// The same for one item in four, of which some are gone by then.
 const LATE_RENEWAL: std::ops::Range<u64> = 1_000..5_500;
 
-/// When it is looked at for the first time: it cannot have expired yet.
-const EARLY: Duration = Duration::from_millis(600);
+/// When it is looked at while it cannot have expired yet: in time for a slow server, and as late as can be.
+const EARLY: [Duration; 2] = [Duration::from_millis(600), Duration::from_millis(920)];
 
 /// When after that it is looked at and written, in milliseconds. A renewal that was not heeded has shown by then.
 const AFTERWARDS: std::ops::Range<u64> = 2_500..5_000;
@@ -122,7 +122,9 @@ impl RenewalGenerator {
     fn limit(&mut self, item: i64, now: Duration) -> Invocation {
         let around = if self.rng.random_ratio(1, 4) { LATE_RENEWAL } else { RENEWAL };
         let renewed = now + Duration::from_millis(self.rng.random_range(around));
-        self.plan(now + EARLY, Task::Look(item));
+        for early in EARLY {
+            self.plan(now + early, Task::Look(item));
+        }
         if self.rng.random_ratio(4, 5) {
             self.plan(renewed, Task::Renew(item));
         } else {
