@@ -58,7 +58,7 @@ impl Machine {
 
     /// Applies a batch, then answers its writers.
     async fn apply_batch(&mut self, batch: Vec<EntryResponder<TypeConfig>>) -> io::Result<()> {
-        let items = &mut self.items;
+        let (items, tables) = (&mut self.items, self.position.tables.len());
         let replies = self
             .state
             .change(&mut self.position, |rows, position| {
@@ -70,6 +70,10 @@ impl Machine {
                 Ok(replies)
             })
             .await?;
+        if items.bugs.has(Bug::NoFsync) && self.position.tables.len() > tables {
+            // The bug is about items. Without a table nothing could be asked for any more.
+            self.state.checkpoint().await?;
+        }
         if std::mem::take(&mut items.has_news) {
             self.state.ring();
         }

@@ -275,7 +275,7 @@ pub(super) const BUGS: &[BugInfo] = &[
         about: "who comes to lead a partition does not know the tokens of transactions before his time: sent again, they take place again",
         stores: &["leader"],
         expect: &["duplicate-element"],
-        options: &["--workload", "list-append", "--faults", "kill"],
+        options: &["--workload", "list-append", "--faults", "restart"],
         quiet: LISTS_ALONE,
     },
     BugInfo {

@@ -137,7 +137,7 @@ pub(super) const BUGS: &[BugInfo] = &[
             "--workload",
             "session",
             "--faults",
-            "none",
+            "delay",
             "--set",
             "quorum=strict",
             "--set",

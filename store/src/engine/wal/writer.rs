@@ -153,15 +153,14 @@ impl Writer {
         }
         self.file.write_at(u64::from(self.length), &self.buffer)?;
         self.length = u32::try_from(end).map_err(|_| io::ErrorKind::FileTooLarge)?;
-        if heads.is_some() {
+        let rolled = heads.is_some();
+        if rolled {
             self.file.set_len(end as u64)?;
-            self.file.sync()?;
-            self.durable = self.length;
-        } else if sync && self.durable != self.length {
+        }
+        if rolled || (sync && self.durable != self.length) {
             self.file.sync()?;
             self.durable = self.length;
         }
-        let rolled = heads.is_some();
         if let Some(heads) = heads {
             self.begin_segment(&heads)?;
         }
