@@ -11,7 +11,8 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 rounds=${ROUNDS:-3} port=${PORT:-8100}
 # With the program's package, so that the store is built once, with the same libraries.
-cargo build --release --quiet --bins --example measure
+if [ -n "${GROWLER:-}" ]; then program=(); else program=(--bins); fi
+cargo build --release --quiet "${program[@]}" --example measure
 GROWLER=${GROWLER:-target/release/growler}
 started=()
 trap 'for one in "${started[@]}"; do kill "$one" 2>/dev/null || true; done; wait 2>/dev/null || true' EXIT
