@@ -80,10 +80,12 @@ impl Feeder {
     pub(super) async fn feed(&self, group: GroupId) {
         let member = self.router.member(group);
         let mut cursors = BTreeMap::new();
+        // Whether another node has been feeding.
+        let mut takes_over = false;
         loop {
             let mut wait = IDLE;
             if member.status().role == Role::Leader {
-                match self.feed_all(group, &mut cursors).await {
+                match self.feed_all(group, &mut cursors, std::mem::take(&mut takes_over)).await {
                     Ok(true) => continue,
                     Ok(false) => {}
                     Err(error) => {
@@ -92,6 +94,7 @@ impl Feeder {
                     }
                 }
             } else {
+                takes_over = member.state().tables().values().any(|entry| !entry.derived.feeds.is_empty());
                 cursors.clear();
                 self.lags.lock().retain(|(of, _), _| *of != group);
             }
@@ -108,6 +111,7 @@ impl Feeder {
         &self,
         group: GroupId,
         cursors: &mut BTreeMap<IndexId, Cursor>,
+        takes_over: bool,
     ) -> Result<bool, BackendError> {
         let tables = self.router.member(group).state().tables();
         let mut wanted = BTreeMap::new();
@@ -120,7 +124,7 @@ impl Feeder {
         cursors.retain(|index, _| wanted.contains_key(index));
         self.lags.lock().retain(|(of, index), _| *of != group || wanted.contains_key(index));
         for (id, (.., feed)) in &wanted {
-            cursors.entry(*id).or_insert_with(|| self.begin(group, *feed));
+            cursors.entry(*id).or_insert_with(|| self.begin(group, *feed, takes_over));
         }
         let steps = cursors.iter_mut().map(|(id, cursor)| {
             let (entry, index, _) = wanted[id];
@@ -133,9 +137,9 @@ impl Feeder {
         Ok(has_more)
     }
 
-    /// Where a leader begins that has just become one.
-    fn begin(&self, group: GroupId, mut feed: Feed) -> Cursor {
-        if self.bugs.has(Bug::IndexForgetsOnFailover) {
+    /// Where a leader begins with an index that is new, or that it takes over.
+    fn begin(&self, group: GroupId, mut feed: Feed, takes_over: bool) -> Cursor {
+        if takes_over && self.bugs.has(Bug::IndexForgetsOnFailover) {
             let last = self.router.member(group).status().last_log;
             feed.through = feed.through.max(place(last.unwrap_or(0), 0));
         }

@@ -40,6 +40,9 @@ use crate::world::{Mono, World};
 
 type Reply = Result<MutationReply, MutationRefused>;
 
+/// Planted bug `acknowledged-before-w`: how much later a write goes to the other owners.
+const WRITE_BEHIND: Duration = Duration::from_millis(50);
+
 /// Writes keys for clients, here or through another node.
 pub(super) struct Coordinator {
     world: World,
@@ -258,7 +261,10 @@ impl Delivery {
 
     /// Sees to it that an owner gets the state, now or by a hint.
     async fn to_owner(&self, owner: &str) {
-        let Coordinator { world, options, cluster, .. } = &*self.coordinator;
+        let Coordinator { world, options, cluster, replica, .. } = &*self.coordinator;
+        if replica.rules().bugs.has(Bug::AcknowledgedBeforeW) {
+            world.clock.sleep(WRITE_BEHIND).await;
+        }
         if !cluster.is_up(owner) {
             return self.stand_in(owner).await;
         }

@@ -137,7 +137,7 @@ pub(super) const BUGS: &[BugInfo] = &[
             "--workload",
             "session",
             "--faults",
-            "delay",
+            "none",
             "--set",
             "quorum=strict",
             "--set",
