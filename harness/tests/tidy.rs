@@ -34,7 +34,8 @@ fn pages() -> Vec<(PathBuf, String)> {
 fn collect(folder: &Path, extension: &str, found: &mut Vec<(PathBuf, String)>) {
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
-        let is_ours = |name: &str| !name.starts_with('.') && !["target", "runs"].contains(&name);
+        let is_ours =
+            |name: &str| !name.starts_with('.') && !["target", "runs", "node_modules"].contains(&name);
         if path.is_dir() {
             if path.file_name().is_some_and(|name| is_ours(&name.to_string_lossy())) {
                 collect(&path, extension, found);
