@@ -130,7 +130,7 @@ fn the_store_asks_its_world_and_nobody_else() {
         "TcpStream",
         "UdpSocket",
         "rand::random",
-        "rand::rng(",
+        "rand::rng",
     ];
     // What else stands outside, and why.
     let exceptions = BTreeSet::from([
@@ -150,6 +150,8 @@ fn the_store_asks_its_world_and_nobody_else() {
         .filter_map(|(path, text)| Some((path.strip_prefix("store/src").ok()?.to_str()?.to_owned(), text)));
     let store: Vec<_> = store.filter(|(path, _)| !path.starts_with("world")).collect();
     for (path, text) in &store {
+        // It has no randomness but its seed.
+        let text = text.replace("rand::rngs::ChaCha8Rng", "");
         let code = text.split("#[cfg(test)]\nmod tests").next().unwrap_or_default();
         let code: Vec<_> = code.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
         let used = past_the_world.iter().filter(|name| code.iter().any(|line| line.contains(**name)));

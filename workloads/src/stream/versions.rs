@@ -167,14 +167,14 @@ mod tests {
 
     #[test]
     fn the_stream_is_judged_once_it_has_what_was_acknowledged() {
-        let mut generator = VersionsGenerator::new(&shape());
+        let mut generator = VersionsGenerator::new(&Shape { concurrency: 2, ..shape() });
         let at = |seconds| Context { time: Duration::from_secs(seconds), client: 0, nodes: 2 };
         let event = |kind, value| Event::new(Process::Client(0), kind, "txn", value);
         generator.update(&event(EventType::Ok, json!([["append", "s0", 7]])));
         generator.finish();
         for (second, has_it) in [(1, false), (2, true), (3, true)] {
             let Next::Op(op) = generator.next(&at(second)) else { panic!("nothing is asked") };
-            assert_eq!((op.with.len(), op.consistency.is_none()), (generator.count - 1, second == 3));
+            assert_eq!((op.with.len(), op.consistency.is_none()), (3, second == 3));
             generator.update(&event(EventType::Invoke, op.value));
             let shown = if has_it { json!([7]) } else { json!([]) };
             generator.update(&event(EventType::Ok, json!([["r", "s0", shown]])));
