@@ -1,6 +1,6 @@
 //! Breaks each rule of the checker in turn, and sees whether the comparison with the oracle notices.
 //!
-//! `examples/mutations/run.sh`, or `cargo run -p growler-checker --example mutations`
+//! `tools/mutations/run.sh`, or `cargo run -p growler-checker --example mutations`
 //!
 //! A test that cannot fail is no test, and neither is a fuzzer that would pass a broken checker. So the
 //! checker is copied, one rule of it is broken as [`rules`] says, and `fuzz` and then `exhaustive` are run on

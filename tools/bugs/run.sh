@@ -2,7 +2,7 @@
 # Is every planted bug found, and only when it is there? Runs each bug of `growler list bugs` with its own
 # options, on every store that has it, and prints a detection table.
 #
-#   examples/bugs/run.sh [SEEDS] [BUG...]      seeds a bug (default 10), bugs (default: all)
+#   tools/bugs/run.sh [SEEDS] [BUG...]      seeds a bug (default 10), bugs (default: all)
 #
 # For each bug: how many seeds ended with exit code 1 and one of the anomalies that its entry names, the
 # largest certificate, and how many seeds passed with the same bug under its `quiet` options, where it must

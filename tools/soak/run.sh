@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The main job, seed after seed: every one must pass.
 #
-#   examples/soak/run.sh [SEEDS] [FIRST] [growler test options...]     seeds (default 20), the first (default 1)
+#   tools/soak/run.sh [SEEDS] [FIRST] [growler test options...]     seeds (default 20), the first (default 1)
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 seeds=${1:-20} first=${2:-1}

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Is it true what an audit found? Asks a server the same through boto3, with nothing of growler's in between.
 
-    examples/endpoints/confirm.py http://127.0.0.1:5000 [QUESTION …]
+    tools/endpoints/confirm.py http://127.0.0.1:5000 [QUESTION …]
 
 Each question has a table of its own, and counts answers that DynamoDB cannot give. Exits 1 if there are any. A race is lost by
 chance: none in one run refutes nothing. For servers on this machine: the credentials are made up.

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Runs two test suites for DynamoDB's API, which growler's authors did not write, against the bundled store.
 #
-#   examples/conformance/run.sh CONFORMANCE DYNALITE      the folders of your checkouts; `-` leaves one out
-#   GROWLER=path/to/growler examples/conformance/run.sh …   with a binary that is there, rather than building one
-#   ENDPOINT=http://127.0.0.1:8000 examples/conformance/run.sh …    against a server that is there
+#   tools/conformance/run.sh CONFORMANCE DYNALITE      the folders of your checkouts; `-` leaves one out
+#   GROWLER=path/to/growler tools/conformance/run.sh …   with a binary that is there, rather than building one
+#   ENDPOINT=http://127.0.0.1:8000 tools/conformance/run.sh …    against a server that is there
 #
 # README.md says where the suites come from. Nothing in them is changed but for node_modules, which is installed where it
 # is missing. Needs node with npm, and port 8000 (PORT=… for another one). Into target/conformance go the suites' own
@@ -14,7 +14,7 @@ set -euo pipefail
 checkout() { [ "$1" = - ] || (cd "$1" && pwd); }
 conformance=$(checkout "$1") dynalite=$(checkout "$2")
 cd "$(dirname "$0")/../.."
-here=$PWD/examples/conformance out=$PWD/target/conformance port=${PORT:-8000}
+here=$PWD/tools/conformance out=$PWD/target/conformance port=${PORT:-8000}
 mkdir -p "$out"
 rm -f "$out"/*.json
 

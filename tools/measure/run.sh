@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Measures what operations cost the bundled store, beside another server if you have one.
 #
-#   examples/measure/run.sh [NAME=COMMAND …]     `{port}` in a command stands for the port that the server is to take, e.g.
-#   examples/measure/run.sh 'dynoxide=dynoxide serve --port {port}'
+#   tools/measure/run.sh [NAME=COMMAND …]     `{port}` in a command stands for the port that the server is to take, e.g.
+#   tools/measure/run.sh 'dynoxide=dynoxide serve --port {port}'
 #
 # One node with its data in memory (/dev/shm) goes first, then three nodes on the disk that has TMPDIR. Prints two tables, in
 # Markdown: store/BENCHMARKS.md has those of ours. ROUNDS=5 for more than three rounds; GROWLER=… for a binary that is there.

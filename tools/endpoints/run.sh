@@ -2,8 +2,8 @@
 # Tests real DynamoDB-compatible servers that growler's authors did not write: dynalite (npm), moto (PyPI, plain
 # and behind TLS) and ministack (PyPI), all in memory, on loopback, started and stopped here.
 #
-#   examples/endpoints/run.sh [SECONDS] [SEED]      each test's length (default 10) and seed (default 1)
-#   GROWLER=path/to/growler examples/endpoints/run.sh     with a binary that is there, rather than building one
+#   tools/endpoints/run.sh [SECONDS] [SEED]      each test's length (default 10) and seed (default 1)
+#   GROWLER=path/to/growler tools/endpoints/run.sh     with a binary that is there, rather than building one
 #
 # It installs the servers from their registries into target/endpoints, and needs node with npm, python3 with
 # venv, openssl, and the ports 4566, 4567, 5000 and 5443. It prints one line a test: server, workload, verdict,

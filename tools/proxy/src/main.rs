@@ -5,7 +5,7 @@
 //! ```
 //!
 //! With it is measured what growler finds in a server that is not its own, and at which rate that ends
-//! (`examples/zoo/run.py`). Each lie is one function from a request to an answer ([`lies`]). All else passes as it is. When it is
+//! (`tools/proxy/run.py`). Each lie is one function from a request to an answer ([`lies`]). All else passes as it is. When it is
 //! stopped (standard input ends), it tells how many requests it could have lied to, and to how many it did.
 
 #![expect(clippy::print_stdout, reason = "what it has to say goes there")]

@@ -3,7 +3,7 @@
 # comparison with the oracle notices. Prints one line a rule: what caught it, or that nothing did;
 # exits 1 if any was not.
 #
-#   examples/mutations/run.sh [--histories N] [--only TEXT] [--file TEXT]
+#   tools/mutations/run.sh [--histories N] [--only TEXT] [--file TEXT]
 #
 # The rules are in rules.txt beside this script. It needs no network, and writes below target/ only.
 set -euo pipefail

@@ -2,7 +2,7 @@
 # What becomes of a run where few files may be open? Each must pass, or be refused with the numbers (exit code 4);
 # none may blame the store. Prints a table, and fails where a run did neither.
 #
-#   examples/descriptors/run.sh [OPTION...]      options of `growler test` beside these
+#   tools/descriptors/run.sh [OPTION...]      options of `growler test` beside these
 #
 # Environment: GROWLER, a binary to use (default: a debug build of this checkout); TIME, the length of each run
 # (default 8s); LIMITS and CLIENTS, what is tried (default "64 128 256 1024" and "10 100 500"); SEED (default 1).
