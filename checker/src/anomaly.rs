@@ -133,14 +133,33 @@ const fn kind(name: &'static str, parent: Option<&'static str>, about: &'static 
     AnomalyKind { name, about, parent }
 }
 
-/// A circle that closes only if transactions keep this order: the second to the fourth name of its family.
-const fn ordered(family: [&'static str; 4], order: usize) -> AnomalyKind {
-    let about = match order {
-        1 => "the same, if each client's own transactions keep their order",
-        2 => "the same, if transactions on one item keep their order in real time",
-        _ => "the same, if all transactions keep their order in real time",
+/// A dependency cycle: its family, and which order it needs to close. Each definition is complete in itself.
+#[rustfmt::skip]
+macro_rules! cycle {
+    (G0, $order:tt) => { cycle!(G0, $order, "dirty write", "of write-write dependencies") };
+    (G1C, $order:tt) => {
+        cycle!(G1C, $order, "circular information flow", "of write-read and write-write dependencies")
     };
-    kind(family[order], Some(family[0]), about)
+    (G_SINGLE, $order:tt) => {
+        cycle!(G_SINGLE, $order, "read skew", "with exactly one anti-dependency (a read that missed a write)")
+    };
+    (G_NONADJACENT, $order:tt) => {
+        cycle!(G_NONADJACENT, $order, "long fork", "with non-adjacent anti-dependencies (reads that missed a write)")
+    };
+    (G2_ITEM, $order:tt) => {
+        cycle!(G2_ITEM, $order, "write skew", "with adjacent anti-dependencies (reads that missed a write)")
+    };
+    ($family:ident, 0, $name:literal, $edges:literal) => {
+        kind($family[0], Some(NONSERIALIZABLE), concat!($name, ": transactions form a cycle ", $edges))
+    };
+    ($family:ident, $order:tt, $name:literal, $edges:literal) => {
+        kind($family[$order], Some($family[0]), concat!(
+            $name, " under ", cycle!($order), ": transactions form a cycle ", $edges, " once that order is included"
+        ))
+    };
+    (1) => { "each client's session order" };
+    (2) => { "real-time order on each item" };
+    (3) => { "real-time order" };
 }
 
 /// Every anomaly that a check may report, parents before their children.
@@ -150,235 +169,212 @@ pub fn catalogue() -> &'static [AnomalyKind] {
 }
 
 const CATALOGUE: &[AnomalyKind] = &[
-    kind(
-        NONLINEARIZABLE,
-        None,
-        "no order of the operations that respects real time explains what the clients were told",
-    ),
+    kind(NONLINEARIZABLE, None, "no sequential order consistent with real time explains the responses"),
     kind(
         STALE_READ,
         Some(NONLINEARIZABLE),
-        "an old value was seen although a newer one was in force before, and nothing shows that the newer one is \
-         lost: it was seen at that time or later, or this one look is the only one that is old",
+        "a read returned an overwritten value; the newer write is not known to be lost, because it was \
+         observed then or later, or because only this read missed it",
     ),
     kind(
         LOST_WRITE,
         Some(NONLINEARIZABLE),
-        "a write that was acknowledged or seen is gone for good: what was there before it was seen after it by at \
-         least two operations, or replaced by a later write, and its value never again; or the replicas came to \
-         agree without an acknowledged write that nothing had replaced",
+        "an acknowledged or observed write disappeared permanently: its value was never observed again, \
+         and the previous value was observed by at least two later operations or replaced by a later \
+         write; or the replicas converged without an acknowledged write that nothing had superseded",
     ),
     kind(
         LOST_UPDATE,
         Some(NONLINEARIZABLE),
-        "two operations replaced the same value or the same absence, or a condition held on a value that had been \
-         replaced before",
+        "two writes were based on the same state of an item: both replaced the same value or absence, or \
+         a condition succeeded on a value that was already overwritten",
     ),
     kind(
         STALE_IMAGE,
         Some(LOST_UPDATE),
-        "an unconditional write says that it replaced a value, or an absence, that had been replaced before, or a \
-         refused condition that it met one: either this image is of another moment than the write, or the write in \
-         between was lost",
+        "a write returned an outdated old image: an unconditional write or a failed condition reported a \
+         value or absence that was already overwritten, so either the image was not read atomically with \
+         the write, or the intervening write was lost",
     ),
     kind(
         PHANTOM_VALUE,
         Some(NONLINEARIZABLE),
-        "a value was seen that nobody ever wrote, or only a write that certainly failed and began later",
+        "a value was observed that was never written: no write of it exists, or only one that started \
+         later and definitely failed",
     ),
     kind(
         ABORTED_READ,
         Some(NONLINEARIZABLE),
-        "a value was seen whose only writes that had been invoked by then certainly failed",
+        "the value of a failed write was observed: every write of that value invoked by then definitely \
+         failed (G1a)",
     ),
     kind(
         FUTURE_READ,
         Some(NONLINEARIZABLE),
-        "a value was seen before any write of it was invoked; one was invoked later",
+        "a value was observed before the write of that value was invoked",
     ),
     kind(
         WRONG_VERSION,
         None,
-        "a value was shown beside a version that is not that of a write of it, or a version beside two values",
+        "a value was returned with the wrong version: no write of the value has that version, or one \
+         version was returned with two values",
     ),
     kind(
         RESURRECTED,
         Some(NONLINEARIZABLE),
-        "a deleted item came back for good: its value was seen after the delete by at least two operations, or \
-         replaced by a later write, and the absence never again; or an answer that knows of the delete shows what \
-         it had replaced",
+        "a deleted item reappeared permanently: after the delete it was never absent again, and its value \
+         was observed by at least two operations or replaced by a later write; or a response whose \
+         version includes the delete returned the deleted value",
     ),
     kind(
         DOUBLE_APPLY,
         Some(NONLINEARIZABLE),
-        "the value of one write, sent again or never answered, came back for good after it had been replaced, or \
-         was replaced twice",
+        "one write was applied twice: the value of a retried or indeterminate write reappeared \
+         permanently after it was overwritten, or was overwritten twice",
     ),
     kind(
         CONDITION_REFUSED,
         Some(NONLINEARIZABLE),
-        "a conditional write was refused although its condition held all the time",
+        "a write was rejected although its condition was true throughout",
     ),
     kind(
         CONDITION_ACCEPTED,
         Some(NONLINEARIZABLE),
-        "a conditional write was applied although its condition cannot have held: what it replaced did not satisfy it, \
-         or nobody had written by then what it asked for",
+        "a write was applied despite a false condition: the value it replaced did not satisfy the \
+         condition, or the required value had not been written yet",
     ),
     kind(
         DOUBLE_DEQUEUE,
         Some(NONLINEARIZABLE),
-        "an element came out of a queue more often than it had been put in by then",
+        "an element was dequeued more often than it had been enqueued",
     ),
     kind(
         LOST_ENQUEUE,
         Some(NONLINEARIZABLE),
-        "an element was put into a queue and acknowledged, nobody took it, and later the queue was found empty, by a \
-         dequeue or at the end of a drain",
+        "an acknowledged enqueue was lost: the element was never dequeued, and a later dequeue or drain \
+         found the queue empty",
     ),
     kind(
         FALSE_EMPTY,
         Some(NONLINEARIZABLE),
-        "a queue was found empty although at every moment of that something was in it, which was taken later",
+        "a non-empty queue was reported empty: at every moment of the operation it held an element that \
+         was dequeued later",
     ),
-    kind(
-        NOT_RECOVERED,
-        None,
-        "the system did not serve again within the recovery deadline after the faults were healed",
-    ),
-    kind(NODE_CRASHED, None, "a node died unasked, or cannot start from its own data"),
-    kind(WRONG_TOTAL, None, "the balances of one transactional read do not add up to the money there is"),
+    kind(NOT_RECOVERED, None, "the system missed the recovery deadline after the faults were healed"),
+    kind(NODE_CRASHED, None, "a node crashed, or could not restart from its own data"),
+    kind(WRONG_TOTAL, None, "the balances in one transactional read do not sum to the initial total"),
     kind(
         MONEY_CREATED,
         Some(WRONG_TOTAL),
-        "after the last transfer, all transactional reads show the same total, and it is too great",
+        "the total balance grew permanently: after the last transfer, all transactional reads return the \
+         same total, and it is too high",
     ),
     kind(
         MONEY_LOST,
         Some(WRONG_TOTAL),
-        "after the last transfer, all transactional reads show the same total, and it is too small",
+        "the total balance shrank permanently: after the last transfer, all transactional reads return \
+         the same total, and it is too low",
     ),
     kind(
         TORN_READ,
         Some(WRONG_TOTAL),
-        "a transactional read shows one half of a concurrent transfer and not the other; later ones are right",
+        "a transactional read observed half of a concurrent transfer; later reads return the correct total",
     ),
-    kind(NEGATIVE_VALUE, None, "an account went below zero although transfers are conditional"),
-    kind(UNEXPECTED_KEY, None, "an account was read that does not exist"),
-    kind(NIL_BALANCE, None, "an account that exists was read without a balance"),
+    kind(NEGATIVE_VALUE, None, "a balance became negative although transfers are conditional"),
+    kind(UNEXPECTED_KEY, None, "a read returned an account that does not exist"),
+    kind(NIL_BALANCE, None, "a read returned an existing account without a balance"),
     kind(
         DIVERGED,
         None,
-        "replicas hold different versions of a key although the faults are healed and the writes have stopped",
+        "replicas did not converge: they hold different versions of a key after the faults were healed \
+         and writes stopped",
     ),
-    kind(LOST_ELEMENT, None, "an element was known to be in a set, and the last reads do not have it"),
-    kind(UNEXPECTED_ELEMENT, None, "an element was read that nobody had tried to add, or not successfully"),
-    kind(DUPLICATE_ELEMENT, None, "an element was more than once in one read of a set"),
-    kind(
-        STALE_ELEMENT,
-        None,
-        "a read that began after an element was known to be in the set did not have it",
-    ),
+    kind(LOST_ELEMENT, None, "an element known to be in a set is missing from the final reads"),
+    kind(UNEXPECTED_ELEMENT, None, "a read returned an element that was never added, or whose add failed"),
+    kind(DUPLICATE_ELEMENT, None, "one read of a set or list returned an element more than once"),
+    kind(STALE_ELEMENT, None, "a read missed an element known to be in the set before it started"),
     kind(
         LOST_AGAINST_LWW,
         None,
-        "an acknowledged write is gone although its timestamp is higher than that of what was kept",
+        "last-writer-wins kept the older write: an acknowledged write was lost although its timestamp is \
+         higher than that of the surviving write",
     ),
-    kind(SIBLING_LOST, None, "a write is gone that no write had replaced, and no sibling shows it"),
     kind(
-        FALSE_CONFLICT,
+        SIBLING_LOST,
         None,
-        "two versions were shown as siblings although the writer of one had replaced the other",
+        "a concurrent write was dropped: no write superseded it, and it is not among the siblings",
     ),
-    kind(UNRESOLVED_SIBLINGS, None, "siblings that a write had reconciled are still there in the end"),
-    kind(UNAVAILABLE, None, "less was served on a side of a partition than was promised"),
-    kind(SESSION_VIOLATED, None, "a client was shown the past of what it had written or seen"),
+    kind(FALSE_CONFLICT, None, "two versions were returned as siblings although one superseded the other"),
+    kind(UNRESOLVED_SIBLINGS, None, "siblings that a write had reconciled remain at the end of the run"),
+    kind(UNAVAILABLE, None, "one side of a partition served fewer requests than required"),
+    kind(SESSION_VIOLATED, None, "a client observed a state older than one it had written or read"),
     kind(
         READ_YOUR_WRITES_VIOLATED,
         Some(SESSION_VIOLATED),
-        "a client read an item and did not see a write of its own that had been acknowledged before",
+        "a read missed an earlier acknowledged write by the same client",
     ),
     kind(
         MONOTONIC_READS_VIOLATED,
         Some(SESSION_VIOLATED),
-        "a client read an item and did not see what an earlier read of its own had shown",
+        "a read missed a write that the same client had already read",
     ),
     kind(
         MONOTONIC_WRITES_VIOLATED,
         Some(SESSION_VIOLATED),
-        "a client's later write was ordered before an earlier one, or was seen without it",
+        "one client's writes were reordered: a later write was ordered before an earlier one, or was \
+         observed without it",
     ),
     kind(
         WRITES_FOLLOW_READS_VIOLATED,
         Some(SESSION_VIOLATED),
-        "a client's write was ordered before what the client had read, or was seen without it",
+        "a write overtook what its client had read: it was ordered before a write that the client had \
+         already read, or was observed without it",
     ),
     kind(
         CAUSALITY_VIOLATED,
         None,
-        "an effect was seen without its cause: an operation misses a write that led to it, through whatever clients and items, or a value was seen that nobody had written",
+        "an effect was observed without its cause: an operation missed a write that causally precedes it, \
+         through any clients and items, or observed a value that was never written",
     ),
-    kind(TOO_STALE, None, "a read was further behind in time than the bound allows"),
-    kind(NONSERIALIZABLE, None, "no order of the transactions explains what they were told"),
-    kind(
-        G0[0],
-        Some(NONSERIALIZABLE),
-        "dirty write: transactions wrote to the same objects, each before the other",
-    ),
-    ordered(G0, 1),
-    ordered(G0, 2),
-    ordered(G0, 3),
-    kind(
-        G1C[0],
-        Some(NONSERIALIZABLE),
-        "circular information flow: transactions read what others wrote, and came before these",
-    ),
-    ordered(G1C, 1),
-    ordered(G1C, 2),
-    ordered(G1C, 3),
+    kind(TOO_STALE, None, "a read was staler than the configured bound"),
+    kind(NONSERIALIZABLE, None, "no serial order of the transactions explains their results"),
+    cycle!(G0, 0),
+    cycle!(G0, 1),
+    cycle!(G0, 2),
+    cycle!(G0, 3),
+    cycle!(G1C, 0),
+    cycle!(G1C, 1),
+    cycle!(G1C, 2),
+    cycle!(G1C, 3),
     kind(
         FRACTURED_READ,
         Some(NONSERIALIZABLE),
-        "a transaction saw one part of what another wrote, and missed another part",
+        "a transaction observed only some of another transaction's writes",
     ),
-    kind(
-        G_SINGLE[0],
-        Some(NONSERIALIZABLE),
-        "read skew: a transaction missed what another wrote, and yet saw something that came after it",
-    ),
-    ordered(G_SINGLE, 1),
-    ordered(G_SINGLE, 2),
-    ordered(G_SINGLE, 3),
-    kind(
-        G_NONADJACENT[0],
-        Some(NONSERIALIZABLE),
-        "long fork: transactions saw the same writes in different orders",
-    ),
-    ordered(G_NONADJACENT, 1),
-    ordered(G_NONADJACENT, 2),
-    ordered(G_NONADJACENT, 3),
-    kind(
-        G2_ITEM[0],
-        Some(NONSERIALIZABLE),
-        "write skew: transactions each missed what the next one wrote, in a circle",
-    ),
-    ordered(G2_ITEM, 1),
-    ordered(G2_ITEM, 2),
-    ordered(G2_ITEM, 3),
+    cycle!(G_SINGLE, 0),
+    cycle!(G_SINGLE, 1),
+    cycle!(G_SINGLE, 2),
+    cycle!(G_SINGLE, 3),
+    cycle!(G_NONADJACENT, 0),
+    cycle!(G_NONADJACENT, 1),
+    cycle!(G_NONADJACENT, 2),
+    cycle!(G_NONADJACENT, 3),
+    cycle!(G2_ITEM, 0),
+    cycle!(G2_ITEM, 1),
+    cycle!(G2_ITEM, 2),
+    cycle!(G2_ITEM, 3),
     kind(
         INTERMEDIATE_READ,
         Some(NONSERIALIZABLE),
-        "a transaction saw what another wrote and replaced, or added to, before it ended (G1b)",
+        "a transaction read another's intermediate state: a value that the writer overwrote or appended \
+         to before it committed (G1b)",
     ),
-    kind(
-        INTERNAL,
-        Some(NONSERIALIZABLE),
-        "a transaction read an object without what it had written there itself",
-    ),
+    kind(INTERNAL, Some(NONSERIALIZABLE), "a transaction's read missed its own earlier write"),
     kind(
         INCOMPATIBLE_ORDER,
         Some(NONSERIALIZABLE),
-        "a list was read with its elements in two different orders, or with a transaction's own in the wrong one",
+        "reads disagree on the order of a list: two reads returned its elements in different orders, or \
+         one transaction's appends were out of order",
     ),
 ];
 
