@@ -32,6 +32,8 @@ pub(super) enum How {
     Afterwards(fn(&mut Answer)),
     /// Each element of this list in the right answer is an attempt, and is changed at its place.
     Each(&'static str, fn(&mut Vec<Value>, usize)),
+    /// The server lacks a feature: every such request is rejected, whatever the rate.
+    Reject,
 }
 
 /// The lie of this name.
@@ -60,6 +62,28 @@ static LIES: &[Lie] = &[
         |up, mut r| {
             r.drop_condition();
             Box::pin(async move { up.ask(&r).await })
+        },
+    ),
+    // The placeholders stay, so the server rejects the conditions that have any and ignores the others.
+    lie(
+        "condition-stripped",
+        |r| r.has("ConditionExpression"),
+        |up, mut r| {
+            r.remove("ConditionExpression");
+            Box::pin(async move { up.ask(&r).await })
+        },
+    ),
+    lie(
+        "put-returns-new",
+        |r| r.is("PutItem") && r.text("ReturnValues") == "ALL_OLD",
+        |up, r| {
+            Box::pin(async move {
+                let (status, mut body) = up.ask(&r).await?;
+                if status == 200 {
+                    body["Attributes"] = r.body["Item"].clone();
+                }
+                Ok((status, body))
+            })
         },
     ),
     lie(
@@ -163,7 +187,14 @@ static LIES: &[Lie] = &[
             }
         },
     ),
+    reject("no-local-indexes", |r| r.has("LocalSecondaryIndexes")),
+    reject("no-index-scan", |r| r.is("Scan") && r.has("IndexName")),
+    reject("no-failure-values", |r| r.body.to_string().contains("\"ReturnValuesOnConditionCheckFailure\"")),
 ];
+
+const fn reject(name: &'static str, concerns: fn(&Request) -> bool) -> Lie {
+    Lie { name, concerns, how: How::Reject }
+}
 
 const fn lie(name: &'static str, concerns: fn(&Request) -> bool, tell: Instead) -> Lie {
     Lie { name, concerns, how: How::Instead(tell) }
@@ -211,10 +242,14 @@ impl Request {
         Self { operation: operation.to_owned(), body, ..self.clone() }
     }
 
-    fn drop_condition(&mut self) {
+    fn remove(&mut self, member: &str) {
         if let Some(body) = self.body.as_object_mut() {
-            body.remove("ConditionExpression");
+            body.remove(member);
         }
+    }
+
+    fn drop_condition(&mut self) {
+        self.remove("ConditionExpression");
         self.drop_unused();
     }
 
@@ -319,11 +354,22 @@ pub(super) fn list<'a>((_, body): &'a mut Answer, member: &str) -> Option<&'a mu
 fn drop_first(answer: &mut Answer, member: &str) {
     if let Some(all) = list(answer, member) {
         all.remove(0);
+        adjust_counts(answer, -1);
     }
 }
 
 fn repeat_first(answer: &mut Answer, member: &str) {
     if let Some(all) = list(answer, member) {
         all.insert(0, all[0].clone());
+        adjust_counts(answer, 1);
+    }
+}
+
+/// Keeps the counts of a page consistent with its items, so that only the items are wrong.
+fn adjust_counts((_, body): &mut Answer, by: i64) {
+    for member in ["Count", "ScannedCount"] {
+        if let Some(count) = body[member].as_i64() {
+            body[member] = Value::from(count + by);
+        }
     }
 }

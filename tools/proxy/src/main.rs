@@ -1,4 +1,4 @@
-//! A zoo of broken databases: a proxy before a correct one, which breaks one promise now and then.
+//! A fault-injecting proxy: in front of a correct server, it breaks one guarantee or rejects one request shape.
 //!
 //! ```text
 //! cargo run --release -p growler-zoo -- --upstream http://127.0.0.1:8000 --port 9000 --breaks lost-add --one-in 1000
@@ -106,6 +106,12 @@ impl Zoo {
                     (0..all.len()).rev().filter(|_| self.lies_now()).for_each(|at| change(all, at));
                 }
                 Ok(answer)
+            }
+            Some(How::Reject) => {
+                self.attempts.fetch_add(1, Ordering::Relaxed);
+                let error = "com.amazon.coral.validate#ValidationException";
+                let message = format!("a parameter of this {operation} request is not supported");
+                Ok((400, serde_json::json!({"__type": error, "message": message})))
             }
             _ => self.upstream.ask(&call).await,
         }
