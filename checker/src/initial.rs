@@ -31,13 +31,13 @@ pub struct Begun {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InitialError {
     /// Its objects begin in one way only.
-    #[error("nothing can be said of what a {model} holds at first")]
+    #[error("a {model} does not support an initial value")]
     Model {
         /// The model.
         model: String,
     },
     /// The value is none that such an object can hold.
-    #[error("a {model} cannot hold {value} at first; write {wanted}")]
+    #[error("a {model} cannot have the initial value {value}; expected {wanted}")]
     Value {
         /// The model.
         model: String,
@@ -121,7 +121,7 @@ impl Begun {
             let own: Option<Vec<String>> = numbers.map(|at| Some(self.own(at)?.to_string())).collect();
             told += before;
             told += &match own.as_deref() {
-                None => "(at first)".to_owned(),
+                None => "(initial state)".to_owned(),
                 Some([one]) => format!("(event {one})"),
                 Some([from, to]) => format!("(events {from} to {to})"),
                 Some(_) => format!("(event{span})"),
@@ -161,11 +161,11 @@ fn puts<'h>(
         (_, Value::Null) => Ok(Vec::new()),
         ("register" | "cas-register", value) => Ok(vec![("write", value.clone())]),
         ("counter", Value::Number(number)) if !number.is_f64() => Ok(vec![("add", value.clone())]),
-        ("counter", _) => refused("a whole number"),
+        ("counter", _) => refused("an integer"),
         ("set" | "cart", _) => each("add"),
         ("queue" | "unordered-queue", _) => each("enqueue"),
         ("kv", Value::String(_)) => Ok(vec![("put", value.clone())]),
-        ("kv", _) => refused("a text"),
+        ("kv", _) => refused("a string"),
         ("multi-register", value) => Ok(vec![("txn", registers(value, events))]),
         _ => Err(InitialError::Model { model: model.to_owned() }),
     }
@@ -246,7 +246,7 @@ mod tests {
         let mut found = check.check(&begun.events, &Budget::default()).anomalies;
         begun.restore(&mut found);
         let told = &found[0].explanation;
-        assert!(told.contains("(events 2 to 3)") && told.contains("(at first)"), "{told}");
+        assert!(told.contains("(events 2 to 3)") && told.contains("(initial state)"), "{told}");
     }
 
     #[test]

@@ -47,47 +47,55 @@ pub fn catalogue() -> &'static [Info] {
 }
 
 const CATALOGUE: &[Info] = &[
-    promise(
-        "linearizable",
-        true,
-        "each operation takes effect at one moment between its call and its return",
-    ),
+    promise("linearizable", true, "each operation takes effect atomically between invocation and response"),
     promise(
         "dynamodb-region",
         true,
-        "what DynamoDB promises in one region: each item is linearizable to strong reads and writes, \
-         transactions are serializable, eventual reads return what was once written",
+        "DynamoDB's single-region guarantees: each item is linearizable for writes and strongly \
+         consistent reads, transactions are serializable, and eventually consistent reads return only \
+         values that were written",
     ),
-    promise("read-uncommitted", true, "transactions do not write over each other in a circle"),
-    promise("read-committed", true, "transactions see only what others committed, and no circle of such"),
-    promise("read-atomic", true, "read-committed, and whoever sees one part of a transaction sees all of it"),
+    promise("read-uncommitted", true, "no cycles of write-write dependencies (G0)"),
+    promise(
+        "read-committed",
+        true,
+        "transactions read only committed data; there are no cycles of write-write and write-read \
+         dependencies (G1)",
+    ),
+    promise("read-atomic", true, "read committed, and transactions become visible atomically"),
     promise(
         "snapshot-isolation",
         true,
-        "each transaction reads one snapshot, and no two that overlap write to the same object",
+        "each transaction reads from one snapshot; concurrent transactions never write the same object",
     ),
     promise(
         "strong-session-snapshot-isolation",
         true,
-        "the same, and each client's snapshots have what it had done before",
+        "snapshot isolation in each client's session order: a snapshot includes the client's earlier \
+         transactions",
     ),
     promise(
         "strong-snapshot-isolation",
         true,
-        "the same, and each snapshot has all that had been committed before it",
+        "snapshot isolation in real-time order: a snapshot includes every transaction committed before it",
     ),
-    promise("serializable", true, "transactions look as if they took place one after the other"),
-    promise("strong-session-serializable", true, "the same, each client's own in their order"),
-    promise("strict-serializable", true, "the same, all of them in the order of real time"),
-    promise("conservation", true, "transfers neither make nor lose money, in every transactional read"),
+    promise("serializable", true, "transactions appear to execute one at a time"),
+    promise("strong-session-serializable", true, "serializable in each client's session order"),
+    promise("strict-serializable", true, "serializable in real-time order"),
+    promise("conservation", true, "every transactional read returns the same total balance"),
     promise(
         "eventual",
         true,
-        "once the faults are healed and the writes have stopped, all replicas come to hold the same, and nothing \
-         that was acknowledged is missing unless something replaced it",
+        "replicas converge once faults are healed and writes stop; no acknowledged write is missing \
+         unless it was superseded",
     ),
-    promise("sessions", true, "eventual, and each client reads its own writes and never goes back in time"),
-    promise("causal", true, "sessions, and who sees an effect sees its causes"),
+    promise(
+        "sessions",
+        true,
+        "eventual consistency with the four session guarantees: read your writes, monotonic reads, \
+         monotonic writes, writes follow reads",
+    ),
+    promise("causal", true, "session guarantees, and no effect is visible before its causes"),
 ];
 
 /// The catalogue's entry of this name.
@@ -100,19 +108,19 @@ pub fn find(name: &str) -> Option<&'static Info> {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PromiseError {
     /// No such model.
-    #[error("there is no model `{model}`; `growler list models` names them")]
+    #[error("unknown model `{model}`; see `growler list models`")]
     UnknownModel {
         /// What was asked for.
         model: String,
     },
     /// No such promise.
-    #[error("there is no promise `{promise}`; `growler list promises` names them")]
+    #[error("unknown promise `{promise}`; see `growler list promises`")]
     UnknownPromise {
         /// What was asked for.
         promise: String,
     },
     /// Both exist, but this version has no check for the two.
-    #[error("there is no check yet that holds `{model}` to `{promise}`; it can be held to {checkable}")]
+    #[error("`{model}` cannot be checked against `{promise}`; it can be checked against {checkable}")]
     NotChecked {
         /// The model.
         model: String,

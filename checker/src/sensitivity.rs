@@ -167,50 +167,50 @@ pub struct Reason {
 /// Nobody looked at the item again.
 pub static NO_LATER_READ: Reason = Reason {
     name: "no-later-read",
-    about: "nobody looked at the item again",
-    advice: "read more, or use fewer keys, so that items are looked at again",
+    about: "the item was never observed again",
+    advice: "read more, or use fewer keys, so that items are observed again",
 };
 
 /// The next write wiped the difference out unseen.
 pub static NEXT_WRITE_IS_BLIND: Reason = Reason {
     name: "next-write-is-blind",
-    about: "the next write had no condition and did not say what it replaced",
-    advice: "use writes that return what they replaced, or conditional ones, or read more between writes",
+    about: "the next write was unconditional and returned no old image",
+    advice: "use conditional writes or writes that return old images, or read more between writes",
 };
 
 /// Operations of unknown outcome explain it.
 pub static INDETERMINATE: Reason = Reason {
     name: "indeterminate",
-    about: "an operation of unknown outcome explains it, or took the answer that would have shown it",
-    advice: "leave fewer operations without an answer: shorter or fewer faults, or a longer --timeout",
+    about: "an indeterminate operation explains it, or would have been the one to observe it",
+    advice: "reduce indeterminate operations: shorter or fewer faults, or a longer --timeout",
 };
 
 /// Overlapping operations could have taken effect in another order.
 pub static CONCURRENT: Reason = Reason {
     name: "concurrent",
-    about: "operations at the same time could have taken effect in another order",
-    advice: "let fewer clients meet on a key: more keys, or a lower --concurrency",
+    about: "concurrent operations could have been applied in another order",
+    advice: "reduce contention: more keys, or a lower --concurrency",
 };
 
 /// The answers are the same, or fit another state as well.
 pub static INDISTINGUISHABLE: Reason = Reason {
     name: "indistinguishable",
-    about: "the answers fit the right state as well as the wrong one",
+    about: "the responses fit both the correct and the mutated state",
     advice: "use a server that returns old images, or read more",
 };
 
 /// The checker's budget ran out.
 pub static UNDECIDED: Reason = Reason {
     name: "undecided",
-    about: "the check could not decide the copy",
-    advice: "use fewer operations a key (--ops-per-key), or a server that returns old images",
+    about: "the check could not decide the mutated history",
+    advice: "use fewer operations per key (--ops-per-key), or a server that returns old images",
 };
 
 /// An eventually consistent store may answer so, as far as anybody knows.
 pub static EXCUSED: Reason = Reason {
     name: "excused",
-    about: "what was missing was never acknowledged, had been replaced, or was known to nobody who looked",
-    advice: "use fewer keys, or let each client come back to its keys more often",
+    about: "the missing write was unacknowledged, superseded, or unknown to every reader",
+    advice: "use fewer keys, or let each client revisit its keys more often",
 };
 
 /// Every reason there is.

@@ -161,8 +161,8 @@ impl Judgement<'_, '_, '_> {
             let is_known = unplaced == 0 && registers.are_in_order();
             if !is_known && !self.is_refuted(self.level) && !self.is_explained(&happened, &edges, data) {
                 self.findings.undecided(format!(
-                    "no circle was found, and no order that explains every answer either: of {unplaced} writes nobody can \
-                     tell what they replaced, since their transactions did not read it before"
+                    "neither a cycle nor a valid serial order was found: the version order of {unplaced} \
+                     blind writes is unknown, because their transactions did not read the key first"
                 ));
             }
         }
@@ -200,7 +200,8 @@ impl Judgement<'_, '_, '_> {
         if !told && open.contains(&self.level.forbids) {
             let members = component.members().len();
             self.findings.undecided(format!(
-                "{members} transactions came before each other in ways that took too many steps to tell apart"
+                "the step budget ran out while classifying the dependency cycles among {members} \
+                 transactions"
             ));
         }
         if !told && self.level.forbids == Phenomenon::Nonadjacent {
@@ -223,8 +224,8 @@ impl Judgement<'_, '_, '_> {
         keys.dedup();
         if keys.windows(2).any(|pair| pair[0].0 == pair[1].0) {
             self.findings.undecided(
-                "transactions that came before each other appended to one list what no read shows: whether they overlapped \
-                 cannot be told; read every list once more at the end"
+                "transactions in a dependency cycle appended elements to one list that no read returned, \
+                 so their order is unknown; read every list once more at the end"
                     .to_owned(),
             );
         }
@@ -236,7 +237,8 @@ impl Judgement<'_, '_, '_> {
             && let Some(key) = lists.gap()
         {
             self.findings.undecided(format!(
-                "reads show the end of {} only, and there are places in it that none of them shows; read it more often",
+                "reads returned only the tail of {}, and some positions appear in no read; read it more \
+                 often",
                 reading.name(key)
             ));
         }
@@ -244,8 +246,8 @@ impl Judgement<'_, '_, '_> {
             let [one, other] = [one, other].map(|at| &reading.writes[at as usize]);
             let [first, second] = [one, other].map(|write| reading.operation(write.by).index);
             self.findings.undecided(format!(
-                "the transactions of events {first} and {second} both wrote {} to {}, so that nobody can tell whose a read \
-                 shows (there are {} such pairs); write each value once",
+                "the transactions of events {first} and {second} both wrote {} to {}, so reads of that \
+                 value are ambiguous (there are {} such pairs); write each value once",
                 crate::wording::clipped(&reading.value(one.value).to_string()),
                 reading.name(one.key),
                 reading.repeated.len()

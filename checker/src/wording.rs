@@ -13,7 +13,7 @@ pub(crate) fn when(operation: &Operation<'_>, timed: bool) -> String {
     match operation.completion {
         Some(end) if timed => format!("({} to {})", seconds(start.time), seconds(end.time)),
         Some(end) if end.index > start.index => format!("(events {} to {})", start.index, end.index),
-        None if timed => format!("(from {}, never answered)", seconds(start.time)),
+        None if timed => format!("(from {}, indeterminate)", seconds(start.time)),
         _ => format!("(event {})", operation.index),
     }
 }

@@ -58,8 +58,8 @@ fn a_total_that_is_off_by_an_open_transfer_is_torn() {
     assert_eq!(result.anomalies[0].context, [0]);
     assert_eq!(
         result.anomalies[0].explanation,
-        "Process 1 read a total of 17 instead of 20 (0.003 s to 0.004 s): what process 0 moved from a to b (0.002 s to \
-         0.005 s), 3, had left the one and not reached the other."
+        "Process 1 read a total of 17 instead of 20 (0.003 s to 0.004 s): the transfer of 3 from a to b \
+         by process 0 (0.002 s to 0.005 s) was debited but not yet credited."
     );
 
     let after = HistoryBuilder::new()

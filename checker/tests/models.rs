@@ -122,10 +122,7 @@ fn what_a_model_does_not_have_is_an_error_that_names_the_event() {
     let odd = new().write(0, 1).invoke(0, "dance", ()).events();
     assert!(message("queue", odd).contains("event 0: the `queue` model has no function `write`"));
     let half = new().invoke(0, "add", 1).ok(0, 1).invoke(0, "add", 0.5).events();
-    assert_eq!(
-        message("counter", half),
-        "event 2: `add` of the `counter` model needs a whole number, not 0.5"
-    );
+    assert_eq!(message("counter", half), "event 2: `add` of the `counter` model needs an integer, not 0.5");
     let text = new().invoke(0, "read", ()).ok(0, "x").events();
     assert!(message("set", text).contains("a list of elements, not \"x\""));
     assert!(message("kv", new().invoke(0, "put", 5).events()).contains("a string, not 5"));
@@ -158,8 +155,8 @@ fn a_violation_is_told_in_a_sentence() {
     let result = checks_for("queue", "linearizable").unwrap()[0].check(&events, &Budget::default());
     assert_eq!(
         result.anomalies[0].explanation,
-        "No order explains all of this: process 0's `enqueue` of 7 succeeded (0.000 s to 0.001 s); process 1's \
-         `dequeue` returned null (0.002 s to 0.003 s)."
+        "These operations cannot be linearized: process 0's `enqueue` of 7 succeeded (0.000 s to 0.001 \
+         s); process 1's `dequeue` returned null (0.002 s to 0.003 s)."
     );
 }
 

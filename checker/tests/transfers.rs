@@ -38,8 +38,8 @@ fn a_transfer_that_is_lost_whole_leaves_the_total_right_and_is_found() {
     assert_eq!(kinds(&result), ["lost-write", "lost-write"]);
     assert_eq!(
         result.anomalies[0].explanation,
-        "Process 1 read 10 in account a (0.002 s to 0.003 s), where 7 must have been: every transfer that had been \
-         acknowledged counts, and only one that was open may be missing. No later read is right either."
+        "Process 1 read 10 in account a (0.002 s to 0.003 s), expected 7: every acknowledged transfer \
+         must be included, and only concurrent ones may be missing. No later read is correct either."
     );
     assert_eq!(kinds(&check(&lost().read(1, json!({"a": 7, "b": 13, "c": 10})).events())), ["stale-read"; 2]);
     assert_eq!(kinds(&check(&lost().events())), ["stale-read"; 2], "one look may be old");

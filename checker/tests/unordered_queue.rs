@@ -124,8 +124,9 @@ fn what_is_left_in_the_end_is_lost_only_if_somebody_looked() {
     assert_eq!((found.kind.as_str(), found.ops.as_slice()), ("lost-enqueue", [0, 6].as_slice()));
     assert_eq!(
         found.explanation,
-        "An element is lost: it was put in, nobody took it, and then the queue was found empty: process 0's `enqueue` \
-         of 1 succeeded (0.000 s to 0.001 s); process 1's `drain` returned [] (0.006 s to 0.007 s)."
+        "An element is lost: it was enqueued and never dequeued, and then the queue was found empty: \
+         process 0's `enqueue` of 1 succeeded (0.000 s to 0.001 s); process 1's `drain` returned [] \
+         (0.006 s to 0.007 s)."
     );
     // A drain that was never answered may have taken it.
     let crashed = new().enqueue(1).invoke(5, "drain", ()).info(5).drain(json!([]));
@@ -177,9 +178,7 @@ fn what_is_no_such_history_is_an_error_that_names_the_event() {
     let message =
         |events: Vec<Event>| validate(MODEL, &History::new(&events).unwrap()).unwrap_err().to_string();
     assert!(message(new().invoke(0, "enqueue", ()).events()).contains("an element, not null"));
-    assert!(
-        message(new().drain(json!("exhausted")).events()).contains("a list of the elements that it took")
-    );
+    assert!(message(new().drain(json!("exhausted")).events()).contains("a list of the dequeued elements"));
     assert!(message(new().read(0, 1).events()).contains("no function `read`"));
 }
 

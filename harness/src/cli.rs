@@ -23,52 +23,52 @@ use crate::error::CommandError;
 use crate::spec::What;
 use crate::terminal::{complain, has_colours, print, print_json, print_lines, print_verdict};
 
-/// Finds out whether a DynamoDB-compatible store keeps its promises under faults.
+/// Test a DynamoDB-compatible store's consistency guarantees under faults.
 ///
-/// `growler test` without options is the main job: it starts the bundled three-node store, lets clients read
-/// and write while it partitions, kills, pauses and clock-skews the nodes, checks the recorded history for
-/// linearizability, and writes a report.
+/// `growler test` without options runs the default test: it starts the bundled three-node store, runs
+/// concurrent clients while it partitions, kills, pauses and clock-skews the nodes, checks the recorded
+/// history for linearizability, and writes a report.
 #[derive(Debug, Parser)]
 #[command(name = "growler", version, max_term_width = 100, after_help = EXIT_CODES)]
 pub(crate) struct Cli {
-    /// Log more to standard error (-v, -vv, -vvv)
+    /// Print more detail (-v, -vv, -vvv)
     #[arg(short, long, action = clap::ArgAction::Count, global = true)]
     pub(crate) verbose: u8,
-    /// Say nothing but results, warnings and errors
+    /// Print only results, warnings and errors
     #[arg(short, long, global = true, conflicts_with = "verbose")]
     pub(crate) quiet: bool,
     #[command(subcommand)]
     command: Command,
 }
 
-const EXIT_CODES: &str = "Exit codes: 0 pass, 1 violation, 2 unknown, 3 vacuous, 4 environment, \
-130 interrupted, 254 usage, 255 a defect of growler";
+const EXIT_CODES: &str = "Exit codes: 0 pass, 1 violation, 2 unknown, 3 vacuous, 4 environment, 130 interrupted, 254 usage, \
+     255 internal error";
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Run one test: a workload under faults, recorded, checked and reported
+    /// Run a workload under faults, check the history and write a report
     Test(Box<test::TestCommand>),
-    /// Find out which of DynamoDB's promises a system keeps: one table, one page
+    /// Test each of DynamoDB's guarantees and report which ones hold
     Audit(audit::AuditCommand),
-    /// Run a matrix of tests as one gate: one verdict, one page
+    /// Run a matrix of tests with one overall verdict
     Suite(suite::SuiteCommand),
-    /// Check a recorded history, and run nothing
+    /// Check a recorded history
     Check(check::CheckCommand),
-    /// Write a history in another tool's format, so that the other tool can judge it too
+    /// Convert a history to another tool's format
     Export(export::ExportCommand),
-    /// Build the HTML report of a run again
+    /// Rebuild a run's HTML report
     Report(report::ReportCommand),
-    /// Tell a run that is going on what you do to the system: it stands on the run's page
+    /// Annotate a running test; the note appears in its report
     Mark(mark::MarkCommand),
-    /// Run the bundled store by itself, as a DynamoDB-compatible cluster on this machine
+    /// Run the bundled DynamoDB-compatible store on this machine
     Store(store::StoreCommand),
-    /// Find and remove what earlier runs left: folders on this machine, tables on an endpoint
+    /// Remove directories and tables left by killed runs
     Clean(clean::CleanCommand),
-    /// Say which faults work on this machine, and how to unlock the others; or what an endpoint offers
+    /// Show which faults or workloads a machine, cluster or endpoint supports
     Doctor(doctor::DoctorCommand),
-    /// List what there is: workloads, faults, models, promises, anomalies, bugs, settings, formats
+    /// List workloads, faults, consistency models, anomalies, planted bugs and more
     List(list::ListCommand),
-    /// Print the completions for a shell, e.g. into /etc/bash_completion.d/growler
+    /// Print shell completions
     Completions(packaging::CompletionsCommand),
     /// Write the manual pages
     Man(packaging::ManCommand),
@@ -109,5 +109,5 @@ pub(crate) fn tell(said: &clap::Error) {
 /// Reads a format's name.
 fn format(name: &str) -> Result<Format, String> {
     What::Formats.check(name).map_err(|e| e.to_string())?;
-    Format::find(name).ok_or_else(|| format!("there is no format `{name}`"))
+    Format::find(name).ok_or_else(|| format!("unknown format `{name}`"))
 }

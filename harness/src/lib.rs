@@ -42,6 +42,9 @@ pub fn main() -> ExitCode {
     if arguments.quiet {
         terminal::be_quiet();
     }
+    if arguments.verbose > 0 {
+        terminal::be_verbose();
+    }
     start_logging(arguments.verbose);
     run::raise_descriptors();
     // Fails only where a provider is installed already, which is as good.
@@ -51,9 +54,7 @@ pub fn main() -> ExitCode {
         Ok(Err(e)) => {
             terminal::warn(&format!("growler: {}", e.describe()));
             if matches!(e, error::CommandError::Internal(_)) {
-                terminal::warn(
-                    "This is a defect of growler, not of the system under test: please report it.",
-                );
+                terminal::warn("This is a bug in growler, not in the system under test: please report it.");
             }
             exit(e.verdict())
         }

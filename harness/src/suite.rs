@@ -73,7 +73,7 @@ pub(crate) fn read(path: &Path, seeds: Option<Seeds>, parallel: Option<usize>) -
     let mut text = String::new();
     let file = File::open(path).with_context(|| name.clone())?;
     file.take(BYTES_MAX + 1).read_to_string(&mut text).with_context(|| name.clone())?;
-    anyhow::ensure!(text.len() as u64 <= BYTES_MAX, "{name}: it is longer than 1 MiB, which no suite is");
+    anyhow::ensure!(text.len() as u64 <= BYTES_MAX, "{name}: a suite file cannot exceed 1 MiB");
     parse(&name, &text, seeds, parallel)
 }
 

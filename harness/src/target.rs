@@ -100,12 +100,12 @@ impl System {
         };
         let alarm = |(node, line): (String, String)| Crash {
             at_ns: clock.now_ns(),
-            reason: format!("its log says `{line}`: see nodes/{node}/node.log"),
+            reason: format!("its log contains `{line}`: see nodes/{node}/node.log"),
             node,
         };
         let crash = |exit: growler_nemesis::Exit| Crash {
             at_ns: clock.at_ns(exit.time),
-            reason: format!("it ended with {}; its log is nodes/{}/node.log", exit.status, exit.node),
+            reason: format!("it exited with {}; its log is nodes/{}/node.log", exit.status, exit.node),
             node: exit.node,
         };
         exits.into_iter().map(crash).chain(alarms.into_iter().map(alarm)).collect()

@@ -29,6 +29,19 @@ pub(crate) fn be_quiet() {
     SILENT.store(true, Ordering::Relaxed);
 }
 
+/// Set by `--verbose`.
+static VERBOSE: AtomicBool = AtomicBool::new(false);
+
+/// From now on, results are printed in full instead of summarized.
+pub(crate) fn be_verbose() {
+    VERBOSE.store(true, Ordering::Relaxed);
+}
+
+/// Whether results are printed in full.
+pub(crate) fn is_verbose() -> bool {
+    VERBOSE.load(Ordering::Relaxed)
+}
+
 /// Whether somebody watches standard error, and wants to.
 pub(crate) fn is_watched() -> bool {
     std::io::stderr().is_terminal() && !SILENT.load(Ordering::Relaxed)

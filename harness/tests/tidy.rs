@@ -16,7 +16,7 @@ fn root() -> PathBuf {
 
 fn sources() -> Vec<(PathBuf, String)> {
     let mut found = Vec::new();
-    for room in ["checker", "workloads", "nemesis", "results", "store", "harness", "bench"] {
+    for room in ["checker", "workloads", "nemesis", "results", "store", "harness", "bench", "tools"] {
         collect(&root().join(room), "rs", &mut found);
     }
     assert!(found.len() > 50, "only {} source files found", found.len());
@@ -34,8 +34,9 @@ fn pages() -> Vec<(PathBuf, String)> {
 fn collect(folder: &Path, extension: &str, found: &mut Vec<(PathBuf, String)>) {
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
-        let is_ours =
-            |name: &str| !name.starts_with('.') && !["target", "runs", "node_modules"].contains(&name);
+        // Output lands next to a manifest. Deeper down, `target` and `runs` are source modules.
+        let is_output = |name: &str| ["target", "runs"].contains(&name) && folder.join("Cargo.toml").exists();
+        let is_ours = |name: &str| !name.starts_with('.') && name != "node_modules" && !is_output(name);
         if path.is_dir() {
             if path.file_name().is_some_and(|name| is_ours(&name.to_string_lossy())) {
                 collect(&path, extension, found);
@@ -99,6 +100,24 @@ fn the_map_has_every_room() {
                 path.display()
             );
         }
+    }
+}
+
+#[test]
+fn the_map_names_only_files_that_exist() {
+    let map = std::fs::read_to_string(root().join("ARCHITECTURE.md")).unwrap();
+    let sources = sources();
+    let words = map.split(|c: char| !c.is_ascii_alphanumeric() && !"_./".contains(c));
+    for file in words.filter(|word| word.ends_with(".rs")) {
+        assert!(sources.iter().any(|(path, _)| path.ends_with(file)), "ARCHITECTURE.md names {file}");
+    }
+}
+
+#[test]
+fn modules_named_like_output_directories_are_checked() {
+    let sources = sources();
+    for module in ["harness/src/target", "harness/tests/runs"] {
+        assert!(sources.iter().any(|(path, _)| path.starts_with(module)), "{module} is skipped");
     }
 }
 
@@ -185,7 +204,7 @@ fn what_growler_says_can_be_said_to_nobody() {
     // The print macros panic where the reader went away. `dbg!` is one of them.
     let macros = ["print!(", "println!(", "dbg!("];
     for (path, text) in sources().iter().filter(|(p, _)| p.iter().nth(1).is_some_and(|room| room == "src")) {
-        if path.starts_with("bench") {
+        if path.starts_with("bench") || path.starts_with("tools") {
             continue;
         }
         for (at, line) in text.lines().enumerate().filter(|(_, line)| !line.trim_start().starts_with("//")) {

@@ -154,7 +154,7 @@ fn a_link_in_the_place_of_a_folder_is_not_followed() {
     let runs = machine.at("runs").display().to_string();
     let output = go(machine.waiting(&["test", "--workload", "register", "--faults", "none", "--out", &runs]));
     assert_eq!(code(output.status), 4, "{}", stderr(&output));
-    assert!(stderr(&output).contains("choose another folder with --out"), "{}", stderr(&output));
+    assert!(stderr(&output).contains("choose another directory with --out"), "{}", stderr(&output));
     assert_eq!(machine.inventory("home"), home);
 }
 

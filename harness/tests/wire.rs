@@ -83,7 +83,7 @@ fn whoever_does_not_wait_for_a_request_or_speaks_another_protocol_is_told_as_tha
     let secure = |url: &str| url.replace("http://", "https://");
     let hello = || Lie::Endless(Vec::new(), b"\x16\x03\x03\x40\x00 and more".into());
     for (url, says) in [
-        (secure(honest.url()), "if it speaks plain http, write http://"),
+        (secure(honest.url()), "if the server uses plain HTTP, use http://"),
         (format!("https://{}", at_once(hello)), "cannot reach"),
         (format!("https://{}", at_once(|| Lie::End(Vec::new()))), "cannot reach"),
         (format!("https://{}", at_once(|| Lie::Say(Vec::new()))), "cannot reach"),

@@ -123,3 +123,33 @@ fn a_package_has_completions_and_a_manual_page_of_each_command() {
         assert!(text.contains(".SH SYNOPSIS"), "{page}: {text}");
     }
 }
+
+#[test]
+fn short_help_fits_two_screens_and_long_help_has_the_rest() {
+    let [short, long] = ["-h", "--help"].map(|flag| stdout(&run(&["test", flag])));
+    assert!(short.lines().count() <= 60, "{short}");
+    for part in ["\nLoad:\n", "\nFaults:\n", "\nExamples:\n", "--endpoint <URL>"] {
+        assert!(short.contains(part) && long.contains(part), "{part}");
+    }
+    assert!(!short.contains("--min-sensitivity") && long.contains("--min-sensitivity"));
+}
+
+#[test]
+fn a_list_shows_details_on_request() {
+    assert!(!stdout(&run(&["list", "bugs"])).contains("options: "));
+    assert!(stdout(&run(&["list", "bugs", "--details"])).matches("options: ").count() > 1);
+    let one = stdout(&run(&["list", "bugs", "split-brain"]));
+    assert!(one.starts_with("split-brain") && one.matches("options: ").count() == 1, "{one}");
+    let misspelled = run(&["list", "bugs", "splitbrain"]);
+    assert_eq!(code(misspelled.status), 254);
+    assert!(stderr(&misspelled).contains("did you mean `split-brain`"));
+}
+
+#[test]
+fn a_long_dry_run_is_summarized() {
+    let dry = ["test", "--time", "1h", "--seed", "1", "--dry-run"];
+    let summary = stdout(&run(&dry));
+    let kills = stdout(&run(&[&dry[..], &["-v"]].concat())).matches("\n  kill").count();
+    assert!(summary.lines().count() <= 12, "{summary}");
+    assert!(kills > 10 && summary.contains(&format!("  {kills} × kill, ")), "{summary}");
+}

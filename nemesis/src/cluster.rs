@@ -132,7 +132,7 @@ pub trait Processes: Send + Sync {
         Err(ClusterError {
             action: "upgrade",
             node: node.to_owned(),
-            reason: "it has one program only".to_owned(),
+            reason: "no upgrade command is configured".to_owned(),
         })
     }
 
@@ -206,7 +206,7 @@ pub trait Network: Send + Sync {
         Err(ClusterError {
             action: "spoil",
             node: "links".to_owned(),
-            reason: "this network has no connections of its own".to_owned(),
+            reason: "this network does not control individual connections".to_owned(),
         })
     }
 

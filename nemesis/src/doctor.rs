@@ -48,7 +48,7 @@ pub async fn probe() -> Vec<Finding> {
     let loopback = "let growler listen on 127.0.0.1 (a sandbox or a firewall forbids it)";
     let handles = format!("raise the limit of open files: ulimit -n {}", 4 * MIN_FILE_HANDLES);
     let signals = "let growler start programs and send them signals (a sandbox forbids it)";
-    let temporary = "make the folder for temporary files writable, or name another one in TMPDIR";
+    let temporary = "make the temporary directory writable, or set TMPDIR to another one";
     vec![
         finding(kinds::PARTITION.name, "proxy", trial(cut()).await, loopback),
         finding(kinds::DELAY.name, "proxy", trial(slow()).await, loopback),
@@ -126,7 +126,7 @@ async fn cut() -> Result<String, String> {
     line.network.set_grudge(&towards_node()).await.map_err(|e| e.to_string())?;
     line.say().await?;
     line.counts("bytes_dropped").await;
-    Ok("a cut swallowed what was sent through a proxy".to_owned())
+    Ok("a cut link dropped the bytes sent through a proxy".to_owned())
 }
 
 async fn slow() -> Result<String, String> {
@@ -134,7 +134,7 @@ async fn slow() -> Result<String, String> {
     line.network.set_delay(&towards_node(), 1).await.map_err(|e| e.to_string())?;
     line.say().await?;
     line.counts("bytes_delayed").await;
-    Ok("a proxy delayed what was sent through it".to_owned())
+    Ok("a proxy delayed the bytes sent through it".to_owned())
 }
 
 fn file_handles() -> Result<String, String> {

@@ -168,8 +168,7 @@ pub fn faults() -> &'static [FaultKind] {
 /// A sentence that says what is wrong with the line.
 pub fn build(id: FaultId, planned: &PlannedFault) -> Result<(&'static FaultKind, Box<dyn Fault>), String> {
     let kind = KINDS.iter().find(|kind| kind.name == planned.fault);
-    let kind =
-        kind.ok_or_else(|| format!("there is no fault `{}`; there are: {}", planned.fault, known()))?;
+    let kind = kind.ok_or_else(|| format!("unknown fault `{}`; available: {}", planned.fault, known()))?;
     Ok((kind, (kind.build)(id, planned)?))
 }
 
@@ -181,7 +180,7 @@ pub(crate) fn known() -> String {
 /// Reads a fault's own fields out of `detail`; no detail is an empty one.
 fn parse<D: DeserializeOwned>(planned: &PlannedFault) -> Result<D, String> {
     let detail = if planned.detail.is_null() { json!({}) } else { planned.detail.clone() };
-    serde_json::from_value(detail).map_err(|e| format!("the detail of the {} is wrong: {e}", planned.fault))
+    serde_json::from_value(detail).map_err(|e| format!("invalid detail for the {} fault: {e}", planned.fault))
 }
 
 /// Adds a field to a detail.

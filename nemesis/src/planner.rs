@@ -84,7 +84,7 @@ pub enum PlanError {
         needed_s: f64,
     },
     /// There is no such kind of fault.
-    #[error("there is no fault `{name}`; there are: {known}")]
+    #[error("unknown fault `{name}`; available: {known}")]
     UnknownFault {
         /// What was asked for.
         name: String,
@@ -103,15 +103,15 @@ pub enum PlanError {
     },
     /// A recipe cuts links that are not growler's to cut.
     #[error(
-        "`{recipe}` cuts links between nodes, and here growler holds only those of the clients: the nodes would have to reach each other \
-         at the addresses that a cluster's file gives them"
+        "`{recipe}` cuts links between nodes, but growler controls only the client links here: nodes must \
+         connect through the `peers` addresses of a cluster file"
     )]
     NoLinks {
         /// The recipe.
         recipe: &'static str,
     },
     /// There is nothing to break.
-    #[error("faults were asked for, but the cluster has no node")]
+    #[error("faults were requested, but the cluster has no node")]
     NoNodes,
     /// A share that leaves no time to recover, or is no share at all.
     #[error("a cover of {cover} is not between 0 and 0.9")]

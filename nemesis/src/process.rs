@@ -243,7 +243,7 @@ impl Processes for LocalProcesses {
         let outcome = tokio::select! {
             status = ended.wait_for(Option::is_some) => {
                 let how = status.ok().and_then(|s| *s).map_or_else(String::new, |s| format!(" ({s})"));
-                Err(format!("it ended before it listened{how}; see {}", command.log.display()))
+                Err(format!("it exited before it started listening{how}; see {}", command.log.display()))
             }
             listening = timeout(command.start_timeout, listens(command.ready)) => listening.map_err(|_| {
                 let (ready, limit, log) = (command.ready, command.start_timeout, command.log.display());

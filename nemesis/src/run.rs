@@ -195,7 +195,7 @@ impl Scene {
         let Condition::Leads(node) = condition;
         while !self.stage.leaders().await.contains(node) {
             if self.stage.now() >= end {
-                return Err(format!("{node} did not lead while it was due"));
+                return Err(format!("{node} was not the leader during the fault's window"));
             }
             let next = self.stage.now() + LOOK_EVERY.as_nanos() as u64;
             if !self.wait_until(next, stop).await {
@@ -211,7 +211,7 @@ impl Scene {
         loop {
             // To its end: a process that is just being stopped or killed cannot be left alone.
             if goes_on && let Err(e) = fault.go_on(&self.stage).await {
-                tracing::warn!("a fault cannot go on: {e}");
+                tracing::warn!("a fault cannot continue: {e}");
                 goes_on = false;
             }
             let looking = async {

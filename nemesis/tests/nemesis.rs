@@ -202,9 +202,9 @@ async fn what_leaves_no_trace_is_indeterminate() {
     assert_eq!(
         outcomes,
         [
-            indeterminate("no byte was sent, and no connect tried, in a cut direction"),
-            indeterminate("no target reported a clock that is off by what it should be"),
-            indeterminate("no byte was sent in a slow direction"),
+            indeterminate("no bytes were sent and no connection was attempted over a cut link"),
+            indeterminate("no target reported the expected clock offset"),
+            indeterminate("no bytes were sent over a delayed link"),
         ]
     );
     assert_eq!(report.plan.faults[1].evidence["clocks"]["n1"]["reported_offset_ns"], 0);
@@ -222,8 +222,8 @@ async fn what_cannot_be_done_is_skipped_with_the_reason_and_no_event() {
     let (report, events) = carry_out(&fake, plan(faults)).await;
     let reasons: Vec<_> = report.plan.faults.iter().map(|f| f.reason.clone().unwrap()).collect();
     assert_eq!(reasons[0], "this cluster gives growler no control of its processes");
-    assert!(reasons[1].starts_with("there is no fault `earthquake`; there are: partition, "));
-    assert!(reasons[2].starts_with("the detail of the partition is wrong: "), "{}", reasons[2]);
+    assert!(reasons[1].starts_with("unknown fault `earthquake`; available: partition, "));
+    assert!(reasons[2].starts_with("invalid detail for the partition fault: "), "{}", reasons[2]);
     for fault in &report.plan.faults {
         assert_eq!((fault.outcome, fault.actual), (Some(Outcome::Skipped), None));
     }
@@ -315,7 +315,7 @@ async fn a_node_that_died_unasked_is_reported_once_and_not_started() {
     ];
     let (report, _) = carry_out(&fake, plan(faults)).await;
     assert_eq!(report.crashed.len(), 1);
-    assert_eq!(report.crashed[0].to_string(), "watch n3: its process died without being asked");
+    assert_eq!(report.crashed[0].to_string(), "watch n3: its process crashed");
     assert_eq!(fake.done(), ["pause n1", "resume n1"]);
     assert_eq!(report.plan.faults[0].outcome, Some(Outcome::Indeterminate));
     assert_eq!(outcome(&report.plan.faults[1]), INSTALLED);
@@ -390,8 +390,8 @@ async fn a_fault_can_follow_another_one_to_its_target_and_wait_for_a_leader() {
     let all: Vec<_> = report.plan.faults.iter().map(outcome).collect();
     assert_eq!([all[0], all[1], all[3]], [INSTALLED; 3], "{report:?}");
     assert_eq!(report.plan.faults[1].targets, ["n2"], "whom the partition met");
-    assert!(all[2].1.unwrap().contains("has met nobody"));
-    assert_eq!(all[4], (Some(Outcome::Skipped), Some("n9 did not lead while it was due")));
+    assert!(all[2].1.unwrap().contains("hit no node"));
+    assert_eq!(all[4], (Some(Outcome::Skipped), Some("n9 was not the leader during the fault's window")));
 }
 
 #[tokio::test]

@@ -282,10 +282,10 @@ fn what_cannot_be_planned_is_refused_in_words() {
     );
     assert_eq!(
         refuse(&request(1, &["earthquake"], 3, 30.0)),
-        "there is no fault `earthquake`; there are: partition, kill, pause, clock, delay, connection, \
+        "unknown fault `earthquake`; available: partition, kill, pause, clock, delay, connection, \
          restart, stutter, request, upgrade, custom"
     );
-    assert_eq!(refuse(&request(1, &["kill"], 0, 30.0)), "faults were asked for, but the cluster has no node");
+    assert_eq!(refuse(&request(1, &["kill"], 0, 30.0)), "faults were requested, but the cluster has no node");
     let mut covers_all = request(1, &["kill"], 3, 30.0);
     covers_all.cover = 0.95;
     assert!(refuse(&covers_all).contains("0.95"));

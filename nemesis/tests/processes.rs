@@ -165,7 +165,10 @@ async fn a_start_that_fails_says_why_and_leaves_nothing() {
     let said = why("missing").await;
     assert!(said.contains("cannot run /no/such/program: No such file"), "{said}");
     let said = why("quits").await;
-    assert!(said.contains("ended before it listened (exit status: 3); see ") && said.contains("quits.log"));
+    assert!(
+        said.contains("exited before it started listening (exit status: 3); see ")
+            && said.contains("quits.log")
+    );
     assert_eq!(std::fs::read_to_string(folder.path().join("quits.log")).unwrap(), "corrupt log\n");
     assert!(why("unknown").await.contains("no such node"));
     assert_eq!(nodes.state("silent"), ProcessState::Dead);

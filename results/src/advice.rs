@@ -9,12 +9,12 @@ pub(crate) fn advice(error: &io::Error) -> &'static str {
             "free some space or choose another disk with --out"
         }
         io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
-            "check the permissions or choose another folder with --out"
+            "check the permissions or choose another directory with --out"
         }
         io::ErrorKind::NotFound => "check the path",
         io::ErrorKind::NotADirectory | io::ErrorKind::AlreadyExists => {
-            "a file is in the way: move it or choose another folder with --out"
+            "a file is in the way: move it or choose another directory with --out"
         }
-        _ => "check the disk, or choose another folder with --out",
+        _ => "check the disk, or choose another directory with --out",
     }
 }

@@ -22,10 +22,10 @@ pub enum ReportError {
     #[error(transparent)]
     History(#[from] ReadError),
     /// There is no verdict to show.
-    #[error("{} holds no results.json: the run was cut short; judge it with `growler check {}` first", .0, .0)]
+    #[error("{} has no results.json: the run did not finish; run `growler check {}` first", .0, .0)]
     NoResults(String),
     /// What was to be written cannot be rendered.
-    #[error("cannot render {what}: {reason} (defect of growler)")]
+    #[error("cannot render {what}: {reason} (a bug in growler)")]
     Render {
         /// What was being rendered.
         what: &'static str,
@@ -82,7 +82,7 @@ fn optional<T: DeserializeOwned>(
 ) -> Result<Option<T>, RunError> {
     match run.read_json(path) {
         Ok(Some(value)) => return Ok(Some(value)),
-        Ok(None) => notes.push(format!("there is no {name} in the run's folder")),
+        Ok(None) => notes.push(format!("there is no {name} in the run directory")),
         Err(newer @ RunError::Newer { .. }) => return Err(newer),
         Err(e) => notes.push(e.to_string()),
     }
@@ -96,7 +96,7 @@ pub(crate) fn open<T>(
 ) -> Result<T, ReportError> {
     let ReadHistory { events, mut warnings } = read_history(run.path())?;
     let history = History::new(&events).unwrap_or_else(|why| {
-        warnings.push(format!("no operations are shown, since this is no history: {why}"));
+        warnings.push(format!("no operations are shown because the history is invalid: {why}"));
         History::default()
     });
     show(&Contents::read(run, &history, warnings)?)

@@ -82,25 +82,23 @@ impl Format {
         match self {
             Self::Jsonl => Info {
                 name: "jsonl",
-                about: "growler's own: JSON Lines, one event a line, lines in real-time order",
+                about: "growler's JSON Lines: one event per line, in real-time order",
                 reads: true,
                 writes: true,
             },
             Self::JsonlZst => Info {
                 name: "jsonl.zst",
-                about: "the same, compressed with zstd; recognised by its content, whatever the file's name",
+                about: "growler's JSON Lines, compressed with zstd; detected by content, not by file name",
                 reads: true,
                 writes: true,
             },
-            Self::JsonArray => Info {
-                name: "json",
-                about: "the same events, all in one JSON array",
-                reads: true,
-                writes: false,
-            },
+            Self::JsonArray => {
+                Info { name: "json", about: "growler's events in one JSON array", reads: true, writes: false }
+            }
             Self::JepsenEdn => Info {
                 name: "jepsen-edn",
-                about: "Jepsen's, Knossos' and Elle's: EDN maps with :process, :type, :f and :value, one a line or in one vector or list",
+                about: "EDN histories of Jepsen, Knossos and Elle: maps with :process, :type, :f and :value, \
+                     one per line or in one vector or list",
                 reads: true,
                 writes: true,
             },
@@ -112,13 +110,15 @@ impl Format {
             },
             Self::PorcupineEtcd => Info {
                 name: "porcupine-etcd",
-                about: "Jepsen's logs, as Porcupine's tests of etcd have them: lines such as `INFO jepsen.util - 0 :invoke :write 3`, and others between them",
+                about: "Jepsen logs, as in Porcupine's etcd tests: lines such as `INFO jepsen.util - 0 \
+                     :invoke :write 3`; other lines are skipped",
                 reads: true,
                 writes: false,
             },
             Self::PorcupineKv => Info {
                 name: "porcupine-kv",
-                about: "Porcupine's key-value histories: EDN maps with :f :get, :put or :append, a :key and texts as values",
+                about: "Porcupine's key-value histories: EDN maps with :f :get, :put or :append, a :key and \
+                     string values",
                 reads: true,
                 writes: false,
             },
@@ -163,7 +163,7 @@ pub fn read(path: &Path, format: Option<Format>) -> Result<(Format, ReadHistory)
         None if guessed == Format::PorcupineKv => read_from(input, &file, Format::JepsenEdn),
         None => read_from(input, &file, guessed).map_err(|mut error| {
             if guessed == Format::Jsonl && strange {
-                error.reason += "; `growler list formats` names the histories that can be read";
+                error.reason += "; see `growler list formats` for the supported formats";
             }
             error
         }),

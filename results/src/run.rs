@@ -50,7 +50,7 @@ pub enum RunError {
     },
     /// The path given is no run's folder.
     #[error(
-        "{} is not a run: it holds neither history.jsonl nor test.json; give the folder that a test \
+        "{} is not a run: it has neither history.jsonl nor test.json; pass the directory that a test \
          printed on its last line, or <out>/latest", path.display()
     )]
     NotARun {
@@ -58,7 +58,9 @@ pub enum RunError {
         path: PathBuf,
     },
     /// The test's name leaves nothing to name a folder with.
-    #[error("{name:?} cannot name a folder: use letters, digits, '-', '_' and '.', and not \"latest\"")]
+    #[error(
+        "{name:?} is not a valid directory name: use letters, digits, '-', '_' and '.', and not \"latest\""
+    )]
     TestName {
         /// The name as given.
         name: String,
@@ -159,7 +161,10 @@ impl RunFolder {
         let latest = self.path.parent()?.with_file_name(LATEST);
         is_foreign(&latest).then(|| {
             let latest = latest.display();
-            format!("{latest} belongs to another user and does not name this run; choose a folder of your own with --out")
+            format!(
+                "{latest} belongs to another user and does not point to this run; choose your own \
+                 directory with --out"
+            )
         })
     }
 
@@ -263,9 +268,7 @@ pub fn read_json<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, RunError
         Err(e) => return Err(io_error("read", path)(e)),
     }
     if bytes.len() as u64 > JSON_BYTES_MAX {
-        return Err(malformed(
-            "it is longer than 32 MiB, which no file of a run but its history is".to_owned(),
-        ));
+        return Err(malformed("it exceeds the 32 MiB limit for run files other than the history".to_owned()));
     }
     check_room(&bytes).map_err(|full| malformed(full.to_string()))?;
     if let Some(schema) = too_new(&bytes).map_err(|e| malformed(e.to_string()))? {
@@ -309,7 +312,8 @@ pub(crate) fn create_folder(out: &Path, name: &str, started: jiff::Timestamp) ->
     let name = folder_name(name)?;
     let tests = out.join(&name);
     if tests.is_symlink() && is_foreign(&tests) {
-        let why = io::Error::new(io::ErrorKind::PermissionDenied, "there is a link of another user");
+        let why =
+            io::Error::new(io::ErrorKind::PermissionDenied, "a symbolic link there belongs to another user");
         return Err(io_error("create", &tests)(why));
     }
     fs::create_dir_all(&tests).map_err(io_error("create", &tests))?;

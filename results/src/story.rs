@@ -157,7 +157,7 @@ impl Room {
             ("read", _) => format!("read{}", on(" ")),
             ("add", value) => format!("added {}{}", self.value(value), on(" to ")),
             ("remove", value) => format!("removed {}{}", self.value(value), on(" from ")),
-            (REPLICA_READ, _) => format!("asked for the replica{}", on(" of ")),
+            (REPLICA_READ, _) => format!("read the replica{}", on(" of ")),
             ("cas", Value::Array(pair)) if pair.len() == 2 => {
                 format!("set{} from {} to {}", on(" "), self.present(&pair[0]), self.present(&pair[1]))
             }
@@ -173,7 +173,7 @@ impl Room {
     /// What came of it.
     fn ending(self, op: &Operation<'_>) -> String {
         let Some(end) = op.completion else {
-            return "no answer ever came, so it may have happened".to_owned();
+            return "no response, so it may have been applied".to_owned();
         };
         let after =
             op.end_ns().map(|ns| format!(" after {}", duration(ns - op.start_ns()))).unwrap_or_default();
@@ -185,11 +185,11 @@ impl Room {
                 format!("{result}{after}{replaced}{}", balances.unwrap_or_default())
             }
             Outcome::Fail if op.condition_failed() => match &end.observed {
-                Some(value) => format!("refused{after}, because the value was {}", self.present(value)),
-                None => format!("refused{after}, because the condition did not hold"),
+                Some(value) => format!("rejected{after}, because the value was {}", self.present(value)),
+                None => format!("rejected{after}, because the condition was false"),
             },
-            Outcome::Fail => format!("failed{error}{after}: it certainly did not happen"),
-            Outcome::Info => format!("no answer{error}{after}: it may or may not have happened"),
+            Outcome::Fail => format!("failed{error}{after}: definitely not applied"),
+            Outcome::Info => format!("indeterminate{error}{after}: it may or may not have been applied"),
         }
     }
 
@@ -296,7 +296,8 @@ mod tests {
                 told("write", &Value::Null, EventType::Info, |e| {
                     e.error = Some(json!(["timeout", 1]).into());
                 }),
-                "client 4 deleted k7 through n1: no answer (timeout) after 3.10 ms: it may or may not have happened",
+                "client 4 deleted k7 through n1: indeterminate (timeout) after 3.10 ms: it may or may not \
+                 have been applied",
                 "delete",
             ),
             (
@@ -321,7 +322,7 @@ mod tests {
             ),
             (
                 told(REPLICA_READ, &Value::Null, EventType::Ok, plain),
-                "client 4 asked for the replica of k7 through n1: found nothing after 3.10 ms",
+                "client 4 read the replica of k7 through n1: found nothing after 3.10 ms",
                 "holds nothing",
             ),
             (

@@ -71,8 +71,10 @@ fn render(contents: &Contents<'_>, folder: &str) -> String {
     }
     fenced(&mut text, &format!("growler check {}", shell_quoted(folder)));
     if results.verdict == Verdict::Violation {
-        text.push_str("\nA seed repeats operations and faults, not what the machine does meanwhile: a rare fault may take a \
-                       few runs to show again. `growler check` judges this very run.\n");
+        text.push_str(
+            "\nA seed repeats the fault plan and the random streams, but not the timing: a rare anomaly \
+             may take a few runs to recur. `growler check` rechecks the recorded run.\n",
+        );
     }
     text
 }
@@ -101,13 +103,13 @@ fn meaning(verdict: Verdict) -> (&'static str, &'static str) {
     match verdict {
         Verdict::Pass => ("✅", ""),
         Verdict::Violation => ("❌", ""),
-        Verdict::Vacuous => ("⚠️", "Too little was shown: this run proves nothing."),
+        Verdict::Vacuous => ("⚠️", "Too little was tested: this run proves nothing."),
         Verdict::Unknown => ("❓", "A check could not decide."),
-        Verdict::Interrupted => ("⏹️", "The run was cut short: no violation as far as it went."),
+        Verdict::Interrupted => ("⏹️", "The run was interrupted; the recorded part has no violation."),
         Verdict::Environment => {
-            ("🔌", "The surroundings failed: this says nothing about the system under test.")
+            ("🔌", "The environment failed: this says nothing about the system under test.")
         }
-        Verdict::Usage => ("🚫", "The command line, or a file given to it, is wrong."),
+        Verdict::Usage => ("🚫", "The command line or an input file is invalid."),
         Verdict::Internal => ("💥", "Growler itself failed: this says nothing about the system under test."),
     }
 }
@@ -145,7 +147,11 @@ fn table(text: &mut String, contents: &Contents<'_>, results: &Results) {
         let _ = writeln!(text, "| check {} | {answer} |", escaped(name));
     }
     if let Some(exposure) = &results.exposure {
-        let _ = writeln!(text, "| exposure: raced with another write of the key | {} |", exposure.words());
+        let _ = writeln!(
+            text,
+            "| contention: writes that overlapped another on the same key | {} |",
+            exposure.words()
+        );
     }
     for (kind, tally) in by_kind(&results.sensitivity_details) {
         let rest: Vec<_> =
@@ -183,7 +189,7 @@ fn counterexample(text: &mut String, contents: &Contents<'_>, results: &Results,
     }
     let faults: Vec<_> = story.faults.iter().map(|f| escaped(&fault_sentence(f, end_ns))).collect();
     let faults = if faults.is_empty() { "nothing".to_owned() } else { faults.join("; ") };
-    let _ = writeln!(text, "\nBroken meanwhile: {faults}.");
+    let _ = writeln!(text, "\nActive faults: {faults}.");
 }
 
 /// A block of code that ends where it should, whatever is in it.

@@ -62,7 +62,7 @@ fn mistakes_in_an_array_are_named_with_their_line() {
         read_from(format!("[{one},\n{two},\n{{\"pro").as_bytes(), Path::new("h"), Format::JsonArray).unwrap();
     assert_eq!(
         (cut.events.len(), &*cut.warnings[0]),
-        (2, "the array is cut short at line 3: what is whole is read")
+        (2, "the array is truncated at line 3: only complete events were read")
     );
 }
 
@@ -107,7 +107,7 @@ fn what_is_no_text_is_refused_with_what_to_do() {
         (&b"\x1f\x8b\x08"[..], "gunzip"),
         (b"\xfd7zXZ\0", "unxz"),
         (b"BZh9", "bunzip2"),
-        (b"PK\x03\x04", "unpack it first"),
+        (b"PK\x03\x04", "extract the history first"),
         (b"\xff\xfe{\0", "iconv"),
         (b"JEPSEN\0\0", "history.edn"),
     ] {

@@ -93,7 +93,7 @@ fn equal_sets_are_equal_and_words_of_two_kinds_are_never_mistaken_for_each_other
              {{:process 1, :type :invoke, :f :write, :value {two}}}"
         );
         let error = parse(Format::JepsenEdn, &text).unwrap_err();
-        assert!(error.starts_with("h.edn:2: ") && error.contains("taken for one value"), "{error}");
+        assert!(error.starts_with("h.edn:2: ") && error.contains("treated as one value"), "{error}");
     }
     // The head of a step is a name, whatever the values are.
     edn(r#"{:process 0, :type :invoke, :f :txn, :value [[:r "r" nil] [:append "append" "r"]]}"#);
@@ -245,7 +245,8 @@ fn mistakes_are_named_with_line_and_column() {
         ),
         (
             "{:process 0, :f :read}",
-            "1: this operation has no :type; if it is none, look for the history.edn beside this file (column 1)",
+            "1: this operation has no :type; if this is not a history, look for the history.edn beside \
+             this file (column 1)",
         ),
         ("{:process 0, :type :ok}", "1: this operation has no :f (column 1)"),
         (
@@ -253,33 +254,31 @@ fn mistakes_are_named_with_line_and_column() {
             "1: a :process should be a number from 0 or a name such as :nemesis, not -3 (column 11)",
         ),
         ("{:process 0, :type :ok, :f 3}", "1: an :f should be a name such as :read, not 3 (column 28)"),
-        ("{:process 0, :process 1}", "1: :process comes twice in the map of line 1 (column 14)"),
+        ("{:process 0, :process 1}", "1: :process appears twice in the map of line 1 (column 14)"),
         ("{:process 0, :type}", "1: :type has no value in this map (column 14)"),
         (
             "[1]",
-            "1: an operation should be here, a map such as {:process 0, :type :invoke, :f :read}, not 1 (column 2)",
+            "1: expected an operation, a map such as {:process 0, :type :invoke, :f :read}, not 1 (column 2)",
         ),
-        ("{:a 1]", "1: `]` closes nothing that is open here (column 6)"),
-        ("]", "1: `]` closes nothing that is open here (column 1)"),
-        ("[]\n{:a 1}", "2: something follows the end of the collection of operations (column 1)"),
-        ("{:é 1x}", "1: `1x` is no number (column 5)"),
-        ("{:a 1/0}", "1: `1/0` is no number (column 5)"),
-        (
-            "{:a \"\\q\"}",
-            "1: this backslash begins no escape of EDN; write `\\\\` for a backslash (column 6)",
-        ),
-        ("{: 1}", "1: `:` is no keyword (column 2)"),
-        ("\n\n{:a \"never\n\n closed}\n", "3: this text is never closed (column 5)"),
+        ("{:a 1]", "1: unmatched `]` (column 6)"),
+        ("]", "1: unmatched `]` (column 1)"),
+        ("[]\n{:a 1}", "2: unexpected data after the collection of operations (column 1)"),
+        ("{:é 1x}", "1: `1x` is not a number (column 5)"),
+        ("{:a 1/0}", "1: `1/0` is not a number (column 5)"),
+        ("{:a \"\\q\"}", "1: invalid EDN escape; write `\\\\` for a backslash (column 6)"),
+        ("{: 1}", "1: `:` is not a keyword (column 2)"),
+        ("\n\n{:a \"never\n\n closed}\n", "3: this string is never closed (column 5)"),
         ("{:a [1\n2\n3\n", "1: this collection is never closed (column 5)"),
-        ("{:a \\nonsense}", "1: `\\nonsense` is no character (column 5)"),
-        ("{:a 'quoted}", "1: `'` begins no form of EDN (column 5)"),
+        ("{:a \\nonsense}", "1: `\\nonsense` is not a character (column 5)"),
+        ("{:a 'quoted}", "1: `'` cannot start an EDN form (column 5)"),
         (
             "#{}",
-            "1: an operation should be here, a map such as {:process 0, :type :invoke, :f :read}, not a set (column 1)",
+            "1: expected an operation, a map such as {:process 0, :type :invoke, :f :read}, not a set \
+             (column 1)",
         ),
         (
             "{:process 0 :type :invoke :f :w :value {:a 1 \"a\" 2}}",
-            "1: the key `a` comes twice in this map (column 46)",
+            "1: the key `a` appears twice in this map (column 46)",
         ),
     ];
     for (text, expected) in cases {
@@ -348,7 +347,7 @@ fn porcupines_logs_are_read() {
     );
     let errors: Vec<_> = history.events.iter().filter_map(|e| e.error.as_deref().cloned()).collect();
     assert_eq!(errors, [json!("timed-out"), json!(["condition-failed"])]);
-    assert_eq!(history.warnings, ["1 lines that tell of no operation were skipped"]);
+    assert_eq!(history.warnings, ["1 lines without an operation were skipped"]);
 
     let cut = parse(Format::PorcupineEtcd, &LOG[..LOG.len() - 9]).unwrap();
     assert_eq!(cut.events.len(), 6);
@@ -359,9 +358,9 @@ fn porcupines_logs_are_read() {
             "2: a process, a type, a function and a value should follow (column 21)",
         ),
         ("INFO  jepsen.util - 0\t:perhaps\t:write\t3\n", "2: a :type should be"),
-        ("INFO  jepsen.util - 0\t:ok\t:read\t3 4 5\n", "2: 5 is one part too many (column 37)"),
+        ("INFO  jepsen.util - 0\t:ok\t:read\t3 4 5\n", "2: unexpected extra field 5 (column 37)"),
         ("INFO  jepsen.util - 0\t:ok\t:read\t[3\n", "2: this collection is never closed (column 33)"),
-        ("0 :ok :read nil\n", "2: this tells of an operation, and is no line of a log"),
+        ("0 :ok :read nil\n", "2: this looks like an operation, but matches no log line"),
     ];
     for (line, expected) in mistakes {
         let text = format!("INFO  jepsen.util - 0\t:invoke\t:read\tnil\n{line}");
@@ -370,7 +369,7 @@ fn porcupines_logs_are_read() {
     }
     assert_eq!(parse(Format::PorcupineEtcd, "").unwrap(), ReadHistory::default());
     let nothing = parse(Format::PorcupineEtcd, "lein test\nnonsense\n").unwrap_err();
-    assert!(nothing.starts_with("h.edn:1: there is no line of a log"), "{nothing}");
+    assert!(nothing.starts_with("h.edn:1: there is no log line"), "{nothing}");
 }
 
 #[test]
@@ -391,7 +390,7 @@ fn porcupines_key_value_files_are_read_and_held_to_their_functions() {
     let history = parse(Format::PorcupineKv, text).unwrap();
     assert_eq!(keys(&history)[2], (Some(Key::from("7")), json!(null)));
     let error = parse(Format::PorcupineKv, &text.replace(":get", ":read")).unwrap_err();
-    assert!(error.starts_with("h.edn:3: `read` is no operation"), "{error}");
+    assert!(error.starts_with("h.edn:3: `read` is not an operation"), "{error}");
     assert!(parse(Format::PorcupineKv, "{:process 0, :type :invoke, :f :get}").is_err(), "it has no key");
 }
 

@@ -172,7 +172,7 @@ fn a_last_line_cut_anywhere_is_dropped_with_a_warning() {
         assert_eq!(history.events.len(), 2, "{cut} bytes cut");
         assert_eq!(
             history.warnings,
-            ["the last line (4) was dropped: it is cut short: the writer was killed"]
+            ["the last line (4) was dropped: it is truncated: the writer was killed"]
         );
     }
     let in_the_middle_of_a_letter = &FOREIGN.as_bytes()[..=FOREIGN.find('é').unwrap()];
@@ -212,7 +212,7 @@ fn a_folder_and_compressed_files_are_read() {
 
     let cut = file(&folder, &bytes[..bytes.len() - 5]);
     let history = read_history(&cut).unwrap();
-    assert!(history.events.len() < 3 && history.warnings[0].contains("cut short"), "{history:?}");
+    assert!(history.events.len() < 3 && history.warnings[0].contains("truncated"), "{history:?}");
     let nothing = read_history(&folder.path().join("none")).unwrap_err();
     assert!(nothing.line.is_none() && nothing.to_string().contains("cannot open"), "{nothing}");
 }

@@ -37,7 +37,7 @@ fn clients_with_names_are_clients_and_who_never_invokes_is_none() {
         history.warnings,
         [
             "processes with names were given numbers: :a is 8, the text \"a\" is 9",
-            "processes that never invoke are only shown: :watcher"
+            "processes that never invoke are shown but not checked: :watcher"
         ]
     );
     let twice = "{:process :a :type :invoke :f :read}\n{:process :a :type :invoke :f :read}";
@@ -53,7 +53,7 @@ fn a_file_in_which_nothing_is_whole_is_refused() {
         ("{", "this collection is never closed (column 1)"),
         ("[", "this collection is never closed (column 1)"),
         ("[{", "this collection is never closed (column 2)"),
-        ("\"abc", "this text is never closed (column 1)"),
+        ("\"abc", "this string is never closed (column 1)"),
         ("#jepsen.history.Op{:process 0", "this collection is never closed (column 19)"),
     ] {
         assert_eq!(parse(Format::JepsenEdn, text), Err(format!("h.edn:1: {reason}")), "{text}");
@@ -102,7 +102,7 @@ fn an_error_is_told_in_any_words_on_any_number_of_lines() {
     ];
     assert_eq!(told, expected.map(|(f, value, error)| (f.to_owned(), value, Some(json!(error)))));
     assert_eq!(history.events.len(), 6);
-    assert_eq!(history.warnings, ["2 lines that tell of no operation were skipped"]);
+    assert_eq!(history.warnings, ["2 lines without an operation were skipped"]);
     // Where no error goes on, a strange line is a mistake.
     let strange = text.replace("2\t:ok", "what is this\n2\t:ok");
     assert!(parse(Format::JepsenTxt, &strange).unwrap_err().starts_with("h.edn:8: "));
@@ -119,17 +119,17 @@ fn the_log_of_todays_jepsen_is_read() {
     let history = parse(Format::PorcupineEtcd, text).unwrap();
     assert_eq!(history.events.len(), 2);
     assert_eq!((&history.events[1].key, &*history.events[1].value), (&Some(0.into()), &json!(7)));
-    assert_eq!(history.warnings[0], "4 lines that tell of no operation were skipped");
+    assert_eq!(history.warnings[0], "4 lines without an operation were skipped");
 }
 
 #[test]
 fn a_log_leaves_no_operation_out() {
     let elsewhere = LOG.replace("jepsen.util - 2\t:ok", "jepsen.worker - 2\t:ok");
     let error = parse(Format::PorcupineEtcd, &elsewhere).unwrap_err();
-    assert!(error.contains(":8: this tells of an operation"), "{error}");
+    assert!(error.contains(":8: this looks like an operation"), "{error}");
     // The last line has no end, but that is not what is wrong with it.
     let wrong = LOG.trim_end().to_owned() + " :why more";
-    assert!(parse(Format::PorcupineEtcd, &wrong).unwrap_err().contains("one part too many"));
+    assert!(parse(Format::PorcupineEtcd, &wrong).unwrap_err().contains("unexpected extra field"));
     let named = LOG.replace("util - 2", "util - :reader");
     let history = parse(Format::PorcupineEtcd, &named).unwrap();
     assert_eq!(history.events.last().map(|event| event.process), Some(Process::Client(2)));

@@ -104,7 +104,7 @@ fn a_compressed_file_cut_short_gives_the_events_before_the_cut() {
     let read = history.events.len();
     assert!((EVENTS / 3..EVENTS).contains(&read), "{read}");
     assert!(history.events.iter().enumerate().all(|(at, event)| event.index == at as u64));
-    let warning = format!("the last line ({}) was dropped: the compressed file is cut short", number(read));
+    let warning = format!("the last line ({}) was dropped: the compressed file is truncated", number(read));
     // The cut may come just after the line of the last event, or after the empty line that follows it.
     let after_blank = warning.replace(&number(read).to_string(), &(number(read) - 1).to_string());
     assert!(history.warnings == [warning] || history.warnings == [after_blank], "{:?}", history.warnings);

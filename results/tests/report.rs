@@ -31,16 +31,18 @@ fn the_first_screen_of_a_violation_answers_what_how_and_again() {
     let out = tempfile::tempdir().unwrap();
     let run = support::run(out.path(), 3_000, true);
     let page = built(&run);
-    assert!(section(&page, "verdict").contains("The promise “linearizable” was broken: stale-read."));
+    assert!(
+        section(&page, "verdict").contains("The consistency model “linearizable” was violated: stale-read.")
+    );
     let finding = section(&page, "findings");
     for words in [
         "client 3 read k7-17 through n1: found 9 after 3.00 ms",
         "client 8 wrote 14 to k7-17 through n3: no answer after 1.00 s",
         "partition of n1, from 3.001 s to 6.103 s",
         "kill of n2, from 5.201 s to 8.003 s",
-        "<em>never answered: it may have come in between</em>",
-        "an old value was seen although a newer one was in force before",
-        "“linearizable” forbids it: each operation takes effect at one moment between its call and its return.",
+        "<em>indeterminate: it may have been applied in between</em>",
+        "a read returned an overwritten value",
+        "“linearizable” forbids it: each operation takes effect atomically between invocation and response.",
     ] {
         assert!(finding.contains(words), "{words}");
     }
@@ -73,8 +75,8 @@ fn a_pass_says_what_it_rests_on() {
         ("settings", "expected-operations"),
         ("over-time", "class=\"phase\""),
         ("sensitivity", "94.75 %"),
-        ("sensitivity", "379 of 400 tried, 9\u{202f}120 possible places"),
-        ("sensitivity", "19 × concurrent: operations at the same time"),
+        ("sensitivity", "379 of 400 tried, 9\u{202f}120 candidate positions"),
+        ("sensitivity", "19 × concurrent: concurrent operations"),
         ("sensitivity", "class=\"part\" width=\"100.0\""),
     ] {
         assert!(section(&page, id).contains(words), "{id}: {words}");
@@ -123,8 +125,8 @@ fn half_a_run_is_reported_with_what_is_missing() {
         fs::remove_file(file).unwrap();
     }
     let page = built(&run);
-    assert!(page.contains("This run was not judged."));
-    assert!(page.contains("there is no results.json in the run&#x27;s folder"));
+    assert!(page.contains("This run was not checked."));
+    assert!(page.contains("there is no results.json in the run directory"));
     assert!(page.contains("plan.json is malformed"));
     let error = junit::write(&run).unwrap_err().to_string();
     assert!(error.contains("growler check"), "{error}");

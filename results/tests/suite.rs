@@ -171,7 +171,7 @@ fn the_page_shows_map_rows_and_findings_and_is_escaped() {
     assert!(places.is_sorted());
     let (unexpected, known) = (&page[places[1]..places[2]], &page[places[4]..]);
     assert_eq!(unexpected.matches("<details class=\"finding\" open>").count(), 3, "{unexpected}");
-    assert!(unexpected.contains("expected violation, and it was pass"), "{unexpected}");
+    assert!(unexpected.contains("expected violation, got pass"), "{unexpected}");
     assert!(!unexpected.contains("found</b>") && known.contains("found</b>"), "that one was expected");
     assert!(!known.contains(" open>"), "{known}");
     let shown = page.replace("&#x2f;", "/");
@@ -206,7 +206,7 @@ fn a_ci_sees_every_run_and_is_never_greener_than_the_verdict() {
         xml.contains("failures=\"2\"") && xml.contains("errors=\"2\"") && xml.contains("skipped=\"1\""),
         "two violations; trouble, and the suite, of which one run was not started"
     );
-    assert!(xml.contains("expected: violation") && xml.contains("measured, not judged: violation"));
+    assert!(xml.contains("expected: violation") && xml.contains("measured only: violation"));
     assert!(!xml.contains("<script"));
 
     let markdown = summary::render(&suite);
@@ -226,7 +226,7 @@ fn a_pass_is_a_table_without_reasons() {
     assert!(lines[1].starts_with("row ") && lines[1].contains("Δ p99"), "{lines:#?}");
     assert!(lines[2].contains("measured") && lines[2].contains("broken (1 of 2)"), "{lines:#?}");
     assert!(lines[3].contains("pass × 2") && lines[3].contains("yes"), "{lines:#?}");
-    assert!(page::render(&suite).unwrap().contains("4 runs were measured; none of them is judged."));
+    assert!(page::render(&suite).unwrap().contains("4 runs were measured; none counts towards the verdict."));
     let xml = junit::render(&suite).unwrap();
     assert!(xml.contains("failures=\"0\"") && xml.contains("errors=\"0\""));
 }

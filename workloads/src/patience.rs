@@ -97,11 +97,11 @@ impl<'a> Patient<'a> {
             reason.push_str("; do all nodes have the same tables?");
         }
         if UNOFFERED.contains(&failure.error.as_str()) {
-            let reason = format!("it does not offer {operation}");
+            let reason = format!("it does not support {operation}");
             return Err(SetUpError::Unsupported { endpoint, workload: self.workload, reason });
         }
         if TRANSACTIONS.contains(&operation) && failure.error.starts_with("http-4") {
-            let reason = format!("it refuses {operation}: {reason}");
+            let reason = format!("it rejects {operation}: {reason}");
             return Err(SetUpError::Unsupported { endpoint, workload: self.workload, reason });
         }
         let obstacle = kind_of(&failure);

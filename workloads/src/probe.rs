@@ -29,7 +29,7 @@ const MARK: &str = "alive";
 /// The moment that a mark tells.
 fn moment(mark: &Item) -> Result<i64, Failure> {
     let told = mark.recorded("alive");
-    told.as_i64().ok_or_else(|| Failure::new("its mark is no moment", told.to_string()))
+    told.as_i64().ok_or_else(|| Failure::new("its heartbeat is not a timestamp", told.to_string()))
 }
 
 #[derive(Debug, Clone, Copy, Serialize)]

@@ -84,31 +84,31 @@ pub const PROMISES: &[Row] = &[
         workloads: &["set"],
         when: &[],
         promise: Some("eventual"),
-        why: "a Query in several pages shows each item at a moment of its own, so a set is held to no more than \
-              that every element comes to stay",
+        why: "a paginated Query is not a snapshot, so every element need only become visible eventually \
+             and stay",
     },
     Row {
         store: Some("leader"),
         workloads: &["session"],
         when: &[],
         promise: Some("eventual"),
-        why: "eventual reads are answered by followers, which lag behind: a client that goes to another node may \
-              miss its own write",
+        why: "eventual reads are served by lagging followers, so a client that switches nodes may miss its \
+             own write",
     },
     Row {
         store: Some("leader"),
         workloads: &["bank", "list-append", "ring", "rw-register", "long-fork"],
         when: &[],
         promise: Some("dynamodb-region"),
-        why: "transactions are serializable, also with single items, and a total by Query in several pages is no \
-              single moment",
+        why: "transactions are serializable with each other and with single-item operations; a paginated \
+             Query is not a snapshot",
     },
     Row {
         store: Some("leader"),
         workloads: &["stream"],
         when: &[],
         promise: Some("dynamodb-region"),
-        why: "a stream has every change of an item once, and in the order in which they took place",
+        why: "a stream delivers each change to an item exactly once, in order",
     },
     Row {
         store: Some("leader"),
@@ -122,23 +122,23 @@ pub const PROMISES: &[Row] = &[
         workloads: &["cart"],
         when: &[When::Set("resolve", "lww")],
         promise: None,
-        why: "a cart merges siblings, and there are none where the last writer wins: of two concurrent additions \
-              one is lost by the rule",
+        why: "a cart merges siblings, but last-writer-wins has none and drops one of two concurrent adds \
+             by design",
     },
     Row {
         store: Some("quorum"),
         workloads: &[],
         when: &[When::Set("anti-entropy", "off"), When::Set("hints", "off"), When::Faults],
         promise: None,
-        why: "nothing brings a write to an owner that missed it: read repair mends only what is read",
+        why: "nothing delivers a write to a replica that missed it: read repair fixes only keys that are read",
     },
     Row {
         store: Some("quorum"),
         workloads: &[],
         when: &[When::Set("anti-entropy", "off"), When::Fault("kill")],
         promise: None,
-        why: "a coordinator that is killed before it has told all owners leaves no hint either, and only \
-              anti-entropy finds what they miss",
+        why: "a coordinator killed during replication leaves no hint, and only anti-entropy finds the \
+             missing writes",
     },
     Row {
         store: Some("quorum"),
@@ -150,31 +150,32 @@ pub const PROMISES: &[Row] = &[
             When::No("clock"),
         ],
         promise: Some("causal"),
-        why: "every read asks all owners, so that what was acknowledged or shown once is in every later answer, \
-              and with clocks that agree timestamps follow the order of events",
+        why: "every read consults all replicas, so it includes every write acknowledged or observed \
+             earlier, and synchronized clocks order writes correctly",
     },
     Row {
         store: Some("quorum"),
         workloads: &[],
         when: &[],
         promise: Some("eventual"),
-        why: "every owner takes writes, and a read may miss what other owners took: what is promised is that they \
-              agree in the end, with every acknowledged write in it or replaced by one that may replace it",
+        why: "every replica accepts writes and a read may miss some, but replicas converge with every \
+             acknowledged write present or superseded",
     },
     Row {
         store: None,
         workloads: &["set", "cart", "session", "lww"],
         when: &[],
         promise: Some("eventual"),
-        why: "of ConsistentRead=false, and of a Query in pages, DynamoDB promises no more than that it catches up",
+        why: "DynamoDB guarantees only eventual consistency for ConsistentRead=false and across the pages \
+             of a Query",
     },
     Row {
         store: None,
         workloads: &[],
         when: &[],
         promise: Some("dynamodb-region"),
-        why: "in one region DynamoDB promises linearizable single items, serializable transactions, and pages \
-              of a Query that are no snapshot",
+        why: "in one region DynamoDB guarantees linearizable items and serializable transactions; a \
+             paginated Query is not a snapshot",
     },
 ];
 
@@ -182,7 +183,7 @@ pub const PROMISES: &[Row] = &[
 pub const MEANINGLESS: &[Meaningless] = &[Meaningless {
     workload: "bank",
     promise: "linearizable",
-    why: "a total by Query in several pages is no single moment, and nobody promises that it is",
+    why: "a paginated Query is not a snapshot, so its total is not guaranteed",
 }];
 
 impl System<'_> {

@@ -16,7 +16,7 @@ pub enum SetUpError {
         reason: String,
     },
     /// Somebody answers, and says nothing that DynamoDB would.
-    #[error("{endpoint} does not answer as DynamoDB does: {reason}")]
+    #[error("{endpoint} does not respond like DynamoDB: {reason}")]
     NotUnderstood {
         /// The endpoint as the user named it.
         endpoint: String,
@@ -24,7 +24,7 @@ pub enum SetUpError {
         reason: String,
     },
     /// The system answers, and did not get done what set-up or tear-down asks.
-    #[error("{endpoint} did not get {operation} done within {patience:?}: {reason}")]
+    #[error("{endpoint} did not complete {operation} within {patience:?}: {reason}")]
     NotReady {
         /// The endpoint as the user named it.
         endpoint: String,
@@ -46,7 +46,7 @@ pub enum SetUpError {
         reason: String,
     },
     /// The system refused a request of the set-up.
-    #[error("{endpoint} refused {operation}: {reason}")]
+    #[error("{endpoint} rejected {operation}: {reason}")]
     Refused {
         /// The endpoint as the user named it.
         endpoint: String,

@@ -248,8 +248,8 @@ impl<'e> Count<'e> {
             let what = if floor.writes_only { "writes" } else { "operations" };
             findings.anomaly(anomaly::UNAVAILABLE, None, judged.refused, vec![partition], || {
                 format!(
-                    "During the partition that began at {}, the side {side} served {served} of {operations} {what} \
-                     ({:.1} %), where {:.1} % must be.",
+                    "During the partition that began at {}, the side {side} served {served} of \
+                     {operations} {what} ({:.1} %), below the required {:.1} %.",
                     moment(judged.since),
                     100.0 * served as f64 / operations as f64,
                     100.0 * floor.share

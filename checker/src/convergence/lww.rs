@@ -298,7 +298,7 @@ impl<'h> Audit<'_, 'h> {
         let ops = vec![write.index, answer.index];
         self.findings.anomaly(anomaly::LOST_AGAINST_LWW, write.key(), ops, Vec::new(), || {
             format!(
-                "{} on {} with {} was acknowledged, but what is kept is {} with {}.",
+                "{} on {} with {} was acknowledged, but the surviving value is {} with {}.",
                 capitalised(&noun(write)),
                 named(write.key()),
                 say(wrote),

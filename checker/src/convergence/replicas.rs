@@ -183,7 +183,7 @@ impl Audit<'_, '_> {
                 Some(format!("; {} lacks {lacking}", book.operation(place).node().unwrap_or("a node")))
             };
             let lacking: String = [lacks(one, other), lacks(other, one)].into_iter().flatten().collect();
-            format!("In the end {} and {} of {}{lacking}.", say(one), say(other), named(key))
+            format!("At the end of the run {} and {} for {}{lacking}.", say(one), say(other), named(key))
         });
     }
 
@@ -210,10 +210,12 @@ impl Audit<'_, '_> {
         let ops = last.into_iter().chain([write.index]).collect();
         let context = end.answers.iter().map(|&answer| book.operation(answer).index).collect();
         self.findings.anomaly(anomaly::LOST_WRITE, write.key(), ops, context, || {
-            let version = book.own_dot(place).map_or_else(String::new, |dot| format!(" (version {})", book.show(dot)));
+            let version =
+                book.own_dot(place).map_or_else(String::new, |dot| format!(" (version {})", book.show(dot)));
             let held = Holding::of(book, end.answers[0]).describe(book);
             format!(
-                "{}{version} on {} was acknowledged and is gone: in the end there is {held}, and nothing replaced it.",
+                "{}{version} on {} was acknowledged and lost: the final state is {held}, and no write \
+                 superseded it.",
                 capitalised(&noun(write)),
                 named(write.key())
             )
@@ -223,26 +225,26 @@ impl Audit<'_, '_> {
     fn answer(mut self) -> CheckResult {
         let counts = self.counts;
         for (node, keys) in &counts.uncovered {
-            let text = format!("{node} did not tell in the end what it holds of {keys} keys");
+            let text = format!("{node} did not return its final state for {keys} keys");
             self.findings.undecided(text);
         }
         for (fault, keys) in &counts.unhealed {
-            let text = format!(
-                "the fault of event {fault} was still in force when {keys} keys were read in the end"
-            );
+            let text =
+                format!("the fault at event {fault} was still active during the final reads of {keys} keys");
             self.findings.undecided(text);
         }
         if counts.undecided > 0 {
             let text = format!(
-                "the answers of the end differ in {} keys, but writes of these that were never answered may \
-                 have taken effect in between",
+                "the final reads of {} keys disagree, but indeterminate writes may have been applied \
+                 between them",
                 counts.undecided
             );
             self.findings.undecided(text);
         }
         if counts.keys > 0 && counts.unread == counts.keys {
-            self.findings
-                .undecided("no key was read after its last write: nothing shows convergence".to_owned());
+            self.findings.undecided(
+                "no key was read after its last write, so convergence cannot be checked".to_owned(),
+            );
         }
         let coverage =
             if counts.judged > 0 && counts.by_replicas == counts.judged { "all" } else { "unknown" };

@@ -111,8 +111,8 @@ impl Check for SessionGuarantees {
         result.stats.extend(words::counts(book));
         let exhausted = sights.exhausted.map(|place| {
             format!(
-                "monotonic writes and writes follow reads, as other sessions see them, were not judged from event \
-                 {} on: the step budget is spent",
+                "monotonic writes and writes follow reads were not checked across sessions from event {} \
+                 on: the step budget is exhausted",
                 book.operation(place).index
             )
         });

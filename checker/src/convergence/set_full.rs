@@ -446,9 +446,8 @@ impl Audit {
         self.findings.stat("stable_latency_ms", distribution(totals.stable_ms));
         self.findings.stat("lost_latency_ms", distribution(totals.lost_ms));
         if stable == 0 {
-            self.findings.undecided(
-                "no element was read to the end: nothing shows that added elements stay".to_owned(),
-            );
+            self.findings
+                .undecided("no element has a final read, so lost elements cannot be detected".to_owned());
         }
         self.findings.answer()
     }

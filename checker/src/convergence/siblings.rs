@@ -173,7 +173,7 @@ impl<'b> Audit<'b, '_> {
         self.findings.anomaly(anomaly::FALSE_CONFLICT, key, ops, context, || {
             let write = book.operation(writer);
             format!(
-                "An answer for {} shows version {} beside {}, though {} had replaced it.",
+                "A response for {} returned version {} as a sibling of {}, although {} had superseded it.",
                 named(key),
                 book.show(older),
                 book.own_dot(writer).map_or_else(String::new, |dot| book.show(dot)),
@@ -245,8 +245,8 @@ impl<'b> Audit<'b, '_> {
             let write = book.operation(write);
             let versions: Vec<String> = shown.iter().map(|&dot| book.show(dot)).collect();
             format!(
-                "An answer for {} knows of version {} ({}) and does not show it, but only [{}], whose \
-                 writers had not replaced it.",
+                "A response for {} covers version {} ({}) in its context, but returned only [{}], none of \
+                 which superseded it.",
                 named(key),
                 book.show(dot),
                 noun(write),
@@ -315,7 +315,7 @@ impl<'b> Audit<'b, '_> {
         self.findings.anomaly(anomaly::UNRESOLVED_SIBLINGS, key, ops, Vec::new(), || {
             let by = book.operation(write);
             format!(
-                "In the end {} still has version {} among its siblings, which {} had reconciled.",
+                "At the end of the run {} still has version {} among its siblings, which {} had reconciled.",
                 named(key),
                 book.show(dot),
                 noun(by)
@@ -368,7 +368,8 @@ impl<'b> Audit<'b, '_> {
         let element = add.element;
         self.findings.anomaly(anomaly::SIBLING_LOST, key, ops, Vec::new(), || {
             format!(
-                "Element {element} was added to {} and nobody removed it, but a read that knows of it does not show it.",
+                "Element {element} was added to {} and never removed, but a read whose context covers the \
+                 add did not return it.",
                 named(key)
             )
         });

@@ -254,7 +254,8 @@ impl<'b, 'h> Audit<'b, 'h> {
 fn too_stale(book: &Book<'_>, behind: Behind, read: Place, max_ns: u64) -> Anomaly {
     let (write, look) = (words::deed(book, behind.write), words::deed(book, read));
     let explanation = capitalised(&format!(
-        "{} {write}; {} later {} began a read and {look}, which lacks it ({} versions behind; allowed are {}).",
+        "{} {write}; {} later {} began a read and {look}, which lacks it ({} versions behind; the bound \
+         is {}).",
         words::who(book, behind.write),
         words::lapse(behind.time_ns),
         words::who(book, read),

@@ -83,7 +83,7 @@ pub(super) fn deed(book: &Book<'_>, place: Place) -> String {
         (_, "cas") => {
             let argument = operation.argument();
             let part = |at: usize| shown(argument.get(at));
-            format!("replaced {} by {} in {key}", part(0), part(1))
+            format!("replaced {} with {} in {key}", part(0), part(1))
         }
         (_, "write") => format!("wrote {} to {key}", shown(Some(operation.argument()))),
         (_, f) if operation.argument().is_null() => format!("did `{f}` on {key}"),
@@ -91,9 +91,9 @@ pub(super) fn deed(book: &Book<'_>, place: Place) -> String {
     };
     let when = match operation.completion.filter(|_| entry.is_ok()) {
         Some(_) if !is_timed(book) => format!("event {}", operation.index),
-        None if !is_timed(book) => format!("event {}, never answered", operation.index),
-        Some(answer) => format!("answered at {}", moment(answer.time)),
-        None => format!("begun at {} and never answered", moment(operation.invocation.time)),
+        None if !is_timed(book) => format!("event {}, indeterminate", operation.index),
+        Some(answer) => format!("completed at {}", moment(answer.time)),
+        None => format!("invoked at {}, indeterminate", moment(operation.invocation.time)),
     };
     match version(book, place) {
         Some(version) if entry.is_ok() => format!("{deed} ({version}, {when})"),
@@ -107,7 +107,7 @@ pub(super) fn noun(operation: &Operation<'_>) -> String {
         ("write", Value::Null) => "the delete".to_owned(),
         ("cas", Value::Array(pair)) if pair.len() == 2 => match (&pair[0], &pair[1]) {
             (old, Value::Null) => format!("the delete of {old}"),
-            (Value::Null, new) => format!("the write of {new} over nothing"),
+            (Value::Null, new) => format!("the insert of {new}"),
             (old, new) => format!("the write of {new} over {old}"),
         },
         (f, argument) => format!("the {f} of {argument}"),
@@ -159,8 +159,8 @@ pub(super) fn incomparable(book: &Book<'_>) -> Option<String> {
     let keys = book.orders.iter().filter(|&&order| order == Order::Nothing).count();
     let name = book.keys[of.key].map_or_else(|| "the object".to_owned(), |key| format!("key {key}"));
     Some(format!(
-        "{keys} of {} keys ({name}, for one) cannot be judged: their answers carry no versions, and the store is \
-         not known to order its writes",
+        "{keys} of {} keys (such as {name}) cannot be checked: their responses carry no versions, and the \
+         store is not known to order its writes",
         book.keys.len()
     ))
 }

@@ -9,39 +9,40 @@ pub enum CertificateFault {
     #[error(transparent)]
     Pair(#[from] PairError),
     /// It names no operation.
-    #[error("the certificate names no operation")]
+    #[error("the counterexample names no operation")]
     Empty,
     /// It names what is no invocation.
-    #[error("the certificate names event {index}, which is no invocation of a client")]
+    #[error("the counterexample names event {index}, which is not a client invocation")]
     Stranger {
         /// The index.
         index: u64,
     },
     /// It names an operation twice.
-    #[error("the certificate names operation {index} twice")]
+    #[error("the counterexample names operation {index} twice")]
     Twice {
         /// The invocation.
         index: u64,
     },
     /// It names an operation of another key than the anomaly's.
-    #[error("the certificate names operation {index}, which concerns another key")]
+    #[error("the counterexample names operation {index}, which concerns another key")]
     OtherKey {
         /// The invocation.
         index: u64,
     },
     /// With every other operation weakened, the members can be ordered.
     #[error(
-        "the certificate proves nothing: with every other operation weakened, its operations can be ordered"
+        "the counterexample proves nothing: with every other operation weakened, its operations can be \
+         ordered"
     )]
     ProvesNothing,
     /// A member can be weakened, and the rest still cannot be ordered.
-    #[error("the certificate is not minimal: operation {index} is not needed for the proof")]
+    #[error("the counterexample is not minimal: operation {index} is not needed for the proof")]
     NotNeeded {
         /// The invocation.
         index: u64,
     },
     /// The verifier could not decide.
-    #[error("the certificate could not be verified: {why}")]
+    #[error("the counterexample could not be verified: {why}")]
     Undecided {
         /// What stood in the way.
         why: &'static str,
@@ -50,7 +51,7 @@ pub enum CertificateFault {
 
 impl CertificateFault {
     /// The verifier took longer than it may.
-    pub(super) const SPENT: Self = Self::Undecided { why: "the steps of the verifier are spent" };
+    pub(super) const SPENT: Self = Self::Undecided { why: "the verifier's step budget is exhausted" };
 
     /// Whether the certificate is wrong, and growler with it. Otherwise nobody knows.
     #[must_use]

@@ -26,7 +26,7 @@ use crate::model::{END, Job, JobId, Model};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum OrderFault {
     /// It names what is no operation, or one that says nothing.
-    #[error("the order names {name}, which is no operation that can take effect or says anything")]
+    #[error("the order names {name}, which is not an operation with an effect or an observation")]
     Stranger {
         /// The name.
         name: u64,
@@ -52,7 +52,7 @@ pub enum OrderFault {
         after: u64,
     },
     /// It does not explain an answer.
-    #[error("operation {name} could not be answered so where the order places it")]
+    #[error("operation {name} cannot return its result at that position in the order")]
     Unexplained {
         /// The operation.
         name: u64,

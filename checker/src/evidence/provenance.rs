@@ -15,7 +15,7 @@ use crate::verdict::Anomaly;
 
 /// Why a bank's balances cannot be judged here.
 const NO_TOTAL: CertificateFault =
-    CertificateFault::Undecided { why: "the history does not say how much money there is" };
+    CertificateFault::Undecided { why: "the history does not give the total balance" };
 
 /// Verifies anomalies of the check `provenance` of one history of a model. The answers are in their order.
 #[must_use]

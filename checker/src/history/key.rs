@@ -71,7 +71,7 @@ impl serde::de::Visitor<'_> for Visitor<'_> {
     type Value = Key;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a key: text, or an integer of at most 64 bits")
+        f.write_str("a key: a string, or an integer of at most 64 bits")
     }
 
     fn visit_i64<E: Error>(self, n: i64) -> Result<Key, E> {
@@ -107,7 +107,7 @@ mod tests {
         assert_eq!(read("-9223372036854775808").unwrap(), Key::Int(i64::MIN));
         assert_eq!(read("\"\\u00e4\"").unwrap(), Key::from("ä"));
         for bad in ["9223372036854775808", "1.0", "true", "null", "[1]", "{}"] {
-            assert!(read(bad).unwrap_err().to_string().contains("a key: text, or an integer"), "{bad}");
+            assert!(read(bad).unwrap_err().to_string().contains("a key: a string, or an integer"), "{bad}");
         }
     }
 }

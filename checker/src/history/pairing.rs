@@ -28,8 +28,8 @@ pub enum PairError {
     },
     /// A completion without an invocation.
     #[error(
-        "event {index}: process {process} completes `{f}`, but has no operation open; before each end there must \
-         be the `invoke` of the same process"
+        "event {index}: process {process} completes `{f}`, but has no operation open; every completion \
+         needs an earlier `invoke` by the same process"
     )]
     NotOpen {
         /// The completion.
@@ -41,8 +41,8 @@ pub enum PairError {
     },
     /// A process was used again after an `info`.
     #[error(
-        "event {index}: process {process} comes back after its `info` at event {retired}; an operation that \
-         ended so may still take effect, so go on under a new process number"
+        "event {index}: process {process} is reused after its `info` at event {retired}; an indeterminate \
+         operation may still take effect, so continue with a new process number"
     )]
     Retired {
         /// The event that must not be there.
@@ -71,9 +71,9 @@ pub enum PairError {
     },
     /// An `ok` that says another value than its invocation.
     #[error(
-        "event {index}: the `{f}` that process {process} invoked at event {open} with {invoked} is ok with \
-         {completed}: one of the two was never sent, and nobody can tell which; give both the same value, or \
-         only one of them any"
+        "event {index}: the `{f}` that process {process} invoked at event {open} with {invoked} is ok \
+         with {completed}: the value that was sent is ambiguous; give both events the same value, or omit \
+         one"
     )]
     Contradiction {
         /// The completion.
@@ -91,9 +91,9 @@ pub enum PairError {
     },
     /// An operation of unknown outcome whose argument nobody knows, in a history whose completions say them.
     #[error(
-        "event {index}: nobody knows with what value process {process} invoked `{f}`: here the values of \
-         `{f}` stand in its completions (event {said} has one), and this one has no ok; put values into \
-         invocations"
+        "event {index}: the value with which process {process} invoked `{f}` is unknown: this history \
+         records the values of `{f}` in completions (as in event {said}), and this operation has no ok; \
+         put values into invocations"
     )]
     Unsaid {
         /// The invocation.

@@ -30,8 +30,8 @@ pub struct Room {
 /// A text holds more values than a history can mean.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "there are so many values in so little text ({elements} elements and {objects} objects in {bytes} bytes) \
-     that it looks made to fill the memory; if it is a real history, check its keys in files of their own"
+    "too many values for the size of the input ({elements} elements and {objects} objects in {bytes} \
+     bytes), which could exhaust memory; if it is a real history, split it into one file per key"
 )]
 pub struct Full {
     bytes: u64,

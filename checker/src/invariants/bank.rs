@@ -217,7 +217,7 @@ impl<'h> Ledger<'h> {
     /// Who moved how much and when, in words.
     fn tell(&self, Transfer { operation, from, to, amount }: &Transfer<'_>) -> String {
         let (who, when) = (who(operation), self.when(operation));
-        format!("{who} moved from {from} to {to} {when}, {amount},")
+        format!("{amount} from {from} to {to} by {who} {when}")
     }
 
     /// An audit that has seen no read yet.
@@ -261,7 +261,7 @@ impl Audit<'_, '_> {
                 let takes = |transfer: &Transfer<'_>| transfer.from == *account && transfer.overlaps(read);
                 let is_first = !self.found.contains_key(anomaly::NEGATIVE_VALUE);
                 if is_first && !self.ledger.transfers.iter().any(takes) {
-                    told.push_str(", while no transfer from it was under way");
+                    told.push_str(", while no transfer from it was in progress");
                 }
                 self.note(anomaly::NEGATIVE_VALUE, vec![read.index], told + ".");
             }
@@ -296,8 +296,9 @@ impl Audit<'_, '_> {
         let torn = self.ledger.open.during(read, off.abs(), &self.ledger.transfers);
         if let Some(place) = torn.filter(|_| is_right_later) {
             let transfer = &self.ledger.transfers[place];
-            let half = if off < 0 { "had left the one and not reached the other" } else { "was in both" };
-            let text = format!("{told}: what {} {half}.", self.ledger.tell(transfer));
+            let half =
+                if off < 0 { "was debited but not yet credited" } else { "was credited but not yet debited" };
+            let text = format!("{told}: the transfer of {} {half}.", self.ledger.tell(transfer));
             let mut ops = vec![read.index, transfer.operation.index];
             ops.sort_unstable();
             self.note(anomaly::TORN_READ, ops, text);
@@ -313,9 +314,9 @@ impl Audit<'_, '_> {
     fn left_over(&mut self) {
         let (Some((left, ops)), Some(expected)) = (self.ending.left, self.ledger.books.total) else { return };
         let (kind, how) = if left > expected {
-            (anomaly::MONEY_CREATED, "came from nowhere")
+            (anomaly::MONEY_CREATED, "were created")
         } else {
-            (anomaly::MONEY_LOST, "are gone")
+            (anomaly::MONEY_LOST, "were lost")
         };
         let text = format!(
             "{} {how}: after the last transfer every transactional read shows a total of {left} instead of {expected}.",

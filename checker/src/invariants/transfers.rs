@@ -174,8 +174,8 @@ impl<'h> Account<'h> {
     /// The worst of what was found.
     fn anomaly(&self, name: &str, timed: bool) -> Option<Anomaly> {
         let (kind, wrong, later) = match (self.wrong, self.stale) {
-            (Some((wrong, 2..)), _) => (anomaly::LOST_WRITE, wrong, " No later read is right either."),
-            (_, Some(wrong)) => (anomaly::STALE_READ, wrong, " A later read is right."),
+            (Some((wrong, 2..)), _) => (anomaly::LOST_WRITE, wrong, " No later read is correct either."),
+            (_, Some(wrong)) => (anomaly::STALE_READ, wrong, " A later read is correct."),
             (Some((wrong, _)), None) => (anomaly::STALE_READ, wrong, ""),
             (None, None) => return None,
         };
@@ -183,8 +183,8 @@ impl<'h> Account<'h> {
         let (who, when) = (capitalised(&who(&read)), when(&read, timed));
         let range = if least == most { least.to_string() } else { format!("{least} to {most}") };
         let explanation = format!(
-            "{who} read {balance} in account {name} {when}, where {range} must have been: every transfer that had been \
-             acknowledged counts, and only one that was open may be missing.{later}"
+            "{who} read {balance} in account {name} {when}, expected {range}: every acknowledged transfer \
+             must be included, and only concurrent ones may be missing.{later}"
         );
         let context = self.last_right.into_iter().collect();
         Some(Anomaly { key: Some(name.into()), context, explanation, ..Anomaly::claim(kind, &[read.index]) })

@@ -161,7 +161,7 @@ pub(super) fn anomaly(
 
 /// What is said of a certificate that is not known to be irreducible.
 pub(super) const NOT_SHOWN_NECESSARY: &str =
-    " The budget ended before each of these operations was shown to be necessary.";
+    " The budget ran out before each of these operations was shown to be necessary.";
 
 /// Members that are compared with each other. Of more, nobody would read what two of them show, and it takes minutes.
 const COMPARED: usize = 24;

@@ -62,7 +62,7 @@ fn told(value: &Value, (object, op): Writer<'_, '_>) -> String {
     let operation = &object.ops[op];
     let timed = object.ops.iter().any(|operation| operation.invocation.time > 0);
     format!(
-        " {} wrote {} to {} {}: the answer may be that of another request.",
+        " {} wrote {} to {} {}: the response may belong to another request.",
         capitalised(&who(operation)),
         clipped(&value.to_string()),
         named(object.key),

@@ -169,8 +169,8 @@ fn undecided(object: &dyn Judged, from: Moment, to: Moment, why: Exhausted) -> S
     let first = window.next().map_or(0, |span| span.index);
     let last = window.next_back().map_or(first, |span| span.index);
     let reason = match why {
-        Exhausted::Steps => "its share of the step budget is spent",
-        Exhausted::Bytes => "the ways to explain it do not fit into its share of the memory budget",
+        Exhausted::Steps => "its step budget is exhausted",
+        Exhausted::Bytes => "the search exceeds its memory budget",
     };
     let key = object.key().map_or_else(|| "the object".to_owned(), |key| format!("key {key}"));
     format!(

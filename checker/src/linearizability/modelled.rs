@@ -241,7 +241,7 @@ pub enum VocabularyError {
         found: String,
     },
     /// The history is longer than the checker can number.
-    #[error("the history has more events than can be numbered; split it by key or by time")]
+    #[error("the history has too many events; split it by key or by time")]
     TooLong,
 }
 
@@ -436,7 +436,7 @@ impl<'h, O> Object<'h, O> {
             None if told.len() == 1 => {
                 format!("{}, which no order of the operations explains.", capitalised(&all))
             }
-            None => format!("No order explains all of this: {all}."),
+            None => format!("These operations cannot be linearized: {all}."),
         };
         if !certificate.irreducible {
             explanation.push_str(NOT_SHOWN_NECESSARY);
@@ -463,7 +463,7 @@ fn told(operation: &Operation<'_>, looked: bool, timed: bool) -> String {
         argument => format!(" of {argument}"),
     };
     let answer = match (operation.outcome(), operation.result()) {
-        (history::Outcome::Info, _) => " was never answered".to_owned(),
+        (history::Outcome::Info, _) => " was indeterminate".to_owned(),
         (_, Some(result)) if looked || result != operation.argument() => {
             format!(" returned {}", clipped(&result.to_string()))
         }

@@ -42,63 +42,68 @@ const CATALOGUE: &[Info] = &[
     },
     Info {
         name: "multi-register",
-        about: "several registers behind one object: `txn` of `[\"r\", k, v]` and `[\"w\", k, v]`",
+        about: "several registers in one object: `txn` of `[\"r\", k, v]` and `[\"w\", k, v]`",
         functions: &["txn"],
         checked: true,
     },
-    Info { name: "counter", about: "`add` d, `read` n", functions: &["add", "read"], checked: true },
+    Info {
+        name: "counter",
+        about: "an integer: `add` d, `read` n",
+        functions: &["add", "read"],
+        checked: true,
+    },
     Info {
         name: "set",
-        about: "`add` e, `remove` e, `read` [e, …]",
+        about: "a set of elements: `add` e, `remove` e, `read` [e, …]",
         functions: &["add", "remove", "read"],
         checked: true,
     },
     Info {
         name: "cart",
-        about: "`add` e, `remove` e, `read` [e, …] after merging siblings",
+        about: "a set whose siblings are merged on read: `add` e, `remove` e, `read` [e, …]",
         functions: &["add", "remove", "read"],
         checked: true,
     },
     Info {
         name: "queue",
-        about: "first in, first out: `enqueue` e, `dequeue` (null: it was empty)",
+        about: "a FIFO queue: `enqueue` e, `dequeue` (null if empty)",
         functions: &["enqueue", "dequeue"],
         checked: true,
     },
     Info {
         name: "unordered-queue",
-        about: "whatever is in it may come out next: `enqueue` e, `dequeue` (null: it was empty), `drain` [e, …] \
-                (until it was empty)",
+        about: "a queue that may return any element next: `enqueue` e, `dequeue` (null if empty), `drain` \
+             [e, …] (dequeue until empty)",
         functions: &["enqueue", "dequeue", "drain"],
         checked: true,
     },
     Info {
         name: "kv",
-        about: "one string per key, empty at first: `get`, `put`, `append`",
+        about: "one string per key, initially empty: `get`, `put`, `append`",
         functions: &["get", "put", "append"],
         checked: true,
     },
     Info {
         name: "bank",
-        about: "accounts: `transfer` {from, to, amount}, `read` {account: balance}",
+        about: "accounts with a constant total: `transfer` {from, to, amount}, `read` {account: balance}",
         functions: &["transfer", "read"],
         checked: true,
     },
     Info {
         name: "mutex",
-        about: "`acquire`, `release`, with the holder's fencing token",
+        about: "a lock: `acquire`, `release`, with the holder's fencing token",
         functions: &["acquire", "release"],
         checked: true,
     },
     Info {
         name: "list-append",
-        about: "transactions of appends to lists and reads of them: `txn`, as Elle's",
+        about: "transactions that append to and read lists: `txn`, as in Elle",
         functions: &["txn"],
         checked: true,
     },
     Info {
         name: "rw-register",
-        about: "transactions of writes to registers and reads of them: `txn`, as Elle's",
+        about: "transactions that write and read registers: `txn`, as in Elle",
         functions: &["txn"],
         checked: true,
     },
@@ -114,19 +119,19 @@ pub fn find(name: &str) -> Option<&'static Info> {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InferError {
     /// There is no operation.
-    #[error("the history has no operation of a client, so its model cannot be told; name it with --model")]
+    #[error("the history has no client operations, so its model cannot be inferred; name it with --model")]
     Empty,
     /// Reads return lists, as of no register.
     #[error(
-        "its functions are those of a register, but a `read` returned {read}, and nobody wrote a list; if the object is \
-         a set, call its writes `add`; if not, name its model with --model"
+        "its functions are those of a register, but a `read` returned {read}, and no list was written; if \
+         the object is a set, call its writes `add`; if not, name its model with --model"
     )]
     ListRead {
         /// The first such list.
         read: String,
     },
     /// The functions fit several models.
-    #[error("the functions {functions} do not tell the model: {fitting} have them; name it with --model")]
+    #[error("the functions {functions} fit several models: {fitting}; name one with --model")]
     Ambiguous {
         /// The functions in the history.
         functions: String,
@@ -135,8 +140,8 @@ pub enum InferError {
     },
     /// The functions fit no model.
     #[error(
-        "no model has all of the functions {functions}; `growler list models` says what each has: call them the same \
-         in the history"
+        "no model has all of the functions {functions}; use the function names in `growler list models \
+         --details`"
     )]
     Strange {
         /// The functions in the history.

@@ -90,23 +90,23 @@ impl<'o, 'h> Report<'o, 'h> {
             };
             let why = match (name, witness) {
                 (anomaly::ABORTED_READ, Some(witness)) => {
-                    format!("which {} tried to write, and that certainly failed", who(witness))
+                    format!("whose write by {} definitely failed", who(witness))
                 }
                 (anomaly::FUTURE_READ, Some(witness)) => {
                     let timed = self.operations.iter().any(|operation| operation.invocation.time > 0);
                     format!(
-                        "which {} was the first to write, after the answer {}",
+                        "which {} first wrote only after the response {}",
                         who(witness),
                         when(witness, timed)
                     )
                 }
-                _ => "which nobody had tried to write".to_owned(),
+                _ => "which was never written".to_owned(),
             };
             let before = match count {
-                0 => "nothing had been written there before".to_owned(),
-                1 => "the only write there that may have happened by then is of another value".to_owned(),
+                0 => "the key had no earlier write".to_owned(),
+                1 => "the only write that may have been applied by then has a different value".to_owned(),
                 count => {
-                    format!("all {count} writes there that may have happened by then are of other values")
+                    format!("all {count} writes that may have been applied by then have different values")
                 }
             };
             (format!("{why}: {before}"), witness.map(|witness| witness.index).into_iter().collect())
@@ -117,8 +117,8 @@ impl<'o, 'h> Report<'o, 'h> {
     pub(super) fn out_of_nowhere(&mut self, name: &'static str, shown: Shown<'h>, (low, high): (i128, i128)) {
         self.finding(name, shown, |_, _| {
             let why = format!(
-                "and the additions that were invoked before the answer came and did not certainly fail come to no \
-                 such sum: it is between {low} and {high}, and a multiple of what all of them are"
+                "which is not a sum of the increments that may have been applied by then: such a sum is \
+                 between {low} and {high}, and a multiple of their greatest common divisor"
             );
             (why, Vec::new())
         });
@@ -127,8 +127,7 @@ impl<'o, 'h> Report<'o, 'h> {
     /// A string that is not made of what was put and appended.
     pub(super) fn made_of_nothing(&mut self, name: &'static str, shown: Shown<'h>) {
         self.finding(name, shown, |_, _| {
-            let why = "which is not made of what was put and appended before the answer came by operations that did \
-                       not certainly fail";
+            let why = "which cannot be built from the puts and appends that may have been applied by then";
             (why.to_owned(), Vec::new())
         });
     }
@@ -143,8 +142,8 @@ impl<'o, 'h> Report<'o, 'h> {
     ) {
         self.finding(name, shown, |_, _| {
             let why = format!(
-                "the balance of account {account}, which the transfers that were invoked before the answer came can \
-                 have brought to {low} at least and {high} at most, in steps of their amounts"
+                "the balance of account {account}, but the transfers invoked by then allow only {low} to \
+                 {high}, in steps of their amounts"
             );
             (why, Vec::new())
         });
@@ -160,7 +159,7 @@ impl<'o, 'h> Report<'o, 'h> {
     ) {
         let source = source.map(|source| self.operations[source.index()].index);
         self.finding_with(anomaly::PHANTOM_VALUE, shown, source, |_, _| {
-            (format!("the balance of account {account}, and there is no more money than {total}"), Vec::new())
+            (format!("the balance of account {account}, but the total balance is only {total}"), Vec::new())
         });
     }
 
@@ -175,14 +174,15 @@ impl<'o, 'h> Report<'o, 'h> {
                 let version = extra.and_then(|extra| extra.version.as_ref()).map(Version::to_string);
                 version.or_else(|| serde_json::to_string(extra?.timestamp.as_ref()?).ok()).unwrap_or_default()
             };
-            let beside = format!("beside version {}", version(operation));
+            let beside = format!("with version {}", version(operation));
             let why = match other {
                 None if value.is_null() => {
-                    format!("{beside}, which is that of a write and of no delete")
+                    format!("{beside}, which belongs to a write, not a delete")
                 }
-                None => format!("{beside}, which is not that of a write of this value"),
+                None => format!("{beside}, which belongs to no write of this value"),
                 Some(other) => format!(
-                    "{beside}, but {} was shown {} beside version {}: a version has one value, and a write one version",
+                    "{beside}, but {} observed {} with version {}: each version has one value, and each \
+                     write one version",
                     who(other),
                     nothing_or(other.result()),
                     version(other)
@@ -243,11 +243,11 @@ fn told(kind: ObjectKind, operation: &Operation<'_>, Shown { facet, part, value,
                 operation.node().map_or_else(|| "a replica".to_owned(), |node| format!("replica {node}"));
             format!("{node} held {value} in {key}")
         }
-        (Facet::Read, "dequeue" | "drain", _) => format!("{who} took {value} from {key}"),
+        (Facet::Read, "dequeue" | "drain", _) => format!("{who} dequeued {value} from {key}"),
         (Facet::Read, ..) => format!("{who} read {value} in {key}"),
         (Facet::Condition, "release", _) => format!("{who} released {key} under token {value}"),
-        (Facet::Condition, ..) => format!("{who}'s `{f}` held on {value} in {key}"),
-        (Facet::Image, _, Outcome::Fail) => format!("{who}'s `{f}` met {value} in {key}"),
+        (Facet::Condition, ..) => format!("{who}'s `{f}` succeeded on {value} in {key}"),
+        (Facet::Image, _, Outcome::Fail) => format!("{who}'s `{f}` observed {value} in {key}"),
         (Facet::Image, ..) => format!("{who}'s `{f}` replaced {value} in {key}"),
     }
 }

@@ -109,7 +109,7 @@ impl Oddity {
         let sentence = match self {
             Self::Internal { at } => internal(reading, at, &transaction),
             Self::Phantom { read, place } => {
-                format!("{} read {} of {key}, which nobody wrote", reader(read), element(read, place))
+                format!("{} read {} from {key}, which was never written", reader(read), element(read, place))
             }
             Self::Duplicate { read, place, earlier } => {
                 let shown = if read == earlier { String::new() } else { format!(" and {}", seen(earlier)) };
@@ -122,23 +122,23 @@ impl Oddity {
             }
             Self::Aborted { read, write } => {
                 format!(
-                    "{} read {} of {key}, which {} wrote, and that failed",
+                    "{} read {} from {key}, written by {}, which failed",
                     reader(read),
                     value(write),
                     writer(write)
                 )
             }
             Self::Intermediate { read, write } => format!(
-                "{} read {} of {key}, and {} went on to write there: the reader saw it half done",
+                "{} read {} from {key}, an intermediate state: {} wrote the key again before it committed",
                 reader(read),
                 value(write),
                 writer(write)
             ),
             Self::Future { read, write } => {
-                format!("{} read {} of {key} before it wrote that itself", reader(read), value(write))
+                format!("{} read {} from {key} before writing that value itself", reader(read), value(write))
             }
             Self::Incompatible { read, longest } => format!(
-                "{} read {key} as {}, and {} read it as {}: these have different elements at one place",
+                "{} read {key} as {}, and {} read it as {}: the lists differ at the same position",
                 reader(read),
                 seen(read),
                 reader(longest),
@@ -147,7 +147,7 @@ impl Oddity {
             Self::Reordered { write, read } => {
                 let before = reading.writes[write as usize].before;
                 format!(
-                    "{} appended {} to {key} and then {}, and {} read them the other way round: {}",
+                    "{} appended {} to {key} and then {}, and {} read them in the opposite order: {}",
                     writer(write),
                     value(before),
                     value(write),
@@ -156,7 +156,8 @@ impl Oddity {
                 )
             }
             Self::LostUpdate { one, other } => format!(
-                "{} and {} read the same of {key}, and both replaced it, with {} and {}: one of the updates is lost",
+                "{} and {} read the same version of {key}, and both replaced it, with {} and {}: one of \
+                 the updates is lost",
                 writer(one),
                 writer(other),
                 value(one),
@@ -203,7 +204,7 @@ fn internal(reading: &Reading<'_, '_>, at: u32, transaction: &dyn Fn(u32) -> Str
     let own = reading.writes_of(odd.by).filter(|(write, _)| write.key == odd.key);
     let own: Vec<String> = own.map(|(write, _)| reading.value(write.value).to_string()).collect();
     format!(
-        "{} wrote {} to {} and then read {} there: its own writes are not in it",
+        "{} wrote {} to {} and then read {} there: the read misses its own writes",
         transaction(odd.by),
         clipped(&own.join(", ")),
         reading.name(odd.key),

@@ -70,11 +70,11 @@ impl Prover<'_, '_, '_> {
             .iter()
             .zip(&dependencies)
             .map(|(step, found)| {
-                format!("{} came before {}: {}", label(step.from), label(step.to), found.because)
+                format!("{} precedes {}: {}", label(step.from), label(step.to), found.because)
             })
             .collect();
         let explanation = format!(
-            "No order explains what these transactions were told{}. {}. {}.",
+            "These transactions form a dependency cycle{}. {}. {}.",
             nickname(&steps),
             introduced.join("; "),
             reasons.join("; ")
@@ -95,15 +95,15 @@ impl Prover<'_, '_, '_> {
             Relation::Read => self.read(step, key, label),
             Relation::Anti | Relation::Update => self.missed(step, key, label),
             Relation::Session => {
-                let because = format!("{} issued both, one after the other", who(before));
+                let because = format!("{} issued them in that order", who(before));
                 (DependencyKind::Session, Vec::new(), None, because)
             }
             Relation::Item => {
-                let because = format!("it had ended when {} began, and both concern {key}", label(step.to));
+                let because = format!("it completed before {} began, and both access {key}", label(step.to));
                 (DependencyKind::Item, Vec::new(), None, because)
             }
             Relation::RealTime | Relation::On => {
-                let because = format!("it had ended when {} began", label(step.to));
+                let because = format!("it completed before {} began", label(step.to));
                 (DependencyKind::RealTime, Vec::new(), None, because)
             }
         };
@@ -127,7 +127,7 @@ impl Prover<'_, '_, '_> {
             let replaced = self.reading.reads_of(step.to).iter().rev().find(key_is).map(|read| read.seen);
             let by = of(step.to).last().map(|(write, _)| write.value);
             let because = format!(
-                "{} read {} of {key}, and replaced it with {}",
+                "{} read {} from {key}, and replaced it with {}",
                 label(step.to),
                 self.told(replaced),
                 self.told(by)
@@ -145,13 +145,13 @@ impl Prover<'_, '_, '_> {
         let shown = witness.map_or_else(String::new, |read| show(self.reading, read));
         let because = match later {
             Some((_, at)) if lists.place(at) == NONE => format!(
-                "its {} is in {key}, {shown}, and {} of {} is not there yet",
+                "its {} is in {key}, {shown}, and the {} from {} is not there yet",
                 self.told(one),
                 self.told(other),
                 label(step.to)
             ),
             _ => format!(
-                "its {} stands before {} of {} in {key}: {shown}",
+                "its {} comes before the {} from {} in {key}: {shown}",
                 self.told(one),
                 self.told(other),
                 label(step.to)
@@ -166,7 +166,7 @@ impl Prover<'_, '_, '_> {
         let found = self.pair(step.to, step.from, step.label.key(), true);
         let value = found.map(|(_, value)| value);
         let because = format!(
-            "{} read {} of {key}, which {} wrote",
+            "{} read {} from {key}, which {} wrote",
             label(step.to),
             self.told(value),
             label(step.from)
@@ -179,13 +179,14 @@ impl Prover<'_, '_, '_> {
         let found = self.pair(step.from, step.to, step.label.key(), false);
         let seen = found.map_or_else(String::new, |(seen, _)| show(self.reading, seen));
         let value = found.map(|(_, value)| value);
-        let because = format!("it read {key} as {seen}, without {} of {}", self.told(value), label(step.to));
+        let because =
+            format!("it read {key} as {seen}, missing the {} from {}", self.told(value), label(step.to));
         if step.label.relation() == Relation::Update {
             return (
                 DependencyKind::Update,
                 self.values([value]),
                 None,
-                format!("{because}, and wrote there, too"),
+                format!("{because}, and also wrote that key"),
             );
         }
         (DependencyKind::Anti, self.values([value]), None, because)

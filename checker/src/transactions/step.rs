@@ -61,8 +61,8 @@ impl Objects {
     pub(super) fn steps(self) -> &'static str {
         match self {
             Self::Lists => {
-                "a list of [\"r\", key, list] and [\"append\", key, element]; of a long list {\"length\": 17, \"last\": [5, 9]}, \
-                 with all that the transaction had appended itself"
+                "a list of [\"r\", key, list] and [\"append\", key, element]; a long list may be given as \
+                 {\"length\": 17, \"last\": [5, 9]}, including the transaction's own appends"
             }
             Self::Registers => "a list of [\"r\", key, value] and [\"w\", key, value]",
         }

@@ -31,9 +31,10 @@ impl Reach {
         let Self { operations, ordered, ends_at, .. } = self;
         match ordered {
             Some(ordered) => format!(
-                "the first {ordered} of {operations} operations can be put in an order; past event {ends_at} none is possible"
+                "the first {ordered} of {operations} operations can be linearized; no order extends past \
+                 event {ends_at}"
             ),
-            None => format!("of its {operations} operations no order is possible past event {ends_at}"),
+            None => format!("no order of its {operations} operations extends past event {ends_at}"),
         }
     }
 }

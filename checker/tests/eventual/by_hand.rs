@@ -193,12 +193,13 @@ fn long_lists_that_differ_are_told_by_what_they_lack() {
     };
     assert_eq!(
         of(list(12), list(9)),
-        "In the end n1 holds 12 elements (n1/1:2) and n2 holds 9 elements (n1/1:1) of key s; \
+        "At the end of the run n1 holds 12 elements (n1/1:2) and n2 holds 9 elements (n1/1:1) for key s; \
          n2 lacks 10, 11, 12."
     );
     assert_eq!(
         of(vec![1, 2], vec![1, 3]),
-        "In the end n1 holds [1,2] (n1/1:2) and n2 holds [1,3] (n1/1:1) of key s; n1 lacks 3; n2 lacks 2."
+        "At the end of the run n1 holds [1,2] (n1/1:2) and n2 holds [1,3] (n1/1:1) for key s; n1 lacks 3; \
+         n2 lacks 2."
     );
     let many = of(list(30), vec![1]);
     assert!(many.ends_with("n2 lacks 2, 3, 4, 5, 6, 7, 8, 9 and 21 more."), "{many}");
@@ -223,7 +224,7 @@ fn a_write_that_may_take_effect_between_two_answers_leaves_it_undecided() {
     let once = holds(once, "n2", 5, "n2/1:1", json!({"n2/1": 1}), 0);
     let result = judge(&convergence(), once.clone());
     assert_eq!(result.valid, Validity::Unknown);
-    assert!(result.unknown[0].contains("never answered"), "{:?}", result.unknown);
+    assert!(result.unknown[0].contains("indeterminate"), "{:?}", result.unknown);
     // Two rounds later it had been seen before, and one replica still lacks it. (Nothing but the open write is
     // known to have replaced anything, and an empty replica is no sign of a delete.)
     let twice = holds(once, "n1", (), "", json!({}), 0);
@@ -239,13 +240,13 @@ fn a_replica_that_was_not_asked_and_a_fault_in_force_leave_it_undecided() {
     let one = holds(history.clone(), "n1", 5, "n1/1:1", json!({"n1/1": 1}), 0);
     let result = judge(&convergence(), asked(one.clone()).info(8));
     assert_eq!(result.valid, Validity::Unknown);
-    assert!(result.unknown[0].contains("n2 did not tell"), "{:?}", result.unknown);
+    assert!(result.unknown[0].contains("n2 did not return"), "{:?}", result.unknown);
     let no_replica = asked(one).fail(8).edit(|event| event.error = Some("not-a-replica".into()));
     assert_eq!(judge(&convergence(), no_replica).valid, Validity::Valid);
     let cut = nemesis(history, "partition");
     let result = judge(&convergence(), holds(cut.clone(), "n1", 5, "n1/1:1", json!({"n1/1": 1}), 0));
     assert_eq!(result.valid, Validity::Unknown);
-    assert!(result.unknown[0].contains("in force"), "{:?}", result.unknown);
+    assert!(result.unknown[0].contains("still active"), "{:?}", result.unknown);
 }
 
 #[test]

@@ -24,13 +24,13 @@ fn a_lost_element_is_told_by_who_added_it_and_who_missed_it() {
     let set = || added(HistoryBuilder::new().on("k"));
     assert_eq!(
         told(&SetFull::eventual(), set().read(1, json!([1])).read(2, json!([]))),
-        "Process 0 added element 1 to key k (0.000 s to 0.001 s); process 1 (0.002 s to 0.003 s) read it last, and \
-         process 2 (0.004 s to 0.005 s) did not find it any more."
+        "Process 0 added element 1 to key k (0.000 s to 0.001 s); process 1 (0.002 s to 0.003 s) read it \
+         last, and process 2 (0.004 s to 0.005 s) no longer found it."
     );
     assert_eq!(
         told(&SetFull::eventual(), set().read(2, json!([]))),
-        "Process 0 added element 1 to key k (0.000 s to 0.001 s); nobody ever read it, and process 2 (0.002 s to \
-         0.003 s) did not find it."
+        "Process 0 added element 1 to key k (0.000 s to 0.001 s); it was never read, and process 2 (0.002 \
+         s to 0.003 s) did not find it."
     );
 }
 
@@ -39,7 +39,7 @@ fn other_elements_are_told_by_who_read_them() {
     let set = || added(HistoryBuilder::new().on("k"));
     assert_eq!(
         told(&SetFull::eventual(), set().read(1, json!([1, 2]))),
-        "Process 1 read element 2 from key k (0.002 s to 0.003 s), and nobody ever tried to add it."
+        "Process 1 read element 2 from key k (0.002 s to 0.003 s), but it was never added."
     );
     assert_eq!(
         told(&SetFull::eventual(), set().read(1, json!([1, 1]))),
@@ -47,8 +47,8 @@ fn other_elements_are_told_by_who_read_them() {
     );
     assert_eq!(
         told(&SetFull::linearizable(), set().read(1, json!([])).read(1, json!([1]))),
-        "Process 0 added element 1 to key k (0.000 s to 0.001 s); process 1 (0.002 s to 0.003 s) asked 1 ms after it \
-         was known to be there, and did not find it."
+        "Process 0 added element 1 to key k (0.000 s to 0.001 s); process 1 (0.002 s to 0.003 s) started \
+         a read 1 ms after it was known to be present, and did not find it."
     );
 }
 

@@ -97,9 +97,9 @@ fn lost_write_the_newer_value_is_gone_for_good() {
     assert_eq!((found.kind.as_str(), found.ops.len()), ("lost-write", 3));
     assert_eq!(
         found.explanation,
-        "Process 2 read 1 (0.006 s to 0.007 s), although before that process 0 wrote 2 (0.002 s to 0.003 s), and \
-         still earlier process 0 wrote 1 (0.000 s to 0.001 s); so did process 1 (0.004 s to 0.005 s); nothing shows \
-         that 2 was still there after that."
+        "Process 2 read 1 (0.006 s to 0.007 s), although before that process 0 wrote 2 (0.002 s to 0.003 \
+         s), and still earlier process 0 wrote 1 (0.000 s to 0.001 s); so did process 1 (0.004 s to 0.005 \
+         s); nothing shows that 2 was still present after that."
     );
     let image = new().write(0, 1).write(0, 2).invoke(1, "write", 3).ok_observed(1, 1).read(0, 3);
     assert_eq!(anomaly(image).kind, "stale-image", "one image by itself shows no loss");
@@ -163,14 +163,15 @@ fn stale_image_two_writes_replaced_one_absence() {
     assert_eq!(found.kind, "stale-image");
     assert_eq!(
         found.explanation,
-        "Only one operation can have replaced the absence that the delete by process 2 (0.002 s to 0.005 s) left, but \
-         two did: process 3 wrote 3, replacing nothing, (0.003 s to 0.006 s), and process 1 wrote 4, replacing nothing, \
-         (0.004 s to 0.007 s). Either the image is old, or a write was lost whose value nobody saw."
+        "Only one operation can have replaced the absence that the delete by process 2 (0.002 s to 0.005 \
+         s) left, but two did: process 3 wrote 3, replacing nothing, (0.003 s to 0.006 s), and process 1 \
+         wrote 4, replacing nothing, (0.004 s to 0.007 s). Either the old image is stale, or a write was \
+         lost before it was observed."
     );
     let beginning = new().invoke(0, "write", 1).ok_observed(0, ()).invoke(1, "write", 2).ok_observed(1, ());
     let found = anomaly(beginning);
     assert_eq!(found.kind, "stale-image");
-    assert!(found.explanation.contains("the absence of the beginning"), "{}", found.explanation);
+    assert!(found.explanation.contains("the initial absence"), "{}", found.explanation);
     let twice =
         new().invoke(8, "write", ()).invoke(9, "write", ()).invoke(0, "write", 1).invoke(1, "write", 2);
     let twice = twice.invoke(2, "write", 3).invoke(3, "write", 4).ok(8, ()).ok(9, ());
@@ -204,10 +205,10 @@ fn phantom_value_written_elsewhere() {
     };
     assert_eq!(
         told(8),
-        "Process 1 read 7 (0.002 s to 0.003 s), which nobody ever wrote there. Process 2 wrote 7 to key b (0.004 s to 0.005 \
-         s): the answer may be that of another request."
+        "Process 1 read 7 (0.002 s to 0.003 s), which was never written to this key. Process 2 wrote 7 to \
+         key b (0.004 s to 0.005 s): the response may belong to another request."
     );
-    assert!(told(7).ends_with("nobody ever wrote there."), "{}", told(7));
+    assert!(told(7).ends_with("was never written to this key."), "{}", told(7));
 }
 
 #[test]
@@ -223,7 +224,7 @@ fn phantom_value_its_write_failed_and_came_too_late() {
     let found = anomaly(new().read(0, 1).invoke(1, "write", 1).fail(1));
     assert_eq!(found.kind, "phantom-value");
     assert!(
-        found.explanation.contains("process 1 (0.002 s to 0.003 s) did only after that"),
+        found.explanation.contains("process 1 (0.002 s to 0.003 s) tried only later"),
         "{}",
         found.explanation
     );

@@ -49,8 +49,8 @@ fn an_eventual_read_of_what_nobody_wrote_breaks_every_promise() {
     assert_eq!((found.kind.as_str(), found.ops.as_slice()), ("phantom-value", [2].as_slice()));
     assert_eq!(
         found.explanation,
-        "Process 1 read 77 in key x (0.002 s to 0.003 s), which nobody had tried to write: the only write there that \
-         may have happened by then is of another value."
+        "Process 1 read 77 in key x (0.002 s to 0.003 s), which was never written: the only write that \
+         may have been applied by then has a different value."
     );
 }
 
@@ -65,7 +65,7 @@ fn replicas_do_not_hold_what_nobody_wrote_or_what_failed() {
         ("aborted-read", [4].as_slice(), [2].as_slice())
     );
     assert!(
-        found.explanation.contains("Replica n1 held 2") && found.explanation.contains("certainly failed")
+        found.explanation.contains("Replica n1 held 2") && found.explanation.contains("definitely failed")
     );
     assert_eq!(kinds("register", replica(wrote().invoke(1, "write", 2).info(1), "n1", 2)), [""; 0]);
 }

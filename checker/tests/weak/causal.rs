@@ -36,11 +36,12 @@ fn an_effect_without_its_cause_through_two_others() {
     assert_eq!(ops, [0, 2, 4, 6, 8, 10]);
     assert_eq!(
         text,
-        "Process 0 wrote 1 to key photo (version n1/1:1, answered at 0.001 s); then the same one wrote 2 to key \
-         note (version n1/2:1, answered at 0.003 s); process 1 read 2 from key note (version n1/2:1, answered at \
-         0.005 s); then the same one wrote 3 to key reply (version n2/1:1, answered at 0.007 s); process 2 read \
-         3 from key reply (version n2/1:1, answered at 0.009 s); then the same one found nothing in key photo \
-         (no version, answered at 0.011 s), which lacks the first."
+        "Process 0 wrote 1 to key photo (version n1/1:1, completed at 0.001 s); then the same client \
+         wrote 2 to key note (version n1/2:1, completed at 0.003 s); process 1 read 2 from key note \
+         (version n1/2:1, completed at 0.005 s); then the same client wrote 3 to key reply (version \
+         n2/1:1, completed at 0.007 s); process 2 read 3 from key reply (version n2/1:1, completed at \
+         0.009 s); then the same client found nothing in key photo (no version, completed at 0.011 s), \
+         which does not reflect the first write."
     );
     let seen = clock(album().read(2, 1), "n1/1:1", "n1/1:1").events();
     assert_eq!(check(&seen).valid, Validity::Valid);
@@ -70,7 +71,7 @@ fn a_certificate_names_only_the_shortest_way() {
 fn a_value_that_nobody_wrote_or_wrote_later_or_failed_to_write() {
     let (ops, text) = only(&HistoryBuilder::new().on("k").read(0, 5).events());
     assert_eq!(ops, [0]);
-    assert!(text.contains("nobody ever wrote"), "{text}");
+    assert!(text.contains("was never written"), "{text}");
 
     let (ops, text) = only(&HistoryBuilder::new().on("k").read(0, 5).write(1, 5).events());
     assert_eq!(ops, [0, 2]);
@@ -78,7 +79,7 @@ fn a_value_that_nobody_wrote_or_wrote_later_or_failed_to_write() {
 
     let (ops, text) = only(&HistoryBuilder::new().on("k").invoke(1, "write", 5).fail(1).read(0, 5).events());
     assert_eq!(ops, [2]);
-    assert!(text.contains("certainly failed"), "{text}");
+    assert!(text.contains("definitely failed"), "{text}");
 }
 
 #[test]
@@ -90,7 +91,7 @@ fn two_clients_whose_writes_the_store_orders_against_both_of_them() {
     }
     let (ops, text) = only(&history.events());
     assert_eq!(ops, [0, 2, 4, 6]);
-    assert!(text.contains("orders the version of the last before that of the first"), "{text}");
+    assert!(text.contains("orders the last version before the first"), "{text}");
 }
 
 #[test]

@@ -17,11 +17,11 @@ pub(super) struct Access {
     #[arg(long, requires = "theirs")]
     allow_remote: bool,
 
-    /// Trust this PEM certificate (an https endpoint's own authority)
+    /// Trust this PEM CA certificate for an https endpoint
     #[arg(long, value_name = "FILE", requires = "endpoint")]
     cacert: Option<PathBuf>,
 
-    /// How long to wait for an answer
+    /// Request timeout
     #[arg(long, default_value = "10s", value_parser = crate::spec::duration, value_name = "TIME")]
     timeout: Duration,
 }

@@ -31,60 +31,57 @@ use crate::terminal::{say, warn};
 /// Options of `growler check`.
 #[derive(Debug, Args)]
 pub(crate) struct CheckCommand {
-    /// A run's folder, or a history, from here or from another tool, plain or zstd-compressed
+    /// A run directory or a history file in any supported format, plain or zstd-compressed
     #[arg(value_name = "HISTORY")]
     history: PathBuf,
 
-    /// The history's format: see `growler list formats`. [default: told from its content]
+    /// History format: see `growler list formats` [default: inferred from the content]
     #[arg(long, value_name = "NAME", value_parser = super::format)]
     format: Option<Format>,
 
-    /// What the object is: see `growler list models`. [default: from test.json beside the history, else from
-    /// the functions in it]
+    /// Data model: see `growler list models` [default: from the run's test.json, else inferred]
     #[arg(long, value_name = "NAME")]
     model: Option<String>,
 
-    /// What each object holds before the history begins, as JSON: `4`, `"a"`, `[1, 2]`; or a JSON object that has it for
-    /// each key. [default: nothing]
+    /// Initial value of every object, as JSON (`4`, `"a"`, `[1, 2]`), or a JSON object with a value per key
+    /// [default: empty]
     #[arg(long, value_name = "VALUE", value_parser = value)]
     initial: Option<Value>,
 
-    /// What it is held to: see `growler list promises`. [default: from test.json beside the history, else
-    /// linearizable]
+    /// Consistency model: see `growler list promises` [default: from the run's test.json, else linearizable,
+    /// or dynamodb-region for transactions]
     #[arg(long, value_name = "NAME")]
     promise: Option<String>,
 
-    /// An anomaly that is known here: reported, and not a failure. [default: those of the run]
+    /// Report this known anomaly without failing [default: as in the run]
     #[arg(long, value_name = "NAME")]
     allow: Vec<String>,
 
-    /// At least one of these anomalies must show; anything else fails. [default: those of the run]
+    /// Pass only if one of these anomalies is found, and no other [default: as in the run]
     #[arg(long, value_name = "NAME")]
     expect: Vec<String>,
 
-    /// What says which of two events came first: the order of the `lines`, or the `time` that they have. [default: the lines;
-    /// a history whose times contradict them is refused]
+    /// Order events by `lines` or by `time` [default: lines; a history whose times contradict them is
+    /// rejected]
     #[arg(long, value_name = "WHAT", value_parser = order)]
     order: Option<Order>,
 
-    /// Hold eventually consistent reads to the promise as well, which the check of linearizability else passes
-    /// over: were they linearizable all the same?
+    /// Include eventually consistent reads in the linearizability check
     #[arg(long)]
     all_reads: bool,
 
-    /// A check that has not come to its end after this time is unknown (2). [default: it goes on until its search has
-    /// taken too many steps, which is minutes at most]
+    /// Report a check as unknown (2) after this time [default: only a step budget, at most minutes]
     #[arg(long, value_parser = crate::spec::duration, value_name = "TIME")]
     time_limit: Option<Duration>,
 
-    /// Also write an HTML page about the history to this file. (A run has its page: `growler report RUN`)
+    /// Also write an HTML report to this file (for a run, use `growler report RUN`)
     #[arg(long, value_name = "FILE")]
     page: Option<PathBuf>,
 
     #[command(flatten)]
     bounds: Bounds,
 
-    /// Print the verdict as JSON on standard output, and nothing else there
+    /// Print only the verdict, as JSON
     #[arg(long)]
     json: bool,
 }
@@ -163,7 +160,7 @@ impl CheckCommand {
     }
 
     fn no_history(&self, model: &str) -> String {
-        format!("{} is no history of a {model}", self.history.display())
+        format!("{} is not a valid {model} history", self.history.display())
     }
 
     /// Names the file beside a mistake in it.
@@ -210,9 +207,7 @@ impl CheckCommand {
         if let Some(begun) = begun {
             checked.checks.values_mut().for_each(|check| begun.restore(&mut check.anomalies));
             let process = begun.process;
-            checked
-                .warnings
-                .push(format!("process {process} stands for what was there at first (--initial)"));
+            checked.warnings.push(format!("process {process} represents the initial state (--initial)"));
         }
         checked.hand_over(judgement);
         Ok(())
@@ -220,7 +215,7 @@ impl CheckCommand {
 }
 
 /// Why a check is unknown that ran out of time.
-const LATE: &str = "it had not come to its end when the time was over; give it more with --time-limit";
+const LATE: &str = "the check ran out of time; raise --time-limit";
 
 /// Runs the checks, and tells of each that takes long. Those that have not answered within `limit`, all of them together,
 /// are unknown.
@@ -233,7 +228,7 @@ fn within(limit: Option<Duration>, checks: Checks) -> Result<Checked, CommandErr
         LATE.to_owned()
     };
     let told =
-        |name: &str, waited: Duration| say(&format!("{name}: judging for {:.0} s", waited.as_secs_f64()));
+        |name: &str, waited: Duration| say(&format!("{name}: checking for {:.0} s", waited.as_secs_f64()));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().environment()?;
     Ok(runtime.block_on(checks.run(over, told)))
 }
@@ -243,7 +238,7 @@ fn order(text: &str) -> Result<Order, String> {
     match text {
         "lines" => Ok(Order::Lines),
         "time" => Ok(Order::Time),
-        _ => Err("write `lines` or `time`".to_owned()),
+        _ => Err("expected `lines` or `time`".to_owned()),
     }
 }
 
@@ -253,11 +248,9 @@ fn said_at_first(held: &Value) -> String {
     let held = if held.len() <= SHOWN {
         format!("'{held}'")
     } else {
-        "and an object that has it for each key".to_owned()
+        "and a JSON object with a value per key".to_owned()
     };
-    format!(
-        "something was read before anybody had written; if it was there at first, say so: --initial {held}"
-    )
+    format!("a value was read before any write; if it is the initial state, pass --initial {held}")
 }
 
 /// So long a value can be copied from a terminal.

@@ -17,39 +17,37 @@ use crate::target::{OwnCluster, remove_abandoned_scratch};
 use crate::terminal::say;
 
 /// What a user should know who lets it delete.
-const MARKS: &str = "A run marks itself as alive in its canary's table, twice a minute and outside --max-requests. \
-With --yes a run counts as over only if its mark stays as it is while it is watched, so that the clocks of two \
-machines need not agree. Older growlers made no marks: what protects the tables of their runs is their age alone.";
+const MARKS: &str = "A run writes a heartbeat to its canary table every 30 s, outside --max-requests. With --yes, a run \
+     counts as finished only if its heartbeat does not change while it is watched, so clocks need not be \
+     synchronized. Tables from versions without heartbeats are protected only by their age.";
 
 /// Options of `growler clean`.
 ///
-/// Without --endpoint: removes the folders that killed runs of this user left on this machine. With it: lists the
-/// tables that runs left there, or, with --table, their items in it, and says of each whether it may go; with --yes
-/// those that may are deleted.
+/// Without --endpoint, removes the directories that this user's killed runs left on this machine. With it,
+/// lists the leftover tables (or, with --table, items) and whether each is safe to delete; --yes deletes
+/// those that are.
 #[derive(Debug, Args)]
 #[command(after_help = MARKS)]
 pub(crate) struct CleanCommand {
-    /// Look for tables on this DynamoDB-compatible endpoint. Only names that growler's runs give count, and
-    /// never those of a run that is alive or younger than an hour
+    /// Look for growler's leftover tables on this endpoint. Tables of a live run, or less than an hour old,
+    /// are kept
     #[arg(long, value_name = "URL", group = "theirs")]
     endpoint: Option<String>,
 
-    /// Mend what runs broke in the cluster of this file that were killed before they could: nodes that are down or stopped, links that are cut.
-    /// The next run with the file does the same
+    /// Heal faults that killed runs left in this cluster: dead or paused nodes and cut links. The next run
+    /// with the same file also does this
     #[arg(long, value_name = "FILE", group = "theirs")]
     cluster: Option<PathBuf>,
 
-    /// Look for items that runs left in this table, which was there before them (`growler test --table`). All of the
-    /// table is read for it
+    /// Look for items left in this table by `growler test --table`. Scans the whole table
     #[arg(long, value_name = "NAME", requires = "endpoint")]
     table: Option<String>,
 
-    /// Delete them, rather than only list them
+    /// Delete the leftovers instead of listing them
     #[arg(long, requires = "endpoint")]
     yes: bool,
 
-    /// How long to watch the marks of the runs that seem to be over, before their tables are deleted. A run that is
-    /// alive makes one every 30 s
+    /// How long to watch for heartbeats before deleting. A live run writes one every 30 s
     #[arg(long, value_parser = crate::spec::duration, value_name = "TIME", requires = "yes",
           default_value = WATCHED_FOR)]
     watch: Duration,
@@ -65,7 +63,7 @@ impl CleanCommand {
             let runtime = tokio::runtime::Runtime::new().environment()?;
             let mended = runtime.block_on(OwnCluster::mend(&file)).environment()?;
             mended.iter().for_each(|line| super::print(line));
-            super::print(&format!("{} mended", count(mended.len(), "fault")));
+            super::print(&format!("{} healed", count(mended.len(), "fault")));
             return Ok(Verdict::Pass);
         }
         match &self.endpoint {
@@ -111,7 +109,7 @@ impl CleanCommand {
         let some_may_go = found.iter().any(|leftover| matches!(leftover.fate, Fate::Abandoned { .. }));
         if self.yes && some_may_go {
             let seconds = self.watch.as_secs_f64();
-            say(&format!("watching for {seconds} s whether a run marks itself as alive"));
+            say(&format!("watching for heartbeats for {seconds} s"));
             tokio::time::sleep(self.watch).await;
         }
     }
@@ -120,7 +118,7 @@ impl CleanCommand {
     async fn settle(&self, place: Place<'_>, leftover: &Leftover, fate: &Fate) -> Result<String, String> {
         match fate {
             Fate::Abandoned { age, .. } if !self.yes => {
-                Ok(format!("may go: its run began {} ago and is over", words(*age)))
+                Ok(format!("safe to delete: its run began {} ago and has ended", words(*age)))
             }
             Fate::Abandoned { .. } => {
                 let removed = match place.table {
@@ -129,11 +127,13 @@ impl CleanCommand {
                 };
                 removed.map(|()| "deleted".to_owned()).map_err(|e| format!("NOT deleted: {e}"))
             }
-            Fate::Young(age) => Ok(format!("kept: it is {} old, and its run may still go on", words(*age))),
-            Fate::Alive(since) => Ok(format!("kept: its run is alive, and said so {} ago", words(*since))),
-            Fate::Stirring => Ok("kept: its run is alive, and said so just now".to_owned()),
-            Fate::Foreign => Ok("kept: no run of growler gives such a name".to_owned()),
-            Fate::Unsure(why) => Ok(format!("kept: whether its run is alive cannot be found out: {why}")),
+            Fate::Young(age) => {
+                Ok(format!("kept: it is {} old, and its run may still be active", words(*age)))
+            }
+            Fate::Alive(since) => Ok(format!("kept: its run is alive, last heartbeat {} ago", words(*since))),
+            Fate::Stirring => Ok("kept: its run is alive, last heartbeat just now".to_owned()),
+            Fate::Foreign => Ok("kept: not a name that growler generates".to_owned()),
+            Fate::Unsure(why) => Ok(format!("kept: cannot determine whether its run is alive: {why}")),
         }
     }
 
@@ -146,7 +146,7 @@ impl CleanCommand {
                 format!("{} to delete, {kept}; nothing was deleted: add --yes", count(gone))
             }
             (_, true) if failed > 0 => {
-                format!("{} deleted, {failed} could not be, {kept}", count(gone - failed))
+                format!("{} deleted, {failed} failed, {kept}", count(gone - failed))
             }
             (_, true) => format!("{} deleted, {kept}", count(gone)),
         }

@@ -19,29 +19,29 @@ use crate::spec::ClusterFile;
 use crate::target::{OwnCluster, Trial};
 
 /// What nobody can tell beforehand.
-const LOAD: &str = "A run sends as many requests as are answered: --rate, --max-requests, --max-write-units and \
---max-read-units bound them.";
+const LOAD: &str = "A run sends requests as fast as the server responds; limit them with --rate, --max-requests, \
+     --max-write-units and --max-read-units.";
 
 /// Options of `growler doctor`.
 #[derive(Debug, Args)]
 pub(crate) struct DoctorCommand {
-    /// Find out which workloads this DynamoDB-compatible endpoint can run, and which permissions they need. Each
-    /// makes its tables, sends some dozens of requests, and removes the tables again
+    /// Show which workloads this endpoint supports and the permissions they need. Each creates its tables,
+    /// sends a few dozen requests and deletes the tables
     #[arg(long, value_name = "URL", group = "theirs")]
     endpoint: Option<String>,
 
-    /// Write to this table of the endpoint's, as `growler test --table` does, and make none
+    /// Use this existing table instead of creating tables, like `growler test --table`
     #[arg(long, value_name = "NAME", requires = "endpoint")]
     table: Option<String>,
 
-    /// Start the cluster that this file describes, make each fault once that it can take, and say which work
+    /// Start this cluster, inject each supported fault once and report which work
     #[arg(long, value_name = "FILE.toml", conflicts_with = "endpoint", group = "theirs")]
     cluster: Option<PathBuf>,
 
     #[command(flatten)]
     access: Access,
 
-    /// Print the findings as JSON
+    /// Print the results as JSON
     #[arg(long)]
     json: bool,
 }
@@ -66,7 +66,7 @@ impl DoctorCommand {
                 let mark = if f.works { "works" } else { "MISSING" };
                 super::print(&format!("{:<10} {:<10} {mark:<8} {}", f.fault, f.backend, f.reason));
                 if let Some(unlock) = &f.unlock {
-                    super::print(&format!("{:<30} to unlock: {unlock}", ""));
+                    super::print(&format!("{:<30} to enable: {unlock}", ""));
                 }
             }
         }
@@ -102,7 +102,9 @@ impl DoctorCommand {
             super::print(&format!("{:<18} started: {}{logs}", "nodes", nodes.join(", ")));
             let told = match &leaders {
                 None => "unknown: the file has no `leads`, so no fault is aimed at a leader".to_owned(),
-                Some(leaders) if leaders.is_empty() => "none: of no node `leads` is so".to_owned(),
+                Some(leaders) if leaders.is_empty() => {
+                    "none: the `leads` probe succeeds on no node".to_owned()
+                }
                 Some(leaders) => leaders.join(", "),
             };
             super::print(&format!("{:<18} {told}", "leader"));

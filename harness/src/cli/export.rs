@@ -14,22 +14,23 @@ use growler_results::verdict::Verdict;
 use crate::error::{Blame, CommandError};
 use crate::terminal::warn;
 
-const LOST: &str = "\
-Jepsen's tools check less than growler does. Knossos removes operations that failed, ignores what an \
-operation observed beside its effect, and takes a read of nil for a read of which nothing is known; a \
-violation that rests on one of these, as lost updates mostly do, it sees only with --for knossos:
+const LOST: &str =
+    "Jepsen's tools check less than growler does. Knossos drops failed operations, ignores old images, \
+     and treats a read of nil as unknown. It finds violations that depend on these, including most lost \
+     updates, only with --for knossos:
 
-  growler export runs/latest --format jepsen-edn --key k7 --for knossos --out k7.edn
+  growler export runs/latest --format jepsen-edn --key k7 --for \
+     knossos --out k7.edn
 
-writes a put that replaced an old item as a compare-and-set of that item, a failed condition that met an item \
-as a read of it, and a missing item as a text. Judge it with Knossos' cas-register model, or read it back with \
-`growler check k7.edn`.";
+This exports a put with an old image as a compare-and-set, a failed condition \
+     with an old image as a read, and a missing item as a string. Check it with Knossos' cas-register \
+     model, or read it back with `growler check k7.edn`.";
 
 /// Options of `growler export`.
 #[derive(Debug, Args)]
 #[command(after_long_help = LOST)]
 pub(crate) struct ExportCommand {
-    /// A run's folder, or a history in any format that growler reads
+    /// A run directory, or a history in any format that growler reads
     #[arg(value_name = "RUN")]
     run: PathBuf,
 
@@ -41,12 +42,12 @@ pub(crate) struct ExportCommand {
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
 
-    /// Only the operations on this key, as a history of one object. [default: all of them; in jepsen-edn their
-    /// values become pairs [key value], as jepsen.independent makes them]
+    /// Export only this key, as a single-object history [default: all keys; in jepsen-edn, values become [key
+    /// value] pairs as in jepsen.independent]
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
 
-    /// Say everything in operations that this tool's models have (needs --format jepsen-edn)
+    /// Translate operations into those this tool's models support (needs --format jepsen-edn)
     #[arg(long = "for", value_name = "TOOL", value_enum)]
     tool: Option<Tool>,
 }
@@ -75,7 +76,7 @@ impl ExportCommand {
         };
         if exported.left_out > 0 {
             warn(&format!(
-                "growler: {} operations were left out: they promise less than any operation of Knossos",
+                "growler: {} operations were left out: Knossos cannot express their weaker consistency",
                 exported.left_out
             ));
         }
@@ -98,7 +99,7 @@ fn to_file(path: &Path, events: &[Event], options: &ExportOptions) -> Result<Exp
     // A device or a pipe is written to; nothing can be put in its place.
     let in_place = fs::metadata(path).is_ok_and(|found| !found.is_file());
     if path.file_name().is_none() {
-        return Err(anyhow!("--out {shown}: this names no file")).usage();
+        return Err(anyhow!("--out {shown}: not a file name")).usage();
     }
     let made = match in_place {
         true => File::create(path).map(|file| (path.to_owned(), file)),

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use crate::error::{Blame, CommandError};
 use crate::spec::What;
+use crate::terminal::{is_verbose, is_watched, say};
 
 /// Options of `growler list`.
 #[derive(Debug, Args)]
@@ -16,18 +17,34 @@ pub(crate) struct ListCommand {
     #[arg(value_enum)]
     what: What,
 
-    /// Print an array of objects instead of a table
+    /// Show only this entry, with its details
+    name: Option<String>,
+
+    /// Show the details of every entry
+    #[arg(long)]
+    details: bool,
+
+    /// Print a JSON array, with all details
     #[arg(long)]
     json: bool,
 }
 
 impl ListCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
-        let rows = rows(self.what).internal()?;
+        let mut rows = rows(self.what).internal()?;
+        if let Some(name) = &self.name {
+            self.what.check(name).usage()?;
+            rows.retain(|row| row["name"] == name.as_str());
+        }
         if self.json {
             super::print_json(&rows).internal()?;
-        } else {
+        } else if self.details || self.name.is_some() || is_verbose() {
             super::print_lines(table(&rows).lines());
+        } else {
+            super::print_lines(summaries(&rows));
+            if is_watched() {
+                say("Add a name, or --details, for more.");
+            }
         }
         Ok(Verdict::Pass)
     }
@@ -73,6 +90,21 @@ fn promises() -> serde_json::Result<Value> {
     Ok(rows)
 }
 
+/// One line per row: its name, and its description up to the first colon or semicolon.
+fn summaries(rows: &[Value]) -> Vec<String> {
+    let width = rows.iter().map(|row| words(&row["name"]).len()).max().unwrap_or(0);
+    let line = |row: &Value| {
+        let about = words(&row["about"]);
+        let end = [": ", "; "].iter().filter_map(|mark| about.find(mark)).min().unwrap_or(about.len());
+        let store = match row["stores"].as_array().map(Vec::as_slice) {
+            Some([only]) => format!(" [{}]", words(only)),
+            _ => String::new(),
+        };
+        format!("{:<width$}  {}{store}", words(&row["name"]), &about[..end])
+    };
+    rows.iter().map(line).collect()
+}
+
 /// Name and description first, then whatever else a row has, one line each.
 fn table(rows: &[Value]) -> String {
     let name = |row: &Value| row["name"].as_str().unwrap_or_default().to_owned();
@@ -100,11 +132,11 @@ fn table(rows: &[Value]) -> String {
     lines.join("\n")
 }
 
-/// What is promised on which system, and why, as a sentence.
+/// What is guaranteed on which system, and why, as a sentence.
 fn promised(row: &Value) -> String {
     let text = |field: &str| row[field].as_str().unwrap_or_default();
     let when = if text("when").is_empty() { String::new() } else { format!(" ({})", text("when")) };
-    format!("promised on {}{when}: {}; {}", text("system"), text("promise"), text("why"))
+    format!("guaranteed on {}{when}: {}; {}", text("system"), text("promise"), text("why"))
 }
 
 fn words(value: &Value) -> String {
@@ -129,10 +161,13 @@ mod tests {
     #[test]
     fn workloads_are_listed_with_what_is_promised_to_them_and_why() {
         let text = table(&rows(What::Workloads).unwrap());
-        assert!(text.contains("promised on quorum (resolve=lww): nothing; a cart merges siblings"), "{text}");
-        assert!(text.contains("promised on leader: linearizable; a leader orders"), "{text}");
+        assert!(
+            text.contains("guaranteed on quorum (resolve=lww): nothing; a cart merges siblings"),
+            "{text}"
+        );
+        assert!(text.contains("guaranteed on leader: linearizable; a leader orders"), "{text}");
         let text = table(&rows(What::Promises).unwrap());
-        assert!(text.contains("promised on quorum (quorum=strict, r+w>n): read-your-writes;"), "{text}");
+        assert!(text.contains("guaranteed on quorum (quorum=strict, r+w>n): read-your-writes;"), "{text}");
     }
 
     #[test]

@@ -11,23 +11,23 @@ use crate::run::{Mark, Part, tell};
 
 /// Options of `growler mark`.
 ///
-/// What is told stands in the run's history, in its plan and on its page, at the moment at which it was told: a failover by hand, a
-/// deployment, a fault of another tool. `--begin` and `--end` with the same text make it last.
+/// The note is timestamped and appears in the run's history, plan and report. Use it for a manual failover, a
+/// deployment or another tool's fault. `--begin` and `--end` with the same text mark an interval.
 #[derive(Debug, Args)]
 pub(crate) struct MarkCommand {
-    /// What happens, in your own words
+    /// The text of the note
     #[arg(value_name = "TEXT")]
     text: String,
 
-    /// The folder of the run
+    /// The run directory
     #[arg(long, value_name = "DIR", default_value = "runs/latest")]
     run: PathBuf,
 
-    /// It begins now
+    /// Start an interval
     #[arg(long, conflicts_with = "end")]
     begin: bool,
 
-    /// It ends now
+    /// End the interval with the same text
     #[arg(long)]
     end: bool,
 }
@@ -41,7 +41,7 @@ impl MarkCommand {
             _ => Part::Moment,
         };
         tell(folder.path(), &Mark { text: self.text, part }).environment()?;
-        super::print(&format!("written into the run {}", folder.path().display()));
+        super::print(&format!("recorded in the run {}", folder.path().display()));
         Ok(Verdict::Pass)
     }
 }

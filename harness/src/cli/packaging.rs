@@ -32,8 +32,8 @@ impl CompletionsCommand {
 /// Options of `growler man`.
 #[derive(Debug, Args)]
 pub(crate) struct ManCommand {
-    /// Write the pages into this folder: one of growler, and one of each command
-    #[arg(value_name = "FOLDER")]
+    /// Output directory: one page for growler and one per command
+    #[arg(value_name = "DIR")]
     folder: PathBuf,
 }
 

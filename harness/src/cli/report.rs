@@ -11,7 +11,7 @@ use crate::error::{Blame, CommandError};
 /// Options of `growler report`.
 #[derive(Debug, Args)]
 pub(crate) struct ReportCommand {
-    /// The run's folder, for instance runs/latest
+    /// The run directory, for example runs/latest
     #[arg(value_name = "RUN")]
     run: PathBuf,
 }

@@ -14,24 +14,23 @@ use crate::suite::{self, Seeds};
 /// Options of `growler suite`.
 #[derive(Debug, Args)]
 pub(crate) struct SuiteCommand {
-    /// The suite's file: see examples/suites in growler's sources
+    /// The suite file: see docs/suites.md
     #[arg(value_name = "FILE.toml")]
     file: PathBuf,
 
-    /// Runs side by side. [default: from the file, else 1]
+    /// Number of concurrent runs [default: from the file, else 1]
     #[arg(long, value_name = "N")]
     parallel: Option<usize>,
 
-    /// The seeds of every row: `5` (1 to 5), `3,7` (these) or `21-40` (all of these). [default: from the file,
-    /// else 1]
+    /// Seeds for every row: `5` (1 to 5), `3,7` or `21-40` [default: from the file, else 1]
     #[arg(long, value_name = "SEEDS")]
     seeds: Option<Seeds>,
 
-    /// Where suites are kept
+    /// Output directory
     #[arg(long, default_value = "runs", value_name = "DIR")]
     out: PathBuf,
 
-    /// Print suite.json on standard output, and nothing else there
+    /// Print only suite.json
     #[arg(long)]
     json: bool,
 }

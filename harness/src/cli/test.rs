@@ -1,22 +1,31 @@
 //! `growler test`: runs one test.
 
 use clap::Args;
+use growler_checker::sensitivity::is_judged;
 use growler_checker::verdict::{Anomaly, CheckResult};
 use growler_results::schema::Versioned;
-use growler_results::verdict::{Results, Verdict, failure_lines, on_keys, within};
+use growler_results::verdict::{PLACES_MIN, Results, Verdict, by_kind, failure_lines, on_keys, within};
 
 use crate::error::{Blame, CommandError};
 use crate::run::{outlook, run_test};
 use crate::spec::{TestOptions, TestSpec};
+use crate::terminal::is_verbose;
+
+const EXAMPLES: &str = "Examples:
+  growler test                                        the bundled store under faults
+  growler test --bug split-brain --faults partition   find a planted bug
+  growler test --endpoint http://127.0.0.1:8000 --workload cas-register
+  growler test --cluster cluster.toml --faults kill,pause --time 2m";
 
 /// Options of `growler test`.
 #[derive(Debug, Args)]
+#[command(after_help = format!("{EXAMPLES}\n\n`growler test --help` lists all options."), after_long_help = EXAMPLES)]
 pub(crate) struct TestCommand {
     #[command(flatten)]
     options: TestOptions,
 
-    /// Check the options, say what the run would do and about what it would cost, and do nothing
-    #[arg(long)]
+    /// Print the plan and estimated cost without running
+    #[arg(long, help_heading = "Output")]
     dry_run: bool,
 }
 
@@ -61,11 +70,11 @@ fn to_tell<'r>(results: &Results, name: &str, check: &'r CheckResult) -> Vec<&'r
 /// Prints the verdict in a few lines.
 pub(crate) fn print_results(results: &Results) {
     super::print_verdict(Some(results.verdict));
-    super::print_lines(lines(results));
+    super::print_lines(lines(results, is_verbose()));
 }
 
 /// What follows on the verdict.
-fn lines(results: &Results) -> Vec<String> {
+fn lines(results: &Results, verbose: bool) -> Vec<String> {
     let s = &results.stats;
     let mut lines = Vec::new();
     // What a check tells below is not told here as well.
@@ -101,29 +110,51 @@ fn lines(results: &Results) -> Vec<String> {
             format!("  {key}{}", reach.words())
         }));
         if untold.len() < check.anomalies.len() {
-            lines.push(format!("  {} told above, by another check", check.anomalies.len() - untold.len()));
+            lines.push(format!("  {} reported above by another check", check.anomalies.len() - untold.len()));
         }
     }
     if let Some(exposure) = &results.exposure {
-        lines.push(format!("exposure: raced with another write of the key: {}", exposure.words()));
+        lines.push(if verbose {
+            format!("contention: overlapped another write of the key: {}", exposure.words())
+        } else {
+            format!("contention: {} acknowledged writes overlapped another", exposure.acknowledged())
+        });
     }
-    if let Some(shares) = &results.sensitivity {
-        let interval =
-            |kind| results.sensitivity_intervals.get(kind).copied().map(within).unwrap_or_default();
-        let shares = shares
-            .iter()
-            .map(|(kind, share)| format!("{kind} {share:.2}{}{}", interval(kind), results.allowance(kind)));
-        let shares: Vec<_> = shares.collect();
-        lines.push(format!("sensitivity: {}", shares.join(", ")));
-    }
+    lines.extend(sensitivity(results, verbose));
     lines.push(format!("operations: {} ({} ok, {} fail, {} info)", s.ops, s.ok, s.fail, s.info));
-    let failures = failure_lines(&results.failures);
-    lines.extend(failures.into_iter().map(|(whose, why)| format!("  {whose}: {why}")));
+    if verbose || results.verdict != Verdict::Pass {
+        let failures = failure_lines(&results.failures);
+        lines.extend(failures.into_iter().map(|(whose, why)| format!("  {whose}: {why}")));
+    }
     if let Some(seed) = results.seed {
         lines.push(format!("seed: {seed}"));
     }
     if lines.iter().any(|line| names_a_version(line)) {
-        lines.push("versions: n1/18:75 is the write number 75 of node n1 in its epoch 18".to_owned());
+        lines.push("versions: n1/18:75 is write 75 of node n1 in its epoch 18".to_owned());
+    }
+    lines
+}
+
+/// The lowest sensitivity that counts towards the verdict; if `verbose`, also a line for each kind of mutation.
+fn sensitivity(results: &Results, verbose: bool) -> Vec<String> {
+    let kinds = by_kind(&results.sensitivity_details);
+    if kinds.is_empty() {
+        return Vec::new();
+    }
+    let enforced = kinds.iter().filter(|(kind, tally)| {
+        is_judged(kind)
+            && results.allowance(kind).is_empty()
+            && tally.places >= PLACES_MIN
+            && tally.injected > 0
+    });
+    let mut lines = vec![match enforced.min_by(|(_, a), (_, b)| a.share().total_cmp(&b.share())) {
+        Some((kind, tally)) => format!("sensitivity: {:.2} (lowest: {kind})", tally.share()),
+        None => "sensitivity: too few mutations to measure".to_owned(),
+    }];
+    if verbose {
+        lines.extend(kinds.iter().map(|(kind, tally)| {
+            format!("  {kind} {:.2}{}{}", tally.share(), within(tally.interval()), results.allowance(kind))
+        }));
     }
     lines
 }

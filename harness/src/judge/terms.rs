@@ -52,7 +52,7 @@ mod tests {
         let floor = terms.floor.expect("a floor");
         assert_eq!((floor.share, floor.nodes, floor.after), (0.9, 1, Duration::from_secs(2)));
         assert!(!terms.rules.ordered_writes);
-        let mine = Bounds { max_staleness: Some(Duration::from_secs(3)), min_availability: None };
+        let mine = Bounds { max_staleness: Some(Duration::from_secs(3)), ..Bounds::default() };
         assert_eq!(recorded_terms(Some(&test), mine).max_staleness, Some(Duration::from_secs(3)));
     }
 }

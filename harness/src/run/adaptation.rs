@@ -12,9 +12,8 @@ pub(super) fn odd_shapes(counts: &ShapeCounts) -> Option<String> {
     }
     let told: Vec<_> =
         by_shape.iter().map(|(what, operations)| format!("{what} ({})", operations.join(", "))).collect();
-    (!told.is_empty()).then(|| {
-        format!("odd shapes of answers, each taken for the only thing that it can mean: {}", told.join("; "))
-    })
+    (!told.is_empty())
+        .then(|| format!("nonstandard but unambiguous responses were accepted: {}", told.join("; ")))
 }
 
 #[cfg(test)]

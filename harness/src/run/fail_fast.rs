@@ -89,8 +89,8 @@ pub(super) fn check(spec: &TestSpec) -> anyhow::Result<()> {
     }
     if EVENTUAL.contains(&spec.promise.as_str()) {
         bail!(
-            "--fail-fast: whether `{}` was kept is known only when the run has ended; leave the option out, or hold the \
-             system to a stronger --promise",
+            "--fail-fast: `{}` can be checked only at the end of the run; omit the option, or choose a \
+             stronger --promise",
             spec.promise
         );
     }
@@ -100,8 +100,8 @@ pub(super) fn check(spec: &TestSpec) -> anyhow::Result<()> {
     let about = |name: &&String| *name == WATCHED_FOR || admits(WATCHED_FOR, name);
     if let Some(allowed) = spec.demands.allow.iter().find(about) {
         bail!(
-            "--fail-fast ends the run at the first violation, before it has a name: with --allow {allowed} that \
-             might be one that is no failure; leave one of the two out"
+            "--fail-fast stops at the first violation before classifying it, so it cannot honour --allow \
+             {allowed}; omit one of the two"
         );
     }
     Ok(())
@@ -132,7 +132,7 @@ impl Alarm {
     }
 
     fn key(&self) -> String {
-        self.key.as_ref().map_or_else(|| "the one object".to_owned(), |key| format!("key {key}"))
+        self.key.as_ref().map_or_else(|| "the object".to_owned(), |key| format!("key {key}"))
     }
 }
 
@@ -234,8 +234,8 @@ impl Watcher {
         self.shared.stop.store(true, Ordering::Relaxed);
         let alarm = self.alarm.borrow().clone();
         let defect = matches!(ended, Ok(Err(_))).then(|| {
-            "--fail-fast: the monitor panicked. The check of the whole history does not depend on it, but this \
-             is a defect of growler, not of the system under test: please report it with the history"
+            "--fail-fast: the monitor panicked. The check of the whole history does not depend on it, but \
+             this is a bug in growler, not in the system under test: please report it with the history"
                 .to_owned()
         });
         let behind =
@@ -244,8 +244,8 @@ impl Watcher {
             None
         } else if self.feed.overflowed.load(Ordering::Relaxed) {
             Some(format!(
-                "--fail-fast: the monitor fell behind by {BACKLOG} events, and the rest of the run was not \
-                 watched; the check of the whole history misses nothing"
+                "--fail-fast: the monitor fell behind by {BACKLOG} events, and the rest of the run was \
+                 not monitored; the check of the whole history misses nothing"
             ))
         } else {
             (behind > 0).then(|| {
@@ -328,8 +328,8 @@ pub(super) fn contradiction(
         return None;
     }
     Some(format!(
-        "--fail-fast: {}, and the check of the whole history finds none there. One of the two is wrong. This is \
-         a defect of growler, not of the system under test: please report it with the history",
+        "--fail-fast: {}, and the check of the whole history finds none there. One of the two is wrong. \
+         This is a bug in growler, not in the system under test: please report it with the history",
         alarm.describe()
     ))
 }
@@ -404,7 +404,7 @@ mod tests {
         stale().into_iter().for_each(|event| watcher.feed.send(event));
         assert_eq!(nobody_looks.iter().count(), 3, "nothing comes after what was lost");
         let watched = watcher.finish().await;
-        assert!(watched.alarm.is_none() && watched.warning.unwrap().contains("not watched"));
+        assert!(watched.alarm.is_none() && watched.warning.unwrap().contains("not monitored"));
     }
 
     #[test]
@@ -413,7 +413,7 @@ mod tests {
         let (events, checks) = (stale(), checked(&stale()));
         assert_eq!(contradiction(&alarm("a", 5), &checks, events.len()), None);
         let why = contradiction(&alarm("b", 7), &checks, events.len()).unwrap();
-        assert!(why.contains("key b") && why.contains("defect of growler"), "{why}");
+        assert!(why.contains("key b") && why.contains("a bug in growler"), "{why}");
         assert_eq!(contradiction(&alarm("b", 8), &checks, events.len()), None, "it was never written");
         let undecided = CheckResult::undecided("it took too long");
         let undecided = BTreeMap::from([(LINEARIZABLE.to_owned(), undecided)]);

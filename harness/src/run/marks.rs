@@ -125,7 +125,7 @@ impl Heard {
         let (read, mut write) = stream.into_split();
         let mut line = String::new();
         tokio::io::BufReader::new(read.take(LONGEST)).read_line(&mut line).await?;
-        let heard = serde_json::from_str(&line).context("this is no mark").and_then(|mark| self.hear(&mark));
+        let heard = serde_json::from_str(&line).context("not a valid mark").and_then(|mark| self.hear(&mark));
         let answer = heard.err().map_or_else(String::new, |why| format!("{why:#}"));
         write.write_all(format!("{answer}\n").as_bytes()).await
     }
@@ -136,7 +136,7 @@ impl Heard {
         let is_open = |fault: &PlannedFault| fault.actual.is_none() && text_of(fault) == *text;
         let open = told.iter().position(is_open);
         let at = match (part, open) {
-            (Part::End, None) => bail!("nothing that is called `{text}` has begun in this run"),
+            (Part::End, None) => bail!("no interval called `{text}` has begun in this run"),
             (Part::Begin | Part::Moment, Some(_)) => bail!("`{text}` has begun already: end it with --end"),
             (Part::End, Some(at)) => at,
             (Part::Begin | Part::Moment, None) => {
@@ -173,15 +173,15 @@ impl Heard {
 /// Tells the run that is going on in this folder.
 pub(crate) fn tell(folder: &Path, mark: &Mark) -> anyhow::Result<()> {
     if mark.text.trim().is_empty() {
-        bail!("say what happens: growler mark \"failover by hand\"");
+        bail!("the text is empty; for example: growler mark \"failover by hand\"");
     }
     let open = File::open(folder).with_context(|| format!("cannot open {}", folder.display()))?;
     let stream = UnixStream::connect(short_path(&open, folder));
-    let stream = stream.map_err(|e| anyhow!("no run is going on in {} ({e})", folder.display()))?;
+    let stream = stream.map_err(|e| anyhow!("no run is active in {} ({e})", folder.display()))?;
     stream.set_read_timeout(Some(SAID_WITHIN))?;
     let line = serde_json::to_string(mark)?;
     if line.len() as u64 >= LONGEST {
-        bail!("this is too long for a mark: {} bytes", line.len());
+        bail!("the mark is too long: {} bytes", line.len());
     }
     (&stream).write_all(format!("{line}\n").as_bytes())?;
     let mut answer = String::new();
@@ -189,6 +189,6 @@ pub(crate) fn tell(folder: &Path, mark: &Mark) -> anyhow::Result<()> {
     match answer.strip_suffix('\n') {
         Some("") => Ok(()),
         Some(why) => Err(anyhow!("{why}")),
-        None => Err(anyhow!("the run in {} ended before it had written this down", folder.display())),
+        None => Err(anyhow!("the run in {} ended before it recorded the mark", folder.display())),
     }
 }

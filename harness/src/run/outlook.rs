@@ -3,7 +3,7 @@
 //! The options are checked as for a run, and the plan of faults is that of the run with the same seed. How many requests
 //! an endpoint is sent depends on how fast it answers, so that the price is a bound, and says for what.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use growler_workloads::permissions::actions;
@@ -12,6 +12,7 @@ use growler_workloads::workload::Description;
 use crate::clock::nanoseconds;
 use crate::error::{Blame, CommandError};
 use crate::spec::{Endpoints, Target, TestSpec};
+use crate::terminal::is_verbose;
 
 /// DynamoDB's price for a million write request units on demand, in dollars (us-east-1, as of November 2024).
 const WRITES: f64 = 0.625;
@@ -26,7 +27,7 @@ const ANSWER: Duration = Duration::from_millis(5);
 pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
     super::check(spec)?;
     let mut lines = vec![
-        "nothing was started or sent: this is what the run would do".to_owned(),
+        "dry run: nothing was started or sent".to_owned(),
         format!(
             "load: the {} workload, {} clients for {:?}, seed {}",
             spec.workload.name,
@@ -34,7 +35,7 @@ pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
             spec.load.time,
             spec.seeds.root()
         ),
-        format!("held to: {}", spec.promise),
+        format!("checked against: {}", spec.promise),
     ];
     match &spec.target {
         Target::Bundled(store) => {
@@ -64,8 +65,8 @@ pub(crate) fn outlook_of_all(specs: &[TestSpec], at_a_time: u32) -> Vec<String> 
     let is_lent = endpoints.table.is_some();
     let allowed: BTreeSet<String> = specs.iter().flat_map(|spec| actions(spec.workload, is_lent)).collect();
     let place = match &endpoints.table {
-        None => "of the runs' own, growler-<run>-…, which are removed at the end".to_owned(),
-        Some(table) => format!("{table}, under keys of the runs' own, which are removed at the end"),
+        None => "growler-<run>-… are created, and removed at the end".to_owned(),
+        Some(table) => format!("{table}, under run-specific keys that are removed at the end"),
     };
     let number: f64 = specs.iter().map(|spec| requests(spec).0).sum();
     let dollars: f64 = specs.iter().map(|spec| requests(spec).0 * dearest(spec.workload) / 1e6).sum();
@@ -74,8 +75,7 @@ pub(crate) fn outlook_of_all(specs: &[TestSpec], at_a_time: u32) -> Vec<String> 
         format!("tables: {place}"),
         format!("permissions on AWS: {}", allowed.into_iter().collect::<Vec<_>>().join(", ")),
         format!(
-            "requests: about {number:.0} ({}); on AWS, on demand, {} if each of them were the dearest that its workload \
-             sends",
+            "requests: about {number:.0} ({}); worst-case cost on AWS on demand: {}",
             requests(&specs[0]).1,
             price(dollars)
         ),
@@ -88,11 +88,11 @@ fn on_endpoint(spec: &TestSpec, endpoints: &Endpoints) -> [String; 3] {
     let workload = spec.workload;
     let place = match &endpoints.table {
         None => format!(
-            "growler-<run>-{} and growler-<run>-canary are made, and removed at the end",
+            "growler-<run>-{} and growler-<run>-canary are created, and removed at the end",
             workload.name
         ),
         Some(table) => {
-            format!("items under keys of the run's own are written to {table}, and removed at the end")
+            format!("items with run-specific keys are written to {table}, and removed at the end")
         }
     };
     let (requests, why) = requests(spec);
@@ -101,15 +101,12 @@ fn on_endpoint(spec: &TestSpec, endpoints: &Endpoints) -> [String; 3] {
     [
         format!("tables: {place}"),
         format!("permissions on AWS: {allowed}"),
-        format!(
-            "requests: about {requests:.0} ({why}); on AWS, on demand, {price} if each of them were the dearest that \
-             the workload sends"
-        ),
+        format!("requests: about {requests:.0} ({why}); worst-case cost on AWS on demand: {price}"),
     ]
 }
 
 fn price(dollars: f64) -> String {
-    if dollars < 0.01 { "less than a cent".to_owned() } else { format!("{dollars:.2} $") }
+    if dollars < 0.01 { "less than a cent".to_owned() } else { format!("${dollars:.2}") }
 }
 
 /// How many requests there may be, and where that comes from.
@@ -120,9 +117,7 @@ fn requests(spec: &TestSpec) -> (f64, String) {
         Some(rate) => (rate * seconds, format!("--rate {rate}")),
         None => (
             load.concurrency as f64 * seconds / ANSWER.as_secs_f64(),
-            format!(
-                "as many as are answered, here one every {ANSWER:?} for each client; bound them with --rate"
-            ),
+            format!("assuming a latency of {ANSWER:?}; limit them with --rate"),
         ),
     };
     match load.caps[0] {
@@ -147,21 +142,33 @@ fn dearest(workload: &Description) -> f64 {
     }
 }
 
-/// The faults that are planned, by kind.
+/// The planned faults: a line for each kind, or with `--verbose` for each fault.
 fn faults(spec: &TestSpec) -> Result<Vec<String>, CommandError> {
     let plan = super::faults::plan(spec, nanoseconds(spec.load.warm_up)).usage()?;
-    let second = |ns: u64| ns as f64 / 1e9;
-    let one = |fault: &growler_nemesis::PlannedFault| {
-        let [from, to] = fault.planned.map(second);
-        let whom = if fault.targets.is_empty() {
-            String::new()
-        } else {
-            format!(" of {}", fault.targets.join(", "))
-        };
-        format!("  {}{whom}, {from:.1} s to {to:.1} s", fault.fault)
-    };
-    let planned = plan.faults.iter().map(one);
-    let title =
-        if plan.faults.is_empty() { "faults: none" } else { "faults, from the beginning of the load:" };
-    Ok(std::iter::once(title.to_owned()).chain(planned).chain(spec.faults.skipped.iter().cloned()).collect())
+    let mut schedule = Vec::new();
+    let mut kinds: BTreeMap<String, (usize, f64)> = BTreeMap::new();
+    for fault in &plan.faults {
+        let [from, to] = fault.planned.map(|ns| ns as f64 / 1e9);
+        let of = if fault.targets.is_empty() { "" } else { " of " };
+        schedule.push(format!("  {}{of}{}, {from:.1} s to {to:.1} s", fault.fault, fault.targets.join(", ")));
+        let (count, seconds) = kinds.entry(fault.fault.clone()).or_default();
+        *count += 1;
+        *seconds += to - from;
+    }
+    let mut lines = Vec::new();
+    if schedule.is_empty() {
+        lines.push("faults: none".to_owned());
+    } else if is_verbose() {
+        lines.push("faults, from the start of the load:".to_owned());
+        lines.extend(schedule);
+    } else {
+        lines.push(format!("faults: {} (-v prints the schedule)", schedule.len()));
+        lines.extend(
+            kinds
+                .iter()
+                .map(|(kind, (count, seconds))| format!("  {count} × {kind}, {seconds:.1} s in total")),
+        );
+    }
+    lines.extend(spec.faults.skipped.iter().cloned());
+    Ok(lines)
 }

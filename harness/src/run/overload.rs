@@ -67,7 +67,7 @@ impl Refusals {
                 "the endpoint is overloaded"
             }
             () if 2 * self.count(Cause::Gone) > all => {
-                "the endpoint has lost growler's table, with all that it had acknowledged in it, or somebody deleted it"
+                "the endpoint has lost growler's table and its acknowledged writes, or the table was deleted"
             }
             () => "the endpoint stopped serving",
         }
@@ -94,8 +94,8 @@ impl Refusals {
         let refused: u64 = met.0.values().sum();
         (refused * TOLD_FROM_ONE_IN > operations && refused > 0).then(|| {
             format!(
-                "{}: {refused} of {operations} operations ended with {}; fewer clients (--concurrency), a lower \
-                 --rate or a longer --timeout may suit it",
+                "{}: {refused} of {operations} operations ended with {}; fewer clients (--concurrency), a \
+                 lower --rate or a longer --timeout may help",
                 met.headline(),
                 met.counts()
             )
@@ -142,7 +142,7 @@ mod tests {
             (&[], "the endpoint stopped serving"),
             (
                 &[("ResourceNotFoundException", 9), ("timeout", 3)],
-                "the endpoint has lost growler's table, with all that it had acknowledged in it, or somebody deleted it",
+                "the endpoint has lost growler's table and its acknowledged writes, or the table was deleted",
             ),
         ] {
             assert_eq!(refusals(counts).headline(), headline, "{counts:?}");

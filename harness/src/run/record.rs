@@ -67,6 +67,7 @@ fn options(spec: &TestSpec) -> Map<String, Value> {
         "min-sensitivity": demands.min_sensitivity,
         "max-staleness": demands.bounds.max_staleness.map(time),
         "min-availability": demands.bounds.min_availability,
+        "strict-indexes": demands.bounds.strict_indexes,
         "max-requests": max_requests,
         "max-write-units": max_write_units,
         "max-read-units": max_read_units,

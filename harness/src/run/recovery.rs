@@ -151,14 +151,14 @@ pub(crate) fn unserved(missed: &[Recovery], refusals: &Refusals) -> String {
     let all: Vec<_> = parts.chunk_by(|one, other| one.0 == other.0).collect();
     let told = all.iter().map(|same| {
         let nodes: Vec<_> = same.iter().map(|(_, node)| node.as_str()).collect();
-        format!("no {} was answered by {}", same[0].0, nodes.join(", "))
+        format!("no {} was served by {}", same[0].0, nodes.join(", "))
     });
     let counts = match refusals.counts() {
-        none if none.is_empty() => "none of their requests came to an end".to_owned(),
+        none if none.is_empty() => "none of their requests completed".to_owned(),
         counts => format!("their requests ended with {counts}"),
     };
     format!(
-        "{}, with no fault of growler's in force: {}; {counts}",
+        "{}, with no injected fault active: {}; {counts}",
         refusals.headline(),
         told.collect::<Vec<_>>().join("; ")
     )

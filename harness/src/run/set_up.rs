@@ -134,7 +134,7 @@ impl Run {
                 left = removal => left,
                 () = self.interrupt.wait_insisted() => vec![left_by(endpoints, &prefix, "interrupted twice")],
                 () = tokio::time::sleep(TEAR_DOWN) => {
-                    vec![left_by(endpoints, &prefix, &format!("no answer within {TEAR_DOWN:?}"))]
+                    vec![left_by(endpoints, &prefix, &format!("no response within {TEAR_DOWN:?}"))]
                 }
             };
             let told = left.into_iter().map(|why| format!("LEFT BEHIND: {why}; {}", way_out(endpoints)));
@@ -156,5 +156,5 @@ fn left_by(endpoints: &Endpoints, prefix: &str, why: &str) -> String {
 fn way_out(endpoints: &Endpoints) -> String {
     let url = endpoints.urls.first().map(String::as_str).unwrap_or_default();
     let table = endpoints.table.iter().map(|table| format!(" --table {table}")).collect::<String>();
-    format!("`growler clean --endpoint {url}{table}` lists what runs have left there")
+    format!("`growler clean --endpoint {url}{table}` lists the leftovers")
 }

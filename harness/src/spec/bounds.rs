@@ -11,16 +11,22 @@ use super::values::{a_share, duration};
 /// Bounds that a run must keep.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Args)]
 pub(crate) struct Bounds {
-    /// A read may miss no write that was acknowledged longer than this before it, for instance `500ms`. For
-    /// the promises eventual, sessions and causal, and for how far the global indexes of the workload `index`
-    /// are behind; without it that is measured, not judged
-    #[arg(long, visible_alias = "max-index-lag", value_parser = duration, value_name = "TIME")]
+    /// Fail if a read misses a write acknowledged more than this long before it
+    ///
+    /// For example `500ms`. Applies to the consistency models eventual, sessions and causal, and to global
+    /// index lag in the `index` workload. Without it, staleness is only measured.
+    #[arg(long, visible_alias = "max-index-lag", value_parser = duration, value_name = "TIME", hide_short_help = true)]
     pub(crate) max_staleness: Option<Duration>,
 
-    /// During partitions, once the store has had time to notice, each side that has enough nodes must serve
-    /// this share of its writes (0 to 1)
-    #[arg(long, value_parser = a_share, value_name = "SHARE")]
+    /// Fraction of writes (0 to 1) that each side of a partition must serve
+    ///
+    /// Applies to sides with enough nodes, once the store has had time to detect the partition.
+    #[arg(long, value_parser = a_share, value_name = "FRACTION", hide_short_help = true)]
     pub(crate) min_availability: Option<f64>,
+
+    /// Fail if an item vanishes from a single page of a local index while its index key changes [default: warn]
+    #[arg(long, hide_short_help = true)]
+    pub(crate) strict_indexes: bool,
 }
 
 impl Bounds {
@@ -31,6 +37,8 @@ impl Bounds {
         Self {
             max_staleness: self.max_staleness.or_else(|| time("max-staleness")),
             min_availability: self.min_availability.or_else(|| share("min-availability")),
+            strict_indexes: self.strict_indexes
+                || test.options.get("strict-indexes").is_some_and(|on| on == true),
         }
     }
 
@@ -38,8 +46,8 @@ impl Bounds {
     pub(crate) fn check(self, model: &str, promise: &str, lags: bool) -> anyhow::Result<()> {
         if self.max_staleness.is_some() && !can_be_stale(model) {
             anyhow::bail!(
-                "--max-staleness: of a {model} it cannot be said how far a read is behind; the check set-full \
-                 says how long each element was missed. Leave it out, or use another workload"
+                "--max-staleness: staleness is not defined for a {model}; the set-full check reports how \
+                 long each element was missing. Omit the option, or use another workload"
             );
         }
         if self.max_staleness.is_some() && !lags && !EVENTUAL.contains(&promise) {
@@ -58,7 +66,7 @@ mod tests {
 
     #[test]
     fn a_bound_on_staleness_needs_reads_that_may_be_stale() {
-        let bounds = Bounds { max_staleness: Some(Duration::from_secs(1)), min_availability: None };
+        let bounds = Bounds { max_staleness: Some(Duration::from_secs(1)), ..Bounds::default() };
         assert!(bounds.check("register", "eventual", false).is_ok());
         let error = bounds.check("register", "linearizable", false).expect_err("no such reads").to_string();
         assert!(error.contains("--promise eventual"), "{error}");

@@ -213,7 +213,7 @@ impl ClusterFile {
         let written: Written = written::read(&text.name, text.text)?;
         let names: Vec<String> = written.nodes.keys().map(|name| name.get_ref().clone()).collect();
         if names.is_empty() {
-            bail!("{}: there is no [nodes.NAME] in it: a cluster has one node at least", text.name);
+            bail!("{}: no [nodes.NAME] section: a cluster needs at least one node", text.name);
         }
         let mut nodes = BTreeMap::new();
         for (index, (name, own)) in written.nodes.into_iter().enumerate() {
@@ -313,7 +313,8 @@ impl ClusterFile {
         takes_away.then(|| {
             let file = self.path.display();
             format!(
-                "{file}: a minority of {} nodes is none; write max-unavailable = 1 if one may go",
+                "{file}: a minority of {} nodes is zero nodes; set max-unavailable = 1 to let faults take \
+                 one down",
                 self.nodes.len()
             )
         })
@@ -370,14 +371,14 @@ impl WrittenNode {
             (None, Kept::Process(_)) if place.address.contains_key(CLIENT) => {
                 format!("http://{{{{ address.{CLIENT} }}}}")
             }
-            (None, _) => bail!("{at}: the node {node} has no `endpoint`, at which clients reach it"),
+            (None, _) => bail!("{at}: the node {node} has no `endpoint` for clients"),
         };
         let has_log = matches!(kept, Kept::Process(_));
         let ready = text.condition("ready", self.ready, place, has_log)?;
         let leads = text.condition("leads", self.leads, place, has_log)?;
         let upgrade = of("upgrade", self.upgrade)?;
         if upgrade.is_some() && matches!(kept, Kept::Attached) {
-            bail!("{at}: the node {node} has `upgrade`, and nothing that starts it at first");
+            bail!("{at}: the node {node} has `upgrade` but neither `run` nor `start`");
         }
         Ok(Node {
             kept,
@@ -442,11 +443,11 @@ env = { LEVEL = "debug" }
         assert!(wrong("[nodes.a]").contains("no `endpoint`"));
         let proof = "[faults.split]\nbegin = 'b'\nend = 'e'\nproof = { log = 'split' }\n[nodes.a]\nendpoint = 'http://a'";
         assert!(
-            wrong(proof).contains("faults.split: growler has the logs of nodes alone"),
+            wrong(proof).contains("faults.split: a log probe needs a node that growler starts"),
             "{}",
             wrong(proof)
         );
-        assert!(wrong("[nodes]").contains("one node at least"));
+        assert!(wrong("[nodes]").contains("at least one node"));
     }
 
     #[test]

@@ -16,23 +16,23 @@ const PROPOSED: usize = 3;
 /// What `growler list` lists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum What {
-    /// What the clients can do
+    /// Client workloads, for --workload
     Workloads,
-    /// What the nemesis can break
+    /// Fault kinds, for --faults
     Faults,
-    /// Sequences of faults that have a name, for --plan
+    /// Named fault schedules, for --plan
     Recipes,
-    /// Objects that a history can be checked as
+    /// Data models, for --model
     Models,
-    /// What a system can be held to
+    /// Consistency models, for --promise
     Promises,
-    /// What a check can find
+    /// Anomalies, for --allow and --expect
     Anomalies,
-    /// Faults planted in the bundled store, to see that growler finds them
+    /// Bugs planted in the bundled store, for --bug
     Bugs,
     /// Settings of the bundled store, for --set
     Settings,
-    /// History formats that can be read and written
+    /// History formats, for --format
     Formats,
 }
 
@@ -83,7 +83,7 @@ impl What {
         }
         let (what, all, proposal) = (self.singular(), self.plural(), proposal(name, &names));
         let then = if proposal.ends_with('?') { "" } else { ";" };
-        Err(anyhow!("there is no {what} `{name}`; {proposal}{then} `growler list {all}` tells of each"))
+        Err(anyhow!("unknown {what} `{name}`; {proposal}{then} see `growler list {all}`"))
     }
 }
 
@@ -93,7 +93,7 @@ pub(crate) fn proposal(name: &str, names: &[&str]) -> String {
     near.retain(|(alike, _)| *alike > ALIKE);
     near.sort_by(|(one, _), (other, _)| other.total_cmp(one));
     if near.is_empty() {
-        return format!("there are: {}", names.join(", "));
+        return format!("available: {}", names.join(", "));
     }
     let near: Vec<_> = near.iter().take(PROPOSED).map(|(_, known)| format!("`{known}`")).collect();
     format!("did you mean {}?", near.join(" or "))
@@ -116,7 +116,7 @@ mod tests {
             (What::Formats, "jepsen", "`jepsen-edn`"),
         ] {
             let refusal = what.check(written).unwrap_err().to_string();
-            let asked = format!("there is no {} `{written}`; did you mean {meant}", what.singular());
+            let asked = format!("unknown {} `{written}`; did you mean {meant}", what.singular());
             assert!(refusal.starts_with(&asked), "{refusal}");
             assert!(refusal.contains(&format!("growler list {}", what.plural())), "{refusal}");
             assert!(what.check(meant.trim_matches('`')).is_ok());
@@ -126,6 +126,6 @@ mod tests {
     #[test]
     fn where_nothing_is_near_all_names_are_told() {
         let refusal = What::Faults.check("zzz").unwrap_err().to_string();
-        assert!(refusal.contains("there are: partition, "), "{refusal}");
+        assert!(refusal.contains("available: partition, "), "{refusal}");
     }
 }

@@ -1,6 +1,6 @@
 //! The options of a test as a person writes them: on the command line, or in a row of a suite.
 //!
-//! A field's comment is the text of `growler test --help`.
+//! A field's comment is the text of `growler test --help`; `-h` shows its first paragraph.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,170 +11,230 @@ use growler_store::node::Style;
 use super::bounds::Bounds;
 use super::values::{KeyPopularity, a_share, duration, key_value};
 
+const TARGET: &str = "Target (default: the bundled store)";
+const LOAD: &str = "Load";
+const FAULTS: &str = "Faults";
+const VERDICT: &str = "Verdict";
+const OUTPUT: &str = "Output";
+
 /// Options of a test run.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct TestOptions {
-    /// What the clients do: see `growler list workloads`
-    #[arg(long, default_value = "register", value_name = "NAME")]
-    pub(crate) workload: String,
-
-    /// Kinds of fault, separated by commas, or `none`: see `growler list faults`.
-    /// [default: partition,kill,pause,clock, as far as a cluster can take them; none for endpoints and for nodes that growler does not
-    /// start]
-    #[arg(long, value_name = "KINDS", value_delimiter = ',')]
-    pub(crate) faults: Vec<String>,
-
-    /// Make a known sequence of faults (`growler list recipes`), or exactly those of a file, at its times: a `plan.json` of
-    /// an earlier run, or one that was written by hand
-    #[arg(long, value_name = "NAME|FILE.json", conflicts_with = "faults")]
-    pub(crate) plan: Option<PathBuf>,
-
-    /// Skip the faults that the target cannot take, and say so, rather than refuse them: of an endpoint only the
-    /// links to its clients can be broken
-    #[arg(long)]
-    pub(crate) skip_impossible: bool,
-
-    /// The least time for which a fault is in force. [default: long enough for the system to notice it]
-    #[arg(long, value_parser = duration, value_name = "TIME")]
-    pub(crate) fault_window: Option<Duration>,
-
-    /// Style of the bundled store: `leader` or `quorum`
-    #[arg(long, default_value_t, value_name = "STYLE", conflicts_with_all = ["endpoint", "cluster"])]
-    pub(crate) store: Style,
-
-    /// Nodes of the bundled store. [default: 3, for the quorum store 5]
-    #[arg(long, value_name = "N", conflicts_with_all = ["endpoint", "cluster"])]
-    pub(crate) nodes: Option<usize>,
-
-    /// A setting of the bundled store, for instance `reads=lease`: see `growler list settings`
-    #[arg(long, value_name = "KEY=VALUE", value_parser = key_value, conflicts_with_all = ["endpoint", "cluster"])]
-    pub(crate) set: Vec<(String, String)>,
-
-    /// Test the DynamoDB-compatible cluster that this file describes: growler starts its nodes, or has them started,
-    /// and breaks them. See docs/clusters.md
-    #[arg(long, value_name = "FILE.toml", conflicts_with = "endpoint", group = "theirs")]
-    pub(crate) cluster: Option<PathBuf>,
-
-    /// Test this DynamoDB-compatible endpoint instead of the bundled store; repeat it for the nodes of one
-    /// cluster
+    /// Test this DynamoDB-compatible endpoint
+    ///
+    /// Repeat the option for each node of one cluster.
     #[arg(long, value_name = "URL", group = "theirs")]
+    #[arg(help_heading = TARGET)]
     pub(crate) endpoint: Vec<String>,
 
-    /// Write to this table of the endpoint's, rather than to tables of the run's own. Its partition key is `pk` and
-    /// its sort key, which set and bank need, `sk`, both strings. The run's items stand under keys of their own, and
-    /// are removed at the end
-    #[arg(long, value_name = "NAME", requires = "endpoint")]
-    pub(crate) table: Option<String>,
+    /// Start and test the cluster that this file describes
+    ///
+    /// See docs/clusters.md.
+    #[arg(long, value_name = "FILE.toml", conflicts_with = "endpoint", group = "theirs")]
+    #[arg(help_heading = TARGET)]
+    pub(crate) cluster: Option<PathBuf>,
 
-    /// Wait so long for the endpoint to take connections, for instance while it starts
+    /// Wait this long for the endpoint to accept connections
     #[arg(long, default_value = "0s", value_parser = duration, value_name = "TIME", requires = "endpoint")]
+    #[arg(help_heading = TARGET)]
     pub(crate) wait: Duration,
 
     /// Allow an endpoint that is not on this machine
     #[arg(long, requires = "theirs")]
+    #[arg(help_heading = TARGET)]
     pub(crate) allow_remote: bool,
 
-    /// Trust this PEM certificate (an https endpoint's own authority)
+    /// Use this existing table instead of creating tables
+    ///
+    /// It needs the string partition key `pk`, and for set and bank the string sort key `sk`. Items get
+    /// run-specific keys and are removed at the end.
+    #[arg(long, value_name = "NAME", requires = "endpoint")]
+    #[arg(help_heading = TARGET, hide_short_help = true)]
+    pub(crate) table: Option<String>,
+
+    /// Trust this PEM CA certificate for an https endpoint
     #[arg(long, value_name = "FILE", requires = "endpoint")]
+    #[arg(help_heading = TARGET, hide_short_help = true)]
     pub(crate) cacert: Option<PathBuf>,
 
-    /// Send at most this many requests, then end the load
-    #[arg(long, value_name = "N")]
-    pub(crate) max_requests: Option<u64>,
+    /// Bundled store mode: `leader` or `quorum`
+    #[arg(long, default_value_t, value_name = "MODE", conflicts_with_all = ["endpoint", "cluster"])]
+    #[arg(help_heading = TARGET)]
+    pub(crate) store: Style,
 
-    /// Spend at most this many write request units, then end the load
-    #[arg(long, value_name = "N")]
-    pub(crate) max_write_units: Option<u64>,
+    /// Bundled store nodes [default: 3, or 5 for quorum]
+    #[arg(long, value_name = "N", conflicts_with_all = ["endpoint", "cluster"])]
+    #[arg(help_heading = TARGET, hide_short_help = true)]
+    pub(crate) nodes: Option<usize>,
 
-    /// Spend at most this many read request units, then end the load
-    #[arg(long, value_name = "N")]
-    pub(crate) max_read_units: Option<u64>,
+    /// Bundled store setting: see `growler list settings`
+    #[arg(long, value_name = "KEY=VALUE", value_parser = key_value, conflicts_with_all = ["endpoint", "cluster"])]
+    #[arg(help_heading = TARGET)]
+    pub(crate) set: Vec<(String, String)>,
 
-    /// What the system is held to: see `growler list promises`. [default: follows from the store and its
-    /// settings; dynamodb-region for endpoints]
+    /// Enable a planted bug: see `growler list bugs`
+    ///
+    /// Bundled store only. Repeatable.
     #[arg(long, value_name = "NAME")]
-    pub(crate) promise: Option<String>,
+    #[arg(help_heading = TARGET)]
+    pub(crate) bug: Vec<String>,
 
-    /// Length of the load, warm-up included
+    /// Workload: see `growler list workloads`
+    #[arg(long, default_value = "register", value_name = "NAME")]
+    #[arg(help_heading = LOAD)]
+    pub(crate) workload: String,
+
+    /// Duration of the load, including warm-up
     #[arg(long, default_value = "30s", value_parser = duration, value_name = "TIME")]
+    #[arg(help_heading = LOAD)]
     pub(crate) time: Duration,
 
     /// Number of concurrent clients
     #[arg(long, default_value_t = 24, value_name = "N")]
+    #[arg(help_heading = LOAD)]
     pub(crate) concurrency: usize,
 
-    /// Operations a second, arriving whether or not earlier ones have ended (open loop). Without it every
-    /// client sends its next operation when the last one has ended (closed loop)
+    /// Operations per second [default: unlimited]
+    ///
+    /// With a rate, operations arrive regardless of earlier ones (open loop). Without it, each client waits
+    /// for its previous operation (closed loop).
     #[arg(long, value_name = "OPS")]
+    #[arg(help_heading = LOAD)]
     pub(crate) rate: Option<f64>,
 
-    /// Keys in use at a time
+    /// Random seed [default: random, printed]
+    ///
+    /// Fixes the fault plan and the random streams of the workload. Which client gets which operation and key
+    /// also depends on timing.
+    #[arg(long, value_name = "N")]
+    #[arg(help_heading = LOAD)]
+    pub(crate) seed: Option<u64>,
+
+    /// Number of active keys
     #[arg(long, default_value_t = 32, value_name = "N")]
+    #[arg(help_heading = LOAD, hide_short_help = true)]
     pub(crate) keys: usize,
 
-    /// How keys are chosen: `uniform`, `zipf`, `zipf:EXPONENT`, `hot` or `hot:SHARE`
+    /// Key distribution: `uniform`, `zipf`, `zipf:EXPONENT`, `hot` or `hot:SHARE`
     #[arg(long, default_value = "zipf", value_name = "HOW")]
+    #[arg(help_heading = LOAD, hide_short_help = true)]
     pub(crate) key_popularity: KeyPopularity,
 
     /// Operations on a key before it is replaced by a fresh one
     #[arg(long, default_value_t = 400, value_name = "N")]
+    #[arg(help_heading = LOAD, hide_short_help = true)]
     pub(crate) ops_per_key: u64,
 
-    /// How long a client waits for an answer
+    /// Request timeout
     #[arg(long, default_value = "2s", value_parser = duration, value_name = "TIME")]
+    #[arg(help_heading = LOAD, hide_short_help = true)]
     pub(crate) timeout: Duration,
 
-    /// How long after the last heal the system may take to serve again
-    #[arg(long, default_value = "10s", value_parser = duration, value_name = "TIME")]
-    pub(crate) recovery: Duration,
-
-    /// Every random choice follows from it. [default: a random one, printed]
+    /// Send at most this many requests, then end the load
     #[arg(long, value_name = "N")]
-    pub(crate) seed: Option<u64>,
+    #[arg(help_heading = LOAD, hide_short_help = true)]
+    pub(crate) max_requests: Option<u64>,
 
-    /// Where runs are kept
-    #[arg(long, default_value = "runs", value_name = "DIR")]
-    pub(crate) out: PathBuf,
+    /// Spend at most this many write request units, then end the load
+    #[arg(long, value_name = "N")]
+    #[arg(help_heading = LOAD, hide_short_help = true)]
+    pub(crate) max_write_units: Option<u64>,
 
-    /// Run the bundled store with this planted bug: see `growler list bugs`. May be given again for another one
+    /// Spend at most this many read request units, then end the load
+    #[arg(long, value_name = "N")]
+    #[arg(help_heading = LOAD, hide_short_help = true)]
+    pub(crate) max_read_units: Option<u64>,
+
+    /// Comma-separated fault kinds, or `none`: see `growler list faults`
+    ///
+    /// [default: those of partition,kill,pause,clock that the cluster supports; none for endpoints and
+    /// externally managed nodes]
+    #[arg(long, value_name = "KINDS", value_delimiter = ',')]
+    #[arg(help_heading = FAULTS)]
+    pub(crate) faults: Vec<String>,
+
+    /// Fault schedule: see `growler list recipes`
+    ///
+    /// Also accepts the `plan.json` of an earlier run, or one you wrote, and injects its faults at its times.
+    #[arg(long, value_name = "NAME|FILE.json", conflicts_with = "faults")]
+    #[arg(help_heading = FAULTS)]
+    pub(crate) plan: Option<PathBuf>,
+
+    /// Skip faults that the target does not support, with a note, instead of rejecting them
+    ///
+    /// On an endpoint, only the client links can be broken.
+    #[arg(long)]
+    #[arg(help_heading = FAULTS, hide_short_help = true)]
+    pub(crate) skip_impossible: bool,
+
+    /// Minimum duration of a fault [default: long enough for the system to detect it]
+    #[arg(long, value_parser = duration, value_name = "TIME")]
+    #[arg(help_heading = FAULTS, hide_short_help = true)]
+    pub(crate) fault_window: Option<Duration>,
+
+    /// Consistency model: see `growler list promises`
+    ///
+    /// [default: the strongest that the target guarantees for the workload]
     #[arg(long, value_name = "NAME")]
-    pub(crate) bug: Vec<String>,
+    #[arg(help_heading = VERDICT)]
+    pub(crate) promise: Option<String>,
 
-    /// An anomaly that is known here: reported, and not a failure
+    /// Report this known anomaly without failing
     #[arg(long, value_name = "NAME")]
+    #[arg(help_heading = VERDICT)]
     pub(crate) allow: Vec<String>,
 
-    /// At least one of these anomalies must show; anything else fails
+    /// Pass only if one of these anomalies is found, and no other
     #[arg(long, value_name = "NAME")]
+    #[arg(help_heading = VERDICT)]
     pub(crate) expect: Vec<String>,
 
-    /// Fewer `ok` operations than this make the run vacuous
-    #[arg(long, default_value_t = 500, value_name = "N")]
-    pub(crate) min_ok: u64,
-
-    /// Fewer acknowledged writes than this that overlapped another write of their key make the run vacuous: what
-    /// goes wrong when two writes meet might not have shown. Not held against one client alone, nor against a
-    /// --rate at which operations hardly meet, nor against the workload set, whose elements are written once each
-    #[arg(long, default_value_t = 50, value_name = "N")]
-    pub(crate) min_exposure: u64,
-
-    /// End the run as soon as a violation is certain, rather than after --time. The verdict is still that of the check of
-    /// the whole history. Not for promises of eventual consistency, which are broken or kept in the end
+    /// Stop as soon as a violation is certain
+    ///
+    /// The check of the whole history still decides the verdict. Not available for eventual consistency,
+    /// which can be checked only at the end.
     #[arg(long)]
+    #[arg(help_heading = VERDICT)]
     pub(crate) fail_fast: bool,
 
-    /// After a run that passes, single faults of several kinds are put into copies of its history, and the
-    /// share that the checks find is the run's sensitivity. If that of any kind with at least 20 suitable
-    /// places is below this, the run is vacuous (0 to 1). Of each kind at most 400 faults are tried, and fewer where
-    /// the end of the run would take more than 10 s and a third of the run; the interval that goes with that
-    /// (95 %) is told, and the share itself is what counts
-    #[arg(long, default_value_t = 0.5, value_parser = a_share, value_name = "SHARE")]
+    /// Deadline for serving requests again after faults are healed
+    #[arg(long, default_value = "10s", value_parser = duration, value_name = "TIME")]
+    #[arg(help_heading = VERDICT, hide_short_help = true)]
+    pub(crate) recovery: Duration,
+
+    /// The run is vacuous with fewer `ok` operations than this
+    #[arg(long, default_value_t = 500, value_name = "N")]
+    #[arg(help_heading = VERDICT, hide_short_help = true)]
+    pub(crate) min_ok: u64,
+
+    /// The run is vacuous with fewer contended writes than this
+    ///
+    /// Counts acknowledged writes that overlapped another write of the same key. Not enforced with one
+    /// client, with a --rate too low for overlaps, or for the set workload, which writes each element once.
+    #[arg(long, default_value_t = 50, value_name = "N")]
+    #[arg(help_heading = VERDICT, hide_short_help = true)]
+    pub(crate) min_exposure: u64,
+
+    /// The run is vacuous with a lower sensitivity than this (0 to 1)
+    ///
+    /// After a passing run, growler mutates copies of the history, one anomaly at a time. Sensitivity is the
+    /// fraction of mutations that the checks detect. The minimum applies to each kind with at least 20
+    /// candidate positions. Up to 400 mutations of each kind are tried, fewer if checking would exceed both
+    /// 10 s and a third of the run. The measured fraction counts; its 95 % confidence interval is reported.
+    #[arg(long, default_value_t = 0.5, value_parser = a_share, value_name = "FRACTION")]
+    #[arg(help_heading = VERDICT, hide_short_help = true)]
     pub(crate) min_sensitivity: f64,
 
-    #[command(flatten)]
+    #[command(flatten, next_help_heading = VERDICT)]
     pub(crate) bounds: Bounds,
 
-    /// Print the verdict as JSON on standard output, and nothing else there
+    /// Output directory
+    #[arg(long, default_value = "runs", value_name = "DIR")]
+    #[arg(help_heading = OUTPUT)]
+    pub(crate) out: PathBuf,
+
+    /// Print only the verdict, as JSON
     #[arg(long)]
+    #[arg(help_heading = OUTPUT)]
     pub(crate) json: bool,
 }

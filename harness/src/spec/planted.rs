@@ -28,12 +28,10 @@ fn about(bug: &BugInfo, spec: &TestSpec) -> Option<String> {
     let is_quiet = spec.faults.kinds.is_empty() && quiet.iter().all(holds);
     if is_quiet && (!missing.is_empty() || quiet.len() > shows.len()) {
         let (quiet, shows) = (words(&quiet), words(&shows));
-        return Some(format!(
-            "the planted bug {name} cannot show with {quiet}: it is known to show with {shows}"
-        ));
+        return Some(format!("the planted bug {name} cannot be triggered with {quiet}; use {shows}"));
     }
     let missing = (!missing.is_empty()).then(|| words(&missing))?;
-    Some(format!("the planted bug {name} may not show: it is known to show with {missing}"))
+    Some(format!("the planted bug {name} may not be triggered; use {missing}"))
 }
 
 /// Whether the run has what an argument asks for. What only makes a bug likelier to show, such as more keys, it always has.
@@ -75,7 +73,7 @@ mod tests {
                 let planted = ["--bug", bug.name, "--store", store];
                 assert_eq!(said(&[&planted[..], bug.options].concat()), Vec::<String>::new(), "{}", bug.name);
                 let quiet = said(&[&planted[..], bug.quiet].concat()).join("");
-                assert!(quiet.contains("cannot show with --workload"), "{}: {quiet}", bug.name);
+                assert!(quiet.contains("cannot be triggered with --workload"), "{}: {quiet}", bug.name);
             }
         }
     }
@@ -83,7 +81,7 @@ mod tests {
     #[test]
     fn what_is_missing_is_named() {
         let said = said(&["--bug", "lease-on-wall-clock", "--faults", "partition"]).join("");
-        assert!(said.contains("may not show"), "{said}");
-        assert!(said.contains("known to show with --faults partition,clock --set reads=lease"), "{said}");
+        assert!(said.contains("may not be triggered"), "{said}");
+        assert!(said.contains("use --faults partition,clock --set reads=lease"), "{said}");
     }
 }

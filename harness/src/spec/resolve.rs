@@ -78,7 +78,7 @@ fn read_plan(path: &Path) -> anyhow::Result<Plan> {
     }
     let text = std::fs::read(path).with_context(|| format!("--plan {}", path.display()))?;
     let mut plan: Plan =
-        serde_json::from_slice(&text).with_context(|| format!("{} is no plan of faults", path.display()))?;
+        serde_json::from_slice(&text).with_context(|| format!("{} is not a fault plan", path.display()))?;
     // What somebody else did, growler cannot do again.
     plan.faults.retain(|fault| fault.fault != TOLD);
     if plan.faults.is_empty() {
@@ -112,13 +112,13 @@ fn check_values(options: &TestOptions) -> anyhow::Result<()> {
     if let Some(rate) = options.rate
         && !(rate.is_finite() && rate > 0.0)
     {
-        bail!("--rate {rate}: write a number of operations a second above 0");
+        bail!("--rate {rate}: expected a positive number of operations per second");
     }
     if options.time < Duration::from_secs(1) {
-        bail!("--time {:?}: a run of less than a second shows nothing", options.time);
+        bail!("--time {:?}: a run must last at least one second", options.time);
     }
     if options.timeout.is_zero() {
-        bail!("--timeout 0: a client must wait for an answer");
+        bail!("--timeout 0: the timeout must be positive");
     }
     Ok(())
 }
@@ -140,8 +140,8 @@ fn find_target(options: &TestOptions) -> anyhow::Result<Target> {
     }
     if let Some(bug) = options.bug.first() {
         bail!(
-            "--bug {bug}: only the bundled store has planted bugs. To see a test of an endpoint turn red, start one with \
-             `growler store --bug {bug} --port 8000`, and test http://127.0.0.1:8000"
+            "--bug {bug}: only the bundled store has planted bugs. To see an endpoint test fail, start \
+             one with `growler store --bug {bug} --port 8000`, and test http://127.0.0.1:8000"
         );
     }
     let urls = options.endpoint.clone();
@@ -155,7 +155,7 @@ fn find_workload(options: &TestOptions, target: &Target) -> anyhow::Result<&'sta
     let all = growler_workloads::workloads();
     What::Workloads.check(&options.workload)?;
     let found = all.iter().find(|w| w.name == options.workload);
-    let found = found.ok_or_else(|| anyhow!("there is no workload `{}`", options.workload))?;
+    let found = found.ok_or_else(|| anyhow!("unknown workload `{}`", options.workload))?;
     if let Some(store) = target.store()
         && !found.stores.contains(&store.style.name())
     {
@@ -186,7 +186,7 @@ fn find_faults(options: &TestOptions, target: &Target) -> anyhow::Result<Vec<Str
     }
     if options.faults.iter().any(|f| f == "none") {
         if options.faults.len() > 1 {
-            bail!("--faults none goes with no other kind");
+            bail!("--faults none cannot be combined with other kinds");
         }
         return Ok(Vec::new());
     }
@@ -204,13 +204,14 @@ fn possible(
     let of_endpoint = |kind: &str| {
         let need = needs(kind).iter().find(|need| !OF_ENDPOINTS.contains(need))?;
         Some(format!(
-            "the fault {kind} needs the nodes' {need}, and of an endpoint growler holds only what its clients send"
+            "the fault {kind} needs control of the nodes' {need}, but on an endpoint growler controls \
+             only the client links"
         ))
     };
     let missing = |kind: &str| match target {
         Target::Bundled(_) => {
             let is_foreign = needs(kind).iter().any(|need| OF_FILES.contains(need));
-            is_foreign.then(|| format!("the fault {kind} needs a cluster with a file of its own (--cluster)"))
+            is_foreign.then(|| format!("the fault {kind} needs a cluster file (--cluster)"))
         }
         Target::Cluster(file) => file.lacks(kind),
         Target::Endpoints(_) => of_endpoint(kind),
@@ -249,8 +250,8 @@ fn find_promise(
         (Some(name), _) => name.clone(),
         (None, Some(name)) => name.to_owned(),
         (None, None) => bail!(
-            "with these settings and faults nothing is promised to the {} workload: {}; name what it is to be \
-             judged by with --promise: {}",
+            "with these settings and faults nothing is guaranteed for the {} workload: {}; choose a \
+             consistency model with --promise: {}",
             workload.name,
             promised.why,
             workload.promises.join(", ")
@@ -258,7 +259,7 @@ fn find_promise(
     };
     if !workload.promises.contains(&promise.as_str()) {
         bail!(
-            "the {} workload cannot be held to `{promise}`; it can be held to: {}",
+            "the {} workload cannot be checked against `{promise}`; it can be checked against: {}",
             workload.name,
             workload.promises.join(", ")
         );

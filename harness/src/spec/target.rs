@@ -214,7 +214,7 @@ fn bug_of(style: Style, name: &str) -> anyhow::Result<Bug> {
     let found = name.parse::<Bug>()?.info();
     if !found.stores.contains(&style.name()) {
         let stores = found.stores.join(" and ");
-        bail!("the {style} store cannot have the bug `{name}`, which is of: {stores}");
+        bail!("the {style} store does not have the bug `{name}`; it is available in: {stores}");
     }
     Ok(found.bug)
 }
@@ -250,13 +250,12 @@ pub(crate) fn check_endpoints(
 
 /// True for an endpoint on this machine: an address of the loopback range, or `localhost`.
 fn is_loopback(url: &str) -> anyhow::Result<bool> {
-    let parsed = reqwest::Url::parse(url).with_context(|| {
-        format!("--endpoint {url}: this is not a URL, which begins with http:// or https://")
-    })?;
+    let parsed = reqwest::Url::parse(url)
+        .with_context(|| format!("--endpoint {url}: not a URL; it must begin with http:// or https://"))?;
     if !matches!(parsed.scheme(), "http" | "https") {
-        return Err(anyhow!("--endpoint {url}: an endpoint begins with http:// or https://"));
+        return Err(anyhow!("--endpoint {url}: the URL must begin with http:// or https://"));
     }
-    let host = parsed.host_str().with_context(|| format!("--endpoint {url}: it names no host"))?;
+    let host = parsed.host_str().with_context(|| format!("--endpoint {url}: it has no host"))?;
     let address = host.trim_matches(['[', ']']).parse::<std::net::IpAddr>();
     Ok(address.map_or(host == "localhost", |a| a.is_loopback()))
 }

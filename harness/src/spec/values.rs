@@ -26,7 +26,7 @@ impl FromStr for KeyPopularity {
             },
             "hot" => match number(0.5)? {
                 s if (0.0..=1.0).contains(&s) => Ok(Self(Popularity::Hot(s))),
-                s => Err(format!("the share {s} is not between 0 and 1")),
+                s => Err(format!("the fraction {s} is not between 0 and 1")),
             },
             _ => Err("use uniform, zipf, zipf:EXPONENT, hot or hot:SHARE".to_owned()),
         }
@@ -46,19 +46,19 @@ impl std::fmt::Display for KeyPopularity {
 /// Reads `30s`, `500ms`, `1m30s`.
 pub(crate) fn duration(s: &str) -> Result<Duration, String> {
     let parsed: jiff::SignedDuration =
-        s.parse().map_err(|_| "write a time such as 500ms, 30s or 2m".to_owned())?;
-    Duration::try_from(parsed).map_err(|_| "a time cannot be negative".to_owned())
+        s.parse().map_err(|_| "expected a duration such as 500ms, 30s or 2m".to_owned())?;
+    Duration::try_from(parsed).map_err(|_| "a duration cannot be negative".to_owned())
 }
 
 /// Reads a number from 0 to 1.
 pub(crate) fn a_share(s: &str) -> Result<f64, String> {
     let share = s.parse::<f64>().ok().filter(|share| (0.0..=1.0).contains(share));
-    share.ok_or_else(|| "write a number from 0 to 1, such as 0.5".to_owned())
+    share.ok_or_else(|| "expected a number from 0 to 1, such as 0.5".to_owned())
 }
 
 pub(crate) fn key_value(s: &str) -> Result<(String, String), String> {
     match s.split_once('=') {
         Some((k, v)) if !k.is_empty() => Ok((k.to_owned(), v.to_owned())),
-        _ => Err("write KEY=VALUE".to_owned()),
+        _ => Err("expected KEY=VALUE".to_owned()),
     }
 }

@@ -12,9 +12,9 @@ use crate::spec::{TestOptions, TestSpec, What, proposal};
 
 /// What the suite says itself.
 const OWN: [(&str, &str); 3] = [
-    ("seed", "the seeds of a suite stand at its top: seeds = [1, 2, 3]"),
-    ("out", "the runs of a suite are kept in its folder: give --out to `growler suite`"),
-    ("json", "every run of a suite answers in JSON"),
+    ("seed", "set seeds at the top of the suite file: seeds = [1, 2, 3]"),
+    ("out", "runs are stored in the suite's directory: pass --out to `growler suite`"),
+    ("json", "runs in a suite always print JSON"),
 ];
 
 /// The arguments of a row, without seed and place, after everything about them was checked that can be checked
@@ -45,7 +45,7 @@ pub(super) fn written(options: &Flat) -> anyhow::Result<Vec<String>> {
             continue;
         }
         if let Some((_, why)) = OWN.iter().find(|(own, _)| own == name) {
-            bail!("{name} is no option of a row: {why}");
+            bail!("{name} is not allowed in a row: {why}");
         }
         let known = command.get_arguments().find(|argument| argument.get_long() == Some(name));
         let Some(argument) = known else {
@@ -62,15 +62,15 @@ fn one(argument: &Arg, name: &str, value: &Value) -> anyhow::Result<Vec<String>>
     let repeats = matches!(argument.get_action(), ArgAction::Append);
     match value {
         Value::Bool(on) if is_switch => Ok(on.then(|| format!("--{name}")).into_iter().collect()),
-        _ if is_switch => bail!("{name} is either true or false"),
+        _ if is_switch => bail!("{name} must be true or false"),
         Value::Bool(_) => bail!("{name} needs a value, not true or false"),
         Value::Array(values) if name == "faults" && values.is_empty() => {
-            bail!("faults = [] says nothing: write faults = \"none\"")
+            bail!("faults = [] is ambiguous: write faults = \"none\"")
         }
         Value::Array(values) if repeats => values
             .iter()
             .map(|value| {
-                let value = scalar(value).ok_or_else(|| anyhow!("{name} is a list of plain values"))?;
+                let value = scalar(value).ok_or_else(|| anyhow!("{name} must be a list of plain values"))?;
                 Ok(format!("--{name}={value}"))
             })
             .collect(),

@@ -54,7 +54,7 @@ pub(super) async fn run(
     interrupt: &Interrupt,
     manner: OnInterrupt,
 ) -> anyhow::Result<Ended> {
-    let program = std::env::current_exe().context("growler cannot find its own program")?;
+    let program = std::env::current_exe().context("growler cannot find its own executable")?;
     let kept = OpenOptions::new().create(true).append(true).open(log);
     let kept = kept.with_context(|| format!("cannot write {}", log.display()))?;
     let said_from = kept.metadata()?.len();

@@ -99,7 +99,7 @@ impl File {
             bail!("{name}: parallel = 0: at least one run at a time is needed");
         }
         if self.test.is_empty() {
-            bail!("{name}: there is no [[test]] in it: a suite without a test shows nothing");
+            bail!("{name}: no [[test]] section: a suite needs at least one test");
         }
         for test in &self.test {
             let at = format!("{name}:{}: test `{}`", line_of(text, &test.name), test.name.get_ref());
@@ -108,7 +108,7 @@ impl File {
                     bail!("{at}: expect-verdict can be pass, violation, unknown, vacuous or environment")
                 }
                 Some(_) if !test.judge => {
-                    bail!("{at}: judge = false and expect-verdict: what is not judged expects nothing")
+                    bail!("{at}: judge = false cannot be combined with expect-verdict")
                 }
                 _ => (),
             }
@@ -142,7 +142,7 @@ impl Seeds {
     fn first(n: u64) -> Result<Self, String> {
         match n {
             0 => Err("0 seeds: at least one is needed".to_owned()),
-            n if n > SEEDS_MAX => Err(format!("{n} seeds: at most {SEEDS_MAX} make one suite")),
+            n if n > SEEDS_MAX => Err(format!("{n} seeds: a suite allows at most {SEEDS_MAX}")),
             n => Ok(Self::First(n)),
         }
     }
@@ -153,7 +153,7 @@ impl Seeds {
         }
         for (at, seed) in seeds.iter().enumerate() {
             if seeds[..at].contains(seed) {
-                return Err(format!("the seed {seed} stands there twice"));
+                return Err(format!("the seed {seed} appears twice"));
             }
         }
         Ok(Self::These(seeds))
@@ -172,8 +172,8 @@ impl std::str::FromStr for Seeds {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let number = |text: &str| {
-            let how = "write 5 (the first five), 3,7 (these) or 21-40 (all of these)";
-            text.trim().parse::<u64>().map_err(|_| format!("`{text}` is no seed: {how}"))
+            let how = "expected a count (5), a list (3,7) or a range (21-40)";
+            text.trim().parse::<u64>().map_err(|_| format!("`{text}` is not a seed: {how}"))
         };
         if let Some((from, to)) = text.split_once('-') {
             let (from, to) = (number(from)?, number(to)?);
@@ -198,7 +198,8 @@ impl<'de> Deserialize<'de> for Seeds {
                 f.write_str("a number of seeds, or a list of seeds")
             }
             fn visit_i64<E: de::Error>(self, n: i64) -> Result<Seeds, E> {
-                let n = u64::try_from(n).map_err(|_| E::custom(format!("{n} is no number of seeds")))?;
+                let n =
+                    u64::try_from(n).map_err(|_| E::custom(format!("{n} is not a valid number of seeds")))?;
                 Seeds::first(n).map_err(E::custom)
             }
             fn visit_u64<E: de::Error>(self, n: u64) -> Result<Seeds, E> {

@@ -47,12 +47,12 @@ pub(super) fn rows(file: &File, name: &str, text: &str, seeds: usize) -> anyhow:
     for test in &file.test {
         for row in place.rows_of(test, &defaults, RUNS_MAX / seeds.max(1))? {
             if !names.insert(row.name.clone()) {
-                bail!("{name}:{}: a second row is called `{}`: names tell rows apart", row.line, row.name);
+                bail!("{name}:{}: a second row is called `{}`: row names must be unique", row.line, row.name);
             }
             rows.push(row);
         }
         if rows.len() * seeds > RUNS_MAX {
-            bail!("{name}: {} rows × {seeds} seeds: at most {RUNS_MAX} runs make one suite", rows.len());
+            bail!("{name}: {} rows × {seeds} seeds: a suite allows at most {RUNS_MAX} runs", rows.len());
         }
     }
     Ok(rows)
@@ -103,14 +103,14 @@ impl Place<'_> {
                     }));
                 }
                 _ if option == "set" => {
-                    bail!("{}:{line}: set is a table of settings: set = {{ name = value }}", self.name)
+                    bail!("{}:{line}: set must be a table of settings: set = {{ name = value }}", self.name)
                 }
                 value => flat.push(Entry { option, value: value.clone(), line }),
             }
         }
         for (at, entry) in flat.iter().enumerate() {
             if flat[..at].iter().any(|earlier| earlier.option == entry.option) {
-                bail!("{}:{}: {} stands there twice", self.name, entry.line, entry.option);
+                bail!("{}:{}: {} appears twice", self.name, entry.line, entry.option);
             }
         }
         Ok(flat)
@@ -154,7 +154,7 @@ impl Place<'_> {
         for Entry { option, value, line } in self.flat(&test.matrix)? {
             let at = format!("{}:{line}: matrix of `{}`", self.name, test.name.get_ref());
             if own.iter().any(|entry| entry.option == option) {
-                bail!("{at}: {option} also stands in the test's options: which is it?");
+                bail!("{at}: {option} also appears in the test's options; remove one");
             }
             match value {
                 Value::Array(values) if values.is_empty() => bail!("{at}: {option} has no value"),

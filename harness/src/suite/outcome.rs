@@ -36,7 +36,7 @@ pub(super) fn read(exit: Exit, printed: &[u8], said: &str) -> Outcome {
     let results = serde_json::from_slice::<Value>(printed)
         .ok()
         .and_then(|whole| Some((serde_json::from_value::<Results>(whole.clone()).ok()?, whole)));
-    let told = if said.is_empty() { "it said nothing".to_owned() } else { format!("it said: {said}") };
+    let told = if said.is_empty() { "it printed nothing".to_owned() } else { format!("its output: {said}") };
     let bare = |verdict: Verdict, why: String| Outcome {
         verdict,
         also: Vec::new(),
@@ -50,10 +50,7 @@ pub(super) fn read(exit: Exit, printed: &[u8], said: &str) -> Outcome {
                 Signal::try_from(number).map_or_else(|_| number.to_string(), |s| s.as_str().to_owned());
             match Signal::try_from(number) {
                 Ok(Signal::SIGKILL | Signal::SIGTERM | Signal::SIGINT | Signal::SIGHUP | Signal::SIGXCPU) => {
-                    bare(
-                        Verdict::Environment,
-                        format!("something killed it ({name}; is memory short?); {told}"),
-                    )
+                    bare(Verdict::Environment, format!("it was killed ({name}; out of memory?); {told}"))
                 }
                 _ => bare(Verdict::Internal, format!("it crashed ({name}); {told}")),
             }
@@ -82,9 +79,7 @@ fn without_results(code: i32, told: &str) -> Outcome {
             (verdict, told.to_owned())
         }
         // The options were checked before: something that they name is not what it was then.
-        Some(Verdict::Usage) => {
-            (Verdict::Environment, format!("options that were right are not any more; {told}"))
-        }
+        Some(Verdict::Usage) => (Verdict::Environment, format!("its options are no longer valid; {told}")),
         _ => (Verdict::Internal, format!("it ended with exit code {code} and printed no verdict; {told}")),
     };
     Outcome { verdict, also: Vec::new(), reasons: vec![why], results: None }
@@ -147,6 +142,6 @@ mod tests {
         assert_eq!(verdict(Exit::Signal(6), b""), Verdict::Internal);
         assert_eq!(verdict(Exit::GivenUp, b""), Verdict::Interrupted);
         let told = &read(Exit::Signal(9), b"", "").reasons[0];
-        assert!(told.contains("SIGKILL") && told.contains("it said nothing"), "{told}");
+        assert!(told.contains("SIGKILL") && told.contains("it printed nothing"), "{told}");
     }
 }

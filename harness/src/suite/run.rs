@@ -192,7 +192,7 @@ impl Going {
             let arguments: Vec<String> = arguments.map(str::to_owned).collect();
             let (outcome, _) = self.child(&arguments, log, OnInterrupt::Kill).await;
             let Some((results, whole)) = outcome.results else {
-                let why = outcome.reasons.first().map_or("it did not answer", String::as_str);
+                let why = outcome.reasons.first().map_or("it printed no result", String::as_str);
                 trouble(run, outcome.verdict, promise, why);
                 continue;
             };

@@ -63,7 +63,7 @@ struct Nodes {
 impl OwnCluster {
     /// Starts all nodes, and waits until each is ready. `proxied`: links are to be cut.
     pub(crate) async fn start(file: &Arc<ClusterFile>, logs: &Path, proxied: bool) -> anyhow::Result<Self> {
-        let scratch = Scratch::create().context("cannot make a scratch folder for the nodes' data")?;
+        let scratch = Scratch::create().context("cannot create a scratch directory for the nodes' data")?;
         let data = scratch.path().to_owned();
         let mut ports = Ports::new();
         let addresses = choose_ports(file, &mut ports)?;
@@ -97,7 +97,7 @@ impl OwnCluster {
 
     /// Mends what a run broke by commands that was killed before it could: what was done, a line each.
     pub(crate) async fn mend(file: &Arc<ClusterFile>) -> anyhow::Result<Vec<String>> {
-        let scratch = Scratch::create().context("cannot make a scratch folder for what commands say")?;
+        let scratch = Scratch::create().context("cannot create a scratch directory for command output")?;
         Orders::new(file, Shell::of(file, scratch.path()), Some(Journal::open(&file.path)?)).mend().await
     }
 
@@ -359,7 +359,7 @@ fn places(
     logs: &BTreeMap<NodeName, PathBuf>,
     data: &Path,
 ) -> anyhow::Result<BTreeMap<NodeName, Place>> {
-    let program = std::env::current_exe().context("growler cannot find its own program")?;
+    let program = std::env::current_exe().context("growler cannot find its own executable")?;
     let mut places = BTreeMap::new();
     for (index, own) in file.nodes.keys().enumerate() {
         let seen = |(node, place): (&NodeName, usize)| {
@@ -369,7 +369,7 @@ fn places(
             Member::new(node, place, there.map(|(port, address)| (port.clone(), through(address))).collect())
         };
         let folder = data.join(own);
-        std::fs::create_dir_all(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
+        std::fs::create_dir_all(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
         let folders = [&folder, &logs[own], data, &program].map(|path| path.display().to_string());
         let members = file.nodes.keys().zip(1..).map(seen).collect();
         places.insert(own.clone(), Place::of(members, index, folders));
@@ -423,7 +423,7 @@ async fn commands(
         let Kept::Process(run) = &node.kept else { continue };
         let (place, log) = (&places[name], logs[name].clone());
         if let Some(folder) = log.parent() {
-            std::fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
+            std::fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
         }
         let folder = file.folder().canonicalize().unwrap_or_else(|_| file.folder().to_owned());
         let run = match &node.upgrade {

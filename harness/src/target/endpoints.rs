@@ -112,7 +112,7 @@ pub(super) async fn wait_for(urls: &[String], longest: Duration) -> anyhow::Resu
     for url in urls {
         while let Err(e) = find(url).await {
             if Instant::now() >= deadline {
-                return Err(e.context(format!("nobody took a connection within {longest:?} (--wait)")));
+                return Err(e.context(format!("no connection was accepted within {longest:?} (--wait)")));
             }
             tokio::time::sleep(LOOK_EVERY).await;
         }
@@ -123,24 +123,24 @@ pub(super) async fn wait_for(urls: &[String], longest: Duration) -> anyhow::Resu
 /// The address behind the URL of an endpoint at which nobody may listen yet.
 pub(super) async fn resolve(url: &str) -> anyhow::Result<SocketAddr> {
     let mut addresses = addresses(url).await?;
-    addresses.next().with_context(|| format!("cannot reach {url}: its name has no address"))
+    addresses.next().with_context(|| format!("cannot reach {url}: its host name resolves to no address"))
 }
 
 /// All addresses behind an endpoint's URL.
 async fn addresses(url: &str) -> anyhow::Result<impl Iterator<Item = SocketAddr>> {
     let parsed = reqwest::Url::parse(url).with_context(|| format!("`{url}` is not a URL"))?;
-    let host = parsed.host_str().with_context(|| format!("`{url}` names no host"))?;
-    let port = parsed.port_or_known_default().with_context(|| format!("`{url}` names no port"))?;
+    let host = parsed.host_str().with_context(|| format!("`{url}` has no host"))?;
+    let port = parsed.port_or_known_default().with_context(|| format!("`{url}` has no port"))?;
     let host = host.trim_matches(['[', ']']).to_owned();
     let found = tokio::net::lookup_host((host.clone(), port)).await;
-    let found = found.with_context(|| format!("cannot reach {url}: the name `{host}` cannot be found"))?;
+    let found = found.with_context(|| format!("cannot reach {url}: the name `{host}` cannot be resolved"))?;
     Ok(found.collect::<Vec<_>>().into_iter())
 }
 
 /// The address behind an endpoint's URL: the first that takes a connection. A name may have several, and not
 /// all of them are listened to (`localhost`, where the server knows only one of IPv4 and IPv6).
 async fn find(url: &str) -> anyhow::Result<SocketAddr> {
-    let mut why = anyhow!("its name has no address");
+    let mut why = anyhow!("its host name resolves to no address");
     for address in addresses(url).await? {
         match tokio::time::timeout(CONNECTS_WITHIN, TcpStream::connect(address)).await {
             Ok(Ok(_)) => return Ok(address),

@@ -38,8 +38,8 @@ pub(crate) fn of_room(folder: &Path) -> Option<String> {
     let free = disk.blocks_available().saturating_mul(disk.fragment_size());
     (free < ROOM).then(|| {
         format!(
-            "the disk of the nodes' data is full: {free} bytes are free in {}; make room, or name a folder on \
-             another disk in TMPDIR",
+            "the nodes' data disk is full: {free} bytes are free in {}; free some space, or point TMPDIR \
+             to another disk",
             folder.display()
         )
     })
@@ -51,9 +51,9 @@ pub(crate) fn told_in(log: &Path, node: &str) -> Option<String> {
     let errno = SHORT.into_iter().find(|errno| end.contains(&format!("(os error {})", *errno as i32)))?;
     let advice = match errno {
         Errno::EMFILE | Errno::ENFILE => "raise the limit of open files (`ulimit -n`)",
-        _ => "make room on the disk of the nodes' data, or name a folder on another one in TMPDIR",
+        _ => "free some space on the nodes' data disk, or point TMPDIR to another disk",
     };
-    Some(format!("the system refused node {node} what it needs ({}): {advice}", errno.desc()))
+    Some(format!("node {node} ran out of system resources ({}): {advice}", errno.desc()))
 }
 
 /// Whether a node could not be started for want of something that this process, and not the node, had asked for.

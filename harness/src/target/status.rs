@@ -60,8 +60,8 @@ impl Observer {
             .get(format!("http://{client_port}/growler/status"))
             .send()
             .await
-            .map_err(|e| format!("no answer: {e}"))?;
-        let body = answer.bytes().await.map_err(|e| format!("no whole answer: {e}"))?;
-        serde_json::from_slice(&body).map_err(|e| format!("an answer that cannot be read: {e}"))
+            .map_err(|e| format!("no response: {e}"))?;
+        let body = answer.bytes().await.map_err(|e| format!("incomplete response: {e}"))?;
+        serde_json::from_slice(&body).map_err(|e| format!("malformed response: {e}"))
     }
 }

@@ -47,7 +47,7 @@ fn mistakes_on_the_command_line_are_usage_errors_that_name_what_there_is() {
         (&["test", "--store", "quorum", "--workload", "bank"], &["bank", "--store leader", "--endpoint"]),
         (&["test", "--endpoint", "https://dynamodb.eu-west-1.amazonaws.com"], &["--allow-remote"]),
         (&["test", "--endpoint", "127.0.0.1:8000"], &["http://"]),
-        (&["test", "--endpoint", "http://me:pass@127.0.0.1:8000"], &["credentials do not belong"]),
+        (&["test", "--endpoint", "http://me:pass@127.0.0.1:8000"], &["credentials are not allowed"]),
         (&["test", "--endpoint", "http://127.0.0.1:8000?a=b"], &["query"]),
         (&["test", "--endpoint", "http://127.0.0.1:8000#a"], &["fragment"]),
         (
@@ -189,7 +189,7 @@ fn a_check_that_runs_out_of_time_is_unknown_and_no_pass() {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cases/phantom_in_repeated_values.jsonl");
     let output = run(&["check", file, "--model", "cas-register", "--time-limit", "0s"]);
     assert_eq!(code(output.status), 2, "{}", stderr(&output));
-    assert!(stdout(&output).contains("give it more with --time-limit"), "{}", stdout(&output));
+    assert!(stdout(&output).contains("raise --time-limit"), "{}", stdout(&output));
     let output = run(&["check", file, "--model", "cas-register", "--time-limit", "10m"]);
     assert_eq!(code(output.status), 1, "{}", stderr(&output));
 }

@@ -174,10 +174,7 @@ fn only_what_runs_left_that_are_over_is_deleted_and_only_when_that_is_wanted() {
     make("growler-20200104T000000000Z-register", None);
     let refused = run(&["clean", "--endpoint", &denied, "--yes", "--watch", "10ms"]);
     assert_eq!(code(refused.status), 4, "{}", stdout(&refused));
-    assert!(
-        stdout(&refused).contains("NOT deleted") && stdout(&refused).contains("1 could not be"),
-        "{refused:?}"
-    );
+    assert!(stdout(&refused).contains("NOT deleted") && stdout(&refused).contains("1 failed"), "{refused:?}");
 }
 
 #[test]
@@ -207,7 +204,7 @@ fn a_run_whose_clock_is_wrong_is_alive_if_its_mark_changes() {
         renewing.join().unwrap();
         said
     });
-    assert!(said.contains("1 table deleted, 2 kept") && said.contains("said so just now"), "{said}");
+    assert!(said.contains("1 table deleted, 2 kept") && said.contains("last heartbeat just now"), "{said}");
     assert!(!store.tables().contains(&over.to_owned()));
     assert_eq!(store.tables().len(), 2);
 }
@@ -223,7 +220,7 @@ fn what_the_server_says_to_be_young_is_kept_whatever_its_name_says() {
     let said = cleaned(&made(&format!("{}.25", now() - 120)), "1h");
     assert!(said.contains("kept: it is 2 min old"), "{said}");
     let said = cleaned(&made(r#""yesterday""#), "1h");
-    assert!(said.contains("kept") && said.contains("its age is no time: \"yesterday\""), "{said}");
+    assert!(said.contains("kept") && said.contains("its creation time is invalid: \"yesterday\""), "{said}");
     assert_eq!(store.tables().len(), 1);
     let said = cleaned(&made(&(now() - 7200).to_string()), "10ms");
     assert!(said.contains("1 table deleted"), "{said}");
@@ -236,7 +233,7 @@ fn a_mark_that_is_no_number_tells_nothing_so_the_tables_are_kept() {
     make(&store, canary);
     mark(&store, canary, r#"{"S":"yes"}"#);
     let said = cleaned(store.url(), "1h");
-    assert!(said.contains("cannot be found out: its mark is no moment: \"yes\""), "{said}");
+    assert!(said.contains("whether its run is alive: its heartbeat is not a timestamp: \"yes\""), "{said}");
     assert_eq!(store.tables(), [canary]);
 }
 

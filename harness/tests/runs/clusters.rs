@@ -111,7 +111,10 @@ fn a_node_is_ready_when_its_log_says_so_since_it_was_started() {
     fs::write(&file, text.replace("failover = \"1s\"", "failover = \"1s\"\ndeadline = \"3s\"")).unwrap();
     let doctor = run(&["doctor", "--cluster", file.to_str().unwrap()]);
     let said = stdout(&doctor) + &stderr(&doctor);
-    assert!(said.contains("partition") && said.contains("its log does not say `at your service`"), "{said}");
+    assert!(
+        said.contains("partition") && said.contains("its log does not contain `at your service`"),
+        "{said}"
+    );
 }
 
 #[test]
@@ -119,7 +122,7 @@ fn what_a_command_says_is_not_believed() {
     let lies = [
         ("true", "succeeded, and only is running"),
         ("echo no; false", "failed"),
-        ("sleep 600", "had not ended after"),
+        ("sleep 600", "timed out after"),
     ];
     for (kill, says) in lies {
         let there = Elsewhere::new();

@@ -83,7 +83,7 @@ fn the_bank_is_refused_by_name_where_there_are_no_transactions() {
     let refused = test(store.url(), out.path(), &["--workload", "bank", "--time", "2s"]);
     assert_eq!(code(refused.status), 254, "{}", stdout(&refused));
     let said = stdout(&refused);
-    assert!(said.contains("cannot run the bank workload: it does not offer Transact"), "{said}");
+    assert!(said.contains("cannot run the bank workload: it does not support Transact"), "{said}");
     assert!(!said.contains("bank: ") && !said.contains("operations were ok"), "nothing was judged: {said}");
     assert_eq!(store.tables(), Vec::<String>::new());
 }

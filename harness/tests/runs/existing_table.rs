@@ -66,9 +66,9 @@ fn a_table_that_does_not_fit_is_refused_with_what_is_needed() {
         (
             "other",
             "register",
-            "has the key id; needed are a partition key `pk` and, if it has one, a sort key `sk`",
+            "has the key id; it needs a partition key `pk` and, if it has one, a sort key `sk`",
         ),
-        ("plain", "set", "has the key pk; needed are a partition key `pk` and a sort key `sk`"),
+        ("plain", "set", "has the key pk; it needs a partition key `pk` and a sort key `sk`"),
         ("nowhere", "register", "has no table nowhere"),
     ] {
         let fixed = ["test", "--endpoint", store.url(), "--table", table, "--workload", workload];

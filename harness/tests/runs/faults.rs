@@ -44,7 +44,7 @@ fn requests_go_wrong_and_what_is_told_meanwhile_stands_beside_it() {
 
     assert!(!of_run.join("marks.sock").exists());
     let late = mark(&["too late"]);
-    assert!(code(late.status) == 4 && stderr(&late).contains("no run is going on"), "{}", stderr(&late));
+    assert!(code(late.status) == 4 && stderr(&late).contains("no run is active"), "{}", stderr(&late));
     let again = run(&["test", "--dry-run", "--plan", of_run.join("plan.json").to_str().unwrap()]);
     assert!(code(again.status) == 0 && !stdout(&again).contains("told"), "{}", stdout(&again));
 }
@@ -72,7 +72,7 @@ fn a_write_that_arrives_twice_is_two_operations() {
 
 #[test]
 fn a_sequence_of_faults_is_asked_for_by_its_name() {
-    let dry = run(&["test", "--dry-run", "--plan", "swizzle-clog", "--time", "20s"]);
+    let dry = run(&["test", "--dry-run", "-v", "--plan", "swizzle-clog", "--time", "20s"]);
     assert!(code(dry.status) == 0 && stdout(&dry).matches("partition of n").count() >= 3, "{}", stdout(&dry));
     let wrong = run(&["test", "--dry-run", "--plan", "swizle-clog"]);
     assert!(

@@ -8,13 +8,9 @@ use std::process::Stdio;
 use crate::support::{code, growler, run, stderr, stdout};
 use serde_json::Value;
 
-/// The folder of other tools' histories, where this machine has one.
-fn corpora() -> Option<PathBuf> {
-    let folder = std::env::var_os("GROWLER_CORPORA").map(PathBuf::from);
-    if folder.is_none() {
-        eprintln!("skipped: GROWLER_CORPORA names no folder of other tools' histories");
-    }
-    folder
+/// The directory of other tools' histories (CONTRIBUTING.md has its layout).
+fn corpora() -> PathBuf {
+    std::env::var_os("GROWLER_CORPORA").expect("GROWLER_CORPORA must name the corpus directory").into()
 }
 
 fn check(history: &Path, options: &[&str]) -> i32 {
@@ -51,8 +47,9 @@ fn wrong(cases: &[(PathBuf, i32)], options: &[&str]) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs GROWLER_CORPORA"]
 fn porcupines_etcd_logs_get_their_verdicts() {
-    let Some(corpora) = corpora() else { return };
+    let corpora = corpora();
     let folder = corpora.join("porcupine-etcd");
     let verdicts = fs::read_to_string(folder.join("verdicts.jsonl")).unwrap();
     let cases: Vec<_> = verdicts
@@ -70,8 +67,9 @@ fn porcupines_etcd_logs_get_their_verdicts() {
 }
 
 #[test]
+#[ignore = "needs GROWLER_CORPORA"]
 fn knossos_histories_get_the_verdicts_of_their_folders() {
-    let Some(corpora) = corpora() else { return };
+    let corpora = corpora();
     // Two of the good ones hold nothing but what the nemesis did.
     let is_empty = |file: &Path| !fs::read_to_string(file).unwrap().contains(":type :ok");
     let of = |folder: &str, expected: i32| {
@@ -86,8 +84,9 @@ fn knossos_histories_get_the_verdicts_of_their_folders() {
 }
 
 #[test]
+#[ignore = "needs GROWLER_CORPORA"]
 fn porcupines_key_value_histories_and_a_lock_get_their_verdicts() {
-    let Some(corpora) = corpora() else { return };
+    let corpora = corpora();
     let named = files(&corpora.join("porcupine-kv")).into_iter();
     let mut cases: Vec<_> =
         named.map(|file| (file.clone(), i32::from(file.to_string_lossy().ends_with("-bad.txt")))).collect();
@@ -143,11 +142,11 @@ fn a_malformed_history_is_refused_with_file_line_and_reason() {
     let broken = file(&folder, "h.edn", &STALE.replace(":f :write, :value [:a 2]}", ":f write :value [:a }"));
     let output = run(&["check", broken.to_str().unwrap()]);
     assert_eq!(code(output.status), 254);
-    let expected = format!("{}:3: `}}` closes nothing that is open here (column 49)", broken.display());
+    let expected = format!("{}:3: unmatched `}}` (column 49)", broken.display());
     assert!(stderr(&output).contains(&expected), "{}", stderr(&output));
     let told = run(&["check", broken.to_str().unwrap(), "--format", "porcupine-etcd"]);
     assert_eq!(code(told.status), 254);
-    assert!(stderr(&told).contains(":1: there is no line of a log"), "{}", stderr(&told));
+    assert!(stderr(&told).contains(":1: there is no log line"), "{}", stderr(&told));
     let unknown = run(&["check", broken.to_str().unwrap(), "--format", "nonsense"]);
     assert_eq!(code(unknown.status), 254);
     assert!(stderr(&unknown).contains("jepsen-edn"), "{}", stderr(&unknown));
@@ -215,7 +214,7 @@ fn a_full_disk_is_an_environment_error_and_a_wrong_path_a_usage_error() {
     assert_eq!(code(nowhere.status), 254, "{}", stderr(&nowhere));
     let key = run(&[&export[..], &["--key", "z"]].concat());
     assert_eq!(code(key.status), 254);
-    assert!(stderr(&key).contains("no operation has the key `z`; there are: a"), "{}", stderr(&key));
+    assert!(stderr(&key).contains("no operation has the key `z`; available: a"), "{}", stderr(&key));
     let only_read = run(&["export", source.to_str().unwrap(), "--format", "porcupine-kv"]);
     assert_eq!(code(only_read.status), 254);
 }

@@ -59,9 +59,11 @@ fn odd_shapes_that_can_only_mean_one_thing_are_told_and_judged_as_that() {
             outcome(Habit::WritesOddly, false, &[more, &["--min-sensitivity", "0"]].concat());
         assert_eq!(code, 0, "{more:?}: {results:#}");
         let notes = results["notes"].to_string();
-        for odd in
-            ["odd shapes of answers", "an item without attributes for none", "a number that is no text"]
-        {
+        for odd in [
+            "nonstandard but unambiguous responses",
+            "an item without attributes for none",
+            "a number that is no text",
+        ] {
             assert!(notes.contains(odd), "{odd}: {notes}");
         }
     }
@@ -77,7 +79,7 @@ fn refusals_under_load_are_told_by_reason_and_prove_nothing() {
     assert_eq!(code(finished.status), 3, "{results:#}");
     let said = "ValidationException (unsupported ConditionExpression)";
     let reasons = results["reasons"].to_string();
-    assert!(reasons.contains(&format!("were refused, which is no outcome of theirs: {said}")), "{reasons}");
+    assert!(reasons.contains(&format!("were rejected as invalid requests: {said}")), "{reasons}");
     let is_refusal = |row: &&Value| row["error"] == "ValidationException";
     let row = results["failures"].as_array().unwrap().iter().find(is_refusal).unwrap();
     let (f, kind, message) = (&row["f"], &row["type"], &row["message"]);
@@ -125,7 +127,7 @@ fn a_server_that_cannot_keep_up_is_told_as_that_with_what_its_answers_were() {
 fn reads_that_are_refused_after_a_while_are_no_pass() {
     let refuses = Habit::RefusesReadsAfter(Duration::from_secs(2));
     must_end(refuses, false, &[], &[4], "stopped serving");
-    must_end(refuses, false, EVENTUAL, &[4], "no eventual read was answered by n1");
+    must_end(refuses, false, EVENTUAL, &[4], "no eventual read was served by n1");
     must_end(refuses, false, &["--faults", "partition"], &[1], "not-recovered: n1 ");
 }
 

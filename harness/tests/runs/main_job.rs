@@ -113,7 +113,7 @@ fn a_run_that_would_have_shown_too_little_is_vacuous() {
     let reasons = again["reasons"].as_array().unwrap().iter().map(|reason| reason.as_str().unwrap());
     let reasons: Vec<_> = reasons.collect();
     assert!(
-        reasons.len() == 1 && reasons[0].contains("100 of 400 stale-read faults would have"),
+        reasons.len() == 1 && reasons[0].contains("100 of 400 stale-read mutations were detected"),
         "{again:#}"
     );
 }
@@ -161,7 +161,7 @@ fn every_list_is_an_array_of_objects_with_name_and_about() {
             }
             _ => 0,
         };
-        assert!(stdout(&run(&["list", what])).lines().count() >= rows.len());
+        assert_eq!(stdout(&run(&["list", what])).lines().count(), rows.len());
     }
 }
 

@@ -82,7 +82,7 @@ fn a_vacuous_run_stays_vacuous_and_its_bare_history_is_held_to_less() {
     edit(&folder.join("test.json"), |test| drop(test.as_object_mut().unwrap().remove("end")));
     let (exit, older) = check(&folder, &[]);
     assert_eq!((exit, &older["verdict"]), (3, &json!("vacuous")));
-    assert!(older["reasons"][0].as_str().unwrap().contains("--min-ok asks for 1000000"), "{older:#}");
+    assert!(older["reasons"][0].as_str().unwrap().contains("--min-ok requires 1000000"), "{older:#}");
 }
 
 #[test]

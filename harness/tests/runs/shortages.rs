@@ -136,7 +136,7 @@ fn a_disk_that_becomes_full_under_the_nodes_is_no_fault_of_the_store() {
     let (status, said) = running.wait();
     assert_eq!(code(status), 4, "{said:#?}");
     let results = json(&latest(out.path()).join("results.json"));
-    assert!(results["reasons"].to_string().contains("the disk of the nodes' data"), "{results}");
+    assert!(results["reasons"].to_string().contains("the nodes' data disk"), "{results}");
     assert_eq!(results["valid"], true, "{results}");
 }
 

@@ -106,7 +106,7 @@ fn packed(text: &str, times: usize) -> Vec<u8> {
     packed.finish().unwrap()
 }
 
-const FULL: &str = "looks made to fill the memory";
+const FULL: &str = "could exhaust memory";
 const LONGER: &str = "longer than 8 MiB";
 
 pub(crate) const HISTORIES: &[Case] = &[
@@ -230,7 +230,7 @@ pub(crate) const HISTORIES: &[Case] = &[
         &[("h", || many(50_000, |n| line(n, "invoke", "write", &n.to_string())))],
     ),
     // Compressed.
-    refused("compressed zeros", "cannot read on", &[("h", || bomb(0, 4_000_000_000))]),
+    refused("compressed zeros", "read error", &[("h", || bomb(0, 4_000_000_000))]),
     refused("compressed line ends", FULL, &[("h", || bomb(b'\n', 4_000_000_000))]),
     refused("compressed events", FULL, &[("h", || packed(&line(0, "invoke", "read", "null"), 2_000_000))]),
     refused(
@@ -302,7 +302,7 @@ pub(crate) const HISTORIES: &[Case] = &[
     refused("a log with a line without end", LONGER, &[("h.log", || vec![b'a'; TOO_LONG])]),
     refused(
         "a log with too many parts",
-        "one part too many",
+        "unexpected extra field",
         &[("h.log", || {
             format!("INFO jepsen.util - 0 :invoke :write {}\n", "1 ".repeat(LONG / 4)).into_bytes()
         })],
@@ -373,7 +373,7 @@ pub(crate) const RUNS: &[Case] = &[
     ),
     refused(
         "a test.json without end",
-        "longer than 32 MiB",
+        "exceeds the 32 MiB limit",
         &[HONEST, ("test.json", || vec![b' '; TOO_LONG])],
     ),
     refused("options of small numbers", FULL, &[HONEST, ("test.json", || options(&array("0,", LONG)))]),

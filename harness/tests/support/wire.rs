@@ -113,23 +113,23 @@ pub const LIES: &[Row] = &[
     (
         "headers without end",
         || Lie::Endless(b"HTTP/1.1 200 OK\r\n".into(), b"x-more: and more\r\n".into()),
-        "no answer of HTTP",
+        "not an HTTP/1.1 response",
     ),
     (
         "one header without end",
         || Lie::Endless(b"HTTP/1.1 200 OK\r\nx-long: ".into(), b"long ".into()),
-        "no answer of HTTP",
+        "not an HTTP/1.1 response",
     ),
     (
         "a status line without end",
         || Lie::Endless(b"HTTP/1.1 200 ".into(), b"OK ".into()),
-        "no answer of HTTP",
+        "not an HTTP/1.1 response",
     ),
     ("empty lines without end", || Lie::Endless(Vec::new(), b"\r\n".into()), ""),
     (
         "more headers than anybody sends",
         || Lie::Say(answer(&"x: y\r\n".repeat(1000), "{}")),
-        "no answer of HTTP",
+        "not an HTTP/1.1 response",
     ),
     (
         "`100 Continue` without end",
@@ -199,16 +199,16 @@ pub const LIES: &[Row] = &[
         || Lie::Say(b"HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n{".into()),
         "timeout",
     ),
-    ("two lengths", || Lie::Say(answer("Content-Length: 1\r\n", "{}")), "no answer of HTTP"),
+    ("two lengths", || Lie::Say(answer("Content-Length: 1\r\n", "{}")), "not an HTTP/1.1 response"),
     (
         "a length below zero",
         || Lie::Say(b"HTTP/1.1 200 OK\r\nContent-Length: -1\r\n\r\n{}".into()),
-        "no answer of HTTP",
+        "not an HTTP/1.1 response",
     ),
     (
         "a length beyond all numbers",
         || Lie::Say(b"HTTP/1.1 200 OK\r\nContent-Length: 99999999999999999999999\r\n\r\n{}".into()),
-        "no answer of HTTP",
+        "not an HTTP/1.1 response",
     ),
     ("a length and chunks", || Lie::End(answer("Transfer-Encoding: chunked\r\n", "zz")), ""),
     ("a chunk of no length", || Lie::Say([CHUNKED, "nonsense\r\n{}"].concat().into()), "truncated"),
@@ -229,13 +229,21 @@ pub const LIES: &[Row] = &[
         "",
     ),
     // Something else than HTTP/1.1.
-    ("a garbled status line", || Lie::Say(b"\x00\xff\x1b[2J nonsense\r\n\r\n".into()), "no answer of HTTP"),
-    ("a status that is no number", || Lie::Say(b"HTTP/1.1 abc OK\r\n\r\n".into()), "no answer of HTTP"),
+    (
+        "a garbled status line",
+        || Lie::Say(b"\x00\xff\x1b[2J nonsense\r\n\r\n".into()),
+        "not an HTTP/1.1 response",
+    ),
+    (
+        "a status that is no number",
+        || Lie::Say(b"HTTP/1.1 abc OK\r\n\r\n".into()),
+        "not an HTTP/1.1 response",
+    ),
     ("HTTP/0.9", || Lie::End(b"{}".into()), ""),
     (
         "HTTP/2",
         || Lie::Say(b"\x00\x00\x12\x04\x00\x00\x00\x00\x00\x00\x03\x00\x00\x00\x80".into()),
-        "no answer of HTTP",
+        "not an HTTP/1.1 response",
     ),
     ("TLS where none is expected", || Lie::End(b"\x15\x03\x01\x00\x02\x02\x0a".into()), "https"),
     (
@@ -243,7 +251,11 @@ pub const LIES: &[Row] = &[
         || Lie::Say(b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: x\r\n\r\n".into()),
         "",
     ),
-    ("a header without a name", || Lie::Say(b"HTTP/1.1 200 OK\r\n: x\r\n\r\n{}".into()), "no answer of HTTP"),
+    (
+        "a header without a name",
+        || Lie::Say(b"HTTP/1.1 200 OK\r\n: x\r\n\r\n{}".into()),
+        "not an HTTP/1.1 response",
+    ),
     // Another answer than to what was asked.
     ("no content", || Lie::Say(b"HTTP/1.1 204 No Content\r\n\r\n".into()), "http-204"),
     ("not modified", || Lie::Say(b"HTTP/1.1 304 Not Modified\r\n\r\n".into()), "http-304"),

@@ -53,7 +53,7 @@ impl Aim {
     pub(super) async fn find(&self, stage: &Stage) -> Result<Injected, ClusterError> {
         if let Some(other) = self.fields.like {
             let met =
-                stage.met(other).ok_or_else(|| no_node("?", "the fault that it follows has met nobody"))?;
+                stage.met(other).ok_or_else(|| no_node("?", "the fault that it follows hit no node"))?;
             return Ok(Injected { targets: met, detail: self.detail.clone() });
         }
         let nodes = stage.cluster().nodes();

@@ -17,7 +17,7 @@ use crate::stage::{Capability, ClockReading, FaultId, Stage};
 pub(crate) const KIND: FaultKind = FaultKind {
     name: "clock",
     heal: "reset-clock",
-    about: "makes wall clocks jump, and clocks drift by up to 50 000 ppm, on one, several or all nodes",
+    about: "skews clocks on one, several or all nodes: wall-clock jumps, and drift of up to 50,000 ppm",
     needs: &[Capability::Clocks],
     draws: Draws::Clocks,
     build: |id, planned| Ok(Box::new(Clock::new(id, planned)?)),
@@ -40,7 +40,7 @@ impl Clock {
     pub(super) fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
         let Fields { clocks } = parse(planned)?;
         if let Some((node, _)) = clocks.iter().find(|(_, c)| c.drift_ppm.abs() > MAX_DRIFT_PPM) {
-            return Err(format!("the clock of {node} is to drift by more than {MAX_DRIFT_PPM} ppm"));
+            return Err(format!("the clock drift of {node} exceeds {MAX_DRIFT_PPM} ppm"));
         }
         let detail = planned.detail.clone();
         Ok(Self { id, clocks, detail, readings: BTreeMap::new(), in_force: false })
@@ -71,7 +71,7 @@ impl Fault for Clock {
         Evidence {
             shows: self.readings.values().any(ClockReading::shows_the_fault),
             value: json!({ "clocks": self.readings }),
-            missing: "no target reported a clock that is off by what it should be",
+            missing: "no target reported the expected clock offset",
         }
     }
 

@@ -10,7 +10,8 @@ use crate::stage::Capability;
 pub(crate) const KIND: FaultKind = FaultKind {
     name: "connection",
     heal: "heal-connection",
-    about: "breaks single connections of a node: some are reset, fall silent and stay open, stall or close slowly, or bytes come in drips",
+    about: "breaks individual connections of a node: they are reset, become half-open, stall, close slowly \
+         or trickle",
     needs: &[Capability::Network],
     draws: Draws::Connections,
     build: |id, planned| {

@@ -12,7 +12,7 @@ use crate::stage::{Capability, Stage};
 pub(crate) const KIND: FaultKind = FaultKind {
     name: "custom",
     heal: "end-custom",
-    about: "begins and ends the faults that the file of a cluster (--cluster) has of its own",
+    about: "runs the faults defined in a cluster file (--cluster)",
     needs: &[Capability::Custom],
     draws: Draws::Custom,
     build: |_, planned| {
@@ -57,7 +57,7 @@ impl Fault for Custom {
         Evidence {
             shows: self.shows,
             value: json!({ "proof": self.shows }),
-            missing: "its own proof did not succeed while it was in force",
+            missing: "its `proof` probe never succeeded while the fault was active",
         }
     }
 

@@ -17,7 +17,7 @@ use crate::stage::{Capability, FaultId, Hold, Stage};
 pub(crate) const KIND: FaultKind = FaultKind {
     name: "kill",
     heal: "start",
-    about: "kills processes with SIGKILL (one, the leader, a minority, a majority, all) and starts them again",
+    about: "kills nodes with SIGKILL and restarts them: one, the leader, a minority, a majority or all",
     needs: &[Capability::Processes],
     draws: Draws::Processes,
     build: |id, planned| Ok(Box::new(Kill::new(id, planned)?)),

@@ -21,8 +21,8 @@ impl Worse {
     /// What the network counts while it lasts, and what it means if that stays 0.
     fn counter(self) -> (&'static str, &'static str) {
         match self {
-            Self::Late(_) => ("bytes_delayed", "no byte was sent in a slow direction"),
-            Self::Flawed(_) => ("flaws", "no connection was used that could break"),
+            Self::Late(_) => ("bytes_delayed", "no bytes were sent over a delayed link"),
+            Self::Flawed(_) => ("flaws", "no affected connection was used"),
         }
     }
 }

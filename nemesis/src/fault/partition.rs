@@ -16,8 +16,8 @@ use crate::stage::{Capability, FaultId, Stage};
 pub(crate) const KIND: FaultKind = FaultKind {
     name: "partition",
     heal: "heal-partition",
-    about: "cuts links between nodes without a trace: one node, halves, a ring of majorities, a bridge, one way, the leader; \
-            now and then the clients are cut off from that side too",
+    about: "silently drops traffic between nodes: one node, halves, a ring of majorities, a bridge, one way \
+         or the leader; sometimes clients are cut off from that side too",
     needs: &[Capability::Network],
     draws: Draws::Partition,
     build: |id, planned| Ok(Box::new(Partition::new(id, planned)?)),
@@ -93,7 +93,7 @@ impl Fault for Partition {
         Evidence {
             shows: dropped + held > 0,
             value: json!({ "bytes_dropped": dropped, "connects_held": held }),
-            missing: "no byte was sent, and no connect tried, in a cut direction",
+            missing: "no bytes were sent and no connection was attempted over a cut link",
         }
     }
 

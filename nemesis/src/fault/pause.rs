@@ -15,7 +15,7 @@ use crate::stage::{Capability, FaultId, Hold, Stage};
 pub(crate) const KIND: FaultKind = FaultKind {
     name: "pause",
     heal: "resume",
-    about: "stops processes with SIGSTOP (one, the leader, a minority, a majority, all) and lets them go on",
+    about: "pauses nodes with SIGSTOP and resumes them: one, the leader, a minority, a majority or all",
     needs: &[Capability::Processes],
     draws: Draws::Processes,
     build: |id, planned| Ok(Box::new(Pause::new(id, planned)?)),
@@ -56,7 +56,7 @@ impl Fault for Pause {
         Evidence {
             shows: self.seen.values().any(|state| *state == ProcessState::Stopped),
             value: json!({ "processes": self.seen }),
-            missing: "the operating system never said that a target is stopped",
+            missing: "the operating system never reported a target as stopped",
         }
     }
 

@@ -15,7 +15,7 @@ use crate::stage::{Capability, FaultId, Stage};
 pub(crate) const KIND: FaultKind = FaultKind {
     name: "request",
     heal: "end-request",
-    about: "loses answers of requests that were carried out, lets requests arrive late or twice, or answers in the node's place",
+    about: "drops responses, delays or duplicates requests, or injects errors",
     needs: &[Capability::Requests],
     draws: Draws::Requests,
     build: |id, planned| {
@@ -73,7 +73,7 @@ impl Fault for Request {
         Evidence {
             shows: self.met.values().any(|count| *count > 0),
             value: json!({ "requests": self.met }),
-            missing: "no request was sent to which it could happen",
+            missing: "no eligible request was sent",
         }
     }
 

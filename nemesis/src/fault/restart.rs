@@ -12,7 +12,7 @@ use crate::stage::{Capability, FaultId, Hold, Stage};
 pub(crate) const KIND: FaultKind = FaultKind {
     name: "restart",
     heal: "end-restart",
-    about: "restarts nodes one after the other, again and again: a rolling restart, or the crash loop of one node",
+    about: "restarts nodes repeatedly: a rolling restart, or a crash loop of one node",
     needs: &[Capability::Processes],
     draws: Draws::Processes,
     build: |id, planned| {

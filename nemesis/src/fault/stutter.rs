@@ -20,7 +20,7 @@ const RUNS: Duration = Duration::from_millis(60);
 pub(crate) const KIND: FaultKind = FaultKind {
     name: "stutter",
     heal: "end-stutter",
-    about: "stops processes several times a second, so that they go on in small steps (one, the leader, a minority, a majority, all)",
+    about: "pauses and resumes nodes several times a second: one, the leader, a minority, a majority or all",
     needs: &[Capability::Processes],
     draws: Draws::Processes,
     build: |id, planned| Ok(Box::new(Stutter { id, aim: Aim::new(planned)?, nodes: Vec::new(), stops: 0 })),

@@ -12,7 +12,7 @@ use crate::stage::{Capability, FaultId, Hold, Stage};
 pub(crate) const KIND: FaultKind = FaultKind {
     name: "upgrade",
     heal: "end-upgrade",
-    about: "lets one node after the other go on with another version of its program (`upgrade` in the file of a cluster), and back",
+    about: "performs a rolling upgrade and rollback; needs `upgrade` in the cluster file",
     needs: &[Capability::Processes, Capability::Upgrades],
     draws: Draws::Upgrade,
     build: |id, planned| {
@@ -70,7 +70,7 @@ impl Fault for Upgrade {
         Evidence {
             shows: self.most > 0,
             value: json!({ "upgraded": self.most }),
-            missing: "no target was started with its other program",
+            missing: "no target was started with its upgrade command",
         }
     }
 

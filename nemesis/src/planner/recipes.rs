@@ -35,7 +35,7 @@ pub struct Recipe {
 const RECIPES: &[Recipe] = &[
     Recipe {
         name: "halves",
-        about: "the nodes fall into two halves that do not reach each other",
+        about: "partitions the nodes into two halves",
         faults: &["partition"],
         nodes: 2,
         links: false,
@@ -46,7 +46,7 @@ const RECIPES: &[Recipe] = &[
     },
     Recipe {
         name: "hears-nobody",
-        about: "a node still sends to the others, and gets nothing from them",
+        about: "one node can send to the others but receives nothing",
         faults: &["partition"],
         nodes: 2,
         links: false,
@@ -57,7 +57,7 @@ const RECIPES: &[Recipe] = &[
     },
     Recipe {
         name: "leader-isolated",
-        about: "a leader is cut off from the other nodes, and its clients still reach it",
+        about: "isolates a leader from the other nodes, but not from its clients",
         faults: &["partition"],
         nodes: 2,
         links: true,
@@ -67,7 +67,7 @@ const RECIPES: &[Recipe] = &[
     },
     Recipe {
         name: "leader-paused",
-        about: "a leader is stopped, and goes on when another one leads",
+        about: "pauses a leader and resumes it after a new one is elected",
         faults: &["pause"],
         nodes: 2,
         links: false,
@@ -77,7 +77,7 @@ const RECIPES: &[Recipe] = &[
     },
     Recipe {
         name: "all-killed",
-        about: "all nodes are killed at once",
+        about: "kills all nodes at once",
         faults: &["kill"],
         nodes: 1,
         links: false,
@@ -88,7 +88,7 @@ const RECIPES: &[Recipe] = &[
     },
     Recipe {
         name: "swizzle-clog",
-        about: "cuts off one node after the other, until none reaches another, and lets them back in another order",
+        about: "isolates every node in turn, then reconnects them in a different order",
         faults: &["partition"],
         nodes: 2,
         links: false,
@@ -96,7 +96,7 @@ const RECIPES: &[Recipe] = &[
     },
     Recipe {
         name: "majorities-ring",
-        about: "every node reaches a majority, and no two the same one",
+        about: "every node reaches a different majority",
         faults: &["partition"],
         nodes: 4,
         links: false,
@@ -107,7 +107,7 @@ const RECIPES: &[Recipe] = &[
     },
     Recipe {
         name: "flapping-link",
-        about: "the link between two nodes comes and goes, several times within a window",
+        about: "cuts and restores one link repeatedly",
         faults: &["partition"],
         nodes: 2,
         links: false,
@@ -115,7 +115,8 @@ const RECIPES: &[Recipe] = &[
     },
     Recipe {
         name: "leader-isolated-then-paused",
-        about: "a leader is cut off and then stopped, and wakes up when another one leads and all links are whole",
+        about: "isolates a leader, then pauses it; it resumes after a new leader is elected and all links \
+             are healed",
         faults: &["partition", "pause"],
         nodes: 2,
         links: true,
@@ -126,7 +127,7 @@ const RECIPES: &[Recipe] = &[
     },
     Recipe {
         name: "leaders-killed-in-turn",
-        about: "whoever leads is killed, and then whoever took its place",
+        about: "kills the leader, then its successor",
         faults: &["kill"],
         nodes: 2,
         links: false,
@@ -139,7 +140,7 @@ const RECIPES: &[Recipe] = &[
     },
     Recipe {
         name: "kill-during-recovery",
-        about: "all nodes are killed, and one of them again as soon as they are back",
+        about: "kills all nodes, then one of them again right after the restart",
         faults: &["kill"],
         nodes: 1,
         links: false,

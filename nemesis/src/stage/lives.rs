@@ -159,7 +159,7 @@ impl Stage {
             self.crashed.lock().push(ClusterError {
                 action: "watch",
                 node: node.to_owned(),
-                reason: "its process died without being asked".to_owned(),
+                reason: "its process crashed".to_owned(),
             });
         }
         true

@@ -139,11 +139,12 @@ impl Collector {
         }
         self.number_the_named();
         if call_transactions_by_their_name(&mut self.history.events) {
-            self.warn("every value is a list of steps: all functions are taken for `txn`".to_owned());
+            self.warn("every value is a list of steps: all functions are treated as `txn`".to_owned());
         }
         if independent::split(&mut self.history.events) {
             self.warn(
-                "every value is a pair [key value], as jepsen.independent writes them: each key is an object of its own"
+                "every value is a pair [key value], as jepsen.independent writes them: each key is a \
+                 separate object"
                     .to_owned(),
             );
         }
@@ -189,7 +190,8 @@ impl Collector {
         let clients = told(&|name, given| given.map(|number| format!("{name} is {number}")));
         let others = told(&|name, given| given.is_none().then(|| name.to_owned()));
         let clients = clients.map(|told| format!("processes with names were given numbers: {told}"));
-        let others = others.map(|told| format!("processes that never invoke are only shown: {told}"));
+        let others =
+            others.map(|told| format!("processes that never invoke are shown but not checked: {told}"));
         self.history.warnings.extend(clients.into_iter().chain(others));
     }
 }

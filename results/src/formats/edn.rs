@@ -73,7 +73,7 @@ impl Node {
             Self::Int(n) => n.to_string(),
             Self::Float(n) => n.to_string(),
             Self::Number(n) => n.clone(),
-            Self::Text(s) => format!("the text {s:?}"),
+            Self::Text(s) => format!("the string {s:?}"),
             Self::Char(c) => format!("the character {c:?}"),
             Self::Keyword(k) => format!(":{k}"),
             Self::Symbol(s) => format!("the symbol {s}"),

@@ -59,7 +59,7 @@ pub enum ExportError {
         name: &'static str,
     },
     /// No event has this key.
-    #[error("no operation has the key `{key}`; there are: {}", known.join(", "))]
+    #[error("no operation has the key `{key}`; available: {}", known.join(", "))]
     NoSuchKey {
         /// The key that was asked for.
         key: String,
@@ -67,16 +67,15 @@ pub enum ExportError {
         known: Vec<String>,
     },
     /// Two keys look the same.
-    #[error(
-        "the number {0} and the text \"{0}\" are both keys of this history; nothing tells them apart here"
-    )]
+    #[error("the number {0} and the string \"{0}\" are both keys of this history, so --key is ambiguous")]
     TwoKeys(String),
     /// The history is none.
     #[error(transparent)]
     Pair(#[from] PairError),
     /// It has operations that no register of Knossos has.
     #[error(
-        "`{0}` is no operation of Knossos' registers, which have read, write and cas; export without --for knossos"
+        "`{0}` is not supported by Knossos' registers, which have read, write and cas; export without \
+         --for knossos"
     )]
     NotForKnossos(String),
     /// Knossos reads one format.

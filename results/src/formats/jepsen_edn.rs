@@ -49,7 +49,7 @@ pub(super) fn read(input: impl Read, dialect: Dialect) -> Result<ReadHistory, Fl
             Err(flaw) if !collector.is_empty() && forms.only_the_last_line_is_cut(&flaw) => {
                 let line = forms.position().line;
                 collector.warn(format!(
-                    "the history is cut short at line {line} ({}): what is whole is read",
+                    "the history is truncated at line {line} ({}): only complete events were read",
                     flaw.reason
                 ));
                 break;
@@ -94,7 +94,8 @@ impl Fields {
                 return Err(Flaw::new(
                     at,
                     format!(
-                        "an operation should be here, a map such as {{:process 0, :type :invoke, :f :read}}, not {found}"
+                        "expected an operation, a map such as {{:process 0, :type :invoke, :f :read}}, \
+                         not {found}"
                     ),
                 ));
             }
@@ -190,7 +191,8 @@ pub(super) fn who_of(form: &Form) -> Result<Who, Flaw> {
     }
 }
 
-const NO_TYPE: &str = "this operation has no :type; if it is none, look for the history.edn beside this file";
+const NO_TYPE: &str =
+    "this operation has no :type; if this is not a history, look for the history.edn beside this file";
 
 /// `:invoke`, `:ok`, `:fail` or `:info`.
 pub(super) fn kind_of(form: Option<&Form>, operation: Position) -> Result<EventType, Flaw> {
@@ -300,7 +302,8 @@ fn refuse_other_objects(event: &Event, said: &Said, at: Position) -> Result<(), 
     Err(Flaw::new(
         at,
         format!(
-            "`{}` is no operation of Porcupine's key-value files, which have :get, :put and :append with a :key; try --format jepsen-edn",
+            "`{}` is not an operation of Porcupine's key-value files, which have :get, :put and :append \
+             with a :key; try --format jepsen-edn",
             event.f
         ),
     ))

@@ -27,7 +27,9 @@ pub(super) fn read(input: impl BufRead, file: &Path) -> Result<ReadHistory, Read
         (Some((line, what)), _) => Err(refuse(line, what)),
         (None, Err(e)) if e.is_eof() && !history.events.is_empty() => {
             let line = place.line.get() + 1;
-            history.warnings.push(format!("the array is cut short at line {line}: what is whole is read"));
+            history
+                .warnings
+                .push(format!("the array is truncated at line {line}: only complete events were read"));
             Ok(history)
         }
         (None, Err(e)) => Err(refuse(place.line.get() + 1, reason(&e))),

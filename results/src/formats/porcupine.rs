@@ -52,7 +52,7 @@ pub(super) fn read(mut input: impl BufRead, beside: Beside) -> Result<ReadHistor
             Ok(EVENT_BYTES_MAX) => return Err(Flaw::new(at, TOO_LONG)),
             Ok(bytes) => words.names.room.read(bytes),
             Err(e) if e.kind() == ErrorKind::Interrupted => continue,
-            Err(e) => return Err(Flaw::new(at, format!("cannot read on: {e}"))),
+            Err(e) => return Err(Flaw::new(at, format!("read error: {e}"))),
         }
         let whole = line.ends_with(b"\n");
         let text = line.trim_ascii_end();
@@ -72,13 +72,13 @@ pub(super) fn read(mut input: impl BufRead, beside: Beside) -> Result<ReadHistor
             Ok(None) => others += 1,
             // Only the last line has no end.
             Err(flaw) if flaw.cut && !whole => {
-                collector.warn(format!("the last line ({number}) was dropped: it is cut short"));
+                collector.warn(format!("the last line ({number}) was dropped: it is truncated"));
             }
             Err(flaw) => return Err(flaw),
         }
     }
     if others > 0 {
-        collector.warn(format!("{others} lines that tell of no operation were skipped"));
+        collector.warn(format!("{others} lines without an operation were skipped"));
     }
     let history = collector.finish()?;
     if others > 0 && history.events.is_empty() {
@@ -87,7 +87,7 @@ pub(super) fn read(mut input: impl BufRead, beside: Beside) -> Result<ReadHistor
     Ok(history)
 }
 
-const NO_LINE: &str = "no line of a log such as `INFO  jepsen.util - 0 :invoke :read nil`";
+const NO_LINE: &str = "no log line such as `INFO  jepsen.util - 0 :invoke :read nil`";
 
 /// What stands behind the process.
 pub(super) const TYPES: [&[u8]; 4] = [b":invoke", b":ok", b":fail", b":info"];
@@ -98,8 +98,8 @@ fn not_of_jepsen<T>(line: &[u8], at: Position) -> Result<Option<T>, Flaw> {
     let words: Vec<&[u8]> = line.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty()).collect();
     let tells = |words: &[&[u8]]| TYPES[..3].contains(&words[0]) && words[1].starts_with(b":");
     if words.windows(2).any(tells) {
-        let advice = "if a history.edn lies beside this log, give that";
-        return Err(Flaw::new(at, format!("this tells of an operation, and is {NO_LINE}; {advice}")));
+        let advice = "if there is a history.edn next to this log, use that";
+        return Err(Flaw::new(at, format!("this looks like an operation, but matches {NO_LINE}; {advice}")));
     }
     Ok(None)
 }
@@ -148,7 +148,7 @@ fn error_behind(mut forms: Reader<&[u8]>, kind: EventType, words: &mut Words) ->
             Ok(Some(Value::String(rest.trim().to_owned())))
         }
         (Ok(Some(_)), Ok(Some(more))) => {
-            Err(Flaw::new(more.at, format!("{} is one part too many", more.node.describe())))
+            Err(Flaw::new(more.at, format!("unexpected extra field {}", more.node.describe())))
         }
         (Err(flaw), _) | (_, Err(flaw)) => Err(flaw),
     }

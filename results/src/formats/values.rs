@@ -27,7 +27,7 @@ enum WordKind {
 impl WordKind {
     fn name(self) -> &'static str {
         match self {
-            Self::Text => "a text",
+            Self::Text => "a string",
             Self::Char => "a character",
             Self::Keyword => "a keyword",
             Self::Symbol => "a symbol",
@@ -148,7 +148,8 @@ impl Words {
                 return Err(Flaw::new(
                     at,
                     format!(
-                        "`{word}` is {now} here and was {before} before; the two would be taken for one value, so rename one"
+                        "`{word}` is {now} here and was {before} before; the two would be treated as one \
+                         value, so rename one"
                     ),
                 ));
             }
@@ -183,7 +184,7 @@ fn sorted(mut values: Vec<Value>) -> Value {
 
 fn insert(object: &mut Map<String, Value>, key: String, value: Value, at: Position) -> Result<(), Flaw> {
     if object.contains_key(&key) {
-        return Err(Flaw::new(at, format!("the key `{key}` comes twice in this map")));
+        return Err(Flaw::new(at, format!("the key `{key}` appears twice in this map")));
     }
     object.insert(key, value);
     Ok(())

@@ -25,8 +25,9 @@ pub enum Order {
 /// Times and lines contradict each other.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "event {index} has a time {:.3} s before that of an event above it, and which came first decides the verdict. If the \
-     file was joined from several logs, sort it by the times: --order time. If the times mean nothing: --order lines",
+    "event {index} has a time {:.3} s earlier than a preceding event, and the verdict depends on the \
+     order. If the file was merged from several logs, sort it with --order time. To ignore the times, use \
+     --order lines",
     *.back_ns as f64 / 1e9
 )]
 pub struct Contradiction {

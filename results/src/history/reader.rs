@@ -76,7 +76,7 @@ pub(crate) fn read_lines(file: &Path, input: impl Read) -> Result<ReadHistory, R
                 if !bad.cut || !blocks.nothing_follows(bad) {
                     return Err(refuse(line, reason(&bad.error)));
                 }
-                history.warnings.push(dropped(line, "it is cut short: the writer was killed"));
+                history.warnings.push(dropped(line, "it is truncated: the writer was killed"));
                 return Ok(history);
             }
             lines += block.lines;
@@ -84,8 +84,8 @@ pub(crate) fn read_lines(file: &Path, input: impl Read) -> Result<ReadHistory, R
         }
         match blocks.end() {
             End::Whole => {}
-            End::CutShort => history.warnings.push(dropped(lines, "the compressed file is cut short")),
-            End::Broken(e) => return Err(refuse(lines, format!("cannot read on: {e}"))),
+            End::CutShort => history.warnings.push(dropped(lines, "the compressed file is truncated")),
+            End::Broken(e) => return Err(refuse(lines, format!("read error: {e}"))),
         }
         Ok(history)
     })

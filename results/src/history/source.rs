@@ -16,7 +16,7 @@ pub(crate) const EVENT_BYTES_MAX: usize = 8 << 20;
 
 /// What is wrong with a longer one.
 pub(crate) const TOO_LONG: &str =
-    "this is longer than 8 MiB, which no event is: a history has one event a line, or one form an event";
+    "an event cannot be longer than 8 MiB: a history has one event per line or per form";
 
 /// Bytes read at once.
 const BUFFER_BYTES: usize = 64 << 10;
@@ -29,10 +29,10 @@ pub(crate) const MARK: [u8; 3] = [0xef, 0xbb, 0xbf];
 
 /// The first bytes of what is no text, and what to do then.
 const NO_TEXT: [(&[u8], &str); 8] = [
-    (&[0x1f, 0x8b], "it is compressed with gzip: unpack it with `gunzip` first"),
-    (b"\xfd7zXZ", "it is compressed with xz: unpack it with `unxz` first"),
-    (b"BZh", "it is compressed with bzip2: unpack it with `bunzip2` first"),
-    (b"PK\x03\x04", "it is a zip archive: unpack it first, and give the history that is in it"),
+    (&[0x1f, 0x8b], "it is compressed with gzip: decompress it with `gunzip` first"),
+    (b"\xfd7zXZ", "it is compressed with xz: decompress it with `unxz` first"),
+    (b"BZh", "it is compressed with bzip2: decompress it with `bunzip2` first"),
+    (b"PK\x03\x04", "it is a zip archive: extract the history first"),
     (&[0xff, 0xfe], "it is text in UTF-16: convert it with `iconv -f UTF-16 -t UTF-8` first"),
     (&[0xfe, 0xff], "it is text in UTF-16: convert it with `iconv -f UTF-16 -t UTF-8` first"),
     (b"JEPSEN", OF_JEPSEN),
@@ -40,8 +40,7 @@ const NO_TEXT: [(&[u8], &str); 8] = [
     (&[0xc0, 0xec], OF_JEPSEN),
 ];
 
-const OF_JEPSEN: &str =
-    "it is Jepsen's own binary file: give the history.edn or history.txt that lies beside it";
+const OF_JEPSEN: &str = "it is Jepsen's binary format: use the history.edn or history.txt next to it";
 
 /// A history that is open.
 pub(crate) struct Source {
@@ -60,8 +59,8 @@ impl Source {
         let file = if path.is_dir() {
             find_in(path).ok_or_else(|| {
                 refuse(
-                    "no history.jsonl and no history.jsonl.zst in this folder, nor a history.edn or history.txt \
-                     of Jepsen's; give the folder of a run"
+                    "no history.jsonl, history.jsonl.zst, history.edn or history.txt in this directory; \
+                     pass a run directory"
                         .to_owned(),
                 )
             })?
@@ -119,14 +118,14 @@ impl<R: BufRead> Read for Unpacked<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let bytes = self.decoder.read(buffer).map_err(|e| match e.kind() {
             io::ErrorKind::UnexpectedEof => e,
-            kind => io::Error::new(kind, format!("{e}; see what `zstd -t` says of the file")),
+            kind => io::Error::new(kind, format!("{e}; test the file with `zstd -t`")),
         })?;
         self.text += bytes as u64;
         let packed = self.decoder.get_ref().taken;
         if self.text > TEXT_BYTES + packed * TEXT_PER_BYTE {
             return Err(io::Error::other(format!(
-                "{packed} compressed bytes gave {} of text, which looks made to fill the memory; if it is a real \
-                 history, unpack it with `zstd -d` and give the plain file",
+                "{packed} compressed bytes expanded to {}, which could exhaust memory; if it is a real \
+                 history, decompress it with `zstd -d` first",
                 self.text
             )));
         }

@@ -62,11 +62,11 @@ pub enum RecordError {
     },
     /// An event came after the end of the recording, and is not in the history.
     #[error(
-        "an event was recorded after the end of the history: a worker outlived the run (defect of growler)"
+        "an event was recorded after the end of the history: a worker outlived the run (a bug in growler)"
     )]
     Late,
     /// An event could not be written as JSON.
-    #[error("an event cannot be written as JSON: {0} (defect of growler)")]
+    #[error("an event cannot be written as JSON: {0} (a bug in growler)")]
     Event(String),
 }
 

@@ -54,7 +54,7 @@ fn served(series: &Series, run_ns: u64) -> Chart {
     Chart {
         title: "ok",
         unit: "per second",
-        about: format!("ok operations a second: {average:.0} on average"),
+        about: format!("ok operations per second: {average:.0} on average"),
         curves: vec![Curve {
             name: "ok",
             shape: "area",
@@ -76,11 +76,7 @@ fn not_ok(series: &Series, run_ns: u64) -> Chart {
     Chart {
         title: "fail, info",
         unit: "per second",
-        about: format!(
-            "operations that failed ({}) and that nobody knows of ({})",
-            total(|b| b.fail),
-            total(|b| b.info)
-        ),
+        about: format!("failed ({}) and indeterminate ({}) operations", total(|b| b.fail), total(|b| b.info)),
         curves: vec![curve("fail", &fail), curve("info", &info)],
         ticks: linear_ticks(top),
     }

@@ -16,8 +16,8 @@ pub(super) fn forbidden(check: &str, promise: &str) -> String {
         return (*why).to_owned();
     }
     if check == "provenance" {
-        return "Every promise forbids it: what anybody is shown was written by somebody, in time, and stands beside \
-                a version of its own."
+        return "Every consistency model forbids it: a returned value must have been written before the \
+             response, and carry its own version."
             .to_owned();
     }
     match promise::find(promise) {
@@ -35,14 +35,15 @@ pub(super) fn is_of_the_promise(check: &str) -> bool {
 const BESIDE_THE_PROMISE: &[(&str, &str)] = &[
     (
         "recovery",
-        "Whatever is promised, a system has to serve again once nothing is broken any more, within --recovery.",
+        "Under every consistency model, the system must serve requests again within --recovery after all \
+         faults are healed.",
     ),
     (
         "crashes",
-        "Whatever is promised, a node has to live until somebody ends it, and to start again from its own data.",
+        "Under every consistency model, a node must not crash and must be able to restart from its own data.",
     ),
-    ("staleness", "--max-staleness forbids it: the promise itself sets no bound."),
-    ("availability", "--min-availability forbids it: the promise itself sets no floor."),
+    ("staleness", "--max-staleness forbids it: the consistency model itself sets no bound."),
+    ("availability", "--min-availability forbids it: the consistency model itself sets no minimum."),
 ];
 
 #[cfg(test)]

@@ -84,18 +84,21 @@ fn reasons(contents: &Contents<'_>) -> Vec<String> {
 /// What the verdict means here, in one sentence.
 fn lead(contents: &Contents<'_>, verdict: Option<Verdict>) -> String {
     let promise = contents.test.as_ref().map_or("", |t| t.promise.as_str());
-    let promised =
-        if promise.is_empty() { "Its promise".to_owned() } else { format!("The promise “{promise}”") };
+    let promised = if promise.is_empty() {
+        "The consistency model".to_owned()
+    } else {
+        format!("The consistency model “{promise}”")
+    };
     match verdict {
         Some(Verdict::Pass) => passed(contents, &promised),
         Some(Verdict::Violation) => violated(contents, &promised),
-        Some(Verdict::Unknown) => "A check could not decide whether the system kept its promise.".to_owned(),
-        Some(Verdict::Vacuous) => "Too little was shown: this run proves nothing.".to_owned(),
-        Some(Verdict::Environment) => "Something stood in the way of the test.".to_owned(),
+        Some(Verdict::Unknown) => "A check could not decide whether the history is valid.".to_owned(),
+        Some(Verdict::Vacuous) => "Too little was tested: this run proves nothing.".to_owned(),
+        Some(Verdict::Environment) => "An environment problem prevented the test.".to_owned(),
         Some(Verdict::Interrupted) => "The run was interrupted; what was recorded was checked.".to_owned(),
-        Some(Verdict::Usage) => "The test was asked for wrongly.".to_owned(),
+        Some(Verdict::Usage) => "The test's options are invalid.".to_owned(),
         Some(Verdict::Internal) => "growler itself failed.".to_owned(),
-        None => "This run was not judged.".to_owned(),
+        None => "This run was not checked.".to_owned(),
     }
 }
 
@@ -104,7 +107,7 @@ fn passed(contents: &Contents<'_>, promised: &str) -> String {
     if known.is_empty() {
         return format!("{promised} held throughout this run.");
     }
-    format!("Nothing was found but what is allowed or expected: {}.", join_and(&known, "and"))
+    format!("Only allowed or expected anomalies were found: {}.", join_and(&known, "and"))
 }
 
 fn violated(contents: &Contents<'_>, promised: &str) -> String {
@@ -114,11 +117,11 @@ fn violated(contents: &Contents<'_>, promised: &str) -> String {
         found.map(|(check, anomaly)| (anomaly.kind.as_str(), check)).partition(|(_, c)| is_of_the_promise(c));
     let names = |found: BTreeMap<&str, &str>| join_and(&found.into_keys().collect::<Vec<_>>(), "and");
     match (broken.is_empty(), others.is_empty()) {
-        (true, true) => "What had to show did not.".to_owned(),
-        (true, false) => format!("{promised} was not refuted, but there is this: {}.", names(others)),
-        (false, true) => format!("{promised} was broken: {}.", names(broken)),
+        (true, true) => "The expected anomaly was not found.".to_owned(),
+        (true, false) => format!("{promised} was not violated, but the run found: {}.", names(others)),
+        (false, true) => format!("{promised} was violated: {}.", names(broken)),
         (false, false) => {
-            format!("{promised} was broken: {}; beside that, {}.", names(broken), names(others))
+            format!("{promised} was violated: {}; the run also found {}.", names(broken), names(others))
         }
     }
 }
@@ -152,7 +155,7 @@ fn figures(contents: &Contents<'_>, availability: &Availability) -> Vec<Figure> 
         let broken = results.checks.values().filter(|check| check.valid == Validity::Invalid).count();
         let unknown = results.checks.len() - held - broken;
         let unknown = if unknown > 0 { format!(", {unknown} undecided") } else { String::new() };
-        let note = format!("{held} held, {broken} broken{unknown}");
+        let note = format!("{held} valid, {broken} invalid{unknown}");
         figures.push(Figure { name: "checks", value: count(results.checks.len() as u64), note });
     }
     if let Some(plan) = &contents.plan {
@@ -174,7 +177,7 @@ fn recovery_figure(contents: &Contents<'_>) -> Option<Figure> {
     let value = if missed > 0 { "too late".to_owned() } else { duration(slowest?) };
     let heals = if recoveries.len() == 1 { "heal" } else { "heals" };
     let note = format!("the slowest of {} {heals}; {missed} too late", recoveries.len());
-    Some(Figure { name: "back after a heal", value, note })
+    Some(Figure { name: "recovery time", value, note })
 }
 
 /// The part that did worst outside faults.
@@ -182,14 +185,14 @@ fn availability_figure(availability: &Availability) -> Option<Figure> {
     let parts = availability.nodes.iter().chain(&availability.partitions);
     let asked = parts.filter_map(|(name, part)| Some((part.calm.value()?, name, part.calm)));
     let (_, name, Share { served, asked }) = asked.min_by(|a, b| a.0.total_cmp(&b.0))?;
-    let worst = if served == asked { String::new() } else { format!("; {name} did worst") };
-    let note = format!("of the seconds outside faults, without a refusal{worst}");
+    let worst = if served == asked { String::new() } else { format!("; lowest on {name}") };
+    let note = format!("of the seconds outside faults had no failed request{worst}");
     Some(Figure { name: "available", value: share(served, asked), note })
 }
 
 fn commands(contents: &Contents<'_>, folder: &str) -> Vec<Command> {
     let again = contents.test.as_ref().map(|test| Command {
-        about: "Run the test again, with the same operations, keys and faults",
+        about: "Run the test again with the same options, seed and fault plan",
         line: test.command_line(),
     });
     let check = Command {

@@ -42,7 +42,7 @@ pub(super) fn rows(contents: &Contents<'_>) -> Vec<Row> {
             share: share(tally.refuted, tally.injected),
             percent: tally.share() * 100.0,
             of: format!(
-                "{} of {} tried, {} possible places{}",
+                "{} of {} tried, {} candidate positions{}",
                 count(tally.refuted),
                 count(tally.injected),
                 count(tally.places),

@@ -13,7 +13,9 @@ use growler_checker::history::{Operation, Outcome, REPLICA_READ};
 pub(super) fn of<'o, 'a: 'o>(op: &Operation<'a>, others: impl Iterator<Item = &'o Operation<'a>>) -> String {
     { others }.find_map(|other| tie(op, other)).unwrap_or_else(|| match answer(op).and_then(total) {
         Some(total) => format!("for comparison: a total of {total}"),
-        None if op.outcome() == Outcome::Info => "never answered: it may have come in between".to_owned(),
+        None if op.outcome() == Outcome::Info => {
+            "indeterminate: it may have been applied in between".to_owned()
+        }
         None => "for comparison".to_owned(),
     })
 }
@@ -25,9 +27,9 @@ fn tie(op: &Operation<'_>, other: &Operation<'_>) -> Option<String> {
         let how = if answer(other).is_some_and(|seen| shows(seen, value)) {
             "read"
         } else if met(other) == Some(value) {
-            if other.outcome() == Outcome::Ok { "replaced" } else { "met" }
+            if other.outcome() == Outcome::Ok { "replaced" } else { "observed" }
         } else if asked_for(other) == Some(value) {
-            "asked for"
+            "required"
         } else {
             return None;
         };
@@ -39,9 +41,10 @@ fn tie(op: &Operation<'_>, other: &Operation<'_>) -> Option<String> {
     }
     let seen = answer(op)?;
     if brought(other).is_some_and(|value| shows(seen, value)) {
-        return Some(format!("saw what {index} left"));
+        return Some(format!("observed the result of {index}"));
     }
-    (answer(other) == Some(seen) && total(seen).is_none()).then(|| format!("saw the same as {index}"))
+    (answer(other) == Some(seen) && total(seen).is_none())
+        .then(|| format!("observed the same value as {index}"))
 }
 
 /// What it put there, or tried to; null where it deleted.
@@ -105,7 +108,7 @@ mod tests {
             "wrote what 2 asked for"
         );
         assert_eq!(first(read(new(), json!(5)).write(0, 5)), "saw what 2 left");
-        assert_eq!(first(read(read(new(), json!(5)), json!(5))), "saw the same as 2");
+        assert_eq!(first(read(read(new(), json!(5)), json!(5))), "observed the same value as 2");
         assert_eq!(first(read(read(new(), json!(5)), json!(6))), "for comparison");
         let [right, wrong] = [json!({"a": 3, "b": 7}), json!({"a": 3, "b": 6})];
         assert_eq!(first(read(read(new(), right), wrong)), "for comparison: a total of 10");
@@ -114,6 +117,6 @@ mod tests {
     #[test]
     fn an_unanswered_write_may_have_come_in_between() {
         let history = HistoryBuilder::new().invoke(0, "write", 4).info(0).write(1, 5);
-        assert_eq!(first(history), "never answered: it may have come in between");
+        assert_eq!(first(history), "indeterminate: it may have been applied in between");
     }
 }

@@ -35,7 +35,7 @@ pub fn count(ending: Ending<'_>, judge: bool, expect: Option<Verdict>) -> (Verdi
         Some(_) if is_trouble(ending.verdict) => (trouble, None),
         Some(expected) => {
             let seen: Vec<&str> = applied().map(Verdict::name).collect();
-            let why = format!("expected {expected}, and it was {}", join_and(&seen, "and"));
+            let why = format!("expected {expected}, got {}", join_and(&seen, "and"));
             (Verdict::Violation.combine(trouble), Some(why))
         }
     }
@@ -85,7 +85,7 @@ mod tests {
         for other in [Pass, Unknown, Vacuous] {
             let (verdict, why) = count(Ending { verdict: other, also: &[] }, true, Some(Violation));
             assert_eq!(verdict, Violation);
-            assert_eq!(why, Some(format!("expected violation, and it was {other}")));
+            assert_eq!(why, Some(format!("expected violation, got {other}")));
         }
         for trouble in [Environment, Interrupted, Internal] {
             assert_eq!(counted(trouble, &[], true, Some(Violation)), trouble);

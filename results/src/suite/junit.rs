@@ -65,7 +65,7 @@ fn case(suite: &SuiteFile, row: &Row, run: &Run) -> TestCase {
     }
     let looked_away = run.verdict != run.counts_as && run.counts_as == Some(Verdict::Pass);
     if let (Some(verdict), true) = (run.verdict, looked_away) {
-        let how = if row.judge { "expected" } else { "measured, not judged" };
+        let how = if row.judge { "expected" } else { "measured only" };
         case.set_system_out(format!("{how}: {verdict}\n{}", text(&run.reasons)));
     }
     case

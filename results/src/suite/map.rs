@@ -214,8 +214,8 @@ fn title(options: &[String], values: &[String]) -> String {
 fn about(figure: &Figure, answers: bool, seeds: usize) -> String {
     if answers {
         return match seeds {
-            0 | 1 => "One run a cell.".to_owned(),
-            n => format!("{n} runs a cell: “no” where at least one of them was refuted."),
+            0 | 1 => "One run per cell.".to_owned(),
+            n => format!("{n} runs per cell: “no” if at least one was invalid."),
         };
     }
     let over = match figure.over {
@@ -224,7 +224,7 @@ fn about(figure: &Figure, answers: bool, seeds: usize) -> String {
         super::Over::Max => "the largest",
     };
     let runs = match seeds {
-        0 | 1 => "One run a cell".to_owned(),
+        0 | 1 => "One run per cell".to_owned(),
         n => format!("Each cell is {over} of {n} runs"),
     };
     let scale = if figure.unit.is_a_time() { ", on a logarithmic scale" } else { "" };

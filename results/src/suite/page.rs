@@ -192,16 +192,18 @@ fn lead(suite: &SuiteFile) -> String {
     let judged = runs().filter(|(judge, _)| *judge).count();
     let red = runs().filter(|(_, run)| run.counts_as.is_some_and(|v| v != Verdict::Pass)).count();
     match suite.verdict {
-        None => format!("It is still going on, or was killed: {ended} of {all} runs have ended."),
-        Some(Verdict::Pass) if judged == 0 => format!("{all} runs were measured; none of them is judged."),
+        None => format!("It is still running, or was killed: {ended} of {all} runs have ended."),
+        Some(Verdict::Pass) if judged == 0 => {
+            format!("{all} runs were measured; none counts towards the verdict.")
+        }
         Some(Verdict::Pass) if judged < all => {
-            format!("All {judged} runs that are judged passed, and {} were measured.", all - judged)
+            format!("All {judged} runs that count passed, and {} were only measured.", all - judged)
         }
         Some(Verdict::Pass) => format!("All {all} runs passed."),
         Some(_) if ended < all => {
-            format!("{ended} of {all} runs have ended, {red} of them {} no pass.", are(red))
+            format!("{ended} of {all} runs have ended, {red} of them {} not passing.", are(red))
         }
-        Some(_) => format!("{red} of {all} runs {} no pass.", are(red)),
+        Some(_) => format!("{red} of {all} runs {} not passing.", are(red)),
     }
 }
 
@@ -225,7 +227,7 @@ fn facts(suite: &SuiteFile) -> Vec<Fact> {
         ("rows", suite.rows.len().to_string()),
         ("seeds", suite.seeds.len().to_string()),
         ("runs", runs().count().to_string()),
-        ("side by side", suite.parallel.to_string()),
+        ("in parallel", suite.parallel.to_string()),
         ("operations", words::count(ops)),
         ("took", took),
     ];

@@ -104,9 +104,9 @@ impl Coverage {
         let raced = exposure.acknowledged();
         (raced < floor).then(|| {
             format!(
-                "only {raced} acknowledged writes overlapped another write of their key, and --min-exposure asks for \
-                 {floor}: a store that loses updates in a race might not have shown it (more --time, more \
-                 --concurrency, or fewer --keys)"
+                "only {raced} acknowledged writes overlapped another write of their key, and \
+                 --min-exposure requires {floor}: a race could have gone undetected (use more --time, \
+                 more --concurrency, or fewer --keys)"
             )
         })
     }

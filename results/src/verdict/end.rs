@@ -43,7 +43,7 @@ impl RunEnd {
     /// The end of a run that recorded none.
     #[must_use]
     pub fn unrecorded() -> Self {
-        let why = "the run has no recorded end: growler was killed while it was going on, or it still is";
+        let why = "the run has no recorded end: growler was killed, or is still running";
         Self { interrupted: Some(why.to_owned()), ..Self::default() }
     }
 

@@ -85,7 +85,7 @@ impl Ending {
         }
         let number = |sort: Look| keys.values().filter(|look| **look == sort).count() as u64;
         let name = |object: &Object<'_>| match object {
-            Object::Key(None) => "the one object".to_owned(),
+            Object::Key(None) => "the object".to_owned(),
             Object::Key(Some(key)) => key.to_string(),
             Object::OfSteps(name) => name.clone(),
         };
@@ -113,15 +113,15 @@ impl Ending {
         let first = self.first.as_ref()?;
         let of = format!("of {} keys that were written", count(self.keys));
         let why = match (self.unanswered, self.unasked) {
-            (unanswered, 0) => format!("no final read of {} {of} was answered", count(unanswered)),
-            (0, unasked) => format!("no final read of {} {of} was made", count(unasked)),
+            (unanswered, 0) => format!("no final read of {} {of} succeeded", count(unanswered)),
+            (0, unasked) => format!("no final read of {} {of} was attempted", count(unasked)),
             (unanswered, unasked) => format!(
-                "of {} {of} no final read was answered, and of {} none was made",
+                "for {} {of} no final read succeeded, and for {} none was attempted",
                 count(unanswered),
                 count(unasked)
             ),
         };
-        Some(format!("{why} ({first} among them): what became of these keys in the end is not judged"))
+        Some(format!("{why} (including {first}): the final state of these keys is unchecked"))
     }
 }
 
@@ -188,8 +188,8 @@ mod tests {
         let told = ending(40, 1, 0).sentence().unwrap();
         assert_eq!(
             told,
-            "no final read of 1 of 40 keys that were written was answered (k7 among them): what became of these \
-             keys in the end is not judged"
+            "no final read of 1 of 40 keys that were written succeeded (including k7): the final state of \
+             these keys is unchecked"
         );
     }
 }

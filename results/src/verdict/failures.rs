@@ -172,7 +172,7 @@ impl Refused {
         let Self { count: refused, of, reason } = self;
         (refused * ONE_IN > *of).then(|| {
             format!(
-                "{} of {} `{f}` operations ({}) were refused, which is no outcome of theirs: {reason}",
+                "{} of {} `{f}` operations ({}) were rejected as invalid requests: {reason}",
                 count(*refused),
                 count(*of),
                 share(*refused, *of)
@@ -256,7 +256,7 @@ mod tests {
         let told = refused(50)["cas"].too_many("cas").unwrap();
         assert_eq!(
             told,
-            "50 of 200 `cas` operations (25.00 %) were refused, which is no outcome of theirs: ValidationException \
+            "50 of 200 `cas` operations (25.00 %) were rejected as invalid requests: ValidationException \
              (unsupported)"
         );
     }

@@ -134,21 +134,17 @@ fn accident_check(anomalies: Vec<Anomaly>) -> CheckResult {
 
 fn miss_sentence(miss: &RecoveryMiss) -> String {
     let RecoveryMiss { healed_ns, allowed_ns, node, partition, asked, recovered_ns } = miss;
-    let served = if asked == "write" { "acknowledged" } else { "answered" };
+    let served = if asked == "write" { "acknowledged" } else { "served" };
     let outcome = match recovered_ns {
         Some(at) => format!("{served} its first {asked} only {}", seconds(at.saturating_sub(*healed_ns))),
         None => format!("{served} no {asked} within {}", seconds(*allowed_ns)),
     };
-    let who = if partition == WHOLE {
-        node.clone()
-    } else {
-        format!("partition {partition}, asked through {node},")
-    };
+    let who = if partition == WHOLE { node.clone() } else { format!("partition {partition}, via {node},") };
     format!("{who} {outcome} after the heal at {}", seconds(*healed_ns))
 }
 
 fn crash_sentence(crash: &Crash) -> String {
-    format!("{} died unasked at {}: {}", crash.node, seconds(crash.at_ns), crash.reason)
+    format!("{} crashed at {}: {}", crash.node, seconds(crash.at_ns), crash.reason)
 }
 
 /// Decides. The reasons are sentences, empty for `pass`. `admits(parent, child)` is the catalogue of
@@ -242,7 +238,7 @@ fn violations(
     }
     let expected = &expectations.expect;
     if !expected.is_empty() && !anomalies(checks).any(|a| named(expected, a, admits)) {
-        findings.push(format!("expected {}, and it did not show", join_and(expected, "or")));
+        findings.push(format!("expected {}, but it was not found", join_and(expected, "or")));
     }
     findings.into_iter().map(|why| (Verdict::Violation, why)).collect()
 }
@@ -260,10 +256,7 @@ fn gaps(input: &Judgement, admits: &dyn Fn(&str, &str) -> bool) -> Vec<String> {
     }
     let coverage = &run.coverage;
     if ok > 0 && ok < coverage.min_ok {
-        gaps.push(format!(
-            "only {ok} operations were ok, and --min-ok asks for {}: too few to mean anything",
-            coverage.min_ok
-        ));
+        gaps.push(format!("only {ok} operations were ok, and --min-ok requires {}", coverage.min_ok));
     }
     if ok > 0 && !coverage.never_ok.is_empty() {
         gaps.push(format!("no {} was ever ok", join_and(&coverage.never_ok, "and no")));
@@ -271,13 +264,11 @@ fn gaps(input: &Judgement, admits: &dyn Fn(&str, &str) -> bool) -> Vec<String> {
     gaps.extend(coverage.refused.iter().filter_map(|(f, refused)| refused.too_many(f)));
     for (fault, covered) in &coverage.faults {
         if covered.installed == 0 && covered.unreached > 0 {
-            gaps.push(format!(
-                "the run ended before the fault {fault}, which was asked for, could take effect"
-            ));
+            gaps.push(format!("the run ended before the requested fault {fault} could take effect"));
         } else if covered.installed == 0 {
-            gaps.push(format!("the fault {fault} was asked for and never took effect"));
+            gaps.push(format!("the fault {fault} was requested but never took effect"));
         } else if covered.invoked == 0 {
-            gaps.push(format!("no operation was invoked while the fault {fault} was in force"));
+            gaps.push(format!("no operation was invoked while the fault {fault} was active"));
         }
     }
     let open = coverage.ending.as_ref().filter(|ending| ending.is_open());

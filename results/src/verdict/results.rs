@@ -260,8 +260,9 @@ impl Results {
             _ => true,
         };
         let before = [self.verdict].into_iter().chain(self.also.iter().copied()).filter(stays);
-        let sentence =
-            |verdict| format!("when the run ended it was judged {verdict}: {}", self.reasons.join("; "));
+        let sentence = |verdict| {
+            format!("the verdict recorded at the end of the run was {verdict}: {}", self.reasons.join("; "))
+        };
         let told = before.map(|verdict| (verdict, sentence(verdict))).collect();
         let coverage = Coverage { sensitivity: self.sensitivity_details.clone(), ..Coverage::default() };
         RunEnd { coverage, told, ..RunEnd::default() }

@@ -43,7 +43,7 @@ pub(super) fn shortfalls(
     if kinds.is_empty() && !allowed.is_empty() {
         let names: Vec<&str> = allowed.iter().map(|&(kind, _)| kind).collect();
         return vec![format!(
-            "all that could have shown in this run is allowed: {}",
+            "every anomaly that this run could detect is allowed: {}",
             join_and(&names, "and")
         )];
     }
@@ -53,10 +53,10 @@ pub(super) fn shortfalls(
         .map(|(kind, tally)| {
             let why = tally.main_reason().map(|reason| {
                 let count = tally.rest.get(reason.name).copied().unwrap_or_default();
-                format!("; {count} of the rest because {} ({})", reason.about, reason.advice)
+                format!("; {count} were missed because {} ({})", reason.about, reason.advice)
             });
             format!(
-                "only {} of {} {kind} faults would have shown in this run, a sensitivity of {:.2}{}, below \
+                "only {} of {} {kind} mutations were detected, a sensitivity of {:.2}{}, below \
                  --min-sensitivity {floor:.2}{}",
                 tally.refuted,
                 tally.injected,
@@ -104,11 +104,9 @@ mod tests {
         let sentences = shortfalls(&measured, 0.5, |_| false);
         assert_eq!(
             sentences,
-            [
-                "only 99 of 200 stale-read faults would have shown in this run, a sensitivity of 0.49 (0.43 to 0.56), below \
-              --min-sensitivity 0.50; 61 of the rest because nobody looked at the item again (read more, or use fewer keys, \
-              so that items are looked at again)"
-            ]
+            ["only 99 of 200 stale-read mutations were detected, a sensitivity of 0.49 (0.43 to 0.56), \
+                 below --min-sensitivity 0.50; 61 were missed because the item was never observed again \
+                 (read more, or use fewer keys, so that items are observed again)"]
         );
         assert!(shortfalls(&measured, 0.49, |_| false).is_empty());
         assert!(shortfalls(&measured, 0.0, |_| false).is_empty());

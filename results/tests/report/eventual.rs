@@ -170,7 +170,7 @@ fn a_diverged_key_is_shown_replica_by_replica() {
         "<th scope=\"row\">n3 <small>proof</small></th><td class=\" differs\"><span class=\"line\">≠ &quot;v1&quot;",
         "<span class=\"line behind\">n1/1: 1 of 2</span>",
         "<td class=\"code differs\"><span class=\"line\">≠ n1/1:1</span>",
-        "n4 said to have no part in this key.",
+        "n4 reported holding no replica of this key.",
         // The write that is missing, who wrote it, when, and in which fault.
         "client 0 wrote &quot;v2&quot; to k1 through n1: ok after 1.00 ms",
         "<td class=\"code\">n1/1:2</td><td class=\"lacks\">n3</td><td>n1 and n2</td><td>partition of n3</td>",
@@ -209,15 +209,15 @@ fn what_the_checks_counted_is_told_in_its_section() {
     let convergence = section(&page, "convergence");
     for words in [
         "Convergence</h2>",
-        "<b>1 of 3</b> <span>keys agreed</span> <small>2 diverged</small>",
+        "<b>1 of 3</b> <span>keys converged</span> <small>2 diverged</small>",
         "<span>to converge, at most</span>",
         "<b>all read</b>",
         "<li class=\"bad\"><b>1</b> <span>lost</span>",
-        "items that came back although the delete had replaced them",
+        "items that reappeared after a delete had superseded them",
         "<th scope=\"row\">read your writes</th>",
-        "of those by the rule, by wrong clocks",
+        "lost by design, due to clock skew",
         "Probability that a read lacks the newest write",
-        "Allowed is a Δ of 1.00 s; 0 reads were further behind.",
+        "The bound on Δ is 1.00 s; 0 reads exceeded it.",
         "<th scope=\"row\">no partition</th><td class=\"number\">2</td>",
         "<th scope=\"row\">n3</th><td class=\"number\">1</td>",
     ] {

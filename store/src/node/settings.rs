@@ -74,7 +74,7 @@ impl fmt::Display for Style {
 
 /// There is no such style.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("there is no store `{0}`; there are: {names}", names = Style::ALL.map(Style::name).join(", "))]
+#[error("unknown store `{0}`; available: {names}", names = Style::ALL.map(Style::name).join(", "))]
 pub struct UnknownStyle(String);
 
 impl FromStr for Style {
@@ -111,11 +111,12 @@ pub fn settings() -> Vec<SettingInfo> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SettingError {
     /// There is no setting of this name.
-    #[error("there is no setting `{0}`: `growler list settings` names them")]
+    #[error("unknown setting `{0}`; see `growler list settings`")]
     Unknown(String),
     /// Another style has it.
     #[error(
-        "the {style} store has no setting `{name}`, the {other} store has: use --store {other}, or leave it out"
+        "the {style} store has no setting `{name}`, which belongs to the {other} store: use --store \
+         {other}, or leave it out"
     )]
     OtherStyle {
         /// The setting.
@@ -126,7 +127,7 @@ pub enum SettingError {
         other: Style,
     },
     /// The value is none of those allowed.
-    #[error("{name}={value} is not possible; possible are: {values}")]
+    #[error("{name}={value} is invalid; allowed values: {values}")]
     Value {
         /// The setting.
         name: &'static str,
@@ -136,7 +137,7 @@ pub enum SettingError {
         values: &'static str,
     },
     /// Heartbeats must be several times as frequent as elections.
-    #[error("heartbeat-ms={heartbeat} is more than a third of election-timeout-ms={election}: choose less")]
+    #[error("heartbeat-ms={heartbeat} is more than a third of election-timeout-ms={election}: lower it")]
     Heartbeat {
         /// The heartbeat's interval.
         heartbeat: u64,
@@ -145,8 +146,8 @@ pub enum SettingError {
     },
     /// More copies than nodes to hold them.
     #[error(
-        "n={n} copies of each key need as many nodes, and there are {nodes}: set n={nodes} or less, or use \
-         --nodes {n}"
+        "n={n} replicas of each key need as many nodes, and there are {nodes}: set n={nodes} or less, or \
+         use --nodes {n}"
     )]
     TooFewNodes {
         /// Copies of each key.
@@ -163,9 +164,7 @@ pub enum SettingError {
         nodes: usize,
     },
     /// A read or write that waits for more answers than there are copies.
-    #[error(
-        "{name}={value} is more than the n={n} copies that each key has: set {name}={n} or less, or a greater n"
-    )]
+    #[error("{name}={value} exceeds the n={n} replicas of each key: set {name}={n} or less, or raise n")]
     MoreThanCopies {
         /// `r` or `w`.
         name: &'static str,
@@ -299,7 +298,7 @@ mod tests {
             assert_eq!(style.name().parse(), Ok(style));
         }
         let message = "paxos".parse::<Style>().unwrap_err().to_string();
-        assert_eq!(message, "there is no store `paxos`; there are: leader, quorum");
+        assert_eq!(message, "unknown store `paxos`; available: leader, quorum");
     }
 
     #[test]

@@ -79,7 +79,9 @@ where
         let frame = frame.map_err(|e| (Seen::Truncated, innermost(&e)))?;
         let Some(data) = frame.data_ref() else { continue };
         if whole.len() + data.len() > LONGEST_ANSWER {
-            let why = format!("it is longer than {LONGEST_ANSWER} bytes, and nothing that was asked for is");
+            let why = format!(
+                "the response is longer than {LONGEST_ANSWER} bytes, more than any request can return"
+            );
             return Err((Seen::Oversized, why));
         }
         whole.extend_from_slice(data);
@@ -90,7 +92,7 @@ where
 /// What it means that a request was sent and no answer began: there came something else, or nothing.
 fn unanswered(error: &(dyn std::error::Error + 'static)) -> (Seen, String) {
     match causes(error).find_map(|cause| cause.downcast_ref::<hyper::Error>()) {
-        Some(e) if e.is_parse() => (Seen::Garbage, format!("what came is no answer of HTTP/1.1: {e}")),
+        Some(e) if e.is_parse() => (Seen::Garbage, format!("not an HTTP/1.1 response: {e}")),
         _ => (Seen::ConnectionLost, innermost(error)),
     }
 }

@@ -106,7 +106,7 @@ impl Identity {
             });
         }
         let credentials = Credentials::from_keys("growler", "growler", None);
-        Ok(Self { credentials, region, source: "a dummy pair, for loopback endpoints only".to_owned() })
+        Ok(Self { credentials, region, source: "dummy credentials, for loopback endpoints only".to_owned() })
     }
 }
 

@@ -87,7 +87,7 @@ impl Endpoint {
     /// hold one.
     fn shown(&self) -> String {
         if self.url.contains(['@', '?', '#', '%']) {
-            return format!("{} (its URL is not shown: there may be a secret in it)", self.name);
+            return format!("{} (URL hidden: it may contain a secret)", self.name);
         }
         self.url.clone()
     }
@@ -98,7 +98,7 @@ impl Endpoint {
         // No part of an endpoint has an `@`, and after a slash in a password what follows would count as a path.
         if self.url.contains('@') {
             return Err(wrong(
-                "credentials do not belong into it, they come from AWS_ACCESS_KEY_ID and its like",
+                "credentials are not allowed in the URL; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
             ));
         }
         let url = Url::parse(&self.url).map_err(|e| wrong(&e.to_string()))?;
@@ -108,7 +108,7 @@ impl Endpoint {
         if url.query().is_some() || url.fragment().is_some() {
             return Err(wrong("it has a query or a fragment"));
         }
-        let name = url.host_str().ok_or_else(|| wrong("it names no host"))?.to_owned();
+        let name = url.host_str().ok_or_else(|| wrong("it has no host"))?.to_owned();
         let authority = url.port().map_or_else(|| name.clone(), |port| format!("{name}:{port}"));
         let host = HeaderValue::from_str(&authority).map_err(|e| wrong(&e.to_string()))?;
         let path = url.path().to_owned();
@@ -118,9 +118,8 @@ impl Endpoint {
             }
             None => Way::Secure { url, resolve: None, certified: None },
             Some(address) if url.scheme() == "http" => Way::Plain(address.to_string()),
-            Some(address) => {
-                secure_through(url, &name, address).map_err(|()| wrong("it cannot be led through a proxy"))?
-            }
+            Some(address) => secure_through(url, &name, address)
+                .map_err(|()| wrong("it cannot be routed through a proxy"))?,
         };
         Ok(Route { host, path, way })
     }

@@ -70,7 +70,7 @@ pub(super) fn read_roots(path: &Path) -> Result<Vec<CertificateDer<'static>>, Cl
         .and_then(Iterator::collect::<Result<Vec<_>, _>>)
         .map_err(|e| wrong(e.to_string()))?;
     if roots.is_empty() {
-        return Err(wrong("it holds no certificate".to_owned()));
+        return Err(wrong("it contains no certificate".to_owned()));
     }
     Ok(roots)
 }
@@ -155,7 +155,7 @@ pub(super) fn refused_certificate(error: &Error) -> Option<String> {
     let Error::InvalidCertificate(reason) = error else { return None };
     Some(match reason {
         _ if is_authority(error) => {
-            "it is an authority's own, and not trusted: name that very certificate with --cacert".to_owned()
+            "it is an untrusted CA certificate: pass that certificate with --cacert".to_owned()
         }
         CertificateError::UnknownIssuer => {
             "its issuer is not trusted: name the issuer's certificate with --cacert".to_owned()

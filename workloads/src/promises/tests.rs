@@ -214,6 +214,7 @@ fn the_page_of_promises_has_every_row() {
         assert!(has(row.promise.unwrap_or("nothing"), &words(row.when), row.why), "{}", row.why);
     }
     for row in of_sessions() {
-        assert!(has(row.promise, &row.when, row.why), "{}", row.why);
+        let when = if row.when.is_empty() { "otherwise" } else { &row.when };
+        assert!(page.contains(&format!("| {when} | {} |", row.promise)), "{}", row.why);
     }
 }

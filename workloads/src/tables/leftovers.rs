@@ -65,7 +65,7 @@ pub async fn list(client: &Client, prefix: &str) -> Result<Vec<String>, SetUpErr
 fn endless(client: &Client, operation: &'static str, page: &str) -> SetUpError {
     let endpoint = client.endpoint(client.home()).url.clone();
     let page = &page[..page.floor_char_boundary(LONGEST_NAME)];
-    let reason = format!("its pages have no end: the last one asked for came after {page}");
+    let reason = format!("pagination does not terminate: the last page requested started after {page}");
     SetUpError::Refused { endpoint, operation, reason }
 }
 
@@ -80,7 +80,8 @@ pub async fn made_at(client: &Client, table_name: &str) -> Result<Option<i64>, F
 
 /// Servers tell a moment as a number, mostly one with a fraction.
 fn seconds(moment: &Value) -> Result<i64, Failure> {
-    let seconds = moment.as_f64().ok_or_else(|| Failure::new("its age is no time", moment.to_string()))?;
+    let seconds =
+        moment.as_f64().ok_or_else(|| Failure::new("its creation time is invalid", moment.to_string()))?;
     Ok(seconds as i64)
 }
 

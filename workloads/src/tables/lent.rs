@@ -60,7 +60,8 @@ impl Lent {
     /// When it is not, or nobody answers in time.
     pub(super) async fn look_at(&self, client: &Client) -> Result<(), SetUpError> {
         if let Some(lacks) = self.lacks {
-            let why = format!("it needs {lacks}, and so a table of its own, not {}", self.name);
+            let why =
+                format!("it needs {lacks}, so it must create its own table and cannot use {}", self.name);
             return Err(self.unfit(client, client.home(), why));
         }
         let patient = Patient::new(client, self.owner);
@@ -123,7 +124,7 @@ fn sort_key(table: &TableDescription, needed: bool) -> Result<bool, String> {
     let key: Vec<_> = table.key_schema.iter().map(|part| part.attribute_name.as_str()).collect();
     let range = if needed { "and a sort key" } else { "and, if it has one, a sort key" };
     Err(format!(
-        "has the key {}; needed are a partition key `{PK}` {range} `{SK}`, both strings",
+        "has the key {}; it needs a partition key `{PK}` {range} `{SK}`, both strings",
         key.join(" + ")
     ))
 }

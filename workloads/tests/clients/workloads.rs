@@ -182,7 +182,7 @@ async fn money_moves_and_totals_stay() {
 #[tokio::test]
 async fn a_server_without_transactions_is_refused_by_name() {
     for (nameless, words) in
-        [(false, "it does not offer TransactGetItems"), (true, "TransactGetItems not handled")]
+        [(false, "it does not support TransactGetItems"), (true, "TransactGetItems not handled")]
     {
         let server =
             Server::start(dynamodb(Gaps { no_transactions: true, nameless, ..Gaps::default() })).await;

@@ -39,9 +39,9 @@ impl<'b, 'h> Report<'b, 'h> {
                     format!("{look}, but {late}.")
                 }
                 (None, Some(failed)) => {
-                    format!("{look}, but the write of {} had certainly failed.", who(self.book, failed))
+                    format!("{look}, but the write by {} had definitely failed.", who(self.book, failed))
                 }
-                (None, None) => format!("{look}, which nobody ever wrote."),
+                (None, None) => format!("{look}, which was never written."),
             };
             self.add(read, write.into_iter().chain([read]), &text);
             let failed = failed.filter(|_| write.is_none()).map(|failed| self.book.operation(failed).index);
@@ -77,7 +77,7 @@ impl<'b, 'h> Report<'b, 'h> {
                 entry.key == key && super::lacks(self.book, pasts.causes, place, earlier)
             };
             let Some(way) = pasts.way(place, |_| [], lacked) else { continue };
-            let text = format!("{}, which lacks the first.", self.tell(&way));
+            let text = format!("{}, which does not reflect the first write.", self.tell(&way));
             self.add(place, way.into_iter().map(|(_, hop)| hop), &text);
         }
     }
@@ -87,10 +87,8 @@ impl<'b, 'h> Report<'b, 'h> {
         self.stats.insert("circles".to_owned(), json!(circles.len()));
         for way in circles.into_iter().take(SHOWN) {
             let Some(&(_, last)) = way.last() else { continue };
-            let text = format!(
-                "{}; but the store orders the version of the last before that of the first.",
-                self.tell(&way)
-            );
+            let text =
+                format!("{}; but the store orders the last version before the first.", self.tell(&way));
             self.add(last, way.into_iter().map(|(_, hop)| hop), &text);
         }
     }
@@ -101,8 +99,8 @@ impl<'b, 'h> Report<'b, 'h> {
             let step = (at > 0).then_some(step);
             let (who, deed) = (who(self.book, place), deed(self.book, place));
             match step {
-                Some(Step::Session) => format!("then the same one {deed}"),
-                Some(Step::Version) => format!("over that, {who} {deed}"),
+                Some(Step::Session) => format!("then the same client {deed}"),
+                Some(Step::Version) => format!("overwriting that, {who} {deed}"),
                 Some(Step::Read) | None => format!("{who} {deed}"),
             }
         });

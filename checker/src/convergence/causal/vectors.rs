@@ -36,8 +36,8 @@ impl Vectors {
         let needed = (sessions as u64 + count as u64) * sessions as u64 * 4;
         if needed > bytes {
             return Err(format!(
-                "nothing was judged: the vector clocks of {sessions} sessions need {needed} bytes, and the budget \
-                 is {bytes}"
+                "nothing was checked: the vector clocks of {sessions} sessions need {needed} bytes, and \
+                 the budget is {bytes}"
             ));
         }
         let carried = vec![0; count * sessions];

@@ -54,8 +54,8 @@ impl Audit {
             let context = end.answers.iter().map(index).collect();
             self.findings.anomaly(anomaly::LOST_ELEMENT, key, ops, context, || {
                 format!(
-                    "Element {value} of {} was added and acknowledged, nobody tried to remove it, and in the end no \
-                     replica holds it.",
+                    "Element {value} of {} was added, acknowledged and never removed, but no replica \
+                     holds it at the end of the run.",
                     named(key)
                 )
             });

@@ -12,8 +12,8 @@ impl Object<'_> {
     pub(super) fn told_lost(&self, element: &Element<'_>) -> String {
         let by = |number, did: &str| format!("{} {did}", self.reader(number));
         let (seen, found) = match element.last_present {
-            Some(last) => (by(last, "read it last"), "did not find it any more"),
-            None => ("nobody ever read it".to_owned(), "did not find it"),
+            Some(last) => (by(last, "read it last"), "no longer found it"),
+            None => ("it was never read".to_owned(), "did not find it"),
         };
         let missed = element.last_absent.map_or_else(|| "it is lost".to_owned(), |last| by(last, found));
         capitalised(&format!("{}; {seen}, and {missed}.", self.added(element)))
@@ -23,7 +23,8 @@ impl Object<'_> {
     pub(super) fn told_stale(&self, element: &Element<'_>, latency_ms: u64) -> String {
         let reader = element.last_absent.map_or_else(|| "someone".to_owned(), |last| self.reader(last));
         capitalised(&format!(
-            "{}; {reader} asked {latency_ms} ms after it was known to be there, and did not find it.",
+            "{}; {reader} started a read {latency_ms} ms after it was known to be present, and did not \
+             find it.",
             self.added(element)
         ))
     }
@@ -31,9 +32,9 @@ impl Object<'_> {
     /// An element that was not to be expected.
     pub(super) fn unexpected(&self, read: &Operation<'_>, value: &Value, is_tracked: bool) -> String {
         let why = if is_tracked {
-            "before anybody had tried to add it in a way that could succeed"
+            "before any add of it that could have succeeded was invoked"
         } else {
-            "and nobody ever tried to add it"
+            "but it was never added"
         };
         let (element, key) = (shown(Some(value)), named(self.key));
         capitalised(&format!(

@@ -26,19 +26,19 @@ impl Narrator<'_, '_> {
         let told = |at: usize| self.told(at);
         let sentence = match *shape {
             Shape::RefusedItsOwn { refused } => {
-                format!("{}, which is what it asked for.", told(refused))
+                format!("{}, which satisfies the condition.", told(refused))
             }
             Shape::AcceptedAnother { accepted } => {
-                format!("{}, although what it replaced did not satisfy its condition.", told(accepted))
+                format!("{}, although the value it replaced did not satisfy its condition.", told(accepted))
             }
             Shape::MetItself { writer } => format!(
-                "{}, although nobody else ever wrote {}: it took effect twice, or its answer shows the new item instead \
-                 of the old one.",
+                "{}, although no other operation wrote {}: it was applied twice, or its response contains \
+                 the new item instead of the old one.",
                 told(writer),
                 self.written(writer)
             ),
             Shape::Unwritten(unwritten) if denied == Facet::Conditions => {
-                format!("{} So the condition cannot have held.", self.unwritten(unwritten))
+                format!("{} So the condition cannot have been true.", self.unwritten(unwritten))
             }
             Shape::Unwritten(unwritten) => self.unwritten(unwritten),
             Shape::RefusedOpaquely { refused } => self.refused_opaquely(refused, members),
@@ -58,7 +58,7 @@ impl Narrator<'_, '_> {
                 format!("{}{}.", self.back(back), self.for_good(back, again))
             }
             Shape::Twice { back, before, again } => format!(
-                "{}{}; {} had been seen before ({}), and its write was never answered, or sent again.",
+                "{}{}; {} had been seen before ({}), and its write was indeterminate or retried.",
                 self.back(back),
                 self.for_good(back, again),
                 self.value(back.old),
@@ -67,7 +67,7 @@ impl Narrator<'_, '_> {
             Shape::Lost { back, again } => format!("{}{}.", self.back(back), self.for_good(back, again)),
             Shape::Other => {
                 let all: Vec<String> = members.iter().map(|&at| told(at)).collect();
-                format!("No order explains all of this: {}.", listed(&all))
+                format!("These operations cannot be linearized: {}.", listed(&all))
             }
         };
         capitalised(&sentence)
@@ -80,7 +80,7 @@ impl Narrator<'_, '_> {
         let why = match past {
             Past::Replaced if self.object.entries[newer].action.saw() == Some(old) => String::new(),
             Past::Replaced => {
-                format!(", and {} had been written in place of {}", self.value(new), self.value(old))
+                format!(", and {} had overwritten {}", self.value(new), self.value(old))
             }
             Past::Shown { shown, then } if then == newer => {
                 format!(", and still earlier {}", self.told(shown))
@@ -95,23 +95,22 @@ impl Narrator<'_, '_> {
                 )
             }
             Past::Written { last } if old == ABSENT => {
-                format!(", and the last delete had ended before that: {}", self.told(last))
+                format!(", and the last delete had completed before that: {}", self.told(last))
             }
             Past::Written { last } => {
                 format!(
-                    ", and the last write of {} had ended before that: {}",
+                    ", and the last write of {} had completed before that: {}",
                     self.value(old),
                     self.told(last)
                 )
             }
-            Past::Initial => ", and nobody had tried to delete it".to_owned(),
+            Past::Initial => ", and no delete had been invoked".to_owned(),
             Past::NoWay if old == ABSENT => {
-                ", and no delete that was under way after that can have taken effect".to_owned()
+                ", and no later or concurrent delete can have been applied".to_owned()
             }
-            Past::NoWay => format!(
-                ", and no write that was under way after that can have brought {} back",
-                self.value(old)
-            ),
+            Past::NoWay => {
+                format!(", and no later or concurrent write can have restored {}", self.value(old))
+            }
         };
         format!("{stale}, although before that {newest}{why}")
     }
@@ -120,13 +119,13 @@ impl Narrator<'_, '_> {
     pub(in crate::linearizability) fn deny(&self, denied: Denied, members: &[usize]) -> String {
         let all: Vec<String> = members.iter().map(|&at| self.told(at)).collect();
         let what = match denied.facet {
-            Facet::Reads => "had read something else",
-            Facet::Conditions => "had met another condition",
-            Facet::Images => "had found something else before it",
-            Facet::Acknowledgements => "had not been answered",
+            Facet::Reads => "had read a different value",
+            Facet::Conditions => "had evaluated its condition differently",
+            Facet::Images => "had returned a different old image",
+            Facet::Acknowledgements => "had been indeterminate",
         };
         let whose = self.operation(&self.object.ops[denied.op]);
-        format!("No order explains all of this: {}. All would be right if {whose} {what}.", listed(&all))
+        format!("These operations cannot be linearized: {}. They could be if {whose} {what}.", listed(&all))
     }
 
     /// Whether an image is old, or one of these writes was lost, as far as anybody saw.
@@ -137,9 +136,9 @@ impl Narrator<'_, '_> {
             entries[writer].action.wrote().is_none_or(shows)
         };
         if writers.iter().all(is_seen) {
-            "What was written was seen, so no write was lost: the image is old.".to_owned()
+            "The written values were observed, so no write was lost: the old image is stale.".to_owned()
         } else {
-            "Either the image is old, or a write was lost whose value nobody saw.".to_owned()
+            "Either the old image is stale, or a write was lost before it was observed.".to_owned()
         }
     }
 
@@ -147,8 +146,8 @@ impl Narrator<'_, '_> {
     fn for_good(&self, back: Return, again: Option<usize>) -> String {
         let again = again.map_or_else(String::new, |again| format!("; so did {}", self.briefly(again)));
         let gone = match back.new {
-            ABSENT => "the item was still gone".to_owned(),
-            new => format!("{} was still there", self.value(new)),
+            ABSENT => "the item was still deleted".to_owned(),
+            new => format!("{} was still present", self.value(new)),
         };
         format!("{again}; nothing shows that {gone} after that")
     }
@@ -170,16 +169,16 @@ impl Narrator<'_, '_> {
                 match self.object.failed.iter().find(|late| late.action.wrote() == Some(root)) {
                     Some(late) => {
                         let late = failed(late.op);
-                        format!("nobody had tried to write: {late} did only after that, and certainly failed")
+                        format!("had not been written: {late} tried only later, and definitely failed")
                     }
-                    None => "nobody ever wrote there".to_owned(),
+                    None => "was never written to this key".to_owned(),
                 }
             }
             Origin::Aborted { failed: tried } => {
-                format!("nobody had written by then: {} tried to, and certainly failed", failed(tried))
+                format!("had not been written by then: {} tried, and definitely failed", failed(tried))
             }
             Origin::Future { writer } => {
-                format!("nobody had tried to write by then: {} was the first", self.briefly(writer))
+                format!("had not been written by then: its first write was by {}", self.briefly(writer))
             }
         };
         format!("{seen}{over}{it} {why}.")
@@ -201,10 +200,11 @@ impl Narrator<'_, '_> {
                 let what = if *value == ABSENT {
                     "the item was absent".to_owned()
                 } else {
-                    format!("{} was there", self.value(*value))
+                    format!("{} was present", self.value(*value))
                 };
                 format!(
-                    "{} operations replaced {}, but {what} only {} times by then ({}), so two of them replaced the same: {}.",
+                    "{} operations replaced {}, but {what} only {} times by then ({}), so two of them \
+                     replaced the same state: {}.",
                     heirs.len(),
                     self.value(*value),
                     spells.len(),
@@ -219,7 +219,7 @@ impl Narrator<'_, '_> {
     fn spell(&self, value: Symbol, spell: Spell) -> String {
         match spell {
             _ if value != ABSENT => self.value(value),
-            None => "the absence of the beginning".to_owned(),
+            None => "the initial absence".to_owned(),
             Some(delete) => format!("the absence that the delete by {} left", self.briefly(delete)),
         }
     }
@@ -229,9 +229,12 @@ impl Narrator<'_, '_> {
             members.iter().filter(|&&at| at != refused).map(|&at| self.told(at)).collect();
         let told = self.told(refused);
         if others.is_empty() {
-            return format!("{told}, although nothing else can have been in force at that time.");
+            return format!("{told}, although the item cannot have had any other value at that time.");
         }
-        format!("{told}, although the rest leaves no moment for that: {}.", listed(&others))
+        format!(
+            "{told}, although these operations show that the condition was true throughout: {}.",
+            listed(&others)
+        )
     }
 
     /// Who called it and when.
@@ -264,11 +267,11 @@ impl Narrator<'_, '_> {
                 format!("{} on the condition that {}{over}", self.wrote(at, new), self.holds(old))
             }
             Action::Refused { old, met: Some(met), .. } => {
-                format!("was refused the condition that {}, since it met {},", self.holds(old), name(met))
+                format!("failed the condition that {}, observing {},", self.holds(old), name(met))
             }
-            Action::Met(value) => format!("met {}", name(value)),
+            Action::Met(value) => format!("observed {}", name(value)),
             Action::Refused { old, met: None, .. } => {
-                format!("was refused the condition that {}", self.holds(old))
+                format!("failed the condition that {}", self.holds(old))
             }
         }
     }
@@ -285,7 +288,7 @@ impl Narrator<'_, '_> {
 
     fn holds(&self, value: Symbol) -> String {
         if value == ABSENT {
-            "there was nothing".to_owned()
+            "the item was absent".to_owned()
         } else {
             format!("the value was {}", self.value(value))
         }

@@ -21,7 +21,7 @@ use crate::history::{Event, Moment, Operation, Outcome};
 use crate::model::counter::{Counter, CounterOp};
 use crate::provenance::sums::Sums;
 
-const WHOLE: &str = "a whole number";
+const WHOLE: &str = "an integer";
 
 impl Vocabulary for Counter {
     fn name(&self) -> &'static str {

@@ -43,7 +43,7 @@ impl Vocabulary for MultiRegister {
                 let answered = steps(result).ok_or_else(|| self.shape(operation, STEPS, result))?;
                 let same = |(one, other): (&Step<'_>, &Step<'_>)| one.0 == other.0 && one.1 == other.1;
                 if answered.len() != asked.len() || !asked.iter().zip(&answered).all(same) {
-                    return Err(self.shape(operation, "an answer to the steps that were invoked", result));
+                    return Err(self.shape(operation, "a result that matches the invoked steps", result));
                 }
                 Some(answered)
             }

@@ -66,7 +66,7 @@ impl Vocabulary for UnorderedQueue {
                 Some(drained(all.iter().map(|element| names.part(element)).collect()))
             }
             ("drain", Outcome::Ok, Some(other)) => {
-                return Err(self.shape(operation, "a list of the elements that it took", other));
+                return Err(self.shape(operation, "a list of the dequeued elements", other));
             }
             (f @ ("dequeue" | "drain"), Outcome::Info, _) => {
                 Some(Said::change_in_time(UnorderedQueueOp::TakeAny { several: f == "drain" }))

@@ -53,7 +53,7 @@ impl Condition {
     pub(super) fn check(&self, place: &Place, has_log: bool) -> anyhow::Result<()> {
         match self {
             Self::Log(_) if !has_log => {
-                Err(anyhow!("growler has the logs of nodes alone that it starts itself, with `run`"))
+                Err(anyhow!("a log probe needs a node that growler starts with `run`"))
             }
             Self::Command(command) => place.fill(command).map(drop),
             Self::Page(page) => page.answers(place, "").and(place.fill(&page.url)).map(drop),
@@ -106,7 +106,8 @@ impl TryFrom<Table> for Condition {
                 Ok(Self::Page(Page { url, says: Says::Json(at, is) }))
             }
             _ => Err(anyhow!(
-                "what is asked about is a command, {{ log = TEXT }}, {{ url = …, line = [TEXT, …] }}, or {{ url = …, json = \"/a/b\", is = TEXT }}"
+                "a probe is a command, {{ log = TEXT }}, {{ url = …, line = [TEXT, …] }}, or {{ url = …, \
+                 json = \"/a/b\", is = TEXT }}"
             )),
         }
     }

@@ -43,7 +43,7 @@ impl Journal {
         file.read_to_string(&mut text).with_context(|| format!("cannot read {}", path.display()))?;
         let open = if text.trim().is_empty() { Ok(Open::new()) } else { serde_json::from_str(&text) };
         let open = open.with_context(|| {
-            format!("{} is damaged: look what it says, mend that, and remove it", path.display())
+            format!("{} is damaged: heal the faults that it lists, then delete it", path.display())
         })?;
         Ok(Self { path, file: Mutex::new((file, open)) })
     }

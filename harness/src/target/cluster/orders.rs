@@ -80,14 +80,14 @@ impl Shell {
         let mut child = shell.spawn().map_err(|e| format!("`{command}` cannot be run: {e}"))?;
         let mut group = Group(child.id().map(|id| Pid::from_raw(id.cast_signed())));
         let Ok(ended) = tokio::time::timeout(self.deadline, child.wait()).await else {
-            return Err(format!("`{command}` had not ended after {:?}, and was stopped", self.deadline));
+            return Err(format!("`{command}` timed out after {:?} and was stopped", self.deadline));
         };
         let status = ended.map_err(|e| format!("`{command}`: {e}"))?;
         // What it left in the background may be the node itself.
         group.0 = None;
         let mut bytes = Vec::new();
         let read = said.rewind().and_then(|()| said.take(LONGEST).read_to_end(&mut bytes));
-        read.map_err(|e| format!("what `{command}` said cannot be read: {e}"))?;
+        read.map_err(|e| format!("cannot read the output of `{command}`: {e}"))?;
         let said = String::from_utf8_lossy(&bytes).trim().to_owned();
         if status.success() {
             return Ok(said);
@@ -141,16 +141,17 @@ impl Orders {
         let Some(journal) = &self.journal else { return Ok(Vec::new()) };
         let mut mended = Vec::new();
         for (what, command) in journal.broken() {
-            tracing::warn!("a run before was killed after `{what}`: mending that with `{command}`");
+            tracing::warn!("an earlier run was killed after `{what}`: healing with `{command}`");
             let wrong = |e| {
                 let path = journal.path().display();
                 anyhow::anyhow!(
-                    "an earlier run did `{what}`, and that cannot be undone: {e}; once you have seen to it, remove {path}"
+                    "an earlier run did `{what}`, and that cannot be undone: {e}; once you have fixed it, \
+                     remove {path}"
                 )
             };
             self.shell.run(&command).await.map_err(wrong)?;
             journal.is_mended(&what)?;
-            mended.push(format!("mended `{what}` with `{command}`"));
+            mended.push(format!("healed `{what}` with `{command}`"));
         }
         Ok(mended)
     }
@@ -178,7 +179,7 @@ impl Orders {
                 let from = self.logged.lock().get(&place.node).copied().unwrap_or(0);
                 match since(&place.log, from).map_err(|e| format!("{what}: {}: {e}", place.log))? {
                     said if said.contains(text) => Ok(text.clone()),
-                    _ => Err(format!("{what}: its log does not say `{text}`")),
+                    _ => Err(format!("{what}: its log does not contain `{text}`")),
                 }
             }
         }
@@ -195,7 +196,7 @@ impl Orders {
         }
         match page.answers(place, &String::from_utf8_lossy(&text)) {
             Ok(true) => Ok(url),
-            Ok(false) => Err(format!("{url} does not say so")),
+            Ok(false) => Err(format!("the response from {url} does not match")),
             Err(e) => Err(format!("{url}: {e:#}")),
         }
     }
@@ -245,24 +246,24 @@ impl Orders {
     ) -> Result<(), ClusterError> {
         let node = place.node.as_str();
         let wrong = |why: &str| error(action, node, why);
-        let commands = self.commands(node).ok_or_else(|| wrong("it is not growler's to touch"))?;
+        let commands = self.commands(node).ok_or_else(|| wrong("growler does not manage this node"))?;
         let (order, undo) = match action {
             "kill" => (Some(&commands.kill), Some(&commands.start)),
             "pause" => (commands.pause.as_ref(), commands.resume.as_ref()),
             "resume" => (commands.resume.as_ref(), None),
             _ => (Some(self.start_of(place, commands)), None),
         };
-        let order = order.ok_or_else(|| wrong("the cluster's file has no command for it"))?;
+        let order = order.ok_or_else(|| wrong("the cluster file has no command for it"))?;
         if wanted == ProcessState::Running {
             return self.bring_back(place, action, order).await;
         }
         if !self.may_go(node) {
             let most = self.file.max_unavailable;
-            return Err(wrong(&format!("max-unavailable = {most}, and so many nodes are away already")));
+            return Err(wrong(&format!("max-unavailable = {most}, and that many nodes are already down")));
         }
         let undo = undo.map(|undo| place.fill(undo)).transpose().map_err(|e| wrong(&format!("{e:#}")))?;
         let noted = undo.map(|undo| self.breaks(&format!("{action} {node}"), &undo)).transpose();
-        noted.map_err(|e| wrong(&format!("it cannot be noted, and so is not done: {e}")))?;
+        noted.map_err(|e| wrong(&format!("skipped because the fault journal cannot be written: {e}")))?;
         // Whatever the command did, and whoever saw it: the heal has to undo it.
         self.states.lock().insert(node.to_owned(), wanted);
         self.carry_out(place, action, order, wanted).await
@@ -279,7 +280,7 @@ impl Orders {
         let wrong = |why: &str| error(action, &place.node, why);
         self.run(action, place, order).await.map_err(|why| wrong(&why))?;
         let order = place.fill(order).unwrap_or_default();
-        self.sees(place, wanted).await.map_err(|how| wrong(&format!("`{order}` succeeded, and {how}")))
+        self.sees(place, wanted).await.map_err(|how| wrong(&format!("`{order}` succeeded, but {how}")))
     }
 
     /// Starts or resumes a node. One that runs is not started; but of a stopped one many a status says that it runs.
@@ -295,7 +296,7 @@ impl Orders {
         } else if action == "resume"
             && let Err(why) = self.run(action, place, order).await
         {
-            tracing::info!("{node} runs, and was not stopped: {why}");
+            tracing::info!("{node} is still running: {why}");
         }
         self.states.lock().insert(node.to_owned(), ProcessState::Running);
         self.away.lock().remove(node);
@@ -364,7 +365,7 @@ impl Orders {
     ) -> Result<(), ClusterError> {
         let wrong = |why: &str| error(what, name, why);
         let (Some(fault), Some(place)) = (self.file.faults.get(name), places.values().next()) else {
-            return Err(wrong("the cluster's file has no such fault"));
+            return Err(wrong("the cluster file has no such fault"));
         };
         let noted = format!("fault {name}");
         if what == "begin" {
@@ -385,7 +386,7 @@ impl Orders {
             troubles.extend(self.run("kill", place, &commands.kill).await.err());
             match self.sees(place, ProcessState::Dead).await {
                 Ok(()) => troubles.extend(self.has_nothing_broken(&node).err().map(|e| e.to_string())),
-                Err(how) => troubles.push(format!("`{}` succeeded, and {how}", commands.kill)),
+                Err(how) => troubles.push(format!("`{}` succeeded, but {how}", commands.kill)),
             }
         }
         troubles

@@ -92,7 +92,7 @@ impl OwnCluster {
         let (outcome, why, evidence) =
             fault.map_or((None, None, Value::Null), |fault| (fault.outcome, fault.reason, fault.evidence));
         let works = outcome == Some(Outcome::Installed) && wrong.is_none();
-        let reason = wrong.or(why).unwrap_or_else(|| format!("it showed: {evidence}"));
+        let reason = wrong.or(why).unwrap_or_else(|| format!("evidence: {evidence}"));
         Trial { fault: name, works, reason }
     }
 

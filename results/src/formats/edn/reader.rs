@@ -86,10 +86,7 @@ impl<R: Read> Reader<R> {
                     self.bump()?;
                 }
                 _ if self.around_closed => {
-                    return Err(Flaw::new(
-                        self.at,
-                        "something follows the end of the collection of operations",
-                    ));
+                    return Err(Flaw::new(self.at, "unexpected data after the collection of operations"));
                 }
                 (b'#', None) => {
                     if let Some(form) = self.tagged_at_the_top()? {
@@ -153,11 +150,11 @@ impl<R: Read> Reader<R> {
         if self.forms > FORMS_MAX {
             return Err(Flaw::new(
                 self.form_began,
-                format!("there are more than {FORMS_MAX} forms in this one, which no operation has"),
+                format!("this form contains more than {FORMS_MAX} forms, too many for an operation"),
             ));
         }
         let Some(byte) = self.peek()? else {
-            return Err(self.cut(at, "a form should follow, but the file ends"));
+            return Err(self.cut(at, "expected a form, but the file ends"));
         };
         let node = match byte {
             b'[' => Node::Vector(self.items(depth)?),
@@ -168,11 +165,11 @@ impl<R: Read> Reader<R> {
             b'#' => self.dispatch(depth)?,
             b']' | b')' | b'}' => {
                 let found = char::from(byte);
-                return Err(Flaw::new(at, format!("`{found}` closes nothing that is open here")));
+                return Err(Flaw::new(at, format!("unmatched `{found}`")));
             }
             b'@' | b'^' | b'`' | b'~' | b'\'' => {
                 let found = char::from(byte);
-                return Err(Flaw::new(at, format!("`{found}` begins no form of EDN")));
+                return Err(Flaw::new(at, format!("`{found}` cannot start an EDN form")));
             }
             _ => self.atom()?,
         };
@@ -254,7 +251,10 @@ impl<R: Read> Reader<R> {
             let is_keyword = matches!(key.node, Node::Keyword(_));
             if is_keyword && entries.len() < 64 && entries.iter().any(|(other, _)| other.node == key.node) {
                 let name = key.node.describe();
-                return Err(Flaw::new(key.at, format!("{name} comes twice in the map of line {}", at.line)));
+                return Err(Flaw::new(
+                    key.at,
+                    format!("{name} appears twice in the map of line {}", at.line),
+                ));
             }
             entries.push((key, value));
         }
@@ -333,7 +333,7 @@ impl<R: Read> Reader<R> {
                     return if is_event { Ok(()) } else { Err(Flaw::new(self.form_began, TOO_LONG)) };
                 }
                 Err(e) if e.kind() == ErrorKind::Interrupted => {}
-                Err(e) => return Err(Flaw::new(self.at, format!("cannot read on: {e}"))),
+                Err(e) => return Err(Flaw::new(self.at, format!("read error: {e}"))),
             }
         }
     }

@@ -33,9 +33,9 @@ impl<R: Read> Reader<R> {
         }
         if bytes.is_empty() {
             let found = self.peek()?.map_or("the end".to_owned(), |byte| format!("{:?}", char::from(byte)));
-            return Err(self.cut_or(at, format!("a form should be here, not {found}")));
+            return Err(self.cut_or(at, format!("expected a form, not {found}")));
         }
-        String::from_utf8(bytes).map_err(|_| self.cut_or(at, "this is no text in UTF-8"))
+        String::from_utf8(bytes).map_err(|_| self.cut_or(at, "invalid UTF-8"))
     }
 
     /// A text in quotes.
@@ -44,11 +44,11 @@ impl<R: Read> Reader<R> {
         self.bump()?;
         let mut bytes = Vec::new();
         loop {
-            let Some(byte) = self.peek()? else { return Err(self.cut(at, "this text is never closed")) };
+            let Some(byte) = self.peek()? else { return Err(self.cut(at, "this string is never closed")) };
             match byte {
                 b'"' => {
                     self.bump()?;
-                    return String::from_utf8(bytes).map_err(|_| Flaw::new(at, "this text is not UTF-8"));
+                    return String::from_utf8(bytes).map_err(|_| Flaw::new(at, "this string is not UTF-8"));
                 }
                 b'\\' => {
                     let letter = self.escape()?;
@@ -66,7 +66,7 @@ impl<R: Read> Reader<R> {
     fn escape(&mut self) -> Result<char, Flaw> {
         let at = self.position();
         self.bump()?;
-        let Some(byte) = self.peek()? else { return Err(self.cut(at, "this text is never closed")) };
+        let Some(byte) = self.peek()? else { return Err(self.cut(at, "this string is never closed")) };
         let letter = match byte {
             b't' => '\t',
             b'n' => '\n',
@@ -101,7 +101,7 @@ impl<R: Read> Reader<R> {
                 }
             }
         }
-        Err(self.cut_or(at, "`\\u` gives half of a letter: the other half should follow"))
+        Err(self.cut_or(at, "`\\u` gives an unpaired surrogate"))
     }
 
     /// The `u`, and four hexadecimal digits.
@@ -139,7 +139,7 @@ impl<R: Read> Reader<R> {
             self.bump()?;
         }
         let Ok(first) = String::from_utf8(first) else {
-            return Err(self.cut_or(at, "this is no text in UTF-8"));
+            return Err(self.cut_or(at, "invalid UTF-8"));
         };
         if first.is_empty() || first.starts_with(|c: char| c.is_ascii_whitespace()) {
             return Err(self.cut_or(at, "a character should follow the backslash"));
@@ -166,7 +166,7 @@ impl<R: Read> Reader<R> {
                 unicode.or_else(|| name.strip_prefix('o').and_then(|digits| code(digits, 8)))
             }
         };
-        named.ok_or_else(|| self.cut_or(at, format!("`\\{name}` is no character")))
+        named.ok_or_else(|| self.cut_or(at, format!("`\\{name}` is not a character")))
     }
 }
 
@@ -178,7 +178,7 @@ fn ends_word(byte: u8) -> bool {
 }
 
 fn bad_escape(at: Position) -> Flaw {
-    Flaw::new(at, "this backslash begins no escape of EDN; write `\\\\` for a backslash")
+    Flaw::new(at, "invalid EDN escape; write `\\\\` for a backslash")
 }
 
 /// What a word is.
@@ -199,15 +199,15 @@ fn parse(word: &str) -> Result<Node, String> {
         return if sound {
             Ok(Node::Keyword(name.to_owned()))
         } else {
-            Err(format!("`{word}` is no keyword"))
+            Err(format!("`{word}` is not a keyword"))
         };
     }
     let digits = word.strip_prefix(['+', '-']).unwrap_or(word);
     if digits.starts_with(|c: char| c.is_ascii_digit()) {
-        return number(word, digits).ok_or_else(|| format!("`{word}` is no number"));
+        return number(word, digits).ok_or_else(|| format!("`{word}` is not a number"));
     }
     if word.starts_with('\'') || word.starts_with('%') && word.len() > 1 {
-        return Err(format!("`{word}` is no form of EDN"));
+        return Err(format!("`{word}` is not an EDN form"));
     }
     Ok(Node::Symbol(word.to_owned()))
 }

@@ -27,17 +27,17 @@ pub(super) fn convergence(stats: &Stats<'_>) -> Block {
         let agreed = judged.saturating_sub(diverged + undecided);
         let rest = [(diverged, "diverged"), (undecided, "undecided")];
         let unread = stats.number("keys_unread").unwrap_or(0);
-        let rest = rest.into_iter().chain([(unread, "not read in the end")]);
+        let rest = rest.into_iter().chain([(unread, "no final read")]);
         let rest: Vec<String> =
             rest.filter(|(n, _)| *n > 0).map(|(n, what)| format!("{} {what}", count(n))).collect();
         let note = if rest.is_empty() { "on every key that was written".to_owned() } else { rest.join(", ") };
         let value = format!("{} of {}", count(agreed), count(judged));
-        figures.push(Figure { name: "keys agreed", value, note, bad: diverged > 0 });
+        figures.push(Figure { name: "keys converged", value, note, bad: diverged > 0 });
     }
     figures.extend(stats.object("converged_ms").and_then(|times| time_to_converge(&times)));
     figures.extend(stats.get("replica_coverage").and_then(Value::as_str).map(coverage));
     if lost > 0 {
-        let note = "acknowledged, gone, and nothing had replaced them".to_owned();
+        let note = "acknowledged, missing and not superseded".to_owned();
         figures.push(Figure { name: "writes lost", value: count(lost), note, bad: true });
     }
     Block { title: "Replicas", figures, ..Block::default() }
@@ -50,7 +50,7 @@ fn time_to_converge(times: &Stats<'_>) -> Option<Figure> {
         name: "to converge, at most",
         value: milliseconds(longest),
         note: format!(
-            "the keys that agreed{}, since the last write and the last heal",
+            "the keys that converged{}, measured from the last write and the last heal",
             half.unwrap_or_default()
         ),
         bad: false,
@@ -59,8 +59,11 @@ fn time_to_converge(times: &Stats<'_>) -> Option<Figure> {
 
 fn coverage(coverage: &str) -> Figure {
     let (value, note) = match coverage {
-        "all" => ("all read", "each replica was asked by itself, for every key judged"),
-        _ => ("not known", "ordinary reads stood in for replicas: one that none of them reached may differ"),
+        "all" => ("all read", "each replica was read directly, for every key checked"),
+        _ => (
+            "not known",
+            "only ordinary reads were available: a replica that none of them reached may differ",
+        ),
     };
     Figure { name: "replicas", value: value.to_owned(), note: note.to_owned(), bad: false }
 }
@@ -69,12 +72,12 @@ fn coverage(coverage: &str) -> Figure {
 pub(super) fn sets(stats: &Stats<'_>) -> Block {
     let lost = stats.number("lost").unwrap_or(0);
     let figures = [
-        stats.figure("stable", "stable", "in every last read"),
+        stats.figure("stable", "stable", "in every final read"),
         stats
-            .figure("lost", "lost", "known, and not in the last reads")
+            .figure("lost", "lost", "known to be present, but missing from the final reads")
             .map(|f| Figure { bad: lost > 0, ..f }),
-        stats.figure("never_read", "never read", "nobody read them, or not late enough to tell"),
-        stats.figure("stale", "stale", "stable in the end, but missing from a read after they were known"),
+        stats.figure("never_read", "never read", "not read, or not late enough to decide"),
+        stats.figure("stale", "stale", "eventually stable, but missing from a read after they were known"),
     ];
     let mut notes: Vec<String> = Vec::new();
     if let Some(attempts) = stats.number("attempts") {
@@ -82,12 +85,13 @@ pub(super) fn sets(stats: &Stats<'_>) -> Block {
     }
     if let Some(held) = stats.number("held_by_a_replica").filter(|&held| held > 0) {
         notes.push(format!(
-            "{} were missing from the last read, but a replica holds them: not lost, and not everywhere either.",
+            "{} were missing from the last read, but a replica holds them: not lost, but not fully \
+             replicated.",
             count(held)
         ));
     }
     if let Some(removed) = stats.number("removed").filter(|&removed| removed > 0) {
-        notes.push(format!("{} were removed, and may come and go.", count(removed)));
+        notes.push(format!("{} were removed, and may be present or absent.", count(removed)));
     }
     let latencies = [("stable_latency_ms", "until stable"), ("lost_latency_ms", "until lost")];
     let rows = latencies.iter().filter_map(|(field, name)| latency(name, &stats.object(field)?));
@@ -139,12 +143,12 @@ pub(super) fn deletes(stats: &Stats<'_>) -> Block {
     }
     let fields = [
         ("deletes", "deletes acknowledged", false),
-        ("resurrected", "items that came back although the delete had replaced them", true),
-        ("stale_reads", "reads after a delete that did not know of it yet", false),
-        ("reinserted", "reads of what had been written again since", false),
+        ("resurrected", "items that reappeared after a delete had superseded them", true),
+        ("stale_reads", "stale reads that had not seen the delete yet", false),
+        ("reinserted", "reads of an item rewritten after the delete", false),
         ("concurrent", "reads of a write that was concurrent with the delete", false),
         ("lww_losses", "of these, of a write that won by its timestamp", false),
-        ("indeterminate", "reads of a write that was never answered", false),
+        ("indeterminate", "reads of an indeterminate write", false),
     ];
     Block { title: "Deletes", tables: counted(stats, &fields), ..Block::default() }
 }
@@ -155,14 +159,14 @@ pub(super) fn siblings(stats: &Stats<'_>) -> Block {
         return Block { title: "Siblings", ..Block::default() };
     }
     let fields = [
-        ("answers", "answers that tell their versions", false),
-        ("with_siblings", "with several versions beside each other", false),
-        ("most_siblings", "the most versions in one answer", false),
-        ("ended_with_siblings", "keys that still had several in the end", false),
+        ("answers", "responses with versions", false),
+        ("with_siblings", "with siblings", false),
+        ("most_siblings", "most versions in one response", false),
+        ("ended_with_siblings", "keys with siblings at the end", false),
         ("returned", "removed elements that a sibling brought back", false),
-        ("sibling-lost", "versions dropped although nothing had replaced them", true),
-        ("false-conflict", "versions shown beside one that had replaced them", true),
-        ("unresolved-siblings", "siblings in the end that had been reconciled", true),
+        ("sibling-lost", "versions dropped without being superseded", true),
+        ("false-conflict", "superseded versions returned as siblings", true),
+        ("unresolved-siblings", "reconciled siblings remaining at the end", true),
     ];
     Block { title: "Siblings", tables: counted(stats, &fields), ..Block::default() }
 }
@@ -178,26 +182,26 @@ pub(super) fn last_writer_wins(stats: &Stats<'_>) -> Block {
     };
     let figures = [
         stats.number("lww_losses").map(|lost| Figure {
-            name: "lost by the rule",
+            name: "lost by design",
             value: count(lost),
             note: format!("{}: a concurrent write had the greater timestamp", part(lost)),
             bad: false,
         }),
         Some(Figure {
-            name: "lost against the rule",
+            name: "lost incorrectly",
             value: count(against),
             note: "a lower timestamp was kept".to_owned(),
             bad: against > 0,
         }),
         stats.figure(
             "lww_losses_by_skew",
-            "of those by the rule, by wrong clocks",
-            "begun after what they lost to had ended",
+            "lost by design, due to clock skew",
+            "invoked after the winning write had completed",
         ),
         stats.figure(
             "lww_losses_conditional",
-            "of those by the rule, conditional",
-            "their condition had held where it was looked at",
+            "lost by design, conditional",
+            "their condition was true on the coordinator",
         ),
     ];
     Block { title: "Last writer wins", figures: figures.into_iter().flatten().collect(), ..Block::default() }
@@ -207,13 +211,13 @@ pub(super) fn last_writer_wins(stats: &Stats<'_>) -> Block {
 pub(super) fn sessions(stats: &Stats<'_>) -> Block {
     let rows = GUARANTEES.iter().filter_map(|(field, name)| rate_row(name, &stats.object(field)?));
     let table = Table {
-        caption: "Operations that had something of their own session to include, and whether they did",
+        caption: "Operations that had to reflect earlier ones of their session, and whether they did",
         head: vec![
             "guarantee",
             "judged",
             "held",
             "violated",
-            "share violated",
+            "violation rate",
             "violated, by kind of operation",
         ],
         rows: rows.collect(),
@@ -245,15 +249,12 @@ pub(super) fn causal(stats: &Stats<'_>) -> Block {
         Some(row)
     };
     let table = Table {
-        caption: "Operations that had causes to include, and whether they did",
-        head: vec!["operation", "judged", "held", "violated", "share violated"],
+        caption: "Operations that had to reflect causally preceding writes, and whether they did",
+        head: vec!["operation", "judged", "held", "violated", "violation rate"],
         rows: stats.members("by").filter_map(row).collect(),
         folded: false,
     };
-    let fields = [
-        ("circles", "circles of causes and effects", true),
-        ("baseless_reads", "reads of what nobody had written", true),
-    ];
+    let fields = [("circles", "causal cycles", true), ("baseless_reads", "reads of unwritten values", true)];
     let tables = some(table).into_iter().chain(counted(stats, &fields)).collect();
     Block { title: "Causality", tables, ..Block::default() }
 }
@@ -272,7 +273,7 @@ pub(super) fn availability(stats: &Stats<'_>) -> Block {
         Some(TableRow { name, cells, bad: false })
     };
     let table = Table {
-        caption: "Operations by the side of the partition that was asked; a failed condition is served",
+        caption: "Operations by the side of the partition that received them; a failed condition counts as served",
         head: vec!["side", "operations", "not served", "served"],
         rows: sides.iter().filter_map(row).collect(),
         folded: false,
@@ -281,7 +282,7 @@ pub(super) fn availability(stats: &Stats<'_>) -> Block {
     let note = judged.map(|judged| {
         let below = stats.found("unavailable");
         let sides = if judged == 1 { "side was" } else { "sides were" };
-        format!("{} {sides} held to a floor; {} stayed below it.", count(judged), count(below))
+        format!("{} {sides} checked against a minimum; {} fell below it.", count(judged), count(below))
     });
     Block {
         title: "Availability by side",

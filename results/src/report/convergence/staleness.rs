@@ -28,10 +28,9 @@ struct Ages<'a> {
 
 pub(super) fn block(stats: &Stats<'_>) -> Block {
     let kinds: Vec<(&str, Stats<'_>)> = stats.members("by").collect();
-    let head =
-        vec!["reads", "read", "stale", "share", "k p50", "k p99", "k most", "Δ p50", "Δ p99", "Δ longest"];
+    let head = vec!["reads", "read", "stale", "share", "k p50", "k p99", "k max", "Δ p50", "Δ p99", "Δ max"];
     let table = Table {
-        caption: "How far reads were behind: k in versions, Δ in time",
+        caption: "Read staleness: k in versions, Δ in time",
         head,
         rows: kinds.iter().filter_map(|(kind, stats)| row(kind, stats)).collect(),
         folded: false,
@@ -41,7 +40,7 @@ pub(super) fn block(stats: &Stats<'_>) -> Block {
     tables.extend(blocks::some(by_age(&ages)));
     let bound = stats.number("max_ns").map(|max| {
         let beyond = stats.number("too_stale").unwrap_or(0);
-        format!("Allowed is a Δ of {}; {} reads were further behind.", duration(max), count(beyond))
+        format!("The bound on Δ is {}; {} reads exceeded it.", duration(max), count(beyond))
     });
     Block {
         title: "Staleness",
@@ -177,7 +176,7 @@ mod tests {
             (block.tables.len(), block.tables[0].rows[0].cells.as_slice()),
             (1, row.map(String::from).as_slice())
         );
-        assert_eq!(block.notes, ["Allowed is a Δ of 500 ms; 2 reads were further behind."]);
+        assert_eq!(block.notes, ["The bound on Δ is 500 ms; 2 reads exceeded it."]);
         assert!(block.chart.is_none(), "no reads after a write, no curve");
     }
 

@@ -122,7 +122,7 @@
   // An operation in words.
   function tell(i) {
     const key = columns.keys[columns.key[i]], node = columns.nodes[columns.node[i]];
-    const took = columns.length[i] < 0 ? "never answered" : `after ${length(columns.length[i])}`;
+    const took = columns.length[i] < 0 ? "no response" : `after ${length(columns.length[i])}`;
     return `${seconds(start[i])}: ${columns.clients[columns.client[i]]}, ${columns.label[i]}` +
       `${key ? " on " + key : ""}${node ? " through " + node : ""}: ` +
       `${["ok", "fail", "info"][columns.outcome[i]]} ${took} (index ${index[i]})`;

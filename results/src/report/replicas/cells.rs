@@ -129,7 +129,7 @@ fn values(answers: &[Operation<'_>]) -> Vec<Cell> {
     let cells = marked(answers.iter().zip(&lists).map(cell).collect());
     let unanswered = |op: &Operation<'_>| {
         let why = op.completion.and_then(Event::error_name).map(|why| format!(": {}", clipped(why)));
-        Cell::of(format!("no answer{}", why.unwrap_or_default()))
+        Cell::of(format!("no response{}", why.unwrap_or_default()))
     };
     answers.iter().zip(cells).map(|(op, cell)| cell.unwrap_or_else(|| unanswered(op))).collect()
 }

@@ -162,7 +162,7 @@ fn an_expected_anomaly_must_show_and_nothing_else_may() {
     assert_eq!(shows(&["stale-read"], &["nonlinearizable"]).0, Verdict::Pass);
     assert_eq!(shows(&["stale-read", "dirty-read"], &["stale-read"]).0, Verdict::Violation);
     let absent = shows(&[], &["stale-read", "lost-write"]);
-    let reason = "expected stale-read or lost-write, and it did not show".to_owned();
+    let reason = "expected stale-read or lost-write, but it was not found".to_owned();
     assert_eq!(absent, (Verdict::Violation, vec![reason]));
 }
 
@@ -182,7 +182,7 @@ fn late_recovery_and_crashes_are_violations_and_can_be_expected() {
         run.crashed.push(crash);
     });
     let expected = [
-        "node-crashed: n3 died unasked at 4.000 s: signal 6",
+        "node-crashed: n3 crashed at 4.000 s: signal 6",
         "not-recovered: partition p1, asked through n2, acknowledged no write within 10.000 s after the heal \
          at 21.300 s",
     ];
@@ -200,8 +200,8 @@ fn keys_without_a_final_answer_are_told_vacuous_or_not_recovered() {
     };
     let sentence = |count| {
         format!(
-            "no final read of {count} of 100 keys that were written was answered (k7 among them): what \
-             became of these keys in the end is not judged"
+            "no final read of {count} of 100 keys that were written succeeded (including k7): the final \
+             state of these keys is unchecked"
         )
     };
     assert_eq!(verdict(&ending(5, true)), (Verdict::Pass, Vec::new()));
@@ -231,26 +231,23 @@ fn each_gap_makes_a_run_vacuous() {
         [("cas".to_owned(), refused)].into()
     };
     let gaps: [(Change<'_>, &str); 6] = [
-        (
-            &|c| c.min_ok = 901,
-            "only 900 operations were ok, and --min-ok asks for 901: too few to mean anything",
-        ),
+        (&|c| c.min_ok = 901, "only 900 operations were ok, and --min-ok requires 901"),
         (&|c| c.never_ok = vec!["cas".to_owned()], "no cas was ever ok"),
         (
             &|c| c.faults = [("kill".to_owned(), kill(0, 0, 0))].into(),
-            "the fault kill was asked for and never took effect",
+            "the fault kill was requested but never took effect",
         ),
         (
             &|c| c.faults = [("kill".to_owned(), kill(0, 0, 1))].into(),
-            "the run ended before the fault kill, which was asked for, could take effect",
+            "the run ended before the requested fault kill could take effect",
         ),
         (
             &|c| c.faults = [("kill".to_owned(), kill(1, 0, 0))].into(),
-            "no operation was invoked while the fault kill was in force",
+            "no operation was invoked while the fault kill was active",
         ),
         (
             &|c| c.refused = refused(5),
-            "5 of 400 `cas` operations (1.25 %) were refused, which is no outcome of theirs: ValidationException \
+            "5 of 400 `cas` operations (1.25 %) were rejected as invalid requests: ValidationException \
              (unsupported)",
         ),
     ];

@@ -37,7 +37,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::AckBeforeQuorum,
         name: "ack-before-quorum",
-        about: "a leader that does not hear its followers acknowledges writes that no other node has",
+        about: "an isolated leader acknowledges writes that it has not replicated",
         stores: &["leader"],
         expect: &["lost-write", "lost-update", "resurrected", "double-apply", "stale-read"],
         options: &["--workload", "register", "--faults", "partition", "--set", "partitions=1"],
@@ -46,7 +46,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::StaleLeaderRead,
         name: "stale-leader-read",
-        about: "a node that believes to be leader answers strong reads without asking a quorum",
+        about: "a deposed leader serves strong reads without consulting a quorum",
         stores: &["leader"],
         expect: &["stale-read"],
         options: &["--workload", "register", "--faults", "partition", "--set", "partitions=1"],
@@ -55,7 +55,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::NoFsync,
         name: "no-fsync",
-        about: "a write is acknowledged before the disk has it: a power loss takes it away",
+        about: "writes are acknowledged before they are synced; a power loss discards them",
         stores: &["leader", "quorum"],
         expect: &[
             "lost-write",
@@ -72,7 +72,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::NoReplay,
         name: "no-replay",
-        about: "a restarted node keeps its tables as of the last checkpoint and never replays the log after it",
+        about: "a restarted node does not replay the log after its last checkpoint",
         stores: &["leader"],
         expect: &["lost-write", "lost-update", "resurrected", "stale-read", "nonlinearizable"],
         options: &["--workload", "register", "--faults", "kill"],
@@ -81,7 +81,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::ConditionIgnored,
         name: "condition-ignored",
-        about: "now and then a conditional write takes place although its condition does not hold",
+        about: "a conditional write is sometimes applied despite a false condition",
         stores: &["leader"],
         expect: &["condition-held-though-it-failed", "phantom-value"],
         options: &["--workload", "cas-register", "--faults", "none"],
@@ -91,7 +91,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::SplitBrain,
         name: "split-brain",
-        about: "a leader that is cut off goes on answering reads and writes by itself",
+        about: "an isolated leader keeps serving reads and writes",
         stores: &["leader"],
         expect: &[
             "lost-write",
@@ -107,7 +107,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::LeaseOnWallClock,
         name: "lease-on-wall-clock",
-        about: "the leader's lease is measured on the wall clock: a jump back while cut off revives it",
+        about: "the leader lease uses the wall clock; a backward jump revives an isolated leader's lease",
         stores: &["leader"],
         expect: &["stale-read"],
         options: &[
@@ -138,7 +138,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::DeletedComesBack,
         name: "deleted-comes-back",
-        about: "now and then a deleted item is back a little later, as if its tombstone were dropped too soon",
+        about: "a deleted item sometimes reappears, as if its tombstone were dropped early",
         stores: &["leader"],
         expect: &["resurrected", "lost-update", "lost-write", "stale-read", "nonlinearizable"],
         options: &["--workload", "register", "--faults", "none"],
@@ -148,8 +148,8 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::DecidedEarly,
         name: "decided-early",
-        about: "one conditional write in fifty is decided before it is proposed, and applied unchecked: it races with \
-                whatever is proposed at the same time",
+        about: "a condition is evaluated before the write is proposed; one conditional write in fifty is \
+             applied without a recheck, and races with concurrent proposals",
         stores: &["leader"],
         expect: &[
             "lost-update",
@@ -167,7 +167,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::ImageReadApart,
         name: "image-read-apart",
-        about: "the old item that an unconditional write returns is read just before the write, and not with it",
+        about: "an unconditional write's old image is not read atomically with the write",
         stores: &["leader"],
         expect: &["stale-image"],
         options: REGISTER_ALONE,
@@ -178,7 +178,7 @@ pub(super) const BUGS: &[BugInfo] = &[
         INDEX_ALONE,
         Bug::LocalIndexApart,
         "local-index-apart",
-        "an item's entries in local indexes are written with the next change of the table, not with the item",
+        "local index entries are written only with the table's next change",
         OF_INDEXES,
     ),
     BugInfo {
@@ -187,7 +187,7 @@ pub(super) const BUGS: &[BugInfo] = &[
             &["--workload", "index", "--faults", "kill"],
             Bug::IndexForgetsOnFailover,
             "index-forgets-on-failover",
-            "who comes to lead a partition feeds global indexes from then on: what his predecessor had not sent yet is lost",
+            "a new leader drops global index updates that the old one had not sent",
             OF_INDEXES,
         )
     },
@@ -195,46 +195,46 @@ pub(super) const BUGS: &[BugInfo] = &[
         INDEX_ALONE,
         Bug::IndexEntryStays,
         "index-entry-stays",
-        "now and then an entry of a global index stays although its item went or has another key there",
+        "a global index entry sometimes outlives its item or its index key",
         OF_INDEXES,
     ),
     shown_by(
         INDEX_ALONE,
         Bug::IndexOvertaken,
         "index-overtaken",
-        "a message to a global index that was sent twice, and comes late, puts an older entry in the place of a newer one",
+        "a late duplicate update overwrites a newer global index entry",
         OF_INDEXES,
     ),
     shown_by(
         &["--workload", "stream", "--faults", "none"],
         Bug::StreamRecordLost,
         "stream-record-lost",
-        "now and then a change of an item is missing in the stream",
+        "a change is sometimes missing from the stream",
         &["phantom-value", "nonserializable"],
     ),
     shown_by(
         &["--workload", "ttl", "--faults", "none"],
         Bug::ExpiresRenewed,
         "expires-renewed",
-        "an item whose time was over when it was looked at is removed later, though it was given more time",
+        "an expired item is deleted although its TTL was extended in the meantime",
         &["lost-write", "lost-update", "stale-read", "stale-image", "nonlinearizable"],
     ),
     of_the_bank(
         Bug::TornTransaction,
         "torn-transaction",
-        "now and then a partition lets go of the items of a transaction that took place, and leaves them as they were",
+        "a participant sometimes unlocks without applying a committed transaction",
         &["wrong-total", "money-lost", "money-created", "lost-write", "stale-read", "torn-read"],
     ),
     of_the_bank(
         Bug::TornRead,
         "torn-read",
-        "a transaction that reads looks at each item once, whoever changes them meanwhile",
+        "a read transaction ignores concurrent changes to its items",
         &["torn-read", "wrong-total"],
     ),
     BugInfo {
         bug: Bug::PresumedCancelled,
         name: "presumed-cancelled",
-        about: "who comes to lead a partition takes the transactions that he finds unfinished for cancelled, and does not ask whether they took place",
+        about: "a new leader aborts prepared transactions that may have committed",
         stores: &["leader"],
         expect: &["wrong-total", "money-lost", "money-created", "lost-write", "stale-read", "torn-read"],
         options: &["--workload", "bank", "--faults", "kill"],
@@ -243,13 +243,13 @@ pub(super) const BUGS: &[BugInfo] = &[
     of_the_bank(
         Bug::TransactionRepeated,
         "transaction-repeated",
-        "a transaction that took place takes place in a partition once more when the message comes twice",
+        "a duplicate commit message applies a transaction twice in one partition",
         &["wrong-total", "money-created", "money-lost", "lost-write", "stale-read", "torn-read"],
     ),
     BugInfo {
         bug: Bug::CheckNotHeld,
         name: "check-not-held",
-        about: "an item that a transaction only checks is not held until it ends: somebody else may change it meanwhile",
+        about: "items that a transaction only checks are not locked until it commits",
         stores: &["leader"],
         expect: &["nonserializable"],
         options: LISTS_ALONE,
@@ -258,7 +258,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     of_the_bank(
         Bug::CancelledLeaves,
         "cancelled-leaves-write",
-        "now and then a partition makes the changes of a transaction that was cancelled",
+        "a participant sometimes applies the writes of a cancelled transaction",
         &[
             "wrong-total",
             "money-lost",
@@ -272,7 +272,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::TokenLostOnFailover,
         name: "token-lost-on-failover",
-        about: "who comes to lead a partition does not know the tokens of transactions before his time: sent again, they take place again",
+        about: "a new leader forgets ClientRequestTokens, so retries commit again",
         stores: &["leader"],
         expect: &["duplicate-element"],
         options: &["--workload", "list-append", "--faults", "restart"],
@@ -281,7 +281,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::TokenSeenLate,
         name: "token-seen-late",
-        about: "a transaction's token is not known until some time after it took place: sent twice at once, it takes place twice",
+        about: "a ClientRequestToken is recorded late, so concurrent retries both commit",
         stores: &["leader"],
         expect: &["duplicate-element"],
         options: LISTS_ALONE,
@@ -290,20 +290,20 @@ pub(super) const BUGS: &[BugInfo] = &[
     of_the_bank(
         Bug::OldAfterCommit,
         "old-after-commit",
-        "a transaction is acknowledged when it is decided, and some partitions show the items as they were for a while",
+        "a transaction is acknowledged before all participants have applied it",
         &["stale-read"],
     ),
     shown_by(
         &["--workload", "batch", "--faults", "none", "--set", "capacity=50"],
         Bug::ThrottledApplied,
         "throttled-applied",
-        "a write that is refused for want of capacity takes place all the same",
+        "a throttled write is applied anyway",
         &["aborted-read", "lost-write", "lost-update", "stale-read", "nonlinearizable"],
     ),
     BugInfo {
         bug: Bug::AddNotAtomic,
         name: "add-not-atomic",
-        about: "an update is worked out from the item as it is, and put in its place later: of two at once one is lost",
+        about: "UpdateItem is a non-atomic read-modify-write; one of two concurrent updates is lost",
         stores: &["leader"],
         expect: &["nonlinearizable"],
         options: &["--workload", "counter", "--faults", "none"],
@@ -313,20 +313,20 @@ pub(super) const BUGS: &[BugInfo] = &[
         &["--workload", "item", "--faults", "none"],
         Bug::UpdateInHalves,
         "update-in-halves",
-        "the attributes that an update sets come in two steps, and readers see the item in between",
+        "an update sets its attributes in two steps, visible to readers",
         &["phantom-value"],
     ),
     shown_by(
         &["--workload", "scan", "--faults", "none"],
         Bug::PageSkipsOne,
         "page-skips-one",
-        "now and then the first item of a page that goes on after another one is left out",
+        "the first item of a continuation page is sometimes skipped",
         MISSED,
     ),
     BugInfo {
         bug: Bug::SilenceNotNoticed,
         name: "silence-not-noticed",
-        about: "a node goes on with a connection to another one on which nothing has been heard for long",
+        about: "a node keeps using a half-open connection to a peer",
         stores: &["leader"],
         expect: &["not-recovered"],
         options: &["--workload", "register", "--faults", "connection"],
@@ -335,7 +335,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::AnswersMixedUp,
         name: "answers-mixed-up",
-        about: "who waits for another node's answer when the connection breaks takes one that comes on the next connection to somebody else",
+        about: "after a reconnect, a pending request receives another request's response",
         stores: &["leader"],
         expect: &["phantom-value", "stale-image", "stale-read", "lost-write", "not-recovered"],
         options: &["--workload", "register", "--faults", "connection"],

@@ -20,7 +20,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::HintDropped,
         name: "hint-dropped",
-        about: "a stand-in acknowledges a write for an owner that is away, and keeps no hint of it",
+        about: "a fallback node acknowledges a write without storing a hint",
         stores: &["quorum"],
         expect: &["diverged", "unresolved-siblings"],
         options: HINTS_ALONE,
@@ -29,7 +29,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::HintToWrongNode,
         name: "hint-to-wrong-node",
-        about: "hints are handed over to another node than the one that they are for, and then forgotten",
+        about: "hints are delivered to the wrong node and then dropped",
         stores: &["quorum"],
         expect: &["diverged", "unresolved-siblings"],
         options: HINTS_ALONE,
@@ -38,7 +38,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::ReadRepairOverwrites,
         name: "read-repair-overwrites",
-        about: "a replica puts what a read repair sends in the place of its row, however much newer that has become",
+        about: "read repair overwrites a replica's newer row",
         stores: &["quorum"],
         expect: &[
             "diverged",
@@ -63,7 +63,8 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::PlainVersionVectors,
         name: "plain-version-vectors",
-        about: "versions have plain version vectors: of two writes with one context through one node the first is lost",
+        about: "plain version vectors lose a concurrent write: of two writes with the same context through \
+             one node, the first is lost",
         stores: &["quorum"],
         expect: &["sibling-lost", "lost-write"],
         options: &["--workload", "cart", "--faults", "none"],
@@ -73,7 +74,8 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::VectorPrunedEarly,
         name: "vector-pruned-early",
-        about: "a write keeps two entries of its clock, and what the others covered counts as never seen",
+        about: "a write's vector clock is truncated to two entries; versions covered by the other entries \
+             count as unseen",
         stores: &["quorum"],
         expect: &["false-conflict", "resurrected", "unresolved-siblings", "lost-write", "sibling-lost"],
         options: &["--workload", "register", "--faults", "none"],
@@ -82,7 +84,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::SiblingsCollapsed,
         name: "siblings-collapsed",
-        about: "of concurrent versions only the latest is kept although siblings were asked for",
+        about: "only the latest concurrent version is kept, despite resolve=siblings",
         stores: &["quorum"],
         expect: &["sibling-lost", "lost-write"],
         options: &["--workload", "register", "--faults", "none"],
@@ -92,7 +94,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::TombstoneCollectedEarly,
         name: "tombstone-collected-early",
-        about: "a tombstone is collected when the nodes that are up have it: an owner that is away may still have the item",
+        about: "tombstones are collected while a replica is down; that replica may still hold the item",
         stores: &["quorum"],
         expect: &["diverged", "resurrected"],
         options: FORGOTTEN,
@@ -121,7 +123,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::DuplicatesCounted,
         name: "duplicates-counted",
-        about: "a coordinator that keeps a hint itself counts towards W twice",
+        about: "a coordinator that stores a hint counts twice towards W",
         stores: &["quorum"],
         expect: &["read-your-writes-violated"],
         options: W_OF_A_SESSION,
@@ -130,7 +132,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::AcknowledgedBeforeW,
         name: "acknowledged-before-w",
-        about: "a write is acknowledged when its coordinator has it, and goes to the other owners after that",
+        about: "a write is acknowledged before it is replicated",
         stores: &["quorum"],
         expect: &["read-your-writes-violated"],
         options: &[
@@ -157,7 +159,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::NeverHandsBack,
         name: "never-hands-back",
-        about: "a stand-in keeps its hints for ever",
+        about: "a fallback node never delivers its hints",
         stores: &["quorum"],
         expect: &["diverged", "unresolved-siblings", "lost-write"],
         options: HINTS_ALONE,
@@ -166,7 +168,7 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::NodeBeforeTime,
         name: "node-before-time",
-        about: "of concurrent versions that of the last node by name is kept, whatever their timestamps",
+        about: "last-writer-wins compares node names instead of timestamps",
         stores: &["quorum"],
         expect: &["lost-against-lww", "lost-write", "resurrected", "diverged"],
         options: &["--workload", "lww", "--faults", "none", "--set", "resolve=lww"],
@@ -176,7 +178,8 @@ pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
         bug: Bug::TrustsItsClock,
         name: "trusts-its-clock",
-        about: "a write gets its coordinator's time even if that is before the time of what it replaces",
+        about: "a write may get a lower timestamp than the version it replaces; it always takes its \
+             coordinator's time",
         stores: &["quorum"],
         expect: &["lost-against-lww", "resurrected"],
         options: &["--workload", "lww", "--faults", "clock", "--set", "resolve=lww"],

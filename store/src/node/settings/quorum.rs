@@ -24,50 +24,51 @@ const fn setting(
 
 /// All of them, in the order in which they are listed.
 pub(super) const CATALOGUE: &[SettingInfo] = &[
-    setting("n", "3", "1 to 16, at most the number of nodes", "how many nodes have a copy of each key"),
+    setting("n", "3", "1 to 16, at most the number of nodes", "replicas per key"),
     setting(
         "r",
         "1",
         "1 to n",
-        "how many copies an eventual read waits for; a strong one asks for n-w+1 at least",
+        "replicas that an eventual read waits for; a strong read waits for at least n-w+1",
     ),
-    setting("w", "2", "1 to n", "how many nodes must have a write before it is acknowledged"),
+    setting("w", "2", "1 to n", "nodes that must store a write before it is acknowledged"),
     setting(
         "quorum",
         "sloppy",
         "sloppy, strict",
-        "whether other nodes stand in for owners of a key that cannot be reached, or only owners count",
+        "whether fallback nodes replace unreachable replicas in a quorum",
     ),
     setting(
         "resolve",
         "siblings",
         "siblings, lww",
-        "what becomes of concurrent writes: they stand side by side, or the last one by the nodes' wall clocks wins",
+        "conflict resolution: keep concurrent writes as siblings, or let the last writer win by the \
+         nodes' wall clocks",
     ),
     setting(
         "hints",
         "on",
         "on, off",
-        "whether a node that stands in hands over what it took when the owner is back",
+        "hinted handoff: a fallback node delivers its writes when the replica is back",
     ),
+    setting("read-repair", "on", "on, off", "whether reads update the stale replicas that they find"),
     setting(
-        "read-repair",
+        "anti-entropy",
         "on",
         "on, off",
-        "whether a read that finds copies differing brings them up to date",
+        "whether nodes compare and repair their replicas in the background",
     ),
-    setting("anti-entropy", "on", "on, off", "whether nodes compare their copies in the background"),
     setting(
         "partitions",
         "64",
         "1 to 1024, at least the number of nodes",
-        "how many parts the ring is cut into; fixed once a node has data",
+        "number of ring partitions; fixed once a node has data",
     ),
     setting(
         "hint-expiry-s",
         "600",
         "1 to 86400",
-        "how long a hint is kept for a node that stays away, in seconds",
+        "how long a hint is kept for an unreachable node, in seconds",
     ),
     setting(
         "request-timeout-ms",
@@ -79,25 +80,21 @@ pub(super) const CATALOGUE: &[SettingInfo] = &[
         "anti-entropy-ms",
         "1000",
         "50 to 3600000",
-        "how often a node compares itself with another, in milliseconds",
+        "interval between anti-entropy exchanges, in milliseconds",
     ),
-    setting(
-        "gossip-ms",
-        "100",
-        "10 to 10000",
-        "how often a node asks another whether it is alive, in milliseconds",
-    ),
+    setting("gossip-ms", "100", "10 to 10000", "interval between failure detector probes, in milliseconds"),
     setting(
         "suspect-ms",
         "500",
         "50 to 60000",
-        "how long a node that does not answer is suspected before it counts as down, in milliseconds",
+        "time until an unresponsive node is declared down, in milliseconds",
     ),
     setting(
         "tombstones-ms",
         "2000",
         "50 to 3600000",
-        "how often a node looks for tombstones that every owner has, in milliseconds",
+        "interval between tombstone collections, in milliseconds; a tombstone is collected once every \
+         replica has it",
     ),
 ];
 

@@ -58,7 +58,9 @@ impl Plain {
             let unsent = e.take_message().is_some();
             match unanswered(e.error()) {
                 _ if unsent => (Seen::ClosedBefore, innermost(e.error())),
-                (Seen::Garbage, why) => (Seen::Garbage, format!("{why}; if it speaks TLS, write https://")),
+                (Seen::Garbage, why) => {
+                    (Seen::Garbage, format!("{why}; if the server uses TLS, use https://"))
+                }
                 lost => lost,
             }
         })?;

@@ -74,7 +74,10 @@ fn interrupted(error: &reqwest::Error) -> (Seen, String) {
     } else if matches!(tls(), Some(rustls::Error::InvalidMessage(_)))
         || io().is_some_and(|e| unboxed(e).kind() == io::ErrorKind::UnexpectedEof)
     {
-        let why = format!("no TLS came about ({}); if it speaks plain http, write http://", innermost(error));
+        let why = format!(
+            "TLS handshake failed ({}); if the server uses plain HTTP, use http://",
+            innermost(error)
+        );
         return (Seen::NotConnected, why);
     } else {
         not_connected(io())

@@ -125,7 +125,7 @@ impl<'j> Moments<'j> {
             Some((takes[nth], nth, others))
         };
         let (take, nth, others) = self.elements().filter_map(too_much).min_by_key(|(take, ..)| take.at)?;
-        let why = "An element came out of the queue more often than it had been put in";
+        let why = "An element was dequeued more often than it had been enqueued";
         // Who took what nobody had put in is told by where values come from.
         let fault = (nth > 0).then_some(Fault { kind: anomaly::DOUBLE_DEQUEUE, why, denied: take.job });
         Some(Unexplained { job: take.job, others, fault })
@@ -209,17 +209,17 @@ impl<'j> Moments<'j> {
         let (mut others, lost) = proof.expect("what is refuted by all that stay has a proof among them");
         let fault = match (others.is_empty(), lost) {
             (false, _) => {
-                let why = "The queue was found empty while something was in it all the time";
+                let why = "The queue was reported empty although it held an element throughout";
                 Fault { kind: anomaly::FALSE_EMPTY, why, denied: job }
             }
             (true, [.., last]) if lost.len() > 1 => {
-                let why = "An element is lost: more were put in than those who were never answered can have taken before \
-                           the queue was found empty";
+                let why = "An element is lost: more were enqueued than indeterminate dequeues can have removed \
+                     before the queue was found empty";
                 Fault { kind: anomaly::LOST_ENQUEUE, why, denied: last.put }
             }
             (true, _) => {
-                let why =
-                    "An element is lost: it was put in, nobody took it, and then the queue was found empty";
+                let why = "An element is lost: it was enqueued and never dequeued, and then the queue was found \
+                     empty";
                 Fault { kind: anomaly::LOST_ENQUEUE, why, denied: lost[0].put }
             }
         };
