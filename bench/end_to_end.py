@@ -5,7 +5,7 @@
 
 Builds growler and the program `histories`, writes a simulated run's history.jsonl (of items, and of transactions), and
 checks each some times over, on all cores and on one. The medians of wall-clock time and processor time, and the
-greatest peak of memory, are printed, and with --write put into checker/BENCHMARKS.md.
+greatest peak of memory, are printed, and with --write put into docs/benchmarks.md.
 """
 
 import argparse
@@ -38,7 +38,7 @@ def arguments():
     parser.add_argument("--passes", type=int, default=5, help="checks of each history (default 5)")
     parser.add_argument("--growler", type=Path, help="the program; it is built if not given")
     parser.add_argument("--histories", type=Path, help="the program; it is built if not given")
-    parser.add_argument("--write", action="store_true", help="rewrite the section of checker/BENCHMARKS.md")
+    parser.add_argument("--write", action="store_true", help="rewrite the section of docs/benchmarks.md")
     return parser.parse_args()
 
 
@@ -54,7 +54,7 @@ def check(growler, history, held, cores, expected):
 def measure(options):
     growler = options.growler or build("growler") / "growler"
     histories = options.histories or build() / "histories"
-    rows = ["| history | file | cores | wall | processor | peak memory |", "|---|---|---|---|---|---|"]
+    rows = ["| history | file | cores | wall | CPU | peak memory |", "|---|---|---|---|---|---|"]
     with tempfile.TemporaryDirectory() as folder:
         for name, wanted, held, most, expected in CASES:
             history = Path(folder) / "history.jsonl"

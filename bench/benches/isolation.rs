@@ -74,21 +74,18 @@ fn main() {
         (
             within(2_000, 700),
             case(
-                "the same, every tenth never answered",
+                "the same, 10 % indeterminate",
                 "strict-serializable",
                 Transactions { unanswered: 0.1, ..lists },
             ),
         ),
         (few, case("100 k, 1 % stale reads", "strict-serializable", Transactions { stale: 0.01, ..lists })),
         (many, case("10 M, lists, strict serializability", "strict-serializable", lists)),
-        (stream, online(case("lists, while they are made", "strict-serializable", lists))),
+        (stream, online(case("lists, streamed", "strict-serializable", lists))),
         (within(2_500, 1_000), case("lists, read committed", "read-committed", lists)),
         (within(2_500, 1_000), case("lists, read atomic", "read-atomic", lists)),
         (within(2_500, 1_000), case("lists, causal", "causal", lists)),
-        (
-            within(2_000, 1_000),
-            case("registers, each write says what it replaces, strict", "strict-serializable", replaced),
-        ),
+        (within(2_000, 1_000), case("registers, read before write, strict", "strict-serializable", replaced)),
         (within(2_000, 1_000), case("the same, snapshot isolation", "snapshot-isolation", replaced)),
         (
             within(4_000, 2_000),

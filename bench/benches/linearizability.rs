@@ -1,5 +1,5 @@
 //! How long the checker takes from parsed operations to a verdict, on one core, and how much memory: the
-//! table of `checker/BENCHMARKS.md`, which a whole run rewrites.
+//! table of `docs/benchmarks.md`, which a whole run rewrites.
 //!
 //! Times are processor times of the one thread that works, so that a busy machine does not count. Memory is
 //! measured apart, each case in a process of its own (the program `linearize`), from the kernel's high-water
@@ -17,7 +17,7 @@ use criterion::measurement::WallTime;
 use criterion::{BenchmarkGroup, Criterion, Throughput};
 use growler_bench::memory::processor_time;
 use growler_bench::operations::Operations;
-use growler_bench::report::{self, megabytes, time};
+use growler_bench::report::{self, time};
 use growler_bench::simulation::{Bursts, Mix, Simulation};
 use growler_bench::subject::{Engine, Verdict, verdict};
 use growler_bench::{etcd, lines};
@@ -51,7 +51,6 @@ struct Row {
 /// What is known of a case.
 struct Measured {
     median_s: f64,
-    operations: usize,
     input_bytes: u64,
     beside_bytes: u64,
     /// With the certificate, where there is one: from the whole check of the events, less the part that
@@ -259,14 +258,13 @@ fn main() {
             continue;
         }
         if let Some(median_s) = measure(&mut group, row.id, row.engine, &histories) {
-            let operations = histories.iter().map(|(operations, _)| operations.jobs.len()).sum();
             let (input_bytes, beside_bytes) = memory(&histories, row.engine);
             drop(histories);
             let certified_s = match input {
                 Input::Stale(plan) => measure_certificate(&mut group, row.id, plan),
                 Input::Honest(_) | Input::Etcd => None,
             };
-            let known = Measured { median_s, operations, input_bytes, beside_bytes, certified_s };
+            let known = Measured { median_s, input_bytes, beside_bytes, certified_s };
             measured.push((row, known));
         }
     }
@@ -283,7 +281,7 @@ fn main() {
     growth.extend(of_row("1 M, one key").map(|median_s| (1_000_000, median_s)));
     growth.extend(of_row("10 M, one key").map(|median_s| (10_000_000, median_s)));
     if is_test || measured.len() < rows().len() || growth.len() < 5 {
-        eprintln!("not everything was measured: checker/BENCHMARKS.md is left as it is");
+        eprintln!("not everything was measured: docs/benchmarks.md is left as it is");
         return;
     }
     let content =
@@ -292,48 +290,25 @@ fn main() {
     eprintln!("{content}");
 }
 
-/// The rows as a table.
+/// The rows as a table. Missed budgets go to the terminal.
 fn table(measured: &[(Row, Measured)]) -> String {
-    let mut text = String::from(
-        "| case | must | aim | time | memory beside the operations | the operations | reached |\n\
-         |---|---|---|---|---|---|---|\n",
-    );
-    for (row, Measured { median_s, operations, input_bytes, beside_bytes, certified_s }) in measured {
+    let mut text = String::from("| history | CPU time | memory (input + check) |\n|---|---|---|\n");
+    for (row, Measured { median_s, input_bytes, beside_bytes, certified_s }) in measured {
         let whole_s = certified_s.unwrap_or(*median_s);
         let total_bytes = input_bytes + beside_bytes;
         let within = |(limit_s, limit_bytes): (f64, Option<u64>), bytes: u64| {
             whole_s < limit_s && limit_bytes.is_none_or(|limit| bytes <= limit)
         };
         // What must hold counts the input; the aim is for what the algorithm itself takes.
-        let reached = match (within(row.must, total_bytes), within(row.aim, *beside_bytes)) {
-            (true, true) => "aim",
-            (true, false) => "must",
-            (false, _) => "**no**",
-        };
-        let wanted = |(limit_s, limit_bytes): (f64, Option<u64>), per_operation: bool| match limit_bytes {
-            Some(bytes) if per_operation => format!("{}, ≤ {} B an op", time(limit_s), bytes / 1_000_000),
-            Some(bytes) => format!("{}, {}", time(limit_s), megabytes(bytes)),
-            None => time(limit_s),
-        };
-        let _ = writeln!(
-            text,
-            "| {} | < {} | < {} | {} | {}{} | {} | {reached} |",
-            row.about,
-            wanted(row.must, false),
-            wanted(row.aim, true),
-            match certified_s {
-                Some(certified_s) => format!("{}, with certificate {}", time(*median_s), time(*certified_s)),
-                None => time(*median_s),
-            },
-            megabytes(*beside_bytes),
-            // Of a small history, most of it is what any process needs.
-            if *operations < 100_000 {
-                String::new()
-            } else {
-                format!(" ({:.0} B an op)", *beside_bytes as f64 / *operations as f64)
-            },
-            megabytes(*input_bytes),
-        );
+        if !within(row.must, total_bytes) {
+            eprintln!("OVER BUDGET: {}", row.about);
+        } else if !within(row.aim, *beside_bytes) {
+            eprintln!("within budget, above the target: {}", row.about);
+        }
+        let certified =
+            certified_s.map_or_else(String::new, |s| format!(", with counterexample {}", time(s)));
+        let memory = report::memory(*input_bytes, *beside_bytes);
+        let _ = writeln!(text, "| {} | {}{certified} | {memory} |", row.about, time(*median_s));
     }
     text
 }

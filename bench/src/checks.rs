@@ -1,5 +1,5 @@
 //! What checks cost from recorded events to a verdict, on one core: time and memory, as a table of
-//! `checker/BENCHMARKS.md` that a whole run rewrites.
+//! `docs/benchmarks.md` that a whole run rewrites.
 //!
 //! Times are processor times of the one thread that works, so that a busy machine does not count. Memory is the
 //! kernel's high-water mark during one check, less what was there before: the events themselves, which the
@@ -119,8 +119,9 @@ pub fn measure_each(section: &str, cases: &[(Bounds, &Case)]) {
     criterion.final_summary();
     let content = format!("Measured on {}.\n\n{}", report::machine(), table(&measured));
     eprintln!("{content}");
+    measured.iter().for_each(warn_if_slow);
     if is_test || measured.len() < cases.iter().map(|(_, case)| case.checks.len()).sum() {
-        eprintln!("not everything was measured: checker/BENCHMARKS.md is left as it is");
+        eprintln!("not everything was measured: docs/benchmarks.md is left as it is");
         return;
     }
     report::replace_section(&report::page(), section, &content).expect("the page can be written");
@@ -147,7 +148,7 @@ pub fn measure_growth(section: &str, case: &Case, lengths: &[u32]) {
     }
     group.finish();
     if !is_test && growth.len() == lengths.len() {
-        let content = format!("{}: {}.\n\n{}", case.about, report::machine(), report::growing(&growth));
+        let content = report::growing(&growth);
         report::replace_section(&report::page(), section, &content).expect("the page can be written");
     }
 }
@@ -224,27 +225,20 @@ impl Meter {
 
 fn table(measured: &[Measured]) -> String {
     let mut text = String::from(
-        "| check | history, of 1 M operations | verdict | must | time | memory beside the events | the events | reached |\n\
-         |---|---|---|---|---|---|---|---|\n",
+        "| check | history | verdict | CPU time | memory (input + check) |\n|---|---|---|---|---|\n",
     );
-    for Measured { bounds, check, about, verdict, median_s, memory } in measured {
-        let Memory { input_bytes, beside_bytes } = memory;
-        let keeps = |limit: Duration| *median_s < limit.as_secs_f64() && *beside_bytes < bounds.bytes;
-        let reached = match bounds.aim {
-            Some(aim) if keeps(aim) => "aim",
-            _ if keeps(bounds.must) => "must",
-            _ => "**no**",
-        };
-        let aim = bounds.aim.map_or_else(String::new, |aim| format!(" (aim {})", time(aim.as_secs_f64())));
-        let _ = writeln!(
-            text,
-            "| {check} | {about} | {verdict} | < {}{aim}, {} | {} | {} | {} | {reached} |",
-            time(bounds.must.as_secs_f64()),
-            megabytes(bounds.bytes),
-            time(*median_s),
-            megabytes(*beside_bytes),
-            megabytes(*input_bytes),
-        );
+    for Measured { check, about, verdict, median_s, memory, .. } in measured {
+        let memory = report::memory(memory.input_bytes, memory.beside_bytes);
+        let _ = writeln!(text, "| {check} | {about} | {verdict} | {} | {memory} |", time(*median_s));
     }
     text
+}
+
+/// Budgets concern whoever runs the benchmark, so they go to the terminal and not into the manual.
+fn warn_if_slow(Measured { bounds, check, about, median_s, memory, .. }: &Measured) {
+    if *median_s >= bounds.must.as_secs_f64() || memory.beside_bytes >= bounds.bytes {
+        eprintln!("OVER BUDGET ({:?}, {}): {check}: {about}", bounds.must, megabytes(bounds.bytes));
+    } else if let Some(aim) = bounds.aim.filter(|aim| *median_s >= aim.as_secs_f64()) {
+        eprintln!("within budget, above the target of {aim:?}: {check}: {about}");
+    }
 }

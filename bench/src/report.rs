@@ -1,16 +1,15 @@
-//! The page of results, `checker/BENCHMARKS.md`: each measuring program rewrites its own section, and what is
+//! The page of results, `docs/benchmarks.md`: each measuring program rewrites its own section, and what is
 //! between the sections is written by people.
 //!
 //! A section lies between `<!-- NAME: measured, do not edit -->` and `<!-- NAME: end -->`.
 
-use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 /// The page.
 #[must_use]
 pub fn page() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../checker/BENCHMARKS.md")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/benchmarks.md")
 }
 
 /// Replaces a section of a page.
@@ -62,23 +61,17 @@ pub fn growing(growth: &[(u32, f64)]) -> String {
         mean(&|log| (log.0 - x) * of(log)) / mean(&|log| (log.0 - x) * (log.0 - x))
     };
     let (fitted, ideal) = (slope(&|log| log.1 - y), slope(&|log| (log.0 * log.0.exp()).ln()));
-    let mut text = String::from("| n | time | time / n | time / (n log₂ n) |\n|---|---|---|---|\n");
-    for &(n, time_s) in growth {
-        let n = f64::from(n);
-        let _ = writeln!(
-            text,
-            "| {n} | {} | {:.1} ns | {:.2} ns |",
-            time(time_s),
-            time_s * 1e9 / n,
-            time_s * 1e9 / (n * n.log2()),
-        );
+    let [from, to] = [growth.first(), growth.last()].map(|point| point.map_or(0, |&(n, _)| n));
+    format!("From n = {from} to {to}, time grows as n^{fitted:.2} (n log n would give n^{ideal:.2}).\n")
+}
+
+/// The memory of the input, and what the check needs on top of it.
+#[must_use]
+pub fn memory(input_bytes: u64, check_bytes: u64) -> String {
+    if input_bytes + check_bytes < 1_000_000 {
+        return megabytes(input_bytes + check_bytes);
     }
-    let _ = writeln!(
-        text,
-        "\nFitted over these lengths, the time grows like n to the {fitted:.2}; n log n itself does like n to \
-         the {ideal:.2}."
-    );
-    text
+    format!("{:.0}+{:.0} MB", input_bytes as f64 / 1e6, check_bytes as f64 / 1e6)
 }
 
 /// The machine, in general terms.
@@ -88,7 +81,7 @@ pub fn machine() -> String {
     let text = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let model = text.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
     let model = model.map_or("a processor without a name", |(_, model)| model);
-    format!("a virtual machine with {cores} cores of {model} ({})", std::env::consts::ARCH)
+    format!("{cores} × {model} ({})", std::env::consts::ARCH)
 }
 
 #[cfg(test)]

@@ -1,10 +1,10 @@
-# A gate for GitHub's runners: copy it to .github/workflows/growler.yml of the project whose server is to be tested, and
-# put the start of that server where dynalite's stands. `growler/` is a checkout of growler.
+# A gate for GitHub Actions: copy it to .github/workflows/growler.yml in your server's repository, and
+# start your server in place of dynalite. `growler/` is a checkout of growler.
 name: growler
 on: [push]
 
 jobs:
-  # Does this server keep its promises?
+  # Does this server keep its guarantees?
   server:
     runs-on: ubuntu-latest
     steps:
@@ -24,7 +24,7 @@ jobs:
             runs/latest/junit.xml
             server.log
 
-  # Would this gate turn red? The bundled store with a planted bug has to.
+  # The gate must be able to fail: it has to find a planted bug.
   gate:
     runs-on: ubuntu-latest
     steps:

@@ -7,7 +7,7 @@ Every history is judged by one program after the other, each in a process of its
 a limit on processor time and on memory. Of growler it is `cargo run -p growler-bench --bin linearize`; a peer is
 any program that takes paths of such histories and prints a line of JSON for each: README.md says how.
 
-What is printed, and with --write put into checker/BENCHMARKS.md: the processor seconds from parsed operations
+What is printed, and with --write put into docs/benchmarks.md: the processor seconds from parsed operations
 to the verdict, the wall-clock time of it, the peak of the whole process's memory, and the verdict.
 """
 
@@ -32,11 +32,11 @@ CASES = [
     ("1 k ops, c=20, casx", "item", "--operations 1000 --clients 20 --mix casx --unanswered 0"),
     ("the same, general engine", "general", "--operations 1000 --clients 20 --mix casx --unanswered 0"),
     ("1 k ops, c=20, item", "item", "--operations 1000 --clients 20 --mix item --unanswered 0"),
-    ("1 k ops, c=5, item, 10 % unanswered", "item", "--operations 1000 --clients 5 --unanswered 0.1"),
+    ("1 k ops, c=5, item, 10 % indeterminate", "item", "--operations 1000 --clients 5 --unanswered 0.1"),
     ("the same, one stale read", "item", "--operations 1000 --clients 5 --unanswered 0.1 --stale"),
-    ("10 k ops, c=5, item, 10 % unanswered", "item", "--operations 10000 --clients 5 --unanswered 0.1"),
+    ("10 k ops, c=5, item, 10 % indeterminate", "item", "--operations 10000 --clients 5 --unanswered 0.1"),
     ("100 k ops, c=5, rw", "item", "--operations 100000 --clients 5 --mix rw --unanswered 0"),
-    ("1 M ops, c=100, item, 10 % unanswered", "item", "--operations 1000000"),
+    ("1 M ops, c=100, item, 10 % indeterminate", "item", "--operations 1000000"),
     ("1 M ops, c=100, over 10,000 keys", "item", "--operations 1000000 --keys 10000"),
 ]
 
@@ -49,7 +49,7 @@ def arguments():
     parser.add_argument("--gigabytes", type=float, default=8, help="address space per process (default 8)")
     parser.add_argument("--core", type=int, default=0, help="which core (default 0)")
     parser.add_argument("--bin", type=Path, help="where `histories` and `linearize` are; they are built if not given")
-    parser.add_argument("--write", action="store_true", help="rewrite the section of checker/BENCHMARKS.md")
+    parser.add_argument("--write", action="store_true", help="rewrite the section of docs/benchmarks.md")
     return parser.parse_args()
 
 
@@ -120,7 +120,7 @@ def compare(options):
             files = [Path(folder) / log.stem for log in logs]
             for log, file in zip(logs, files):
                 subprocess.run([binaries / "histories", "--etcd", log, file], check=True)
-            cases.append((f"{len(logs)} logs of etcd, general engine", "general", files))
+            cases.append((f"{len(logs)} etcd logs, general engine", "general", files))
         for name, engine, files in cases:
             programs = [[binaries / "linearize", "--engine", engine], *([program] for _, program in peers)]
             results = [judge(command, files, options) for command in programs]
@@ -130,7 +130,7 @@ def compare(options):
             rows.append(row)
     header = ["history", "growler", *(name for name, _ in peers)]
     table = "\n".join(f"| {' | '.join(row)} |" for row in [header, ["---"] * len(header), *rows])
-    return f"Limits: {options.seconds} processor seconds and {options.gigabytes:g} GB a history.\n\n{table}"
+    return f"Limits: {options.seconds} CPU seconds and {options.gigabytes:g} GB per history.\n\n{table}"
 
 
 def disagree(name, answers):

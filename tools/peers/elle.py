@@ -4,7 +4,7 @@
     elle.py --peer /path/to/driver [--write]
 
 Every history is written once, as Jepsen's operations, and both read that file. README.md says what the driver is.
-What is printed, and with --write put into checker/BENCHMARKS.md: processor time, wall-clock time, the peak of the
+What is printed, and with --write put into docs/benchmarks.md: processor time, wall-clock time, the peak of the
 process's memory, and the verdict.
 """
 
@@ -25,10 +25,10 @@ VERDICTS = {0: "valid", 1: "invalid", 2: "unknown"}
 CASES = [
     ("10 k transactions on lists", "list-append", "--transactions lists --operations 10000 --unanswered 0"),
     ("100 k", "list-append", "--transactions lists --operations 100000 --unanswered 0"),
-    ("100 k, every tenth never answered", "list-append", "--transactions lists --operations 100000"),
+    ("100 k, 10 % indeterminate", "list-append", "--transactions lists --operations 100000"),
     ("100 k, 1 % stale reads", "list-append", "--transactions lists --operations 100000 --unanswered 0 --stale"),
     ("1 M", "list-append", "--transactions lists --operations 1000000 --unanswered 0"),
-    ("100 k on registers, each write says what it replaces", "rw-register", "--transactions replaced --operations 100000 --unanswered 0"),
+    ("100 k on registers, read before write", "rw-register", "--transactions replaced --operations 100000 --unanswered 0"),
 ]
 
 
@@ -37,7 +37,7 @@ def arguments():
     parser.add_argument("--peer", required=True, metavar="PROGRAM", help="Elle's driver")
     parser.add_argument("--growler", type=Path, help="the binary (default: a release build of this checkout)")
     parser.add_argument("--histories", type=Path, help="the program; it is built if not given")
-    parser.add_argument("--write", action="store_true", help="rewrite the section of checker/BENCHMARKS.md")
+    parser.add_argument("--write", action="store_true", help="rewrite the section of docs/benchmarks.md")
     return parser.parse_args()
 
 

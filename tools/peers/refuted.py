@@ -41,7 +41,7 @@ def arguments():
     parser.add_argument("--seconds", type=int, default=60, help="processor seconds a run (default 60)")
     parser.add_argument("--core", type=int, default=0, help="which core (default 0)")
     parser.add_argument("--files", type=Path, nargs="*", default=[], help="judge these histories, and no others")
-    parser.add_argument("--write", action="store_true", help="rewrite the section of checker/BENCHMARKS.md")
+    parser.add_argument("--write", action="store_true", help="rewrite the section of docs/benchmarks.md")
     return parser.parse_args()
 
 
@@ -137,17 +137,12 @@ def simulated(values, growler, peer, name, options, folder):
             pair = compare(file, file, growler, peer, options)
             pairs.extend([pair] if pair else [])
         ours, theirs = ([pair[side] for pair in pairs] for side in (0, 1))
-        ratio = statistics.median(less_start(ours) / theirs for ours, theirs in pairs)
+        ratio = statistics.median(ours) / statistics.median(theirs)
         points.append((size, statistics.median(ours)))
-        lines.append([f"{values} values, {size}", *cells(ours), *cells(theirs), f"{ratio:.2f}"])
+        lines.append([f"{values} values, {size}", *cells(ours), *cells(theirs), f"{ratio:#.2g}"])
         print("  ".join(lines[-1]), file=sys.stderr, flush=True)
-    about = f"With {values} values growler's median grows like n to the {growth(points):.2f}."
+    about = f"With {values} values growler's median grows as n^{growth(points):.2f}."
     return lines, about
-
-
-def less_start(seconds):
-    """Below 0.1 s, 10 ms are growler's start: it is a far larger program."""
-    return max(seconds - 0.01, 0) if seconds < 0.1 else seconds
 
 
 def cells(times):
@@ -158,8 +153,8 @@ def corpora(growler, peer, options, folder):
     """A line for the refuted etcd logs together, and one for those of the key-value store."""
     lines = []
     for name, files, model in (
-        ("refuted etcd logs", sorted(options.corpora.glob("porcupine-etcd/*.log")), "cas-register"),
-        ("refuted kv logs", sorted(options.corpora.glob("porcupine-kv/*bad*")), "kv"),
+        ("invalid etcd logs", sorted(options.corpora.glob("porcupine-etcd/*.log")), "cas-register"),
+        ("invalid kv logs", sorted(options.corpora.glob("porcupine-kv/*bad*")), "kv"),
     ):
         pairs = []
         for file in files:
@@ -169,8 +164,8 @@ def corpora(growler, peer, options, folder):
             pairs.extend([pair] if pair else [])
         if pairs:
             ours, theirs = (sum(pair[side] for pair in pairs) for side in (0, 1))
-            ratio = sum(less_start(ours) for ours, _ in pairs) / theirs
-            lines.append([f"{len(pairs)} {name}, sum", f"{ours:.2f} s", "", f"{theirs:.2f} s", "", f"{ratio:.2f}"])
+            ratio = ours / theirs
+            lines.append([f"{len(pairs)} {name}, sum", f"{ours:.2f} s", "", f"{theirs:.2f} s", "", f"{ratio:#.2g}"])
             print("  ".join(lines[-1]), file=sys.stderr, flush=True)
     return lines
 
@@ -184,7 +179,7 @@ def main():
             ours, theirs = compare(file, file, growler, peer, options) or (math.nan, math.nan)
             print(f"{file.name}: growler {ours * 1e3:.0f} ms, {name} {theirs * 1e3:.0f} ms")
         return
-    header = ["history", "growler, median", "most", f"{name}, median", "most", "median ratio"]
+    header = ["history", "growler, median", "max", f"{name}, median", "max", "ratio"]
     lines, notes = [], []
     with tempfile.TemporaryDirectory() as folder:
         for values in (6, 20):
@@ -194,7 +189,7 @@ def main():
         if options.corpora:
             lines += corpora(growler, peer, options, Path(folder))
     table = "\n".join(f"| {' | '.join(line)} |" for line in [header, ["---"] * len(header), *lines])
-    about = f"{options.histories} histories a line, the median of {options.turns} paired runs of each."
+    about = f"{options.histories} histories per row, the median of {options.turns} paired runs of each."
     text = f"{about}\n\n{table}\n\n{' '.join(notes)}"
     print(text)
     if options.write:

@@ -138,7 +138,7 @@ fn dearest(workload: &Description) -> f64 {
         16.0 * WRITES
     } else {
         // Two units, and of an item that moves in two indexes four times as much for them.
-        2.0 * WRITES * if workload.name == "index" { 5.0 } else { 1.0 }
+        2.0 * WRITES * if workload.needs.contains(&"UpdateTable") { 5.0 } else { 1.0 }
     }
 }
 
