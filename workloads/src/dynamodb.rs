@@ -16,6 +16,7 @@ mod connection;
 pub mod credentials;
 mod endpoint;
 mod error;
+pub mod exchange;
 mod extension;
 pub mod mishaps;
 pub mod outcome;

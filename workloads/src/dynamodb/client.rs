@@ -6,7 +6,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HOST, USER_AGENT};
@@ -17,6 +17,7 @@ use super::connection::Connection;
 use super::credentials::Identity;
 use super::endpoint::{Endpoint, Route};
 use super::error::ClientError;
+use super::exchange::{self, Exchange, RawResponse};
 use super::extension::header;
 use super::extension::{Ask, Versioning};
 use super::mishaps::{MADE, Mishap, Mishaps};
@@ -193,25 +194,38 @@ impl Client {
             partition: None,
             versioning: None,
         };
-        let response = match serde_json::to_vec(request) {
-            Ok(body) => {
-                let node = node % self.nodes.len();
-                let cost = caps.zip(R::KIND.cost(body.len()));
-                let mishap = caps.and_then(|_| self.shared.mishaps.next(node, R::KIND));
-                self.paid(cost, node, [R::API, R::OPERATION], body.into(), ask, mishap).await
+        let body = match serde_json::to_vec(request) {
+            Ok(body) => Bytes::from(body),
+            Err(e) => return failed(Seen::Unsendable, Failure::new("", e.to_string())),
+        };
+        let node = node % self.nodes.len();
+        let cost = caps.zip(R::KIND.cost(body.len()));
+        let mishap = caps.and_then(|_| self.shared.mishaps.next(node, R::KIND));
+        let sent = Instant::now();
+        let response = self.paid(cost, node, [R::API, R::OPERATION], body.clone(), ask, mishap).await;
+        let received = Instant::now();
+        let (answer, parsed) = match &response {
+            Ok(response) => {
+                let partition = header(response.headers(), &PARTITION).map(str::to_owned);
+                let versioning = Versioning::read(response.headers());
+                let (output, parsed) = read::<R>(response, &self.shared.shapes);
+                let outcome = output.map_or_else(|(seen, why)| failed(seen, *why).outcome, Outcome::Ok);
+                (Answer { outcome, partition, versioning }, parsed)
             }
-            Err(e) => Err((Seen::Unsendable, e.to_string())),
+            Err((seen, message)) => (failed(*seen, Failure::new("", message)), None),
         };
-        let response = match response {
-            Ok(response) => response,
-            Err((seen, message)) => return failed(seen, Failure::new("", message)),
-        };
-        let partition = header(response.headers(), &PARTITION).map(str::to_owned);
-        let versioning = Versioning::read(response.headers());
-        match read::<R>(&response, &self.shared.shapes) {
-            Ok(output) => Answer { outcome: Outcome::Ok(output), partition, versioning },
-            Err((seen, failure)) => Answer { partition, versioning, ..failed(seen, *failure) },
-        }
+        exchange::record(|| Exchange {
+            api: R::OPERATION,
+            node,
+            sent,
+            received,
+            request: body,
+            response: response.ok().map(RawResponse::new),
+            error: answer.outcome.failure().map(|failure| failure.error.clone()),
+            parsed,
+            truncated: false,
+        });
+        answer
     }
 
     /// As [`Client::exchange`], if the caps have room for its cost.

@@ -38,14 +38,22 @@ const REASONS: usize = 100;
 /// Members that no good answer has.
 const COMPLAINTS: [&str; 5] = ["message", "Message", "error", "Error", "errors"];
 
-/// The good answer in a response, or what was seen instead. Odd shapes that can be understood are counted.
+/// What was seen instead of a successful response.
+type Unsuccessful = (Seen, Box<Failure>);
+
+/// The output in a response or what was seen instead, and the normalized body if it was understood. Odd shapes are counted.
 pub(super) fn read<R: Request>(
     response: &Response<Bytes>,
     shapes: &OddShapes,
-) -> Result<R::Output, (Seen, Box<Failure>)> {
-    let members = members(response, shapes, R::OPERATION)?;
-    serde_json::from_value(Value::Object(members))
-        .map_err(|e| garbage(R::OPERATION, response.body(), &e.to_string()))
+) -> (Result<R::Output, Unsuccessful>, Option<Value>) {
+    match members(response, shapes, R::OPERATION) {
+        Ok((members, None)) => match R::Output::deserialize(&members) {
+            Ok(output) => (Ok(output), Some(members.into())),
+            Err(e) => (Err(garbage(R::OPERATION, response.body(), &e.to_string())), None),
+        },
+        Ok((members, Some(error))) => (Err(error), Some(members.into())),
+        Err(seen) => (Err(seen), None),
+    }
 }
 
 /// What was seen where an answer cannot be understood.
@@ -55,12 +63,12 @@ fn garbage(operation: &str, body: &[u8], why: &str) -> (Seen, Box<Failure>) {
     (Seen::Garbage, Box::new(Failure::new("", message)))
 }
 
-/// The members of a good answer to an operation, in the shapes that they should have.
+/// The members of a response in their documented shapes, and the error that it reports, if any.
 fn members(
     response: &Response<Bytes>,
     shapes: &OddShapes,
     operation: &'static str,
-) -> Result<Map<String, Value>, (Seen, Box<Failure>)> {
+) -> Result<(Map<String, Value>, Option<Unsuccessful>), Unsuccessful> {
     let body = response.body();
     let checksum = header(response.headers(), &CHECKSUM).and_then(|value| value.parse::<u32>().ok());
     if checksum.is_some_and(|sent| sent != crc32fast::hash(body)) {
@@ -94,15 +102,15 @@ fn members(
         }
         None if is_good => {
             shapes::complete(operation, &mut members, &mut odd);
-            Ok(members)
+            Ok((members, None))
         }
         name => {
             if is_good {
                 odd.insert("an error with status 200");
             }
             let status = if is_good { StatusCode::BAD_REQUEST } else { response.status() };
-            match failure(name.unwrap_or_default(), members) {
-                Ok(failure) => Err(refusal(status.as_u16(), failure)),
+            match failure(name.unwrap_or_default(), &members) {
+                Ok(failure) => Ok((members, Some(refusal(status.as_u16(), failure)))),
                 Err(e) => Err(garbage(&e.to_string())),
             }
         }
@@ -174,8 +182,8 @@ struct ReasonBody {
 }
 
 /// An error of this name. One whose item cannot be read is none: "there was no item" would be another answer.
-fn failure(name: String, members: Map<String, Value>) -> Result<Failure, serde_json::Error> {
-    let said = COMPLAINTS.iter().find_map(|name| inside(&members).get(*name)?.as_str());
+fn failure(name: String, members: &Map<String, Value>) -> Result<Failure, serde_json::Error> {
+    let said = COMPLAINTS.iter().find_map(|name| inside(members).get(*name)?.as_str());
     let message = match said {
         Some(said) => cut(said.as_bytes(), SAID),
         // Whatever it is that has neither a name nor a word: who reads of it has to see it.
@@ -184,7 +192,7 @@ fn failure(name: String, members: Map<String, Value>) -> Result<Failure, serde_j
         }
         None => String::new(),
     };
-    let body: ErrorBody = serde_json::from_value(Value::Object(members))?;
+    let body = ErrorBody::deserialize(members)?;
     let code = |code: Option<String>| code.map_or_else(|| "None".to_owned(), |code| bare(&code).to_owned());
     let read = |reason: ReasonBody| Reason { code: code(reason.code), met: reason.item };
     let reasons = body.reasons.into_iter().take(REASONS).map(read).collect();
