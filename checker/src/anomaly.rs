@@ -4,7 +4,10 @@
 //! `results.json`. A name may have a parent, which admits it: who expects `nonlinearizable` is served by a
 //! `stale-read`. No check may report a name that is not listed here.
 
+pub mod dynamodb;
 mod found;
+
+use std::sync::LazyLock;
 
 pub use found::{Anomaly, Dependency, DependencyKind, Dropped, Facet, Precedence};
 use serde::Serialize;
@@ -165,7 +168,8 @@ macro_rules! cycle {
 /// Every anomaly that a check may report, parents before their children.
 #[must_use]
 pub fn catalogue() -> &'static [AnomalyKind] {
-    CATALOGUE
+    static ALL: LazyLock<Vec<AnomalyKind>> = LazyLock::new(|| [CATALOGUE, dynamodb::KINDS].concat());
+    &ALL
 }
 
 const CATALOGUE: &[AnomalyKind] = &[
@@ -381,10 +385,10 @@ const CATALOGUE: &[AnomalyKind] = &[
 /// The catalogue's entry of this name.
 #[must_use]
 pub fn find(name: &str) -> Option<&'static AnomalyKind> {
-    CATALOGUE.iter().find(|kind| kind.name == name)
+    catalogue().iter().find(|kind| kind.name == name)
 }
 
-/// Whether who names `named` means `found` too: it is the same, or one of its cases.
+/// Whether the name `named` matches the anomaly `found`: it is the same, a more general one, or a former name of it.
 ///
 /// ```
 /// use growler_checker::anomaly::admits;
@@ -400,7 +404,7 @@ pub fn admits(named: &str, found: &str) -> bool {
         }
         current = find(name).and_then(|kind| kind.parent);
     }
-    false
+    dynamodb::former_names(found).iter().any(|former| admits(named, former))
 }
 
 #[cfg(test)]
@@ -409,8 +413,8 @@ mod tests {
 
     #[test]
     fn every_parent_is_listed_before_its_children_and_names_are_unique() {
-        for (at, kind) in CATALOGUE.iter().enumerate() {
-            let before = &CATALOGUE[..at];
+        for (at, kind) in catalogue().iter().enumerate() {
+            let before = &catalogue()[..at];
             assert!(before.iter().all(|other| other.name != kind.name), "{} is listed twice", kind.name);
             if let Some(parent) = kind.parent {
                 assert!(before.iter().any(|other| other.name == parent), "{} has no parent", kind.name);
@@ -423,6 +427,8 @@ mod tests {
         assert!(admits("not-recovered", "not-recovered"));
         assert!(admits("wrong-total", "torn-read"));
         assert!(!admits("nonlinearizable", "wrong-total"));
+        assert!(admits("nonserializable", "lost-stream-record") && admits("stale-read", "stale-index-entry"));
+        assert!(!admits("stale-read", "page-out-of-order") && !admits("stale-image", "early-expiry"));
         assert!(admits("unlisted", "unlisted"), "a name always admits itself");
     }
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use crate::history::Key;
-use crate::verdict::{Anomaly, CheckResult, Validity};
+use crate::verdict::{Anomaly, CheckResult, Validity, WARNINGS};
 
 /// Anomalies of one kind that a verdict shows. More would not be read.
 const SHOWN: u64 = 10;
@@ -68,6 +68,22 @@ impl Findings {
                 true
             }
             _ => false,
+        }
+    }
+
+    /// How many anomalies were found, shown or not.
+    pub(crate) fn count(&self) -> u64 {
+        self.counts.values().sum()
+    }
+
+    pub(crate) fn has(&self, kind: &str) -> bool {
+        self.counts.contains_key(kind)
+    }
+
+    /// Something that users should know, and that is no violation.
+    pub(crate) fn warning(&mut self, sentence: String) {
+        if let Value::Array(warnings) = self.stats.entry(WARNINGS.to_owned()).or_insert_with(|| json!([])) {
+            warnings.push(sentence.into());
         }
     }
 

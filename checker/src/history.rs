@@ -15,6 +15,7 @@ mod line;
 mod moment;
 pub(crate) mod name;
 mod number;
+mod observation;
 mod operation;
 mod overlaps;
 mod pairing;
@@ -35,8 +36,11 @@ pub use lazy_value::LazyValue;
 pub use moment::Moment;
 pub use name::{Name, Names, Reason};
 pub use number::Number;
+pub use observation::Observation;
 pub(crate) use operation::Objects;
-pub use operation::{CONDITION_FAILED, Operation, Outcome, REPLICA_READ, by_key};
+pub use operation::{
+    CONDITION_FAILED, INDEX_READ, INDEX_STATUS, Operation, Outcome, POLL, REPLICA_READ, by_key,
+};
 pub use overlaps::Overlaps;
 pub use pairing::{PairError, pair};
 pub(crate) use place::{KeyId, Place};

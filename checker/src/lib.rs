@@ -1,7 +1,7 @@
 //! Histories in, verdicts out: growler's consistency checkers.
 //!
 //! This crate is pure. It does no I/O, reads no clock and spawns nothing but scoped threads whose results do
-//! not depend on scheduling; it knows nothing of DynamoDB. The same history and budget give the same answer.
+//! not depend on scheduling; only [`dynamodb`] knows that API. The same history and budget give the same answer.
 
 // A number that was cut off is a wrong verdict.
 #![warn(clippy::cast_possible_truncation)]
@@ -9,6 +9,7 @@
 pub mod anomaly;
 pub mod convergence;
 mod copies;
+pub mod dynamodb;
 pub mod evidence;
 mod findings;
 pub mod history;

@@ -20,6 +20,7 @@ use crate::convergence::sessions::SessionGuarantees;
 use crate::convergence::set_full::SetFull;
 use crate::convergence::siblings::Siblings;
 use crate::convergence::staleness::Staleness;
+use crate::dynamodb::indexes::WithIndexEntries;
 use crate::history::{History, Rules};
 use crate::linearizability::HistoryError;
 use crate::provenance::Provenance;
@@ -188,8 +189,9 @@ pub fn checks_on_terms(
     }
     let mut checks = (judged.checks)(promise);
     checks.extend(provenance(model));
-    if terms.max_staleness.is_some() && can_be_stale(model) && !judged.is_transactional() {
-        checks.push(Box::new(Staleness::new(terms.rules, terms.max_staleness)));
+    if terms.max_staleness.is_some() && can_be_stale(model) && !judged.is_transactional() && model != "stream"
+    {
+        checks.push(Box::new(WithIndexEntries(Staleness::new(terms.rules, terms.max_staleness))));
     }
     if terms.floor.is_some_and(|floor| floor.share > 0.0) {
         checks.push(Box::new(Availability { floor: terms.floor }));
@@ -265,9 +267,13 @@ mod tests {
             for promise in *promises {
                 let checks = checks_for(model, promise).unwrap();
                 // Who judges transactions looks at where values come from, too.
-                let traces = |check: &dyn Check| ["provenance", "isolation"].contains(&check.name());
+                let traces =
+                    |check: &dyn Check| ["provenance", "isolation", "stream"].contains(&check.name());
                 assert!(checks.iter().any(|check| traces(&**check)), "{model} as {promise}");
-                assert!(checks.len() > 1 || checks[0].name() == "isolation", "{model} as {promise}");
+                assert!(
+                    checks.len() > 1 || ["isolation", "stream"].contains(&checks[0].name()),
+                    "{model} as {promise}"
+                );
                 assert!(find(promise).is_some_and(|promise| promise.checked));
             }
             let is_checked = crate::model::find(model).unwrap().checked;

@@ -4,11 +4,14 @@
 //! invalid or unknown, and an invalid one carries [`Anomaly`]s: a name from the catalogue, the operations
 //! that prove it, and a sentence for people.
 
+mod annotations;
 mod facets;
 mod reach;
 
 use std::collections::BTreeMap;
 
+pub use annotations::NOT_TESTED;
+pub(crate) use annotations::WARNINGS;
 pub use facets::{Facets, Share};
 pub use reach::Reach;
 use serde::{Deserialize, Serialize};

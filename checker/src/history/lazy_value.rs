@@ -10,6 +10,7 @@ use once_cell::race::OnceBox;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
+use super::Observation;
 use super::steps::Steps;
 
 /// A JSON value, parsed when it is first looked at. It behaves like the value, and is as large.
@@ -21,6 +22,8 @@ enum State {
     Parsed(Value),
     /// Steps that [`Steps::first`] found, and their value once it was asked for.
     Text(Box<str>, OnceBox<Value>),
+    /// A value, and the API calls that it was derived from.
+    Observed(Box<(LazyValue, Observation)>),
 }
 
 impl LazyValue {
@@ -31,18 +34,36 @@ impl LazyValue {
         Some((Self(State::Text(steps.into(), OnceBox::new())), values, after))
     }
 
+    /// The same value, with the API calls that it was derived from.
+    #[must_use]
+    pub fn derived_from(self, observation: Option<Observation>) -> Self {
+        match observation {
+            Some(observation) => Self(State::Observed(Box::new((self, observation)))),
+            None => self,
+        }
+    }
+
+    pub(crate) fn observation(&self) -> Option<&Observation> {
+        if let State::Observed(observed) = &self.0 { Some(&observed.1) } else { None }
+    }
+
     /// The steps of a transaction, if they are still text.
     pub(crate) fn steps(&self) -> Option<Steps<'_>> {
         match &self.0 {
             State::Parsed(_) => None,
             State::Text(text, _) => Some(Steps::known(text)),
+            State::Observed(observed) => observed.0.steps(),
         }
     }
 
     /// Whether it is null. Parses nothing.
     #[must_use]
     pub fn is_null(&self) -> bool {
-        matches!(self.0, State::Parsed(Value::Null))
+        match &self.0 {
+            State::Parsed(value) => value.is_null(),
+            State::Text(..) => false,
+            State::Observed(observed) => observed.0.is_null(),
+        }
     }
 
     /// A copy of the value.
@@ -51,6 +72,7 @@ impl LazyValue {
         match &self.0 {
             State::Parsed(value) => value.clone(),
             State::Text(text, _) => parsed(text),
+            State::Observed(observed) => observed.0.to_value(),
         }
     }
 
@@ -60,6 +82,7 @@ impl LazyValue {
         match self.0 {
             State::Parsed(value) => value,
             State::Text(text, _) => parsed(&text),
+            State::Observed(observed) => observed.0.into_value(),
         }
     }
 }
@@ -87,6 +110,7 @@ impl Deref for LazyValue {
         match &self.0 {
             State::Parsed(value) => value,
             State::Text(text, value) => value.get_or_init(|| parsed(text).into()),
+            State::Observed(observed) => &observed.0,
         }
     }
 }
@@ -98,6 +122,7 @@ impl DerefMut for LazyValue {
         }
         match &mut self.0 {
             State::Parsed(value) => value,
+            State::Observed(observed) => &mut observed.0,
             State::Text(..) => unreachable!("it was parsed above"),
         }
     }
@@ -136,6 +161,7 @@ impl Serialize for LazyValue {
             State::Parsed(value) => value.serialize(s),
             // Whoever writes a history down should not hold it twice.
             State::Text(text, _) => parsed(text).serialize(s),
+            State::Observed(observed) => observed.0.serialize(s),
         }
     }
 }

@@ -12,10 +12,11 @@ use parts::{Json, Maybe, Text};
 use serde::de::{Error, IgnoredAny, MapAccess};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
+use serde_json::value::RawValue;
 
 use super::{
-    CausalContext, Consistency, Event, EventType, Extra, Key, LazyValue, Name, Names, Number, Process,
-    Reason, TRANSACTION, Timestamp, Version, key,
+    CausalContext, Consistency, Event, EventType, Extra, Key, LazyValue, Name, Names, Number, Observation,
+    Process, Reason, TRANSACTION, Timestamp, Version, key,
 };
 
 /// An event's fields in the order in which they are written.
@@ -62,6 +63,10 @@ struct Line<'e> {
     siblings: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     region: Option<&'e Name>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    api: Option<&'e str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    calls: Option<&'e RawValue>,
 }
 
 impl Serialize for Event {
@@ -91,6 +96,8 @@ impl Serialize for Event {
             timestamp: extra.timestamp.as_ref(),
             siblings: extra.siblings,
             region: extra.region.as_ref(),
+            api: self.value.observation().map(|observation| observation.api),
+            calls: self.value.observation().and_then(|observation| observation.calls.as_deref()),
         }
         .serialize(s)
     }
@@ -134,7 +141,8 @@ impl Names {
         let rest = [before, "null", after].concat();
         let event = self.whole(serde_json::Deserializer::from_str(&rest)).ok()?;
         self.room.more(values as u64).ok()?;
-        (event.f == TRANSACTION).then_some(Event { value: steps, ..event })
+        let value = steps.derived_from(event.value.observation().cloned());
+        (event.f == TRANSACTION).then_some(Event { value, ..event })
     }
 
     fn whole<'de, R: serde_json::de::Read<'de>>(
@@ -174,6 +182,8 @@ enum Field {
     Timestamp,
     Siblings,
     Region,
+    Api,
+    Calls,
     /// Passed over.
     #[serde(other)]
     Other,
@@ -200,6 +210,8 @@ struct Draft {
     partition: Option<Name>,
     intended: Option<Number>,
     extra: Option<Box<Extra>>,
+    api: Value,
+    calls: Option<Box<RawValue>>,
 }
 
 impl Draft {
@@ -254,6 +266,8 @@ impl Draft {
             }
             Field::Siblings => self.extra().siblings = map.next_value()?,
             Field::Region => self.extra().region = map.next_value_seed(Maybe(Text(names)))?,
+            Field::Api => self.api = map.next_value_seed(Json(&mut names.room))?,
+            Field::Calls => self.calls = map.next_value()?,
             Field::Other => drop(map.next_value::<IgnoredAny>()?),
         }
         Ok(())
@@ -277,7 +291,9 @@ impl Draft {
                 None => return Err(E::missing_field("f")),
             },
             key: self.key,
-            value: self.value,
+            value: self
+                .value
+                .derived_from(self.api.as_str().and_then(|api| Observation::new(api, self.calls))),
             observed: self.observed,
             error: self.error,
             consistency: self.consistency,

@@ -43,6 +43,15 @@ pub struct Operation<'h> {
 /// The function that asks one node for what it holds itself, and no other node: no client's read.
 pub const REPLICA_READ: &str = "replica-read";
 
+/// The function that reads a secondary index. Its result lists the pages.
+pub const INDEX_READ: &str = "index-read";
+
+/// The function that creates a global index under load, or asks for its status.
+pub const INDEX_STATUS: &str = "index-status";
+
+/// The function that reads the new records of a stream.
+pub const POLL: &str = "poll";
+
 /// The error of an operation whose condition did not hold. Only the bare word says that: an error of several words may
 /// come from another tool, which means something else by it.
 pub const CONDITION_FAILED: &str = "condition-failed";
@@ -139,6 +148,23 @@ impl<'h> Operation<'h> {
     #[must_use]
     pub fn is_replica_read(&self) -> bool {
         self.f() == REPLICA_READ
+    }
+
+    /// Whether it concerns a secondary index, and so no object of the history's model.
+    #[must_use]
+    pub fn is_on_index(&self) -> bool {
+        matches!(self.f(), INDEX_READ | INDEX_STATUS)
+    }
+
+    /// The API call that completed it, where the history says.
+    #[must_use]
+    pub fn api(&self) -> Option<&'static str> {
+        Some(self.completion?.value.observation()?.api)
+    }
+
+    /// Whether a cost cap kept it from being sent.
+    pub(crate) fn was_capped(&self) -> bool {
+        self.completion.and_then(Event::error_name) == Some("cap-reached")
     }
 
     /// When it began, ns since the run began.

@@ -224,6 +224,7 @@ pub(crate) fn action_of<'h>(
             operation.result().map(|value| Action::Read(symbol(value)))
         }
         ("read", _) | (REPLICA_READ, _) => None,
+        _ if operation.is_on_index() => None,
         ("write", _) => {
             let new = symbol(operation.argument());
             let replaced = observed.filter(|_| outcome == Outcome::Ok).map(&mut *symbol);

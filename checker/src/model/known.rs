@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::history::{Event, EventType, Process, REPLICA_READ, is_transaction};
+use crate::history::{
+    Event, EventType, INDEX_READ, INDEX_STATUS, POLL, Process, REPLICA_READ, is_transaction,
+};
 use crate::wording::clipped;
 
 /// One model, as `growler list models` shows it.
@@ -107,6 +109,12 @@ const CATALOGUE: &[Info] = &[
         functions: &["txn"],
         checked: true,
     },
+    Info {
+        name: "stream",
+        about: "items and their change stream: `write` v, `cas` [v, null], `poll` [record, …]",
+        functions: &["write", "cas", POLL],
+        checked: true,
+    },
 ];
 
 /// The catalogue's entry of this name.
@@ -156,7 +164,12 @@ pub enum InferError {
 /// An [`InferError`] where they fit no model, or more than one.
 pub fn infer_model(events: &[Event]) -> Result<&'static str, InferError> {
     let is_call = |event: &&Event| event.kind == EventType::Invoke && event.process != Process::Nemesis;
-    let calls = || events.iter().filter(is_call).filter(|event| event.f != REPLICA_READ);
+    let calls = || {
+        events
+            .iter()
+            .filter(is_call)
+            .filter(|event| ![REPLICA_READ, INDEX_READ, INDEX_STATUS].contains(&event.f.as_str()))
+    };
     let functions: BTreeSet<&str> = calls().map(|event| event.f.as_str()).collect();
     if functions.is_empty() {
         return Err(InferError::Empty);
@@ -170,6 +183,7 @@ pub fn infer_model(events: &[Event]) -> Result<&'static str, InferError> {
         let told = CATALOGUE.iter().filter(|model| model.name != "cart" && fits(model.functions));
         told.map(|model| model.name).collect()
     };
+    fitting.retain(|&name| name != "stream" || functions.contains(POLL));
     // Where a register will do, a cas-register says the same.
     if fitting.starts_with(&["register", "cas-register"]) && functions.contains("write") {
         fitting.truncate(1);

@@ -6,6 +6,7 @@
 //! a reading of its own (`evidence/certificate/reading/`, `evidence/provenance.rs`).
 
 use super::EVENTUAL;
+use crate::dynamodb::stream::Stream;
 use crate::history::History;
 use crate::invariants::bank::Bank;
 use crate::invariants::transfers::Transfers;
@@ -92,6 +93,7 @@ pub(super) const MODELS: &[Judged] = &[
         validate: |history| Isolation::validate(Objects::Registers, history),
         ..Judged::new("rw-register", ISOLATION, "dynamodb-region")
     },
+    Judged { checks: |_| one(Stream), ..Judged::new("stream", &["dynamodb-region"], "dynamodb-region") },
 ];
 
 /// A model whose objects are held against its specification.

@@ -18,6 +18,16 @@ pub(crate) struct Sampled<T> {
     pub(crate) picked: Vec<T>,
 }
 
+impl<'p, T> Sampled<&'p T> {
+    /// Picks as many of these places as the plan asks for, evenly spread.
+    pub(crate) fn of(name: &str, places: &'p [T], plan: &SensitivityPlan<'_>) -> Self {
+        let (mut dice, count) = (Dice::new(plan.seed, 0), places.len() as u64);
+        let picks = dice.one_of_each_stratum(count, plan.injections);
+        let picked = picks.filter_map(|at| places.get(usize::try_from(at).ok()?)).collect();
+        Self { name: name.to_owned(), places: count, picked }
+    }
+}
+
 /// Tries the faults that were picked, until the plan says stop. Kinds without a place have no tally.
 pub(crate) fn tallies<T: Send + Sync>(
     mut kinds: Vec<Sampled<T>>,

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::atom::Atom;
 use super::phenomena::Phenomenon;
 use super::reading::{Read, Reading, Write};
 use super::step::Objects;
@@ -98,7 +99,6 @@ impl Oddity {
         };
         let reader = |read: u32| transaction(reading.reads[read as usize].by);
         let writer = |write: u32| transaction(reading.writes[write as usize].by);
-        let seen = |read: u32| show(reading, &reading.reads[read as usize]);
         let value = |write: u32| clipped(&reading.value(reading.writes[write as usize].value).to_string());
         let element = |read: u32, place: u32| {
             let read = &reading.reads[read as usize];
@@ -112,6 +112,9 @@ impl Oddity {
                 format!("{} read {} from {key}, which was never written", reader(read), element(read, place))
             }
             Self::Duplicate { read, place, earlier } => {
+                let duplicate = reading.element(&reading.reads[read as usize], place);
+                let seen =
+                    |read: u32| excerpt(reading, &reading.reads[read as usize], |_, one| one == duplicate);
                 let shown = if read == earlier { String::new() } else { format!(" and {}", seen(earlier)) };
                 format!(
                     "{} found {} twice in {key}: {}{shown}",
@@ -137,15 +140,28 @@ impl Oddity {
             Self::Future { read, write } => {
                 format!("{} read {} from {key} before writing that value itself", reader(read), value(write))
             }
-            Self::Incompatible { read, longest } => format!(
-                "{} read {key} as {}, and {} read it as {}: the lists differ at the same position",
-                reader(read),
-                seen(read),
-                reader(longest),
-                seen(longest)
-            ),
+            Self::Incompatible { read, longest } => {
+                let [one, other] = [read, longest].map(|read| &reading.reads[read as usize]);
+                let end = |read: &Read| {
+                    (read.skipped..).zip(reading.elements(read)).last().map_or(0, |(at, _)| at + 1)
+                };
+                let mut shared = one.skipped.max(other.skipped)..end(one).min(end(other));
+                let first = shared.find(|at| reading.element(one, *at) != reading.element(other, *at));
+                let seen =
+                    |read: u32| excerpt(reading, &reading.reads[read as usize], |at, _| Some(at) == first);
+                format!(
+                    "{} read {key} as {}, and {} read it as {}: the lists differ at the same position",
+                    reader(read),
+                    seen(read),
+                    reader(longest),
+                    seen(longest)
+                )
+            }
             Self::Reordered { write, read } => {
                 let before = reading.writes[write as usize].before;
+                let own = [before, write].map(|write| reading.writes[write as usize].value);
+                let seen =
+                    |read: u32| excerpt(reading, &reading.reads[read as usize], |_, one| own.contains(&one));
                 format!(
                     "{} appended {} to {key} and then {}, and {} read them in the opposite order: {}",
                     writer(write),
@@ -182,20 +198,25 @@ pub(super) fn written_again(reading: &Reading<'_, '_>, odd: &[Oddity]) -> impl I
 /// What was read, for people.
 pub(super) fn show(reading: &Reading<'_, '_>, read: &Read) -> String {
     match reading.objects {
-        Objects::Lists => shortened(reading, read),
+        Objects::Lists => excerpt(reading, read, |_, _| false),
         Objects::Registers if read.seen.is_null() => "nothing".to_owned(),
         Objects::Registers => clipped(&reading.value(read.seen).to_string()),
     }
 }
 
-/// The end of a list, for people.
-fn shortened(reading: &Reading<'_, '_>, read: &Read) -> String {
+/// The end of a list, and the first few elements that a finding is about, chosen by position and value.
+fn excerpt(reading: &Reading<'_, '_>, read: &Read, matters: impl Fn(u32, Atom) -> bool) -> String {
     const LAST: usize = 6;
     let list = reading.elements(read);
-    let shown = &list[list.len().saturating_sub(LAST)..];
-    let told: Vec<String> = shown.iter().map(|&element| reading.value(element).to_string()).collect();
-    let dots = if read.skipped > 0 || list.len() > LAST { "… " } else { "" };
-    format!("[{dots}{}]", told.join(" "))
+    let mut words = Vec::from_iter((read.skipped > 0).then(|| "…".to_owned()));
+    for ((at, &element), position) in list.iter().enumerate().zip(read.skipped..) {
+        if at + LAST >= list.len() || (words.len() < LAST && matters(position, element)) {
+            words.push(reading.value(element).to_string());
+        } else if words.last().is_none_or(|last| last != "…") {
+            words.push("…".to_owned());
+        }
+    }
+    format!("[{}]", words.join(" "))
 }
 
 /// That a transaction did not see its own writes.

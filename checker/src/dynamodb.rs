@@ -1,0 +1,51 @@
+//! Checks in the terms of DynamoDB's API (`docs/responses.md`).
+//!
+//! [`call`] and [`item`] define what is recorded of a response, and [`projection`] how it maps onto the registers that the
+//! general engines check. [`responses`] and [`pagination`] compare responses with their requests. [`indexes`], [`stream`] and
+//! [`ttl`] compare them with the writes. [`diagnosis`] names what the general engines found after its cause.
+
+pub mod call;
+mod description;
+pub mod diagnosis;
+pub mod indexes;
+pub mod item;
+mod pagination;
+pub mod projection;
+pub mod recording;
+mod responses;
+mod rule;
+pub mod stream;
+mod ttl;
+
+use crate::history::{History, INDEX_READ, Operation};
+use crate::verdict::Check;
+use indexes::Indexes;
+
+/// What to say of a run whose history names no API calls.
+pub const NOT_APPLICABLE: &str = "not applicable: the checks of responses, pagination, indexes, streams and TTL, \
+                                  because this history does not record API calls";
+
+/// Adds the checks that a history has the data for, whatever its model.
+pub fn add_checks(checks: &mut Vec<Box<dyn Check>>, history: &History<'_>, strict_indexes: bool) {
+    let any = |wanted: fn(&Operation<'_>) -> bool| history.operations().iter().any(wanted);
+    if has_calls(history) {
+        checks.push(Box::new(responses::Responses));
+    }
+    if any(pagination::is_paged) {
+        checks.push(Box::new(pagination::Pagination));
+    }
+    if any(ttl::sets_expiry) {
+        checks.push(Box::new(ttl::Ttl));
+    }
+    if any(|operation| operation.f() == INDEX_READ) {
+        let indexes = Indexes::new(strict_indexes);
+        checks.retain(|check| check.name() != indexes.name());
+        checks.push(Box::new(indexes));
+    }
+}
+
+/// Whether a history names the API calls of its operations.
+#[must_use]
+pub fn has_calls(history: &History<'_>) -> bool {
+    history.operations().iter().any(|operation| operation.api().is_some())
+}

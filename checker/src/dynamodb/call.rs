@@ -1,0 +1,128 @@
+//! The API calls of an operation, as the field `calls` of a history holds them.
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::item::{Item, Layout, shorten};
+use crate::history::{Key, Operation};
+
+/// What the checks need to know of a workload's table.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Schema {
+    pub(super) layout: Layout,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    prefix: String,
+}
+
+impl Schema {
+    /// A table whose partition keys are the history's keys with `prefix` before them.
+    #[must_use]
+    pub fn new(layout: Layout, prefix: &str) -> Self {
+        Self { layout, prefix: prefix.to_owned() }
+    }
+
+    /// An item's key as histories write it: `pk` or `pk/sk`.
+    pub(super) fn key_of(&self, item: Item<'_>) -> Key {
+        let (pk, sk) = item.key();
+        let pk = pk.map_or("(none)", |pk| pk.strip_prefix(&self.prefix).unwrap_or(pk));
+        sk.filter(|sk| *sk != "-").map_or_else(|| pk.into(), |sk| format!("{pk}/{sk}").into())
+    }
+}
+
+/// One request and its response.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Call {
+    pub(super) api: String,
+    pub(super) request: Value,
+    /// Null if none came, or it was not understood.
+    #[serde(default, skip_serializing_if = "Value::is_null")]
+    pub(super) response: Value,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) error: Option<String>,
+}
+
+/// The members of responses that checks read. The others are not recorded.
+const MEMBERS: [&str; 12] = [
+    "Item",
+    "Attributes",
+    "Items",
+    "Count",
+    "ScannedCount",
+    "LastEvaluatedKey",
+    "Responses",
+    "UnprocessedKeys",
+    "UnprocessedItems",
+    "CancellationReasons",
+    "Records",
+    "StreamDescription",
+];
+
+impl Call {
+    /// A call with both bodies in DynamoDB's JSON. `error` is the error's name in a history.
+    #[must_use]
+    pub fn new(api: &str, request: Value, response: Value, error: Option<String>) -> Self {
+        Self { api: api.to_owned(), request, response, error }
+    }
+
+    /// Brings it into the form that is recorded and checked.
+    pub(super) fn abbreviate(&mut self, layout: Layout) {
+        if let Value::Object(request) = &mut self.request {
+            request.remove("TableName");
+        }
+        if let Value::Object(response) = &mut self.response {
+            response.retain(|name, _| MEMBERS.contains(&name.as_str()));
+        }
+        for body in [&mut self.request, &mut self.response] {
+            abbreviate(body, layout);
+            shorten(body);
+        }
+    }
+
+    pub(super) fn index(&self) -> Option<&str> {
+        self.request["IndexName"].as_str()
+    }
+
+    /// Whether it is a Query or Scan that returned a page.
+    pub(super) fn is_page(&self) -> bool {
+        matches!(self.api.as_str(), "Query" | "Scan") && self.error.is_none()
+    }
+
+    /// The items of a page, in order.
+    pub(super) fn items(&self) -> impl Iterator<Item = Item<'_>> {
+        elements(&self.response["Items"]).iter().map(Item)
+    }
+}
+
+fn abbreviate(value: &mut Value, layout: Layout) {
+    match value {
+        Value::Object(members) => match layout.abbreviate(members) {
+            Some(short) => *value = short,
+            None => members.values_mut().for_each(|member| abbreviate(member, layout)),
+        },
+        Value::Array(elements) => elements.iter_mut().for_each(|element| abbreviate(element, layout)),
+        _ => {}
+    }
+}
+
+/// The elements of a list; none of anything else.
+pub(super) fn elements(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// The calls of one operation, in the order in which they completed.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Calls {
+    pub(super) table: Schema,
+    pub(super) list: Vec<Call>,
+    /// Some responses were too large to be recorded.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) truncated: bool,
+}
+
+impl Calls {
+    /// Those that the history holds of an operation.
+    pub(super) fn of(operation: &Operation<'_>) -> Option<Result<Self, serde_json::Error>> {
+        let text = operation.completion?.value.observation()?.calls.as_ref()?;
+        Some(serde_json::from_str(text.get()))
+    }
+}

@@ -1,0 +1,63 @@
+//! Compares the descriptions of tables and streams with the requests that created them.
+//!
+//! A difference says nothing about the consistency of items, so it is a note and no violation.
+
+use serde_json::Value;
+
+use super::call::Call;
+use super::rule::Oddities;
+
+/// Members of CreateTable that a table's description repeats. A stream's description repeats the first two.
+const REPEATED: [(&str, &str); 6] = [
+    ("TableName", "a description without the requested `TableName`"),
+    ("KeySchema", "a description without the requested `KeySchema`"),
+    ("AttributeDefinitions", "a description without the requested `AttributeDefinitions`"),
+    ("LocalSecondaryIndexes", "a description without the requested `LocalSecondaryIndexes`"),
+    ("GlobalSecondaryIndexes", "a description without the requested `GlobalSecondaryIndexes`"),
+    ("StreamSpecification", "a description without the requested `StreamSpecification`"),
+];
+
+pub(super) fn oddities(calls: &[Call]) -> Oddities {
+    let mut oddities = Oddities::new();
+    for (at, call) in calls.iter().enumerate().filter(|(_, call)| call.error.is_none()) {
+        let (request, response) = (&call.request, &call.response);
+        let mut created =
+            calls[..=at].iter().rev().filter(|call| call.api == "CreateTable").map(|call| &call.request);
+        let (requested, described, members) = match call.api.as_str() {
+            "CreateTable" => (request, &response["TableDescription"], &REPEATED[..]),
+            "UpdateTable" => (request, &response["TableDescription"], &REPEATED[..1]),
+            "DescribeTable" => {
+                let table = created.find(|table| table["TableName"] == request["TableName"]);
+                (table.unwrap_or(request), &response["Table"], &REPEATED[..])
+            }
+            "DescribeStream" => {
+                let table = created.find(|table| table.get("StreamSpecification").is_some());
+                (table.unwrap_or(request), &response["StreamDescription"], &REPEATED[..2])
+            }
+            "UpdateTimeToLive" => (
+                request,
+                response,
+                &[("TimeToLiveSpecification", "another `TimeToLiveSpecification` than requested")][..],
+            ),
+            _ => continue,
+        };
+        let differs =
+            |name: &str| requested.get(name).is_some_and(|wanted| !includes(&described[name], wanted));
+        oddities.extend(members.iter().filter(|(name, _)| differs(name)).map(|(_, what)| (at, *what)));
+    }
+    oddities
+}
+
+/// Whether a description has all that was requested. Objects may have more members, and lists any order.
+fn includes(described: &Value, requested: &Value) -> bool {
+    match (described, requested) {
+        (_, Value::Object(members)) => {
+            members.iter().all(|(name, wanted)| includes(&described[name], wanted))
+        }
+        (Value::Array(found), Value::Array(wanted)) => {
+            found.len() == wanted.len()
+                && wanted.iter().all(|wanted| found.iter().any(|one| includes(one, wanted)))
+        }
+        _ => described == requested,
+    }
+}

@@ -1,0 +1,232 @@
+//! The check `indexes`: secondary indexes against the writes to their table.
+//!
+//! A strong read of a local index reflects every write that was acknowledged before it, and may or may not show a concurrent
+//! one. That is weaker than linearizability: the table may show a write before the index does. A global index may lag, but
+//! shows only what was written, and matches the table within a deadline once the writes have stopped.
+
+mod entries;
+mod lag;
+mod read;
+mod versions;
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use crate::anomaly::dynamodb::{MISSING_INDEX_ENTRY, STALE_INDEX_ENTRY, VANISHED_INDEX_ENTRY};
+use crate::findings::Findings;
+use crate::history::{History, INDEX_READ, INDEX_STATUS, Operation};
+use crate::sensitivity::{AMID_WRITES, CONCURRENT, Sampled, Sensitivity, SensitivityPlan, tallies};
+use crate::verdict::{Budget, Check, CheckResult, NOT_TESTED};
+use crate::wording::{call, shown};
+use entries::{Comparison, Discrepancy};
+pub use lag::WithIndexEntries;
+use read::{IndexRead, is_successful};
+use versions::{Requirement, Versions};
+
+/// The name of the local index. All others are global.
+pub const LOCAL_INDEX: &str = "lsi";
+
+/// The check of secondary indexes.
+#[derive(Debug, Clone, Copy)]
+pub struct Indexes {
+    strict: bool,
+}
+
+/// The versions of each item.
+struct Table<'h>(BTreeMap<String, Versions<'h>>);
+
+impl<'h> Table<'h> {
+    fn new(history: &History<'h>) -> Result<Self, u64> {
+        let items = history.by_key().into_iter().filter_map(|(key, operations)| Some((key?, operations)));
+        items
+            .map(|(key, operations)| Ok((key.to_string(), Versions::new(&operations)?)))
+            .collect::<Result<_, _>>()
+            .map(Self)
+    }
+
+    /// Every item in the read's partitions that the read does not show as required.
+    fn compare(&self, read: &IndexRead<'h>, requirement: Requirement) -> Vec<(&str, Discrepancy)> {
+        let mut prefixes: Vec<_> =
+            read.partitions.iter().filter_map(Value::as_str).map(|pk| format!("{pk}/")).collect();
+        if prefixes.is_empty() {
+            prefixes.push(String::new());
+        }
+        let covered = prefixes.into_iter().flat_map(|prefix| {
+            self.0.range(prefix.clone()..).take_while(move |(key, _)| key.starts_with(&prefix))
+        });
+        let differing = covered.filter_map(|(key, versions)| {
+            let values = read.entries.get(key.as_str()).map_or(&[][..], Vec::as_slice);
+            Some((key.as_str(), Comparison { read, requirement, key, versions }.discrepancy(values)?))
+        });
+        differing.collect()
+    }
+}
+
+fn sentence(read: &IndexRead<'_>, found: &Discrepancy) -> String {
+    let subject = match (read.index == LOCAL_INDEX, read.operation.is_eventual()) {
+        (true, _) => format!("On local index {}, a strongly consistent", read.index),
+        (false, true) => format!("On global index {},", read.index),
+        (false, false) => format!("Global index {} did not converge after the writes stopped:", read.index),
+    };
+    format!("{subject} {} {}.", call(&read.operation), found.predicate)
+}
+
+fn report(findings: &mut Findings, read: &IndexRead<'_>, key: &str, found: &Discrepancy) {
+    let ops = found.ops.iter().copied().chain([read.operation.index]).collect();
+    findings.anomaly(found.kind, Some(&key.into()), ops, Vec::new(), || sentence(read, found));
+}
+
+impl Indexes {
+    /// `strict`: an item that vanishes from a single page while its index key changes is a violation, not a warning.
+    #[must_use]
+    pub fn new(strict: bool) -> Self {
+        Self { strict }
+    }
+
+    /// Checks what holds for each read by itself.
+    fn check_reads<'h>(self, history: &History<'h>, table: &Table<'h>, findings: &mut Findings) {
+        let (mut reads, mut single_pages, mut vanished, mut example) = (0_u64, 0_u64, 0_u64, None);
+        for operation in history.operations().iter().filter(is_successful) {
+            let Some(read) = IndexRead::new(operation) else {
+                let index = operation.index;
+                findings
+                    .undecided(format!("event {index}: an index read needs `via` and pages of [key, value]"));
+                continue;
+            };
+            reads += 1;
+            for (key, values) in &read.entries {
+                let phantoms =
+                    values.iter().filter_map(|value| entries::phantom(&read, key, table.0.get(*key), value));
+                phantoms.for_each(|found| report(findings, &read, key, &found));
+            }
+            if read.index != LOCAL_INDEX || operation.is_eventual() {
+                continue;
+            }
+            single_pages += u64::from(read.pages == 1);
+            for (key, found) in table.compare(&read, Requirement::Acknowledged) {
+                if found.kind == VANISHED_INDEX_ENTRY && !self.strict {
+                    vanished += 1;
+                    example.get_or_insert_with(|| sentence(&read, &found));
+                } else {
+                    report(findings, &read, key, &found);
+                }
+            }
+        }
+        findings.stat("index_reads", reads);
+        if let Some(example) = example {
+            findings.stat("vanished_entries", vanished);
+            findings.warning(format!(
+                "warning: {VANISHED_INDEX_ENTRY}, {vanished} times in {single_pages} single-page queries \
+                 (--strict-indexes makes this fail). {example}"
+            ));
+        }
+    }
+}
+
+/// Checks that each global index matches the table after the last write. The read at the deadline is not marked eventual.
+fn check_convergence<'h>(history: &History<'h>, table: &Table<'h>, findings: &mut Findings) {
+    let operations = history.operations();
+    let writes = operations.iter().filter(|operation| operation.f() == "write");
+    let quiet = writes.map(|write| write.ret.unwrap_or(write.call)).max().unwrap_or(0);
+    let mut by_index: BTreeMap<&str, Vec<&Operation<'h>>> = BTreeMap::new();
+    for read in operations.iter().filter(|read| read.f() == INDEX_READ && read.via() != Some(LOCAL_INDEX)) {
+        by_index.entry(read.via().unwrap_or_default()).or_default().push(read);
+    }
+    for (index, reads) in by_index {
+        let mut due = reads.iter().copied().filter(|read| !read.is_eventual());
+        let mut is_decided = false;
+        for read in due.clone().filter(is_successful).filter_map(IndexRead::new) {
+            is_decided = true;
+            table
+                .compare(&read, Requirement::Observed)
+                .iter()
+                .for_each(|(key, found)| report(findings, &read, key, found));
+        }
+        let last = reads
+            .iter()
+            .copied()
+            .rfind(is_successful)
+            .filter(|read| read.call > quiet)
+            .and_then(IndexRead::new);
+        let matches = |read: IndexRead<'h>| {
+            read.partitions.is_empty() && table.compare(&read, Requirement::Observed).is_empty()
+        };
+        if is_decided || last.is_some_and(matches) {
+            continue;
+        }
+        match due.next_back().filter(|read| !read.was_capped()) {
+            Some(read) => {
+                findings.undecided(format!("the final read of index {index} failed: {}", shown(read.error())))
+            }
+            None => findings.warning(format!(
+                "{NOT_TESTED}the convergence of index {index}, because the run ended first"
+            )),
+        }
+    }
+    let status = operations
+        .iter()
+        .filter(|op| op.f() == INDEX_STATUS)
+        .filter_map(Operation::result)
+        .rfind(|status| status.is_string());
+    if let Some(status) =
+        status.and_then(Value::as_str).filter(|status| !status.eq_ignore_ascii_case("ACTIVE"))
+    {
+        findings.warning(format!("{NOT_TESTED}a global index that is added under load ({status})"));
+    }
+}
+
+impl Check for Indexes {
+    fn name(&self) -> &'static str {
+        "indexes"
+    }
+
+    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
+        let mut findings = Findings::new();
+        match Table::new(history) {
+            Ok(table) => {
+                self.check_reads(history, &table, &mut findings);
+                check_convergence(history, &table, &mut findings);
+            }
+            Err(index) => {
+                findings.undecided(format!("event {index}: indexes need plain writes of unique integers"))
+            }
+        }
+        findings.answer()
+    }
+
+    /// Drops an entry of the local index, or replaces it with the version before.
+    fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
+        let table = Table::new(history).ok()?;
+        let local =
+            history.operations().iter().filter(is_successful).filter(|read| read.via() == Some(LOCAL_INDEX));
+        let reads: Vec<_> = local.filter_map(IndexRead::new).collect();
+        let mut places: BTreeMap<String, Vec<_>> = BTreeMap::new();
+        for read in &reads {
+            for (key, values) in &read.entries {
+                let Some((versions, value)) = table.0.get(*key).zip(values[0].as_i64()) else { continue };
+                let suffix = if versions.is_written_during(&read.operation) { AMID_WRITES } else { "" };
+                let older = versions.before(value).and_then(|version| version.value).map(Value::from);
+                for (kind, entry) in [(MISSING_INDEX_ENTRY, None)]
+                    .into_iter()
+                    .chain(older.map(|old| (STALE_INDEX_ENTRY, Some(old))))
+                {
+                    let comparison =
+                        Comparison { read, requirement: Requirement::Acknowledged, key, versions };
+                    places.entry(format!("{kind}{suffix}")).or_default().push((comparison, entry));
+                }
+            }
+        }
+        let kinds = places.iter().map(|(name, places)| Sampled::of(name, places, plan)).collect();
+        let kinds = tallies(kinds, plan, |(comparison, entry)| {
+            let Comparison { read, key, versions, .. } = *comparison;
+            let phantom = entry.as_ref().and_then(|value| entries::phantom(read, key, Some(versions), value));
+            let found = phantom.or_else(|| comparison.discrepancy(entry.as_ref().as_slice()));
+            found
+                .filter(|found| self.strict || found.kind != VANISHED_INDEX_ENTRY)
+                .map(drop)
+                .ok_or(&CONCURRENT)
+        });
+        Some(Sensitivity { kinds })
+    }
+}

@@ -1,0 +1,73 @@
+//! Projects eventually consistent index reads onto register reads, for the check that measures staleness.
+
+use super::read::{IndexRead, is_successful};
+use crate::history::{Event, EventType, History, INDEX_READ, Process};
+use crate::sensitivity::{Sensitivity, SensitivityPlan};
+use crate::verdict::{Budget, Check, CheckResult};
+
+/// A check of registers that also sees each entry of a global index as a read of its item.
+#[derive(Debug)]
+pub struct WithIndexEntries<C>(pub C);
+
+impl<C: Check> Check for WithIndexEntries<C> {
+    fn name(&self) -> &'static str {
+        self.0.name()
+    }
+
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        let Some((events, origins)) = project(history) else { return self.0.judge(history, budget) };
+        let mut result = self.0.check(&events, budget);
+        for index in
+            result.anomalies.iter_mut().flat_map(|found| found.ops.iter_mut().chain(&mut found.context))
+        {
+            *index = usize::try_from(*index).ok().and_then(|at| origins.get(at)).copied().unwrap_or(*index);
+        }
+        result
+    }
+
+    fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
+        let Some((events, _)) = project(history) else { return self.0.sensitivity(history, plan) };
+        self.0.sensitivity(&History::new(&events).ok()?, plan)
+    }
+}
+
+/// The projected events, and the operation that each comes from. None if no index was read.
+fn project(history: &History<'_>) -> Option<(Vec<Event>, Vec<u64>)> {
+    let operations = history.operations();
+    operations.iter().find(|operation| operation.f() == INDEX_READ)?;
+    let mut lines = Vec::new();
+    for operation in operations.iter().filter(|operation| !operation.is_on_index()) {
+        lines.push((operation.call, operation.index, operation.invocation.clone()));
+        lines.extend(
+            operation.ret.zip(operation.completion).map(|(ret, end)| (ret, operation.index, end.clone())),
+        );
+    }
+    // Counted down from the top, so that no client has the same number.
+    let mut process = u64::MAX;
+    let reads = operations.iter().filter(is_successful).filter(|read| read.is_eventual());
+    for IndexRead { operation, entries, .. } in reads.filter_map(IndexRead::new) {
+        for (key, value) in
+            entries.iter().flat_map(|(key, values)| values.iter().map(move |value| (*key, *value)))
+        {
+            process -= 1;
+            let (process, key) = (Process::Client(process), Some(key.into()));
+            let start =
+                Event { process, key, f: "read".into(), value: ().into(), ..operation.invocation.clone() };
+            let end = Event {
+                kind: EventType::Ok,
+                time: operation.end_ns()?,
+                value: value.clone().into(),
+                ..start.clone()
+            };
+            lines.extend([(operation.call, operation.index, start), (operation.ret?, operation.index, end)]);
+        }
+    }
+    lines.sort_by_key(|(position, ..)| *position);
+    Some(
+        lines
+            .into_iter()
+            .zip(0..)
+            .map(|((_, origin, event), index)| (Event { index, ..event }, origin))
+            .unzip(),
+    )
+}

@@ -1,0 +1,68 @@
+//! What a history keeps of an operation's calls.
+//!
+//! It always names the API call. It keeps the bodies wherever they say more than the operation's own line: the pages of a
+//! table, batch results, repeated tokens, expiry times, and any response that breaks a rule. So checking a stored history
+//! finds what checking every response would, and a plain read or write adds a few bytes.
+
+use serde_json::value::to_raw_value;
+
+use super::call::{Call, Calls, Schema};
+use super::item::Layout;
+use super::rule::Inspection;
+use super::{description, pagination, responses};
+use crate::history::Observation;
+
+/// Well below the longest line that readers of histories accept.
+const CALLS_BYTES_MAX: usize = 2 << 20;
+
+/// What to record of these calls of one operation; none if there are none. `truncated`: some responses were discarded for
+/// their size. `note` gets each harmless oddity with the position of its call.
+pub fn observe(
+    table: &Schema,
+    mut list: Vec<Call>,
+    truncated: bool,
+    mut note: impl FnMut(usize, &'static str),
+) -> Option<Observation> {
+    let mut observation = Observation::new(&list.last()?.api, None)?;
+    note_descriptions(&list, &mut note);
+    list.iter_mut().for_each(|call| call.abbreviate(table.layout));
+    let mut calls = Calls { table: table.clone(), list, truncated };
+    let mut inspection = Inspection::new(&calls);
+    responses::inspect(&mut inspection);
+    pagination::inspect(&mut inspection);
+    let Inspection { violations, oddities, .. } = inspection;
+    oddities.into_iter().for_each(|(call, what)| note(call, what));
+    if violations.is_empty() && !truncated && !say_more(&calls) {
+        return Some(observation);
+    }
+    // A poll's value lists its records, and no rule compares one GetRecords with another.
+    let is_needed = |(at, call): &(usize, Call)| {
+        call.api != "GetRecords" || violations.iter().any(|violation| violation.call == *at)
+    };
+    calls.list = calls.list.into_iter().enumerate().filter(is_needed).map(|(_, call)| call).collect();
+    loop {
+        let text = to_raw_value(&calls).ok()?;
+        if text.get().len() <= CALLS_BYTES_MAX {
+            observation.calls = Some(text);
+            return Some(observation);
+        }
+        calls.list.truncate(calls.list.len() / 2);
+        calls.truncated = true;
+    }
+}
+
+/// Reports descriptions of tables and streams that differ from what these calls requested.
+pub fn note_descriptions(calls: &[Call], mut note: impl FnMut(usize, &'static str)) {
+    description::oddities(calls).into_iter().for_each(|(call, what)| note(call, what));
+}
+
+/// Whether correct responses hold more than the lines of their operations.
+fn say_more(calls: &Calls) -> bool {
+    calls.list.iter().any(|call| match call.api.as_str() {
+        // The value of an index read lists its pages.
+        "Query" | "Scan" => call.is_page() && call.index().is_none(),
+        "BatchGetItem" | "BatchWriteItem" => call.error.is_none(),
+        "TransactWriteItems" => calls.list.len() > 1,
+        _ => calls.table.layout == Layout::Expiring,
+    })
+}

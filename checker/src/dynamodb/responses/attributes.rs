@@ -1,0 +1,123 @@
+//! Rules for a returned item: its key, and the names, types and agreement of its attributes.
+
+use serde_json::{Map, Value};
+
+use crate::anomaly::dynamodb::{TORN_ITEM, WRONG_ATTRIBUTES, WRONG_KEY, WRONG_RETURN_VALUES};
+use crate::dynamodb::item::{Item, Layout, integer, shorten, typed};
+use crate::dynamodb::rule::Inspection;
+use crate::wording::{clipped, shown};
+
+/// The key or item that a request, or a part of one, is about.
+pub(super) fn target(request: &Value) -> Item<'_> {
+    Item(request.get("Key").unwrap_or(&request["Item"]))
+}
+
+/// An item that was requested by its key. Null: none was returned.
+pub(super) fn inspect_requested(inspection: &mut Inspection<'_>, request: &Value, returned: &Value) {
+    let (wanted, item) = (target(request), Item(returned));
+    if returned.is_null() {
+        return;
+    }
+    if wanted.key() == item.key() {
+        return inspect(inspection, request, item);
+    }
+    let predicate = format!(
+        "asked for key {} and returned an item with key {}",
+        inspection.key(wanted),
+        inspection.key(item)
+    );
+    inspection.violation(WRONG_KEY, Some(wanted), predicate);
+}
+
+/// The item in a ConditionalCheckFailedException or a cancellation reason.
+pub(super) fn inspect_failed_condition(inspection: &mut Inspection<'_>, request: &Value, error: &Value) {
+    if error.get("Item").is_some() && request["ReturnValuesOnConditionCheckFailure"] != "ALL_OLD" {
+        let key = inspection.key(target(request));
+        let predicate = format!("returned the item of key {key} without ReturnValuesOnConditionCheckFailure");
+        inspection.violation(WRONG_RETURN_VALUES, Some(target(request)), predicate);
+    }
+    inspect_requested(inspection, request, &error["Item"]);
+}
+
+/// Any item in a response to `request`.
+pub(super) fn inspect(inspection: &mut Inspection<'_>, request: &Value, item: Item<'_>) {
+    let (layout, projection) = (inspection.table.layout, request["ProjectionExpression"].as_str());
+    let is_projected = |name: &str| projection.is_none_or(|names| names.split(", ").any(|one| one == name));
+    let defect = match item.value(layout) {
+        Some(element) if layout == Layout::Element && item.text("sk") != Some(&element.to_string()) => {
+            Some((WRONG_ATTRIBUTES, format!("with the element {element} of another item")))
+        }
+        // Only an item with the right attributes is abbreviated.
+        Some(_) if item.0.is_array() && projection.is_none() => None,
+        _ => {
+            let attributes = item.expand(layout);
+            let torn = torn(layout, item, &attributes, &is_projected).map(|what| (TORN_ITEM, what));
+            torn.or_else(|| {
+                malformed(layout, &attributes, &is_projected).map(|what| (WRONG_ATTRIBUTES, what))
+            })
+        }
+    };
+    // The check of indexes reports an entry whose attributes disagree.
+    if let Some((kind, what)) =
+        defect.filter(|(kind, _)| *kind != TORN_ITEM || request.get("IndexName").is_none())
+    {
+        inspection.violation(kind, Some(item), format!("returned key {} {what}", inspection.key(item)));
+    }
+}
+
+/// How the attributes of a composite item disagree with its value.
+fn torn(
+    layout: Layout,
+    item: Item<'_>,
+    attributes: &Map<String, Value>,
+    is_projected: &dyn Fn(&str) -> bool,
+) -> Option<String> {
+    let value = item.value(layout).filter(|_| layout.is_composite())?;
+    let mut expected = layout.attributes(item.text("sk")?, value);
+    expected.values_mut().for_each(shorten);
+    let mut names = layout.required().iter().copied().chain(layout.optional()).map(|(name, _)| name);
+    let name = names.find(|name| is_projected(name) && attributes.get(*name) != expected.get(*name))?;
+    let (found, written) = (shown(attributes.get(name)), shown(expected.get(name)));
+    Some(format!("with `v` = {value} and `{name}` = {found}. A write of {value} sets `{name}` to {written}"))
+}
+
+/// An attribute that is missing, was never written, or has the wrong type.
+fn malformed(
+    layout: Layout,
+    attributes: &Map<String, Value>,
+    is_projected: &dyn Fn(&str) -> bool,
+) -> Option<String> {
+    for (name, value) in attributes {
+        if !is_projected(name) {
+            return Some(format!(
+                "with attribute `{}`, which is not in the ProjectionExpression",
+                clipped(name)
+            ));
+        }
+        if !has_type(layout, name, value) {
+            return Some(format!(
+                "with `{}` = {}, which was never written",
+                clipped(name),
+                shown(Some(value))
+            ));
+        }
+    }
+    let sort_key = layout.is_composite().then_some("sk");
+    let mut required = layout.required().iter().map(|(name, _)| *name).chain(["pk"]).chain(sort_key);
+    let missing = required.find(|name| is_projected(name) && !attributes.contains_key(*name))?;
+    Some(format!("without its attribute `{missing}`"))
+}
+
+/// Whether the layout has this attribute, with the type of this value.
+pub(super) fn has_type(layout: Layout, name: &str, value: &Value) -> bool {
+    let mut all =
+        layout.required().iter().copied().chain(layout.optional()).chain([("pk", "S"), ("sk", "S")]);
+    match all.find(|(known, _)| *known == name) {
+        Some((_, "N")) => integer(value).is_some(),
+        Some((_, "L")) => typed(value, "L")
+            .and_then(Value::as_array)
+            .is_some_and(|list| list.iter().all(|one| integer(one).is_some())),
+        Some((_, of_type)) => typed(value, of_type).is_some(),
+        None => false,
+    }
+}

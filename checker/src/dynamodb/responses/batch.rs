@@ -1,0 +1,69 @@
+//! Rules for batches: a response accounts only for what was requested, and for each key at most once.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::attributes;
+use crate::anomaly::dynamodb::WRONG_BATCH_RESULT;
+use crate::dynamodb::call::{Call, elements};
+use crate::dynamodb::item::Item;
+use crate::dynamodb::rule::Inspection;
+use crate::wording::clipped;
+
+/// For each table in a member of the response: what was requested of it, and what the member has.
+fn tables<'c>(inspection: &mut Inspection<'_>, call: &'c Call, member: &str) -> Vec<(&'c Value, &'c Value)> {
+    let requested = |(table, returned): (&String, &'c Value)| {
+        let request = call.request["RequestItems"].get(table);
+        if request.is_none() {
+            let predicate = format!("lists table {} in {member}, which was not requested", clipped(table));
+            inspection.violation(WRONG_BATCH_RESULT, None, predicate);
+        }
+        Some((request?, returned))
+    };
+    call.response[member].as_object().into_iter().flatten().filter_map(requested).collect()
+}
+
+pub(super) fn inspect_get(inspection: &mut Inspection<'_>, call: &Call) {
+    let mut seen = BTreeSet::new();
+    for member in ["Responses", "UnprocessedKeys"] {
+        for (request, returned) in tables(inspection, call, member) {
+            let is_read = member == "Responses";
+            let requested: BTreeSet<_> =
+                elements(&request["Keys"]).iter().map(|key| Item(key).key()).collect();
+            let items = elements(if is_read { returned } else { &returned["Keys"] });
+            if !is_read && !items.is_empty() && returned["ConsistentRead"] != request["ConsistentRead"] {
+                inspection.oddity("`UnprocessedKeys` without the request's `ConsistentRead`");
+            }
+            for item in items.iter().map(Item) {
+                if !requested.contains(&item.key()) || !(is_read || item.is_key()) {
+                    report(inspection, item, member, "which was not requested");
+                } else if !seen.insert(item.key()) {
+                    report(inspection, item, member, "although the response already has that key");
+                } else if is_read {
+                    attributes::inspect(inspection, request, item);
+                }
+            }
+        }
+    }
+}
+
+pub(super) fn inspect_write(inspection: &mut Inspection<'_>, call: &Call) {
+    let member = "UnprocessedItems";
+    for (requested, returned) in tables(inspection, call, member) {
+        let mut seen = BTreeSet::new();
+        for write in elements(returned) {
+            let item = attributes::target(write.get("PutRequest").unwrap_or(&write["DeleteRequest"]));
+            if !elements(requested).contains(write) {
+                report(inspection, item, member, "with a write that was not requested");
+            } else if !seen.insert(item.key()) {
+                report(inspection, item, member, "and lists it twice");
+            }
+        }
+    }
+}
+
+fn report(inspection: &mut Inspection<'_>, item: Item<'_>, member: &str, why: &str) {
+    let predicate = format!("lists key {} in {member}, {why}", inspection.key(item));
+    inspection.violation(WRONG_BATCH_RESULT, Some(item), predicate);
+}

@@ -1,0 +1,79 @@
+//! Rules for the description of a stream, and for each record by itself.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::attributes;
+use crate::anomaly::dynamodb::WRONG_STREAM_METADATA;
+use crate::dynamodb::call::{Call, elements};
+use crate::dynamodb::item::Item;
+use crate::dynamodb::rule::Inspection;
+use crate::wording::shown;
+
+/// The view type of growler's streams.
+const VIEW_TYPE: &str = "NEW_AND_OLD_IMAGES";
+
+pub(super) fn inspect_stream(inspection: &mut Inspection<'_>, call: &Call) {
+    let stream = &call.response["StreamDescription"];
+    expect(inspection, stream, "StreamArn", &call.request["StreamArn"]);
+    expect(inspection, stream, "StreamViewType", &VIEW_TYPE.into());
+    let mut seen = BTreeSet::new();
+    for shard in elements(&stream["Shards"]) {
+        let id = &shard["ShardId"];
+        if !seen.insert(id.as_str()) || shard["ParentShardId"] == *id {
+            inspection.violation(
+                WRONG_STREAM_METADATA,
+                None,
+                format!("lists shard {id} twice, or as its own parent"),
+            );
+        }
+    }
+}
+
+pub(super) fn inspect_records(inspection: &mut Inspection<'_>, call: &Call) {
+    for record in elements(&call.response["Records"]) {
+        let change = &record["dynamodb"];
+        let keys = Item(&change["Keys"]);
+        if !keys.is_key() {
+            let predicate = format!("returned a record whose Keys are {}", shown(Some(keys.0)));
+            inspection.violation(WRONG_STREAM_METADATA, None, predicate);
+        }
+        for name in ["OldImage", "NewImage"] {
+            let Some(image) = change.get(name).map(Item) else { continue };
+            if image.key() != keys.key() {
+                let (key, other) = (inspection.key(keys), inspection.key(image));
+                let predicate = format!("returned a record of key {key} whose {name} has key {other}");
+                inspection.violation(WRONG_STREAM_METADATA, Some(keys), predicate);
+            }
+            attributes::inspect(inspection, &call.request, image);
+        }
+        expect(inspection, change, "StreamViewType", &VIEW_TYPE.into());
+        let is_positive = |name: &str| change[name].as_f64().is_some_and(|number| number > 0.0);
+        let shapes = [
+            (record["eventSource"] == "aws:dynamodb", "an `eventSource` other than aws:dynamodb"),
+            (record["eventID"].is_string(), "a record without an `eventID`"),
+            (record["eventVersion"].is_string(), "a record without an `eventVersion`"),
+            (record["awsRegion"].is_string(), "a record without an `awsRegion`"),
+            (record["userIdentity"].is_null(), "a `userIdentity` on a record that no expiry caused"),
+            (is_positive("SizeBytes"), "a record without `SizeBytes`"),
+            (
+                is_positive("ApproximateCreationDateTime"),
+                "a record without a numeric `ApproximateCreationDateTime`",
+            ),
+        ];
+        shapes.into_iter().filter(|(holds, _)| !holds).for_each(|(_, what)| inspection.oddity(what));
+    }
+}
+
+/// A member that only repeats what the client knows may be missing, but not different.
+fn expect(inspection: &mut Inspection<'_>, object: &Value, name: &str, expected: &Value) {
+    match object.get(name) {
+        None => inspection.oddity("no `StreamArn` or `StreamViewType`"),
+        Some(found) if found != expected => {
+            let predicate = format!("returned {name} {} instead of {expected}", shown(Some(found)));
+            inspection.violation(WRONG_STREAM_METADATA, None, predicate);
+        }
+        Some(_) => {}
+    }
+}

@@ -1,0 +1,101 @@
+//! How rules about calls report what they find, and how that becomes a check's result.
+
+use std::collections::BTreeSet;
+
+use super::call::{Call, Calls, Schema};
+use super::item::Item;
+use crate::findings::Findings;
+use crate::history::{Key, Operation};
+use crate::wording::{when, who};
+
+/// Harmless deviations from DynamoDB's responses: the position of the call, and what was odd.
+pub(super) type Oddities = BTreeSet<(usize, &'static str)>;
+
+/// A broken rule.
+pub(super) struct Violation {
+    /// The position of the call.
+    pub(super) call: usize,
+    kind: &'static str,
+    key: Option<Key>,
+    /// The rest of a sentence whose subject is the call.
+    predicate: String,
+}
+
+/// What the rules found in the calls of one operation.
+pub(super) struct Inspection<'c> {
+    pub(super) table: &'c Schema,
+    pub(super) calls: &'c [Call],
+    current: usize,
+    pub(super) violations: Vec<Violation>,
+    pub(super) oddities: Oddities,
+}
+
+impl<'c> Inspection<'c> {
+    pub(super) fn new(calls: &'c Calls) -> Self {
+        let (violations, oddities) = Default::default();
+        Self { table: &calls.table, calls: &calls.list, current: 0, violations, oddities }
+    }
+
+    /// Applies a rule to each call that has a response.
+    pub(super) fn each(&mut self, mut rule: impl FnMut(&mut Self, &'c Call)) {
+        for (at, call) in self.calls.iter().enumerate().filter(|(_, call)| !call.response.is_null()) {
+            self.current = at;
+            rule(self, call);
+        }
+    }
+
+    /// The calls that completed before the current one.
+    pub(super) fn earlier(&self) -> &'c [Call] {
+        &self.calls[..self.current]
+    }
+
+    /// Reports a violation by the current call. One of each kind per operation is enough.
+    pub(super) fn violation(&mut self, kind: &'static str, item: Option<Item<'_>>, predicate: String) {
+        if self.violations.iter().all(|violation| violation.kind != kind) {
+            let key = item.map(|item| self.key(item));
+            self.violations.push(Violation { call: self.current, kind, key, predicate });
+        }
+    }
+
+    pub(super) fn oddity(&mut self, what: &'static str) {
+        self.oddities.insert((self.current, what));
+    }
+
+    pub(super) fn key(&self, item: Item<'_>) -> Key {
+        self.table.key_of(item)
+    }
+}
+
+/// Applies rules to the recorded calls of these operations.
+pub(super) fn apply<'o, 'h: 'o>(
+    operations: impl Iterator<Item = &'o Operation<'h>>,
+    mut rules: impl FnMut(&Operation<'h>, &mut Inspection<'_>),
+) -> Findings {
+    let (mut findings, mut count) = (Findings::new(), 0_u64);
+    for operation in operations {
+        count += 1;
+        let index = operation.index;
+        let calls = match Calls::of(operation) {
+            None => continue,
+            Some(Ok(calls)) => calls,
+            Some(Err(error)) => {
+                findings.undecided(format!("the `calls` of operation {index} cannot be read: {error}"));
+                continue;
+            }
+        };
+        if calls.truncated {
+            findings.undecided(format!("the responses to operation {index} were too large to be recorded"));
+        }
+        let mut inspection = Inspection::new(&calls);
+        rules(operation, &mut inspection);
+        for Violation { call, kind, key, predicate } in inspection.violations {
+            findings.anomaly(kind, key.as_ref(), vec![index], Vec::new(), || {
+                let call = &calls.list[call];
+                let index = call.index().map(|name| format!(" of index {name}")).unwrap_or_default();
+                format!("{}{index} by {} {} {predicate}.", call.api, who(operation), when(operation, true))
+            });
+        }
+    }
+    findings.stat("operations", count);
+    findings
+}

@@ -1,0 +1,182 @@
+//! The check `stream`: every applied change appears in the stream exactly once, and an item's changes appear in order.
+//!
+//! One consumer polls, so the order of its polls is the order of delivery. A record that has not arrived is lost only once
+//! a later change of the same item has, or after a poll that is not marked eventual: the one at the deadline.
+
+mod changes;
+mod record;
+
+use std::collections::BTreeMap;
+
+use rustc_hash::FxHashMap;
+use serde::Deserialize;
+
+use crate::anomaly::dynamodb::{
+    DUPLICATE_STREAM_RECORD, LOST_STREAM_RECORD, REORDERED_STREAM_RECORD, WRONG_STREAM_METADATA,
+};
+use crate::findings::Findings;
+use crate::history::{History, Key, Operation, Outcome, POLL};
+use crate::sensitivity::{INDETERMINATE, Sampled, Sensitivity, SensitivityPlan, tallies};
+use crate::verdict::{Budget, Check, CheckResult, NOT_TESTED};
+use crate::wording::{shown, when};
+use changes::{Delivery, Writes};
+pub use record::{Change, StreamRecord};
+
+pub(crate) struct Stream;
+
+/// A history of the model `stream`.
+struct Log<'h> {
+    items: BTreeMap<Key, Writes<'h>>,
+    deliveries: Vec<(Key, Delivery<'h>)>,
+    /// The polls that had to drain the stream.
+    final_polls: Vec<Operation<'h>>,
+}
+
+impl<'h> Log<'h> {
+    fn new(history: &History<'h>) -> Result<Self, String> {
+        let mut log = Self { items: BTreeMap::new(), deliveries: Vec::new(), final_polls: Vec::new() };
+        for operation in history.operations() {
+            let added = match operation.f() {
+                POLL => log.add_poll(operation),
+                "write" | "cas" => log.add_write(operation),
+                f => Err(format!("the `stream` model has no function `{f}`")),
+            };
+            added.map_err(|why| format!("event {}: {why}", operation.index))?;
+        }
+        Ok(log)
+    }
+
+    fn item(&mut self, key: &Key) -> &mut Writes<'h> {
+        self.items
+            .entry(key.clone())
+            .or_insert_with(|| Writes { key: key.clone(), by_change: BTreeMap::new() })
+    }
+
+    fn add_write(&mut self, write: &Operation<'h>) -> Result<(), String> {
+        let change = write.key().zip(Change::of(write.argument()));
+        let (key, change) = change.ok_or("expected a key, and an integer or [integer, null] as the value")?;
+        match self.item(key).by_change.insert(change, *write) {
+            Some(_) => Err(format!("{change} key {key} is not unique")),
+            None => Ok(()),
+        }
+    }
+
+    /// A poll that failed still lists the records that it got before.
+    fn add_poll(&mut self, poll: &Operation<'h>) -> Result<(), String> {
+        self.final_polls.extend((!poll.is_eventual()).then_some(poll));
+        let Some(records) = poll.result().filter(|records| !records.is_null()) else { return Ok(()) };
+        for record in Vec::<StreamRecord>::deserialize(records).map_err(|error| error.to_string())? {
+            let key = Key::deserialize(&record.key).unwrap_or_else(|_| "(none)".into());
+            self.item(&key);
+            self.deliveries.push((key, Delivery { poll: *poll, record }));
+        }
+        Ok(())
+    }
+
+    fn last_poll(&self) -> Option<&Operation<'h>> {
+        self.final_polls.iter().rfind(|poll| poll.outcome() == Outcome::Ok)
+    }
+
+    /// Each item's writes and records.
+    fn by_item(&self) -> Vec<(&Writes<'h>, Vec<&Delivery<'h>>)> {
+        let mut records: FxHashMap<&Key, Vec<_>> = FxHashMap::default();
+        self.deliveries.iter().for_each(|(key, delivery)| records.entry(key).or_default().push(delivery));
+        self.items.iter().map(|(key, writes)| (writes, records.remove(key).unwrap_or_default())).collect()
+    }
+
+    /// Sequence numbers increase within a shard, and event ids are unique.
+    fn check_metadata(&self, findings: &mut Findings) {
+        let (mut ids, mut last) = (FxHashMap::default(), FxHashMap::default());
+        // A record that is delivered twice or out of order disturbs the sequence numbers too, and is one defect.
+        let is_ordered = !findings.has(DUPLICATE_STREAM_RECORD) && !findings.has(REORDERED_STREAM_RECORD);
+        for (key, Delivery { poll, record }) in &self.deliveries {
+            let digits = record
+                .sequence
+                .as_str()
+                .filter(|text| !text.is_empty() && text.bytes().all(|c| c.is_ascii_digit()));
+            let number =
+                digits.map(|digits| digits.trim_start_matches('0')).map(|digits| (digits.len(), digits));
+            let same_id = ids
+                .insert(&record.id, record)
+                .filter(|other| !record.id.is_null() && other.change() != record.change());
+            let sequence = &record.sequence;
+            let what = match last.insert(&record.shard, (number, sequence)) {
+                _ if number.is_none() => format!("SequenceNumber {sequence}, which is no string of digits"),
+                Some((before, text)) if is_ordered && before >= number => {
+                    format!("SequenceNumber {sequence} after {text}")
+                }
+                _ if same_id.is_some() => format!("the eventID {} of another record", record.id),
+                _ => continue,
+            };
+            findings.anomaly(WRONG_STREAM_METADATA, Some(key), vec![poll.index], Vec::new(), || {
+                format!(
+                    "GetRecords {} on shard {} returned a record of key {key} with {what}.",
+                    when(poll, true),
+                    record.shard
+                )
+            });
+        }
+    }
+}
+
+impl Check for Stream {
+    fn name(&self) -> &'static str {
+        "stream"
+    }
+
+    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
+        let log = match Log::new(history) {
+            Ok(log) => log,
+            Err(why) => return CheckResult::undecided(why),
+        };
+        let mut findings = Findings::new();
+        let pending: u64 = log
+            .by_item()
+            .iter()
+            .map(|(writes, records)| writes.check(records, log.last_poll(), &mut findings))
+            .sum();
+        log.check_metadata(&mut findings);
+        findings.stat("records", log.deliveries.len());
+        findings.stat("keys", log.items.len());
+        let undelivered = format!("{pending} acknowledged changes that the stream had not delivered");
+        match log.final_polls.last().filter(|poll| poll.outcome() != Outcome::Ok && !poll.was_capped()) {
+            _ if pending == 0 => {}
+            Some(poll) => findings
+                .undecided(format!("{undelivered} when the final poll failed: {}", shown(poll.error()))),
+            None if log.deliveries.is_empty() => {
+                findings.undecided(format!("{undelivered}: no poll returned a record"))
+            }
+            None => findings.warning(format!("{NOT_TESTED}{undelivered} when the run ended")),
+        }
+        findings.answer()
+    }
+
+    /// Drops a record, repeats it, or swaps it with the item's record before.
+    fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
+        let log = Log::new(history).ok()?;
+        let is_violated = |writes: &Writes<'_>, records: &[&Delivery<'_>]| {
+            let mut findings = Findings::new();
+            writes.check(records, log.last_poll(), &mut findings);
+            findings.count() > 0
+        };
+        let mut items = log.by_item();
+        items.retain(|(writes, records)| !is_violated(writes, records));
+        let places = [(LOST_STREAM_RECORD, 0), (DUPLICATE_STREAM_RECORD, 0), (REORDERED_STREAM_RECORD, 1)]
+            .map(|(kind, first)| {
+                let places =
+                    items.iter().flat_map(|item| (first..item.1.len()).map(move |at| (kind, item, at)));
+                (kind, places.collect::<Vec<_>>())
+            });
+        let kinds = places.iter().map(|(kind, places)| Sampled::of(kind, places, plan)).collect();
+        let kinds = tallies(kinds, plan, |&&(kind, (writes, records), at)| {
+            let mut records = records.clone();
+            match kind {
+                LOST_STREAM_RECORD => _ = records.remove(at),
+                DUPLICATE_STREAM_RECORD => records.insert(at, records[at]),
+                _ => records.swap(at - 1, at),
+            }
+            if is_violated(writes, &records) { Ok(()) } else { Err(&INDETERMINATE) }
+        });
+        Some(Sensitivity { kinds })
+    }
+}

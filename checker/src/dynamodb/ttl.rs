@@ -1,0 +1,93 @@
+//! The check `ttl`: an item has the expiry time that was written with its value.
+//!
+//! Expiry itself is a conditional delete of unknown outcome in the history, so the check of linearizability finds an item
+//! that disappears too early.
+
+use rustc_hash::FxHashMap;
+use serde_json::Value;
+
+use super::call::Calls;
+use super::item::{Item, Layout, integer};
+use super::rule;
+use crate::anomaly::dynamodb::WRONG_TTL;
+use crate::history::{History, Key, Operation};
+use crate::verdict::{Budget, Check, CheckResult};
+use crate::wording::{call, shown};
+
+pub(super) struct Ttl;
+
+/// What a write does to the expiry time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Expiry {
+    /// It sets this second, or none.
+    Set(Option<i64>),
+    Unchanged,
+}
+
+impl Expiry {
+    /// None unless the operation writes an item that can expire.
+    pub(super) fn of(write: &Operation<'_>) -> Option<Self> {
+        let is_put = write.api().filter(|api| ["PutItem", "UpdateItem"].contains(api))? == "PutItem";
+        let calls = Calls::of(write)?.ok().filter(|calls| calls.table.layout == Layout::Expiring)?;
+        let request = &calls.list.first()?.request;
+        let time =
+            integer(if is_put { &request["Item"]["e"] } else { &request["ExpressionAttributeValues"][":e"] });
+        Some(if is_put || time.is_some() { Self::Set(time) } else { Self::Unchanged })
+    }
+}
+
+pub(super) fn sets_expiry(operation: &Operation<'_>) -> bool {
+    matches!(Expiry::of(operation), Some(Expiry::Set(Some(_))))
+}
+
+impl Check for Ttl {
+    fn name(&self) -> &'static str {
+        "ttl"
+    }
+
+    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
+        let mut writes: FxHashMap<Option<&Key>, Vec<_>> = FxHashMap::default();
+        for write in history.operations().iter().filter(|operation| operation.f() == "write") {
+            writes.entry(write.key()).or_default().push((write, Expiry::of(write)));
+        }
+        let mut sources = FxHashMap::default();
+        let findings = rule::apply(history.operations().iter(), |operation, inspection| {
+            let writes = writes.get(&operation.key()).map_or(&[][..], Vec::as_slice);
+            inspection.each(|inspection, one| {
+                let item = Item(one.response.get("Item").unwrap_or(&one.response["Attributes"]));
+                let (Some(value), found) = (item.value(Layout::Expiring), integer(&item.0["e"])) else {
+                    return;
+                };
+                let Some((write, Some(expiry))) = writes.iter().find(|(write, _)| *write.argument() == value)
+                else {
+                    return;
+                };
+                let time = |time: Option<i64>| shown(Some(&Value::from(time)));
+                // A write that never completed has no recorded request, so it may have set any time.
+                let may_set =
+                    |(_, expiry): &(_, Option<Expiry>)| expiry.is_none_or(|set| set == Expiry::Set(found));
+                let why = match *expiry {
+                    Expiry::Set(set) if set != found => {
+                        format!("{} wrote that value with {}", call(write), time(set))
+                    }
+                    Expiry::Unchanged if found.is_some() && !writes.iter().any(may_set) => {
+                        "No write set that".into()
+                    }
+                    _ => return,
+                };
+                sources.insert(operation.index, write.index);
+                let key = inspection.key(item);
+                let predicate =
+                    format!("returned key {key} with value {value} and expiry time {}. {why}", time(found));
+                inspection.violation(WRONG_TTL, Some(item), predicate);
+            });
+        });
+        let mut result = findings.answer();
+        for anomaly in &mut result.anomalies {
+            anomaly.ops.extend(anomaly.ops.first().and_then(|read| sources.get(read)));
+            anomaly.ops.sort_unstable();
+            anomaly.ops.dedup();
+        }
+        result
+    }
+}

@@ -1,0 +1,43 @@
+//! The API calls behind a completion: the fields `api` and `calls` of its line.
+
+use serde_json::value::RawValue;
+
+/// The calls that can complete an operation. Other tools may use the same field names for something else.
+const APIS: [&str; 15] = [
+    "GetItem",
+    "PutItem",
+    "UpdateItem",
+    "DeleteItem",
+    "Query",
+    "Scan",
+    "BatchGetItem",
+    "BatchWriteItem",
+    "TransactGetItems",
+    "TransactWriteItems",
+    "DescribeStream",
+    "GetShardIterator",
+    "GetRecords",
+    "DescribeTable",
+    "UpdateTable",
+];
+
+/// What a completion's value was derived from.
+#[derive(Debug, Clone)]
+pub struct Observation {
+    pub(crate) api: &'static str,
+    /// Stays text until a check needs it, since parsed JSON takes ten times the memory.
+    pub(crate) calls: Option<Box<RawValue>>,
+}
+
+impl Observation {
+    /// None unless `api` is one of DynamoDB's calls.
+    pub(crate) fn new(api: &str, calls: Option<Box<RawValue>>) -> Option<Self> {
+        Some(Self { api: APIS.into_iter().find(|known| *known == api)?, calls })
+    }
+
+    /// Only the name of the call, for the other operations of the same request.
+    #[must_use]
+    pub fn without_calls(&self) -> Self {
+        Self { api: self.api, calls: None }
+    }
+}
