@@ -19,6 +19,7 @@ mod clients;
 mod control;
 mod descriptors;
 mod end;
+mod exchanges;
 mod fail_fast;
 mod faults;
 mod later;
@@ -52,6 +53,7 @@ pub(crate) use marks::{Mark, Part, tell};
 pub(crate) use outlook::{outlook, outlook_of_all};
 pub(crate) use record::arguments;
 
+use self::exchanges::ExchangeRecorder;
 use self::fail_fast::Alarm;
 use self::progress::Progress;
 use crate::clock::RunClock;
@@ -70,6 +72,7 @@ struct Run {
     folder: RunFolder,
     clock: RunClock,
     recorder: Recorder,
+    exchanges: ExchangeRecorder,
     interrupt: Interrupt,
     progress: Progress,
     test: TestFile,
@@ -131,6 +134,7 @@ impl Run {
         let clock = RunClock::start();
         let folder = RunFolder::create(&spec.out, &spec.name(), started).environment()?;
         let recorder = Recorder::create(&folder.history(), move || clock.now_ns()).environment()?;
+        let exchanges = ExchangeRecorder::create(folder.path(), clock);
         progress.say(&format!("run {}, seed {}", folder.path().display(), spec.seeds.root()));
         let test = record::test_file(&spec, started);
         let mut notes = Notes { warnings: spec.faults.skipped.clone(), ..Notes::default() };
@@ -139,7 +143,18 @@ impl Run {
             progress.say(&unseen);
             notes.warnings.push(unseen);
         }
-        Ok(Self { spec, folder, clock, recorder, interrupt, progress, test, notes, workload: None })
+        Ok(Self {
+            spec,
+            folder,
+            clock,
+            recorder,
+            exchanges,
+            interrupt,
+            progress,
+            test,
+            notes,
+            workload: None,
+        })
     }
 
     /// Goes through all phases, and judges.

@@ -15,6 +15,7 @@ mod advice;
 pub mod audit;
 pub mod availability;
 mod contents;
+pub mod exchanges;
 pub mod formats;
 pub mod history;
 pub mod junit;

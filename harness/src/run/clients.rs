@@ -12,20 +12,24 @@ use crate::judge::terms;
 use crate::spec::TestSpec;
 use crate::target::System;
 
-/// The clients' factory for this system.
-pub(super) fn clients(spec: &TestSpec, system: &System) -> anyhow::Result<ClientFactory> {
+/// The clients' factory for this system, and the credentials to redact from what they receive.
+pub(super) fn clients(spec: &TestSpec, system: &System) -> anyhow::Result<(ClientFactory, Vec<String>)> {
     let endpoints = system.endpoints();
     let identity = Identity::from_environment(&endpoints)?;
     let [requests, write_units, read_units] = spec.load.caps;
     let reads = final_reads(Mode::of(&spec.promise), endpoints.len() as u64);
     let caps = Caps::new(requests, write_units, read_units).keeping(reads * spec.load.keys as u64);
-    Ok(ClientFactory::new(ClientConfig {
+    let keys = &identity.credentials;
+    let secrets = [keys.access_key_id(), keys.secret_access_key()].into_iter().chain(keys.session_token());
+    let secrets = secrets.map(str::to_owned).collect();
+    let factory = ClientFactory::new(ClientConfig {
         endpoints,
         identity,
         timeout: spec.load.timeout,
         cacert: spec.target.access().and_then(|access| access.cacert.clone()),
         caps: Arc::new(caps),
-    })?)
+    })?;
+    Ok((factory, secrets))
 }
 
 /// The shape of the load, which writes to these tables.

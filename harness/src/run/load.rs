@@ -14,11 +14,13 @@ use std::time::Duration;
 use growler_checker::history::{Event, EventType, Extra, Name, Number, Process, Timestamp};
 use growler_results::history::Recorder;
 use growler_workloads::dynamodb::Versioning;
+use growler_workloads::dynamodb::exchange::{self, Exchange};
 use growler_workloads::workload::{BACK_OFF, Completion, Context, Executor, Generator, Invocation, Next};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
 use super::arrivals::Arrivals;
+use super::exchanges::ExchangeRecorder;
 use super::fail_fast::EventFeed;
 use super::later::Later;
 use super::processes::Processes;
@@ -65,6 +67,7 @@ pub struct Load {
     mode: watch::Receiver<Mode>,
     completed: Notify,
     feed: Option<Arc<EventFeed>>,
+    exchanges: Option<ExchangeRecorder>,
     /// What has been completed so far.
     pub counters: Counters,
 }
@@ -91,6 +94,7 @@ impl Load {
             mode,
             completed: Notify::new(),
             feed: None,
+            exchanges: None,
             counters: Counters::default(),
         }
     }
@@ -99,6 +103,12 @@ impl Load {
     #[must_use]
     pub(crate) fn watched_by(self, feed: Option<Arc<EventFeed>>) -> Self {
         Self { feed, ..self }
+    }
+
+    /// The same load, with its requests and responses logged.
+    #[must_use]
+    pub(super) fn logging_to(self, exchanges: ExchangeRecorder) -> Self {
+        Self { exchanges: Some(exchanges), ..self }
     }
 
     /// From now on only final reads come, as fast as the workers can send them.
@@ -111,6 +121,10 @@ impl Load {
 
     /// One worker, until the generator is done or the mode says stop.
     pub async fn work(&self, client: u64, executor: impl Executor) {
+        exchange::capturing(self.send_operations(client, executor)).await;
+    }
+
+    async fn send_operations(&self, client: u64, executor: impl Executor) {
         let home = executor.home();
         let mut mode = self.mode.clone();
         let mut processes = Processes::new(client, self.concurrency);
@@ -138,7 +152,7 @@ impl Load {
                     let (op, invoked) = *begun;
                     let completion = self.carry_out(&op, &executor).await;
                     let is_at_work = completion.is_at_work();
-                    self.end(invoked, completion, &mut processes);
+                    self.end(invoked, completion, exchange::take(), &mut processes);
                     if executor.arrives_again(&op) {
                         self.repeat(&op, client, &mut processes, &executor).await;
                     }
@@ -181,7 +195,7 @@ impl Load {
             versioning: None,
             ..ended
         };
-        self.end(vec![copy], unheard, processes);
+        self.end(vec![copy], unheard, exchange::take(), processes);
     }
 
     /// Takes the next operation from the generator and records its invocation, and those of all that go with it.
@@ -209,7 +223,14 @@ impl Load {
     }
 
     /// Records how the operation ended, and those that went with it.
-    fn end(&self, begun: Vec<Event>, mut completion: Completion, processes: &mut Processes) {
+    fn end(
+        &self,
+        begun: Vec<Event>,
+        mut completion: Completion,
+        exchanges: Vec<Exchange>,
+        processes: &mut Processes,
+    ) {
+        let ops = begun.iter().map(|event| event.index).collect();
         let others = std::mem::take(&mut completion.with);
         let alike = begun.iter().skip(1 + others.len());
         let alike = alike.map(|event| Completion { value: event.value.to_value(), ..completion.clone() });
@@ -231,6 +252,9 @@ impl Load {
         }
         drop(source);
         self.completed.notify_waiters();
+        if let Some(log) = &self.exchanges {
+            log.record(ops, exchanges);
+        }
     }
 
     /// Writes an event down, after all that was due by now.

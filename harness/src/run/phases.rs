@@ -175,7 +175,7 @@ impl Run {
         if let Some(feed) = &feed {
             scene.before.iter().for_each(|event| feed.send(event.clone()));
         }
-        load.watched_by(feed)
+        load.watched_by(feed).logging_to(self.exchanges.clone())
     }
 
     fn new_nemesis(&self, plan: Plan, scene: &Scene<'_>) -> Nemesis {

@@ -5,15 +5,18 @@
 
 use growler_checker::history::{Event, EventType, Name, Process};
 use growler_results::history::Recorder;
+use growler_workloads::dynamodb::exchange;
 use growler_workloads::workload::{Completion, Invocation, Journal};
 use parking_lot::Mutex;
 
+use super::exchanges::ExchangeRecorder;
 use super::load::{ended, invoked};
 use super::processes::Processes;
 
 /// Records what one client sends before the load.
 pub(super) struct Probing {
     recorder: Recorder,
+    exchanges: ExchangeRecorder,
     node: Option<Name>,
     /// Clients of the load: their numbers come before this one's.
     concurrency: u64,
@@ -24,10 +27,16 @@ pub(super) struct Probing {
 
 impl Probing {
     /// The journal of a client that asks `node`, before a load of so many others.
-    pub(super) fn new(recorder: &Recorder, node: Option<&String>, concurrency: usize) -> Self {
+    pub(super) fn new(
+        recorder: &Recorder,
+        exchanges: &ExchangeRecorder,
+        node: Option<&String>,
+        concurrency: usize,
+    ) -> Self {
         let concurrency = concurrency as u64;
         Self {
             recorder: recorder.clone(),
+            exchanges: exchanges.clone(),
             node: node.map(|node| Name::from(node.as_str())),
             concurrency,
             processes: Mutex::new(Processes::new(concurrency, concurrency)),
@@ -50,6 +59,7 @@ impl Probing {
 
 impl Journal for Probing {
     fn begin(&self, op: &Invocation) {
+        self.exchanges.record_set_up(exchange::take());
         let process = self.processes.lock().take();
         let event = invoked(op, process, self.concurrency, self.node.clone());
         *self.open.lock() = Some(self.record(event));
@@ -61,6 +71,8 @@ impl Journal for Probing {
         {
             self.processes.lock().give_back(number);
         }
+        let (op, exchanges) = (invoked.index, exchange::take());
         self.record(ended(invoked, completion.clone()));
+        self.exchanges.record(vec![op], exchanges);
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use growler_workloads::dynamodb::{Client, ClientFactory};
+use growler_workloads::dynamodb::{Client, ClientFactory, exchange};
 use growler_workloads::probe::Canary;
 use growler_workloads::tables::Tables;
 use growler_workloads::workload::{SetUpError, Workload};
@@ -50,7 +50,8 @@ impl Run {
 
     /// Makes the workload's tables, runs the load, and removes the tables.
     async fn with_tables(&mut self, system: &System, began: u64) -> anyhow::Result<()> {
-        let clients = clients(&self.spec, system)?;
+        let (clients, secrets) = clients(&self.spec, system)?;
+        self.exchanges.secrets = secrets;
         let client = Arc::new(clients.client(0)?);
         let existing = self.spec.target.access().and_then(|access| access.table.clone());
         let tables = Tables { prefix: table_prefix(self.folder.path()), existing };
@@ -59,14 +60,17 @@ impl Run {
         let nodes = system.nodes();
         // Ends with this scope, also in the middle of a mark.
         let mut marks = JoinSet::new();
-        let journal = Probing::new(&self.recorder, nodes.first(), self.spec.load.concurrency);
-        let set_up = async {
+        let journal =
+            Probing::new(&self.recorder, &self.exchanges, nodes.first(), self.spec.load.concurrency);
+        let set_up = exchange::capturing(async {
             workload.set_up(&client).await?;
             canary.set_up(&client).await?;
             marks.spawn(keep_marking(Arc::clone(&canary), Arc::clone(&client)));
             let keys = canary.discover(&client, nodes.len()).await?;
-            Ok((keys, workload.probe(&client, &journal).await?))
-        };
+            let not_offered = workload.probe(&client, &journal).await?;
+            self.exchanges.record_set_up(exchange::take());
+            Ok((keys, not_offered))
+        });
         let found = tokio::select! {
             found = set_up => found,
             () = self.interrupt.wait() => Ok(Default::default()),

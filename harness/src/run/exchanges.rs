@@ -1,0 +1,50 @@
+//! Passes the exchanges that clients captured to the run's exchange log.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use growler_results::exchanges::{ExchangeLog, RawExchange};
+use growler_workloads::dynamodb::exchange::Exchange;
+
+use crate::clock::RunClock;
+
+/// A handle to the run's exchange log.
+#[derive(Clone)]
+pub(super) struct ExchangeRecorder {
+    pub(super) log: Arc<ExchangeLog>,
+    /// Credentials to redact from the exchanges that are kept.
+    pub(super) secrets: Vec<String>,
+    clock: RunClock,
+}
+
+impl ExchangeRecorder {
+    pub(super) fn create(directory: &Path, clock: RunClock) -> Self {
+        Self { log: Arc::new(ExchangeLog::create(directory)), secrets: Vec::new(), clock }
+    }
+
+    /// Logs the exchanges of the operations whose invocations have these indexes.
+    pub(super) fn record(&self, ops: Vec<u64>, exchanges: Vec<Exchange>) {
+        self.log.append(ops, exchanges.into_iter().map(|exchange| self.raw(exchange)).collect());
+    }
+
+    /// Logs exchanges that belong to no operation, such as `CreateTable`.
+    pub(super) fn record_set_up(&self, exchanges: Vec<Exchange>) {
+        self.record(Vec::new(), exchanges);
+    }
+
+    fn raw(&self, exchange: Exchange) -> RawExchange {
+        let mut raw = RawExchange::default();
+        raw.api = exchange.api.into();
+        raw.node = exchange.node;
+        raw.sent_ns = self.clock.at_ns(exchange.sent);
+        raw.received_ns = self.clock.at_ns(exchange.received);
+        raw.request = exchange.request;
+        raw.error = exchange.error;
+        if let Some(response) = exchange.response {
+            raw.status = Some(response.status);
+            raw.request_id = response.request_id;
+            raw.response = (!exchange.truncated).then_some(response.body);
+        }
+        raw
+    }
+}
