@@ -105,12 +105,9 @@ fn skipped(why: &str) -> TestCaseStatus {
 }
 
 fn status(results: &Results, check: &CheckResult, expectations: &Expectations) -> TestCaseStatus {
-    let permitted = |check: &CheckResult| {
-        !check.anomalies.is_empty() && check.anomalies.iter().all(|a| expectations.permit(&a.kind, &admits))
-    };
+    let worst = expectations.select(check, false, &admits).first().map(|(_, anomaly)| *anomaly);
     match check.valid {
-        Validity::Invalid if !permitted(check) => {
-            let worst = check.anomalies.iter().find(|a| !expectations.permit(&a.kind, &admits));
+        Validity::Invalid if worst.is_some() || check.anomalies.is_empty() => {
             let kind = worst.map_or("violation", |a| &a.kind);
             let message = worst.map_or("the check failed", |a| &a.explanation);
             red(NonSuccessKind::Failure, kind, message, &explanations(results, check))

@@ -7,7 +7,7 @@
 
 mod purpose;
 
-use growler_checker::history::{Event, REPLICA_READ};
+use growler_checker::history::{Event, INDEX_READ, POLL, REPLICA_READ};
 use growler_checker::verdict::Anomaly;
 use serde_json::Value;
 
@@ -105,6 +105,8 @@ pub(crate) fn label(op: &Operation<'_>) -> String {
         ("cas", Some(pair)) => format!("cas {} → {}", brief(&pair[0]), brief(&pair[1])),
         ("read", _) => format!("read {}", read_value(op).map_or_else(|| "?".to_owned(), brief)),
         (REPLICA_READ, _) => format!("holds {}", read_value(op).map_or_else(|| "?".to_owned(), brief)),
+        (POLL, _) => "poll".to_owned(),
+        (INDEX_READ, _) => clipped(&format!("read {}", op.via().unwrap_or("index"))),
         ("transfer", _) if transfer(argument).is_some() => {
             let (amount, from, to) = transfer(argument).unwrap_or_default();
             clipped(&format!("move {amount}: {from} → {to}"))
@@ -128,6 +130,10 @@ fn brief(value: &Value) -> String {
         Value::Array(items) if text.chars().count() > LABEL_CHARS_MAX => format!("{} elements", items.len()),
         _ => clipped(&text),
     }
+}
+
+fn length(list: &Value) -> usize {
+    list.as_array().map_or(0, Vec::len)
 }
 
 /// The sum of balances, by account.
@@ -155,6 +161,8 @@ impl Room {
             ("write", Value::Null) => format!("deleted{}", on(" ")),
             ("write", value) => format!("wrote {}{}", self.value(value), on(" to ")),
             ("read", _) => format!("read{}", on(" ")),
+            (POLL, _) => "polled the stream".to_owned(),
+            (INDEX_READ, _) => format!("read index{}", on(" ")),
             ("add", value) => format!("added {}{}", self.value(value), on(" to ")),
             ("remove", value) => format!("removed {}{}", self.value(value), on(" from ")),
             (REPLICA_READ, _) => format!("read the replica{}", on(" of ")),
@@ -199,6 +207,11 @@ impl Room {
                 Some(total) => format!("found a total of {total}"),
                 None => format!("found {}", self.present(&end.value)),
             },
+            POLL => format!("{} records", length(&end.value)),
+            INDEX_READ => {
+                let pages = end.value.as_array().into_iter().flatten();
+                format!("{} entries", pages.map(length).sum::<usize>())
+            }
             "write" | "cas" | "add" | "remove" => "ok".to_owned(),
             _ if end.value != op.invocation.value => format!("ok, {},", self.value(&end.value)),
             _ => "ok".to_owned(),

@@ -18,6 +18,9 @@ mod transactions;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use growler_checker::dynamodb::call::Schema;
+use growler_checker::dynamodb::item::Layout;
+use growler_checker::dynamodb::projection::retry_decides;
 use growler_checker::promise::Terms;
 use growler_checker::verdict::Check;
 use serde::Serialize;
@@ -38,7 +41,7 @@ use transactions::AppendGenerator;
 /// `growler list workloads`: transactions over lists.
 pub(crate) static LIST_APPEND: Description = Description {
     name: "list-append",
-    about: "Transactions that append to lists, or read several at one moment; some are sent twice with one token",
+    about: "Transactions that append to lists or read several; some are retried with the same ClientRequestToken",
     stores: &["leader"],
     model: "list-append",
     promises: &[
@@ -63,7 +66,7 @@ pub(crate) static LIST_APPEND: Description = Description {
 /// `growler list workloads`: the same with lists of which only the end is kept.
 pub(crate) static RING: Description = Description {
     name: "ring",
-    about: "The same over few lists for the whole run: an item keeps the length and the last elements, and never grows",
+    about: "List-append transactions on a few hot items: each item keeps only the length and the last elements of its list",
     ..LIST_APPEND
 };
 
@@ -182,6 +185,9 @@ impl Lists {
         }
         let gets: Vec<_> = steps.iter().map(|step| self.get(step)).collect();
         let answer = client.send(node, &TransactGetItems { transact_items: &gets }).await;
+        if matches!(&answer.outcome, Outcome::Ok(read) if read.responses.len() != steps.len()) {
+            return Outcome::garbled(true, "TransactGetItems did not return one response per item").into();
+        }
         answer.map(|read: TransactGetOutput| {
             steps.iter().zip(&read.responses).map(|(step, got)| self.shown(step, got.item.as_ref())).collect()
         })
@@ -200,6 +206,9 @@ impl Lists {
         let values = step.work.values(self.kept);
         let request = self.append(step, &values, RETURNED);
         let answer = client.send(node, &request).await;
+        if self.returns_lists && matches!(&answer.outcome, Outcome::Ok(WriteOutput { attributes: None })) {
+            return Outcome::garbled(false, "UpdateItem did not return the updated list").into();
+        }
         answer.map(|written: WriteOutput| {
             let append = json!(["append", step.list, element]);
             match written.attributes.filter(|_| self.returns_lists) {
@@ -295,19 +304,19 @@ impl Lists {
     }
 }
 
-/// What two requests with one token came to: it took place if either says so, and did certainly not if both do.
+/// The response that decides the outcome of two requests with one token.
 fn of_both<T>(one: Answer<T>, other: Answer<T>) -> Answer<T> {
-    match (&one.outcome, &other.outcome) {
-        (Outcome::Ok(_), _) | (Outcome::Info(_), Outcome::Fail(_) | Outcome::Info(_)) => one,
-        (_, Outcome::Ok(_) | Outcome::Info(_)) => other,
-        (Outcome::Fail(_), Outcome::Fail(_)) => one,
-    }
+    if retry_decides(one.outcome.kind(), other.outcome.kind()) { other } else { one }
 }
 
 #[async_trait]
 impl Workload for Lists {
     fn description(&self) -> &'static Description {
         self.description
+    }
+
+    fn schema(&self) -> Option<Schema> {
+        Some(self.table.schema(if self.kept == Kept::Whole { Layout::List } else { Layout::Ring }))
     }
 
     async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {

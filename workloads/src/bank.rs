@@ -10,6 +10,8 @@
 mod transfers;
 
 use async_trait::async_trait;
+use growler_checker::dynamodb::call::Schema;
+use growler_checker::dynamodb::item::Layout;
 use growler_checker::invariants::bank::{Balances, Bank as Conservation};
 use growler_checker::invariants::transfers::Transfers;
 use growler_checker::provenance::Provenance;
@@ -214,6 +216,10 @@ fn balances(items: Vec<Item>) -> Value {
 impl Workload for Bank {
     fn description(&self) -> &'static Description {
         &BANK
+    }
+
+    fn schema(&self) -> Option<Schema> {
+        Some(self.table.schema(Layout::Account))
     }
 
     async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {

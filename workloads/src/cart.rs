@@ -12,6 +12,8 @@
 use std::collections::BTreeSet;
 
 use async_trait::async_trait;
+use growler_checker::dynamodb::call::Schema;
+use growler_checker::dynamodb::item::Layout;
 use growler_checker::verdict::Check;
 use serde::Serialize;
 use serde_json::Value;
@@ -142,6 +144,10 @@ fn merged(got: &GetOutput) -> Vec<Value> {
 impl Workload for Carts {
     fn description(&self) -> &'static Description {
         &CART
+    }
+
+    fn schema(&self) -> Option<Schema> {
+        Some(self.table.schema(Layout::Cart))
     }
 
     async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {

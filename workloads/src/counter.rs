@@ -6,6 +6,8 @@
 mod additions;
 
 use async_trait::async_trait;
+use growler_checker::dynamodb::call::Schema;
+use growler_checker::dynamodb::item::Layout;
 use growler_checker::verdict::Check;
 use serde_json::Value;
 
@@ -19,7 +21,7 @@ use additions::CounterGenerator;
 /// `growler list workloads`: counters.
 pub(crate) static COUNTER: Description = Description {
     name: "counter",
-    about: "Numbers to which many clients add at the same time, by ADD and by SET",
+    about: "Concurrent increments of counters, by ADD and by SET",
     stores: &["leader"],
     model: "counter",
     promises: &["linearizable", "dynamodb-region"],
@@ -74,6 +76,10 @@ fn sum(item: Option<&Item>) -> Value {
 impl Workload for Counters {
     fn description(&self) -> &'static Description {
         &COUNTER
+    }
+
+    fn schema(&self) -> Option<Schema> {
+        Some(self.table.schema(Layout::Counter))
     }
 
     async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {

@@ -8,6 +8,8 @@
 mod leases;
 
 use async_trait::async_trait;
+use growler_checker::dynamodb::call::Schema;
+use growler_checker::dynamodb::item::Layout;
 use growler_checker::verdict::Check;
 use serde_json::Value;
 
@@ -22,7 +24,7 @@ use leases::LeaseGenerator;
 /// `growler list workloads`: locks.
 pub(crate) static MUTEX: Description = Description {
     name: "mutex",
-    about: "Locks by conditional writes, each holder with a greater token: no two hold one at a time",
+    about: "Locks built from conditional writes: one holder at a time, each with a greater fencing token",
     stores: &["leader"],
     model: "mutex",
     promises: &["linearizable", "dynamodb-region"],
@@ -108,6 +110,10 @@ impl Workload for Locks {
         &MUTEX
     }
 
+    fn schema(&self) -> Option<Schema> {
+        Some(self.table.schema(Layout::Lock))
+    }
+
     async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
         self.table.create(client).await?;
         let place = self.table.partition("probe").into_owned();
@@ -116,7 +122,7 @@ impl Workload for Locks {
         if token(&written).is_i64() {
             return Ok(());
         }
-        let why = "its UpdateItem does not return what it changed, and so no token";
+        let why = "its UpdateItem does not return UPDATED_NEW, which holds the fencing token";
         Err(SetUpError::unsupported(client, MUTEX.name, why))
     }
 

@@ -14,6 +14,8 @@ mod eventual;
 mod probes;
 
 use async_trait::async_trait;
+use growler_checker::dynamodb::call::Schema;
+use growler_checker::dynamodb::item::Layout;
 use growler_checker::verdict::Check;
 use serde::Serialize;
 use serde_json::Value;
@@ -48,8 +50,7 @@ pub(crate) static REGISTER: Description = Description {
 /// `growler list workloads`: clients that move.
 pub(crate) static SESSION: Description = Description {
     name: "session",
-    about: "Registers whose clients go to another node every few operations, and look for what they wrote or \
-            read before",
+    about: "Registers whose clients switch nodes: each rereads what it wrote or read before",
     stores: &["leader", "quorum"],
     model: "register",
     promises: &["causal", "sessions", "eventual"],
@@ -60,8 +61,7 @@ pub(crate) static SESSION: Description = Description {
 /// `growler list workloads`: many writers at once.
 pub(crate) static LWW: Description = Description {
     name: "lww",
-    about: "Short-lived registers that many clients write through all nodes at once, none of them saying what \
-            it had seen",
+    about: "Short-lived registers under last-writer-wins: concurrent blind writes through all nodes",
     stores: &["quorum"],
     model: "register",
     promises: &["causal", "sessions", "eventual"],
@@ -224,6 +224,10 @@ fn recorded(item: Option<&Item>) -> Value {
 impl Workload for Registers {
     fn description(&self) -> &'static Description {
         self.description
+    }
+
+    fn schema(&self) -> Option<Schema> {
+        Some(self.table.schema(Layout::Register))
     }
 
     async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {

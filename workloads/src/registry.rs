@@ -4,10 +4,10 @@ use crate::append::{LIST_APPEND, Lists, RING};
 use crate::bank::{BANK, Bank};
 use crate::cart::{CART, Carts};
 use crate::counter::{COUNTER, Counters};
-use crate::items::{
-    BATCHES, CANCEL, Habits, INDEX, ITEM, Items, LONG_FORK, RW_REGISTER, SCAN_PAGES, Transactions, UPSERT,
-};
+use crate::indexes::{INDEX, Indexes};
+use crate::items::{BATCHES, CANCEL, Habits, ITEM, Items, LONG_FORK, RW_REGISTER, Transactions, UPSERT};
 use crate::mutex::{Locks, MUTEX};
+use crate::pagination::{Pagination, SCAN_PAGES};
 use crate::register::{CAS_REGISTER, LWW, REGISTER, Registers, SESSION};
 use crate::set::{SET, Sets};
 use crate::stream::{STREAM, Streamed};
@@ -40,7 +40,7 @@ static WORKLOADS: [&Description; 21] = [
 ];
 
 /// Those that differ only in how items are asked.
-static OF_ITEMS: [&Habits; 6] = [&UPSERT, &ITEM, &SCAN_PAGES, &BATCHES, &INDEX, &CANCEL];
+static OF_ITEMS: [&Habits; 4] = [&UPSERT, &ITEM, &BATCHES, &CANCEL];
 
 /// Those that make transactions of items.
 static OF_TRANSACTIONS: [&Habits; 2] = [&RW_REGISTER, &LONG_FORK];
@@ -79,6 +79,8 @@ pub fn create(name: &str, shape: &Shape) -> Result<Box<dyn Workload>, UnknownWor
         Some(description) if description.name == SET.name => Ok(Box::new(Sets::new(shape))),
         Some(description) if description.name == CART.name => Ok(Box::new(Carts::new(shape))),
         Some(description) if description.name == MUTEX.name => Ok(Box::new(Locks::new(shape))),
+        Some(_) if name == SCAN_PAGES.description.name => Ok(Box::new(Pagination::new(shape))),
+        Some(_) if name == INDEX.description.name => Ok(Box::new(Indexes::new(shape))),
         Some(description) if description.name == TTL.name => Ok(Box::new(Expiring::new(shape))),
         Some(description) if description.name == STREAM.name => Ok(Box::new(Streamed::new(shape))),
         Some(description) => Ok(Box::new(Registers::new(description, shape))),

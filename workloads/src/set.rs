@@ -10,6 +10,8 @@
 //! elements that it asks for, and its result are those that the node has.
 
 use async_trait::async_trait;
+use growler_checker::dynamodb::call::Schema;
+use growler_checker::dynamodb::item::Layout;
 use growler_checker::verdict::Check;
 use serde::Serialize;
 use serde_json::Value;
@@ -124,6 +126,10 @@ fn elements(items: &[Item]) -> Value {
 impl Workload for Sets {
     fn description(&self) -> &'static Description {
         &SET
+    }
+
+    fn schema(&self) -> Option<Schema> {
+        Some(self.table.schema(Layout::Element))
     }
 
     async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {

@@ -1,17 +1,15 @@
-//! The workload `stream`: what a table's stream says of its items, held against those who changed them.
+//! The workload `stream`: clients write and delete items while one consumer polls the table's stream.
 //!
-//! To its stream, an item is the list of its versions. So each change is recorded as an append to that list, and what the stream has of
-//! an item as a read of it: every change has to be there, once, and in the order in which it took place, which is what the checks of
-//! lists find out. A value is written once, and removed only by whoever says in a condition that it is there: the removal of `7` is
-//! the element `-7`.
-//!
-//! A consumer follows all shards while the load goes on ([`consumer`]). What it has read by then may be behind, and is recorded as an
-//! eventual read. In the end it gets time to catch up, and then has to have everything.
+//! Each value is written once, and deleted only on the condition that the item has it, so every record belongs to one
+//! operation. A poll lists the records that it got.
 
 mod consumer;
-mod versions;
+mod generator;
 
 use async_trait::async_trait;
+use growler_checker::dynamodb::call::Schema;
+use growler_checker::dynamodb::item::Layout;
+use growler_checker::history::POLL;
 use growler_checker::verdict::Check;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -23,14 +21,14 @@ use crate::patience::Patient;
 use crate::tables::{ItemKey, Table};
 use crate::workload::{Completion, Description, Generator, Invocation, SetUpError, Shape, Workload};
 use consumer::Consumer;
-use versions::VersionsGenerator;
+use generator::StreamGenerator;
 
 /// `growler list workloads`: streams.
 pub(crate) static STREAM: Description = Description {
     name: "stream",
-    about: "Writers beside a consumer of the table's stream: every change comes once, and each item's in order",
+    about: "Writers beside a consumer of the table's stream: every change is delivered once, in order per item",
     stores: &["leader"],
-    model: "list-append",
+    model: "stream",
     promises: &["dynamodb-region"],
     needs: &[
         "CreateTable",
@@ -69,22 +67,23 @@ impl Streamed {
         Self { shape: shape.clone(), table, consumer: Mutex::new(Consumer::default()) }
     }
 
-    async fn write(&self, client: &Client, node: usize, op: &Invocation, step: &Value) -> Completion {
-        let (name, element) = (text(&step[1]), step[2].as_i64().unwrap_or_default());
+    async fn write(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
+        let name = op.key.as_ref().map(ToString::to_string).unwrap_or_default();
+        let value = Number(op.value.get(0).unwrap_or(&op.value).as_i64().unwrap_or_default());
         let partition = self.table.partition(&name);
         let (table_name, key) = (self.table.name(), self.table.only(&partition));
-        let values = [(":v", Number(element.abs()))];
+        let values = [(":v", value)];
         let of = |condition_expression| Expressions {
             condition_expression,
             expression_attribute_values: Some(Pairs(&values)),
             ..Expressions::default()
         };
-        let answer = if element < 0 {
+        let answer = if op.f == "cas" {
             let request =
                 DeleteItem { table_name, key, expressions: of(Some("v = :v")), return_values: None };
             client.send(node, &request).await
         } else if op.via.as_deref() == Some(PUT) {
-            let item = Register { key, v: Number(element) };
+            let item = Register { key, v: value };
             let request =
                 PutItem { table_name, item, expressions: Expressions::default(), return_values: None };
             client.send(node, &request).await
@@ -97,26 +96,12 @@ impl Streamed {
         answer.map(|_| op.value.clone()).completion(op)
     }
 
-    /// What the consumer has of these items, once it has read all that there is.
-    async fn read(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
-        let mut consumer = self.consumer.lock().await;
-        if let Err(failure) = consumer.go_on(client, node).await {
-            let answer: Answer<Value> =
-                Answer { outcome: Outcome::Fail(failure), partition: None, versioning: None };
-            return answer.completion(op);
-        }
-        let read = |op: &Invocation| {
-            let name = text(&op.value[0][1]);
-            let versions = consumer.versions(&self.table.partition(&name));
-            let outcome = Outcome::Ok(json!([["r", name, versions]]));
-            Answer { outcome, partition: None, versioning: None }.completion(op)
-        };
-        Completion { with: op.with.iter().map(read).collect(), ..read(op) }
+    /// A poll that fails halfway still lists the records that it got, since no later one returns them.
+    async fn poll(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
+        let (records, drained) = self.consumer.lock().await.poll(client, node).await;
+        let outcome = drained.map_or_else(Outcome::Fail, |()| Outcome::Ok(Value::Null));
+        Completion { value: json!(records), ..Answer::from(outcome).completion(op) }
     }
-}
-
-fn text(name: &Value) -> String {
-    name.as_str().unwrap_or_default().to_owned()
 }
 
 #[async_trait]
@@ -125,12 +110,20 @@ impl Workload for Streamed {
         &STREAM
     }
 
+    fn schema(&self) -> Option<Schema> {
+        Some(self.table.schema(Layout::Register))
+    }
+
     async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
         self.table.create(client).await?;
         let patient = Patient::new(client, STREAM.name);
         loop {
             let found = match self.table.stream(client).await {
-                Ok(Some(stream)) => self.consumer.get_mut().begin(stream, client).await,
+                Ok(Some(stream)) => {
+                    // This poll is not recorded, so the load's consumer starts from the beginning again.
+                    *self.consumer.get_mut() = Consumer::new(stream.clone());
+                    Consumer::new(stream).poll(client, client.home()).await.1
+                }
                 Ok(None) => {
                     return Err(SetUpError::unsupported(client, STREAM.name, "its tables have no streams"));
                 }
@@ -144,15 +137,12 @@ impl Workload for Streamed {
     }
 
     fn generator(&self) -> Box<dyn Generator> {
-        Box::new(VersionsGenerator::new(&self.shape))
+        Box::new(StreamGenerator::new(&self.shape))
     }
 
     async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
         let node = op.node.unwrap_or(client.home());
-        match op.value.get(0) {
-            Some(step) if step[0] == "append" => self.write(client, node, op, step).await,
-            _ => self.read(client, node, op).await,
-        }
+        if op.f == POLL { self.poll(client, node, op).await } else { self.write(client, node, op).await }
     }
 
     fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
@@ -160,7 +150,7 @@ impl Workload for Streamed {
     }
 
     fn functions(&self) -> Vec<&str> {
-        vec!["txn"]
+        vec!["write", POLL]
     }
 
     async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {

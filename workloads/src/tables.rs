@@ -13,6 +13,8 @@ mod own;
 
 use std::borrow::Cow;
 
+use growler_checker::dynamodb::call::Schema;
+use growler_checker::dynamodb::item::Layout;
 use serde::Serialize;
 
 pub use leftovers::{Left, items, list, made_at, remove, remove_items};
@@ -108,13 +110,17 @@ impl Table {
         }
     }
 
-    /// The same table with indexes, which no table has that was there before.
-    pub(crate) fn indexed(mut self, indexes: &'static [IndexedBy]) -> Self {
+    /// Sets the indexes that it is created with. An existing table has none.
+    pub(crate) fn set_indexes(&mut self, indexes: &'static [IndexedBy]) {
         match &mut self.0 {
             Place::Own(own) => own.indexes = indexes,
             Place::Lent(lent) => lent.lacks = Some("indexes"),
         }
-        self
+    }
+
+    /// Describes it to the checker, given what its items hold.
+    pub(crate) fn schema(&self, layout: Layout) -> Schema {
+        Schema::new(layout, if let Place::Lent(lent) = &self.0 { &lent.prefix } else { "" })
     }
 
     /// What no other run has: where its items are.

@@ -10,6 +10,8 @@ mod renewals;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use growler_checker::dynamodb::call::Schema;
+use growler_checker::dynamodb::item::Layout;
 use growler_checker::verdict::Check;
 use serde::Serialize;
 use serde_json::Value;
@@ -28,7 +30,7 @@ use renewals::RenewalGenerator;
 /// `growler list workloads`: items that expire.
 pub(crate) static TTL: Description = Description {
     name: "ttl",
-    about: "Items that expire within seconds, most of them renewed at the last moment: what was renewed stays",
+    about: "Items with a TTL of seconds, most of them renewed just in time: none may expire early",
     stores: &["leader"],
     model: "cas-register",
     promises: &["linearizable", "dynamodb-region"],
@@ -111,9 +113,16 @@ impl Workload for Expiring {
         &TTL
     }
 
+    fn schema(&self) -> Option<Schema> {
+        Some(self.table.schema(Layout::Expiring))
+    }
+
     async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
         if !self.table.is_own() {
-            let why = format!("its items expire, and table {} is not growler's to change", self.table.name());
+            let why = format!(
+                "it enables TTL, and growler does not change the existing table {}",
+                self.table.name()
+            );
             return Err(SetUpError::unsupported(client, TTL.name, why));
         }
         self.table.create(client).await?;
@@ -124,8 +133,7 @@ impl Workload for Expiring {
         let began = patient.waited();
         while patient.ask(&self.get("probe")).await?.item.is_some() {
             if patient.waited() - began > LONGEST {
-                let why =
-                    format!("an item whose time was over was still there {} s later", LONGEST.as_secs());
+                let why = format!("an expired item was still present {} s later", LONGEST.as_secs());
                 return Err(SetUpError::unsupported(client, TTL.name, why));
             }
             tokio::time::sleep(PAUSE).await;

@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use growler_checker::dynamodb::call::Schema;
 use growler_checker::history::{CONDITION_FAILED, CausalContext, Consistency, Event, EventType, Key, Name};
 use growler_checker::promise::{EVENTUAL, Terms, checks_on_terms};
 use growler_checker::verdict::Check;
@@ -34,7 +35,7 @@ pub const BACK_OFF: Duration = Duration::from_millis(100);
 /// What the history records when the node that was asked has no part in the key.
 pub const NOT_A_REPLICA: &str = "not-a-replica";
 
-/// What the history records of an object that an index did not show, where it may have moved meanwhile: this says nothing of it.
+/// In histories of earlier releases: an index did not show an item that may have been moving.
 pub const NOT_SHOWN: &str = "not-shown";
 
 /// What `growler list workloads` says of a workload.
@@ -71,6 +72,11 @@ impl Description {
 pub trait Workload: Send + Sync {
     /// What it is.
     fn description(&self) -> &'static Description;
+
+    /// What its items hold, so that responses can be checked field by field. None: they are not.
+    fn schema(&self) -> Option<Schema> {
+        None
+    }
 
     /// Creates its tables and seeds them. Called once, before any fault.
     ///

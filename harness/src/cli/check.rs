@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use clap::Args;
+use growler_checker::dynamodb;
 use growler_checker::history::{Event, History, Operation};
 use growler_checker::initial::{Begun, held_at_first};
 use growler_checker::model::InferError;
@@ -185,7 +186,12 @@ impl CheckCommand {
         let lags = history.operations().iter().any(Operation::is_eventual);
         self.bounds.check(model, &promise, lags).usage()?;
         let terms = recorded_terms(test, self.bounds);
-        let checks = growler_checker::promise::checks_on_terms(model, &promise, &terms).usage()?;
+        let mut checks = growler_checker::promise::checks_on_terms(model, &promise, &terms).usage()?;
+        let bounds = test.map_or(self.bounds, |test| self.bounds.or_recorded(test));
+        dynamodb::add_checks(&mut checks, history, bounds.strict_indexes);
+        if test.is_some() && judgement.stats.ok > 0 && !dynamodb::has_calls(history) {
+            judgement.notes.push(dynamodb::NOT_APPLICABLE.to_owned());
+        }
         let begun = self.initial.as_ref().map(|initial| Begun::new(model, initial, history.events()));
         let mut begun = begun.transpose().usage()?;
         let history = match &mut begun {

@@ -21,6 +21,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::time::Instant;
 
+use growler_checker::dynamodb::diagnosis::diagnose;
 use growler_checker::evidence::certificate::CertificateFault;
 use growler_checker::evidence::{certificate, dependencies, provenance};
 use growler_checker::history::{Event, History};
@@ -91,7 +92,7 @@ fn run_check(check: &dyn Check, model: &str, history: &History<'_>, file: &Path)
     let mut result = answer.unwrap_or_else(|panic| {
         let why = panic_message(&*panic);
         checked.defects.push(defect(&format!("the check {name} panicked ({why})"), file));
-        CheckResult::undecided("it did not come to an end")
+        CheckResult::undecided("it did not finish")
     });
     info!("{name}: judged in {:.1?}", began.elapsed());
     let verifier = VERIFIED.iter().find(|(verified, _)| *verified == name);
@@ -100,9 +101,13 @@ fn run_check(check: &dyn Check, model: &str, history: &History<'_>, file: &Path)
         checked.verify(name, &mut result, |anomalies| verify_all(history.events(), model, anomalies), file);
         info!("{name}: certificates verified in {:.1?}", began.elapsed());
     } else if !result.anomalies.is_empty() {
+        checked.warnings.push(format!("not confirmed: the check {name} has no independent verifier"));
+    }
+    if let Err(panic) = catch_unwind(AssertUnwindSafe(|| diagnose(history, &mut result))) {
+        let why = panic_message(&*panic);
         checked
-            .warnings
-            .push(format!("not confirmed: what the check {name} found, for which there is no verifier"));
+            .defects
+            .push(defect(&format!("naming the findings of the check {name} panicked ({why})"), file));
     }
     checked.checks.insert(name.to_owned(), result);
     checked

@@ -13,7 +13,7 @@ pub(super) fn odd_shapes(counts: &ShapeCounts) -> Option<String> {
     let told: Vec<_> =
         by_shape.iter().map(|(what, operations)| format!("{what} ({})", operations.join(", "))).collect();
     (!told.is_empty())
-        .then(|| format!("nonstandard but unambiguous responses were accepted: {}", told.join("; ")))
+        .then(|| format!("nonstandard but harmless responses were accepted: {}", told.join("; ")))
 }
 
 #[cfg(test)]

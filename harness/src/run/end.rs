@@ -3,12 +3,14 @@
 use std::path::PathBuf;
 
 use growler_checker::history::{History, Operation};
+use growler_checker::verdict::Check;
 use growler_results::plan::PlanFile;
 use growler_results::verdict::{
     Coverage, Cut, Ending, Exposure, FailureReason, Judgement, OPEN_MIN, OpCounts, RecoveryMiss, Refused,
     Results, RunEnd, Verdict,
 };
 use growler_workloads::dynamodb::outcome::is_refusal;
+use growler_workloads::workload::Workload;
 
 use super::overload::Refusals;
 use super::{FINAL_READS, Run, SET_UP, fail_fast};
@@ -69,6 +71,13 @@ fn read_back(run: &mut Run) -> &'static History<'static> {
     })))
 }
 
+/// The workload's checks, and those that its recorded calls allow.
+fn checks_of(run: &Run, workload: &dyn Workload, history: &History<'_>) -> Vec<Box<dyn Check>> {
+    let mut checks = workload.checks(&run.spec.promise);
+    growler_checker::dynamodb::add_checks(&mut checks, history, run.spec.demands.bounds.strict_indexes);
+    checks
+}
+
 fn push_once(sentences: &mut Vec<String>, sentence: String) {
     if !sentences.contains(&sentence) {
         sentences.push(sentence);
@@ -80,7 +89,7 @@ fn push_once(sentences: &mut Vec<String>, sentence: String) {
 async fn check(run: &Run, history: &'static History<'static>, pace: &Pace) -> Checked {
     let Some(workload) = &run.workload else { return Checked::default() };
     let checks = Checks {
-        checks: workload.checks(&run.spec.promise),
+        checks: checks_of(run, &**workload, history),
         model: run.spec.workload.model.to_owned(),
         history,
         file: run.folder.history(),
@@ -153,7 +162,7 @@ async fn measure_sensitivity(
         return;
     };
     run.progress.phase("sensitivity", "");
-    let checks = workload.checks(&run.spec.promise);
+    let checks = checks_of(run, &**workload, history);
     let found =
         judgement.checks.iter().map(|(name, check)| (name.clone(), check.anomalies.clone())).collect();
     let (seed, until) = (run.spec.seeds.stream("sensitivity"), pace.measured_by());

@@ -1,9 +1,11 @@
-//! Passes the exchanges that clients captured to the run's exchange log.
+//! Passes the exchanges that clients captured to the run's exchange log, and to the history.
 
 use std::path::Path;
 use std::sync::Arc;
 
+use growler_checker::history::Observation;
 use growler_results::exchanges::{ExchangeLog, RawExchange};
+use growler_workloads::Observer;
 use growler_workloads::dynamodb::exchange::Exchange;
 
 use crate::clock::RunClock;
@@ -15,11 +17,18 @@ pub(super) struct ExchangeRecorder {
     /// Credentials to redact from the exchanges that are kept.
     pub(super) secrets: Vec<String>,
     clock: RunClock,
+    /// Set once the workload is known.
+    pub(super) observer: Option<Observer>,
 }
 
 impl ExchangeRecorder {
     pub(super) fn create(directory: &Path, clock: RunClock) -> Self {
-        Self { log: Arc::new(ExchangeLog::create(directory)), secrets: Vec::new(), clock }
+        Self { log: Arc::new(ExchangeLog::create(directory)), secrets: Vec::new(), clock, observer: None }
+    }
+
+    /// What the history keeps of one operation's exchanges.
+    pub(super) fn observe(&self, exchanges: &mut [Exchange]) -> Option<Observation> {
+        self.observer.as_ref()?.observe(exchanges)
     }
 
     /// Logs the exchanges of the operations whose invocations have these indexes.
@@ -28,7 +37,10 @@ impl ExchangeRecorder {
     }
 
     /// Logs exchanges that belong to no operation, such as `CreateTable`.
-    pub(super) fn record_set_up(&self, exchanges: Vec<Exchange>) {
+    pub(super) fn record_set_up(&self, mut exchanges: Vec<Exchange>) {
+        if let Some(observer) = &self.observer {
+            observer.observe_set_up(&mut exchanges);
+        }
         self.record(Vec::new(), exchanges);
     }
 

@@ -27,6 +27,7 @@ use std::time::Duration;
 
 use anyhow::bail;
 use growler_checker::anomaly::admits;
+use growler_checker::dynamodb::diagnosis::may_rename_to;
 use growler_checker::history::{Event, Key};
 use growler_checker::linearizability::online::Monitor as RegisterMonitor;
 use growler_checker::promise::EVENTUAL;
@@ -94,10 +95,8 @@ pub(super) fn check(spec: &TestSpec) -> anyhow::Result<()> {
             spec.promise
         );
     }
-    if !MODELS.contains(&spec.workload.model) {
-        return Ok(());
-    }
-    let about = |name: &&String| *name == WATCHED_FOR || admits(WATCHED_FOR, name);
+    let is_online = MODELS.contains(&spec.workload.model);
+    let about = |name: &&String| may_rename_to(name) || (is_online && admits(WATCHED_FOR, name));
     if let Some(allowed) = spec.demands.allow.iter().find(about) {
         bail!(
             "--fail-fast stops at the first violation before classifying it, so it cannot honour --allow \

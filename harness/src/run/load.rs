@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use growler_checker::history::{Event, EventType, Extra, Name, Number, Process, Timestamp};
+use growler_checker::history::{Event, EventType, Extra, Name, Number, Observation, Process, Timestamp};
 use growler_results::history::Recorder;
 use growler_workloads::dynamodb::Versioning;
 use growler_workloads::dynamodb::exchange::{self, Exchange};
@@ -226,20 +226,16 @@ impl Load {
     fn end(
         &self,
         begun: Vec<Event>,
-        mut completion: Completion,
-        exchanges: Vec<Exchange>,
+        completion: Completion,
+        mut exchanges: Vec<Exchange>,
         processes: &mut Processes,
     ) {
         let ops = begun.iter().map(|event| event.index).collect();
-        let others = std::mem::take(&mut completion.with);
-        let alike = begun.iter().skip(1 + others.len());
-        let alike = alike.map(|event| Completion { value: event.value.to_value(), ..completion.clone() });
-        let alike: Vec<_> = alike.collect();
+        let observation = self.exchanges.as_ref().and_then(|recorder| recorder.observe(&mut exchanges));
+        let events = completions(begun, completion, observation);
         let mut source = self.source.lock();
-        for (invoked, completion) in
-            begun.into_iter().zip(std::iter::once(completion).chain(others).chain(alike))
-        {
-            let (counter, process) = match (completion.kind, invoked.process) {
+        for event in events {
+            let (counter, process) = match (event.kind, event.process) {
                 (EventType::Ok, process) => (&self.counters.ok, Some(process)),
                 (EventType::Fail, process) => (&self.counters.fail, Some(process)),
                 (EventType::Info | EventType::Invoke, _) => (&self.counters.info, None),
@@ -248,7 +244,7 @@ impl Load {
             if let Some(Process::Client(number)) = process {
                 processes.give_back(number);
             }
-            self.record(&mut source, ended(invoked, completion));
+            self.record(&mut source, event);
         }
         drop(source);
         self.completed.notify_waiters();
@@ -301,8 +297,26 @@ pub(super) fn invoked(op: &Invocation, process: u64, client: u64, node: Option<N
     event
 }
 
-/// The line of its completion.
-pub(super) fn ended(invoked: Event, completion: Completion) -> Event {
+/// The lines that complete the operations of one request. The first holds the calls, and the others name the API call.
+pub(super) fn completions(
+    begun: Vec<Event>,
+    mut first: Completion,
+    mut observation: Option<Observation>,
+) -> Vec<Event> {
+    let others = std::mem::take(&mut first.with);
+    let alike = begun.iter().skip(1 + others.len());
+    let alike: Vec<_> =
+        alike.map(|event| Completion { value: event.value.to_value(), ..first.clone() }).collect();
+    let api = observation.as_ref().map(Observation::without_calls);
+    let line = |(invoked, completion)| {
+        let event = ended(invoked, completion);
+        Event { value: event.value.derived_from(observation.take().or_else(|| api.clone())), ..event }
+    };
+    begun.into_iter().zip(std::iter::once(first).chain(others).chain(alike)).map(line).collect()
+}
+
+/// The line of one completion.
+fn ended(invoked: Event, completion: Completion) -> Event {
     let kind = completion.kind;
     let mut event = Event {
         kind,

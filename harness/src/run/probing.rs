@@ -10,7 +10,7 @@ use growler_workloads::workload::{Completion, Invocation, Journal};
 use parking_lot::Mutex;
 
 use super::exchanges::ExchangeRecorder;
-use super::load::{ended, invoked};
+use super::load::{completions, invoked};
 use super::processes::Processes;
 
 /// Records what one client sends before the load.
@@ -21,7 +21,7 @@ pub(super) struct Probing {
     /// Clients of the load: their numbers come before this one's.
     concurrency: u64,
     processes: Mutex<Processes>,
-    open: Mutex<Option<Event>>,
+    open: Mutex<Vec<Event>>,
     events: Mutex<Vec<Event>>,
 }
 
@@ -40,7 +40,7 @@ impl Probing {
             node: node.map(|node| Name::from(node.as_str())),
             concurrency,
             processes: Mutex::new(Processes::new(concurrency, concurrency)),
-            open: Mutex::new(None),
+            open: Mutex::default(),
             events: Mutex::default(),
         }
     }
@@ -60,19 +60,21 @@ impl Probing {
 impl Journal for Probing {
     fn begin(&self, op: &Invocation) {
         self.exchanges.record_set_up(exchange::take());
-        let process = self.processes.lock().take();
-        let event = invoked(op, process, self.concurrency, self.node.clone());
-        *self.open.lock() = Some(self.record(event));
+        for op in std::iter::once(op).chain(&op.with) {
+            let process = self.processes.lock().take();
+            self.open.lock().push(self.record(invoked(op, process, self.concurrency, self.node.clone())));
+        }
     }
 
     fn end(&self, completion: &Completion) {
-        let Some(invoked) = self.open.lock().take() else { return };
-        if let (EventType::Ok | EventType::Fail, Process::Client(number)) = (completion.kind, invoked.process)
-        {
-            self.processes.lock().give_back(number);
+        let (begun, mut exchanges) = (std::mem::take(&mut *self.open.lock()), exchange::take());
+        let ops = begun.iter().map(|event| event.index).collect();
+        for event in completions(begun, completion.clone(), self.exchanges.observe(&mut exchanges)) {
+            if let (EventType::Ok | EventType::Fail, Process::Client(number)) = (event.kind, event.process) {
+                self.processes.lock().give_back(number);
+            }
+            self.record(event);
         }
-        let (op, exchanges) = (invoked.index, exchange::take());
-        self.record(ended(invoked, completion.clone()));
-        self.exchanges.record(vec![op], exchanges);
+        self.exchanges.record(ops, exchanges);
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use growler_workloads::Observer;
 use growler_workloads::dynamodb::{Client, ClientFactory, exchange};
 use growler_workloads::probe::Canary;
 use growler_workloads::tables::Tables;
@@ -57,6 +58,7 @@ impl Run {
         let tables = Tables { prefix: table_prefix(self.folder.path()), existing };
         let canary = Arc::new(Canary::new(&tables));
         let mut workload = growler_workloads::create(self.spec.workload.name, &shape(&self.spec, tables))?;
+        self.exchanges.observer = Observer::new(&*workload, &clients);
         let nodes = system.nodes();
         // Ends with this scope, also in the middle of a mark.
         let mut marks = JoinSet::new();

@@ -60,7 +60,7 @@ fn odd_shapes_that_can_only_mean_one_thing_are_told_and_judged_as_that() {
         assert_eq!(code, 0, "{more:?}: {results:#}");
         let notes = results["notes"].to_string();
         for odd in [
-            "nonstandard but unambiguous responses",
+            "nonstandard but harmless responses",
             "an item without attributes for none",
             "a number that is no text",
         ] {

@@ -257,7 +257,7 @@ fn write_event(
         key_text(line, key);
     }
     let Value::Object(fields) = serde_json::to_value(event)? else { return Ok(()) };
-    let told = ["index", "time", "process", "type", "f", "key", "value"];
+    let told = ["index", "time", "process", "type", "f", "key", "value", "api", "calls"];
     for (field, value) in fields.iter().filter(|(field, _)| !told.contains(&field.as_str())) {
         *line += ", ";
         name(line, field);

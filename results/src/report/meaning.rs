@@ -12,7 +12,7 @@ pub(super) fn of(kind: &str) -> &'static str {
 
 /// Why what this check found must not be.
 pub(super) fn forbidden(check: &str, promise: &str) -> String {
-    if let Some((_, why)) = BESIDE_THE_PROMISE.iter().find(|(name, _)| *name == check) {
+    if let Some((_, why)) = BESIDE_THE_PROMISE.iter().chain(DOCUMENTED).find(|(name, _)| *name == check) {
         return (*why).to_owned();
     }
     if check == "provenance" {
@@ -44,6 +44,27 @@ const BESIDE_THE_PROMISE: &[(&str, &str)] = &[
     ),
     ("staleness", "--max-staleness forbids it: the consistency model itself sets no bound."),
     ("availability", "--min-availability forbids it: the consistency model itself sets no minimum."),
+];
+
+/// The checks of rules that AWS documents.
+const DOCUMENTED: &[(&str, &str)] = &[
+    ("responses", "DynamoDB's API Reference forbids it: it documents what each field of a response holds."),
+    (
+        "pagination",
+        "DynamoDB's API Reference forbids it: pages hold each matching item once, in order, within Limit.",
+    ),
+    (
+        "indexes",
+        "DynamoDB's Developer Guide forbids it: a strong read of a local index is current, and a global index converges.",
+    ),
+    (
+        "stream",
+        "DynamoDB's Developer Guide forbids it: each change appears in the stream exactly once, in order per item.",
+    ),
+    (
+        "ttl",
+        "DynamoDB's Developer Guide forbids it: an item expires by the time that was last written to it.",
+    ),
 ];
 
 #[cfg(test)]

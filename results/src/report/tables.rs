@@ -135,8 +135,7 @@ fn checks(contents: &Contents<'_>) -> Vec<Check> {
             anomalies: kinds.into_iter().map(|kind| (kind.clone(), number(kind))).collect(),
             unknown: check.unknown.clone(),
             stats: check
-                .stats
-                .iter()
+                .measurements()
                 .filter(|(_, v)| !is_told(v))
                 .map(|(name, v)| format!("{} {}", name.replace('_', " "), number_or_json(v)))
                 .collect::<Vec<_>>()

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use growler_checker::history::{Key, Operation, Outcome, REPLICA_READ, TRANSACTION, objects_of};
+use growler_checker::history::{Key, Operation, Outcome, POLL, REPLICA_READ, TRANSACTION, objects_of};
 use serde::{Deserialize, Serialize};
 
 use crate::words::count;
@@ -56,7 +56,8 @@ fn touched<'h>(operation: &Operation<'h>) -> Vec<(Object<'h>, bool)> {
             let objects = objects_of(operation.argument());
             objects.map(|(name, is_written)| (Object::OfSteps(name), is_written)).collect()
         }
-        f => vec![(Object::Key(operation.key()), !matches!(f, "read" | REPLICA_READ))],
+        _ if operation.is_on_index() => Vec::new(),
+        f => vec![(Object::Key(operation.key()), !matches!(f, "read" | REPLICA_READ | POLL))],
     }
 }
 
@@ -71,10 +72,15 @@ impl Ending {
         }
         for operation in operations.iter().filter(|operation| operation.invocation.time >= from_ns) {
             let answered = operation.outcome() == Outcome::Ok;
+            let mark = |look: &mut Look| {
+                *look = if answered || *look == Look::Answered { Look::Answered } else { Look::Unanswered };
+            };
+            // A poll reads the changes of every key.
+            if operation.f() == POLL {
+                keys.values_mut().for_each(mark);
+            }
             for (object, _) in touched(operation).into_iter().filter(|(_, is_written)| !is_written) {
-                if let Some(look) = keys.get_mut(&object).filter(|look| **look != Look::Answered) {
-                    *look = if answered { Look::Answered } else { Look::Unanswered };
-                }
+                keys.get_mut(&object).into_iter().for_each(mark);
             }
         }
         // Of a lock, say, there is nothing to read.

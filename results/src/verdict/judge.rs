@@ -66,6 +66,17 @@ impl Expectations {
     pub fn permit(&self, anomaly: &str, admits: &dyn Fn(&str, &str) -> bool) -> bool {
         named(&self.allow, anomaly, admits) || named(&self.expect, anomaly, admits)
     }
+
+    /// The findings of a check that are permitted or not, under their own name or their general one, with their places.
+    pub(crate) fn select<'c>(
+        &self,
+        check: &'c CheckResult,
+        permitted: bool,
+        admits: &dyn Fn(&str, &str) -> bool,
+    ) -> Vec<(usize, &'c Anomaly)> {
+        let is_permitted = |at| check.names(at).any(|name| self.permit(name, admits));
+        check.anomalies.iter().enumerate().filter(|(at, _)| is_permitted(*at) == permitted).collect()
+    }
 }
 
 fn named(names: &[String], anomaly: &str, admits: &dyn Fn(&str, &str) -> bool) -> bool {
@@ -102,7 +113,8 @@ impl Judgement {
         let facets = self.checks.values().filter_map(known::facets);
         let facets = facets.chain(self.checks.values().filter_map(known::ignores_conditions));
         let few = few.and_then(Ending::sentence);
-        of_run.chain(&self.notes).cloned().chain(cut).chain(few).chain(facets).collect()
+        let warnings = self.checks.values().flat_map(CheckResult::warnings).map(str::to_owned);
+        of_run.chain(&self.notes).cloned().chain(warnings).chain(cut).chain(few).chain(facets).collect()
     }
 }
 
@@ -207,7 +219,7 @@ fn anomalies(checks: &BTreeMap<String, CheckResult>) -> impl Iterator<Item = &st
     checks.iter().flat_map(|(name, check)| {
         let nameless = check.valid == Validity::Invalid && check.anomalies.is_empty();
         let own = nameless.then_some(name.as_str());
-        check.anomalies.iter().map(|a| a.kind.as_str()).chain(own)
+        (0..check.anomalies.len()).flat_map(|at| check.names(at)).chain(own)
     })
 }
 
@@ -223,9 +235,10 @@ fn violations(
     for (name, check) in checks {
         let unproven = input.unproven.get(name);
         let is_proven = |at: &usize| unproven.is_none_or(|unproven| !unproven.contains(at));
-        let proven = || (0..check.anomalies.len()).filter(is_proven).map(|at| &check.anomalies[at]);
+        let forbidden = expectations.select(check, false, admits);
+        let proven = || forbidden.iter().filter(|(at, _)| is_proven(at)).map(|(_, anomaly)| *anomaly);
         for anomaly in proven() {
-            if !expectations.permit(&anomaly.kind, admits) && told.insert(anomaly.kind.as_str()) {
+            if told.insert(anomaly.kind.as_str()) {
                 let count = proven().filter(|a| a.kind == anomaly.kind).count();
                 let more = if count > 1 { format!(" (and {} more)", count - 1) } else { String::new() };
                 findings.push(format!("{}: {}{more}", anomaly.kind, anomaly.explanation));

@@ -29,7 +29,7 @@ pub(super) fn facets(check: &CheckResult) -> Option<String> {
             told.extend(such.iter().map(|(name, share)| format!("{name} are {how} on {}", keys(share.keys))));
         }
     }
-    Some(format!("each sort of answer judged by itself: {}", told.join("; ")))
+    Some(format!("checked separately: {}", told.join("; ")))
 }
 
 /// Where so many conditions held for each one that was refused, although some cannot have held, they are not looked at.
@@ -42,7 +42,7 @@ pub(super) fn ignores_conditions(check: &CheckResult) -> Option<String> {
     let (held, refused) = (counted(check, "conditions_held")?, counted(check, "conditions_refused")?);
     (is_wrong && held >= HELD_FOR_EACH_REFUSED * refused.max(1)).then(|| {
         let (held, all) = (count(held), count(held + refused));
-        format!("this server seems to ignore ConditionExpression: {held} of {all} conditions held")
+        format!("this server seems to ignore ConditionExpression: {held} of {all} conditions passed")
     })
 }
 
@@ -62,8 +62,10 @@ pub(super) fn permitted(
     admits: &dyn Fn(&str, &str) -> bool,
 ) -> Option<String> {
     let mut found: BTreeMap<&str, (u64, u64, BTreeSet<String>)> = BTreeMap::new();
-    let all = checks.values().flat_map(|check| check.anomalies.iter().map(move |anomaly| (check, anomaly)));
-    for (check, Anomaly { kind, key, .. }) in all.filter(|(_, a)| expectations.permit(&a.kind, admits)) {
+    let all = checks.values().flat_map(|check| {
+        expectations.select(check, true, admits).into_iter().map(move |(_, anomaly)| (check, anomaly))
+    });
+    for (check, Anomaly { kind, key, .. }) in all {
         let (times, listed, keys) = found.entry(kind).or_default();
         *listed += 1;
         // Checks that show only the first few of a kind say how many there were.
@@ -89,7 +91,9 @@ pub(super) fn too_little_left(check: &CheckResult) -> Vec<String> {
             let (all, left) = (counted(check, name)?, counted(check, left)?);
             let (all_told, left_told) = (count(all), count(left));
             (left * 2 < all).then(|| {
-                format!("only {left_told} of {all_told} {name} are left to be judged beside what is allowed")
+                format!(
+                    "only {left_told} of {all_told} {name} remain to be checked beside the allowed anomalies"
+                )
             })
         });
     short.collect()

@@ -159,9 +159,11 @@ impl Results {
         let intervals =
             by_kind(&details).into_iter().map(|(kind, t)| (kind.to_owned(), t.interval())).collect();
         let permits = |name: &str| input.expectations.permit(name, admits);
-        let found: BTreeSet<&String> =
-            checks.values().flat_map(|check| &check.anomalies).map(|anomaly| &anomaly.kind).collect();
-        let allowed = found.into_iter().filter(|name| permits(name)).cloned().collect();
+        let [permitted_names, forbidden_names] = [true, false].map(|permitted| {
+            let found = checks.values().flat_map(|check| input.expectations.select(check, permitted, admits));
+            found.map(|(_, anomaly)| anomaly.kind.clone()).collect::<BTreeSet<_>>()
+        });
+        let allowed = permitted_names.difference(&forbidden_names).cloned().collect();
         let kinds = by_kind(&details).into_keys().filter(|kind| permits(shows_as(kind)));
         let sensitivity_allowed = kinds.map(str::to_owned).collect();
         Self {

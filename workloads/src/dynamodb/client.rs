@@ -126,6 +126,11 @@ impl ClientFactory {
         &self.shared.mishaps
     }
 
+    /// Counts a harmless oddity of a response.
+    pub(crate) fn note_odd(&self, operation: &'static str, what: &'static str) {
+        self.shared.shapes.note(operation, &[what].into());
+    }
+
     /// Answers so far that were written otherwise than DynamoDB's and mean the same, by operation and what was odd.
     #[must_use]
     pub fn odd_shapes(&self) -> ShapeCounts {
@@ -144,6 +149,11 @@ impl Client {
     #[must_use]
     pub fn home(&self) -> usize {
         self.home
+    }
+
+    /// Whether the run has a cap on capacity units.
+    pub(crate) fn has_caps(&self) -> bool {
+        self.shared.caps.max_write_units.or(self.shared.caps.max_read_units).is_some()
     }
 
     /// The deadline of a whole call.
@@ -276,7 +286,7 @@ impl Client {
         match mishap {
             Mishap::AnswerLost => {
                 self.exchange(node, headers, body).await?;
-                told(Seen::ConnectionLost, "the answer was lost")
+                told(Seen::ConnectionLost, "the response was lost")
             }
             Mishap::Late => {
                 self.send_later(node, headers, body, delay);
@@ -293,8 +303,8 @@ impl Client {
                     "a copy of the request is on its way, and may do what this one did not",
                 )
             }
-            Mishap::Error => told(Seen::InternalError, "the node was not asked"),
-            Mishap::Throttled => told(Seen::Service("ThrottlingException"), "the node was not asked"),
+            Mishap::Error => told(Seen::InternalError, "the request was not sent"),
+            Mishap::Throttled => told(Seen::Service("ThrottlingException"), "the request was not sent"),
         }
     }
 

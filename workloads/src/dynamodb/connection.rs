@@ -28,8 +28,8 @@ use super::error::ClientError;
 use super::outcome::Seen;
 use super::tls::Tls;
 
-/// Bytes of an answer's body. What the workloads ask for comes in some kilobytes; a page of DynamoDB's ends here too.
-const LONGEST_ANSWER: usize = 1 << 20;
+/// Bytes of a response's body: a page of 1 MB, the item that crosses that limit, and their JSON.
+const LONGEST_ANSWER: usize = 2 << 20;
 
 /// Bytes of a status line with its headers.
 const LONGEST_HEAD: usize = 1 << 16;

@@ -85,6 +85,11 @@ pub fn take() -> Vec<Exchange> {
     CAPTURE.try_with(|capture| capture.take().exchanges).unwrap_or_default()
 }
 
+/// Whether the capture is close to its limit, so that a loop of requests should end.
+pub(crate) fn is_full() -> bool {
+    CAPTURE.try_with(|capture| capture.borrow().bytes > CAPTURE_BYTES_MAX / 2).unwrap_or(false)
+}
+
 /// Adds an exchange to this task's capture, if it has one.
 pub(super) fn record(exchange: impl FnOnce() -> Exchange) {
     let _ = CAPTURE.try_with(|capture| {

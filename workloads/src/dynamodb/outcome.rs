@@ -5,7 +5,7 @@
 //! decides an outcome beside it. A read has no effect whatever happens to it, so each of its failures is
 //! *fail*. An error that is not in the table is *info*: an unknown name promises nothing.
 
-use growler_checker::history::CONDITION_FAILED;
+use growler_checker::history::{CONDITION_FAILED, EventType};
 use std::fmt;
 
 use serde_json::Value;
@@ -283,6 +283,20 @@ impl<T> Outcome<T> {
         }
     }
 
+    /// A response that cannot answer its request.
+    pub(crate) fn garbled(only_reads: bool, why: impl Into<String>) -> Self {
+        Self::failed(Seen::Garbage, only_reads, Failure::new("", why))
+    }
+
+    /// How a history records it.
+    pub(crate) fn kind(&self) -> EventType {
+        match self {
+            Self::Ok(_) => EventType::Ok,
+            Self::Fail(_) => EventType::Fail,
+            Self::Info(_) => EventType::Info,
+        }
+    }
+
     /// The failure, where it is one.
     #[must_use]
     pub fn failure(&self) -> Option<&Failure> {
@@ -323,6 +337,12 @@ pub struct Answer<T> {
     pub partition: Option<String>,
     /// What a server that keeps versions says of them.
     pub versioning: Option<Box<Versioning>>,
+}
+
+impl<T> From<Outcome<T>> for Answer<T> {
+    fn from(outcome: Outcome<T>) -> Self {
+        Self { outcome, partition: None, versioning: None }
+    }
 }
 
 impl<T> Answer<T> {

@@ -58,8 +58,7 @@ pub(super) fn read<R: Request>(
 
 /// What was seen where an answer cannot be understood.
 fn garbage(operation: &str, body: &[u8], why: &str) -> (Seen, Box<Failure>) {
-    let message =
-        format!("{operation} was answered with what is no answer to it ({why}): {}", beginning(body));
+    let message = format!("the response to {operation} is malformed ({why}): {}", beginning(body));
     (Seen::Garbage, Box::new(Failure::new("", message)))
 }
 
@@ -85,7 +84,7 @@ fn members(
             if is_good
                 && header(response.headers(), &CONTENT_ENCODING).is_some_and(|how| how != "identity") =>
         {
-            return Err(garbage("it is packed, which growler did not ask for"));
+            return Err(garbage("it is compressed, which growler did not request"));
         }
         Err(e) if is_good => return Err(garbage(&e.to_string())),
         Err(_) => {
@@ -124,7 +123,9 @@ fn members(
 fn redirection(response: &Response<Bytes>) -> Option<String> {
     let place = header(response.headers(), &LOCATION).filter(|_| response.status().is_redirection())?;
     let place = beginning(place.split(['?', '#']).next().unwrap_or_default().as_bytes());
-    Some(format!("it points to {place}, and growler follows nobody: name that endpoint if you mean it"))
+    Some(format!(
+        "it redirects to {place}, and growler follows no redirects: use that endpoint if you mean it"
+    ))
 }
 
 /// What an error means. One without a name is known by its status.

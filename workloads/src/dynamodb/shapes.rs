@@ -92,7 +92,7 @@ fn mend_members(members: &mut Map<String, Value>, odd: &mut Odd) {
             Value::Array(elements) => mend_elements(name, elements, odd),
             Value::Number(number) if name == "N" => {
                 *value = Value::from(number.to_string());
-                odd.insert("a number that is no text");
+                odd.insert("a number that is not a string");
             }
             _ => {}
         }
@@ -100,17 +100,19 @@ fn mend_members(members: &mut Map<String, Value>, odd: &mut Odd) {
             && let Some(plain) = value.as_str().and_then(plainly)
         {
             *value = Value::from(plain);
-            odd.insert("an integer that is written otherwise");
+            odd.insert("an integer in another notation");
         }
     }
     members.retain(|name, value| {
         let name = name.as_str();
         let nothing = match value {
-            Value::Null => Some("`null` for what is not there"),
+            Value::Null => Some("`null` instead of an absent field"),
             Value::Object(item) if item.is_empty() && ITEMS.contains(&name) => {
-                Some("an item without attributes for none")
+                Some("an empty item instead of none")
             }
-            Value::String(text) if text.is_empty() && NAMES.contains(&name) => Some("an empty name for none"),
+            Value::String(text) if text.is_empty() && NAMES.contains(&name) => {
+                Some("an empty name instead of none")
+            }
             _ => None,
         };
         odd.extend(nothing);
@@ -126,14 +128,14 @@ fn mend_elements(name: &str, elements: &mut Vec<Value>, odd: &mut Odd) {
         } else if element.is_null() && name == "Responses" {
             // Their places tell which item is meant.
             *element = json!({});
-            odd.insert("`null` for what is not there");
+            odd.insert("`null` instead of an absent field");
         }
     }
     if name == "Items" {
         let before = elements.len();
         elements.retain(|item| item.as_object().is_none_or(|item| !item.is_empty()));
         if elements.len() < before {
-            odd.insert("an item without attributes for none");
+            odd.insert("an empty item instead of none");
         }
     }
 }

@@ -12,9 +12,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use super::contents::Place;
-use super::settled::Settled;
-use super::{BATCH, GET, GSI, Habits, IF_SHOWN, LSI, NEVER_WRITTEN, Offered, QUERY, SCAN, TXN, read, write};
+use super::{BATCH, GET, Habits, NEVER_WRITTEN, Offered, QUERY, SCAN, TXN, read, write};
 use crate::generator::{FinalReads, invocation, together};
 use crate::workload::{Context, Generator, Invocation, Next, Shape};
 
@@ -35,6 +33,9 @@ const COLD: usize = 2048;
 /// See [`COLD`].
 const COLD_GROUP: usize = 64;
 
+/// How the partition keys of cold items begin: they sort after all others.
+pub(crate) const COLD_PREFIX: &str = "h";
+
 /// The generator of all items that stay.
 pub(super) struct ItemsGenerator {
     rng: ChaCha8Rng,
@@ -45,8 +46,6 @@ pub(super) struct ItemsGenerator {
     /// Writes of cold items so far.
     cold: usize,
     ending: Option<FinalReads>,
-    /// Whether the global index comes to show what the table has.
-    settled: Option<Settled>,
 }
 
 impl ItemsGenerator {
@@ -58,7 +57,6 @@ impl ItemsGenerator {
             written: 0,
             cold: 0,
             ending: None,
-            settled: habits.is_indexed().then(|| Settled::new(shape.convergence)),
         }
     }
 
@@ -90,19 +88,19 @@ impl ItemsGenerator {
     /// The next cold item.
     fn cold_item(&mut self) -> Key {
         self.cold += 1;
-        self.cold_key(self.cold - 1)
+        Self::cold_key(self.cold - 1)
     }
 
     /// The cold item of this write, counted from the first one.
-    fn cold_key(&self, write: usize) -> Key {
+    fn cold_key(write: usize) -> Key {
         let item = write % COLD;
-        Habits::key(self.habits.groups + item / COLD_GROUP, item % COLD_GROUP)
+        format!("{COLD_PREFIX}{}/{:02}", item / COLD_GROUP, item % COLD_GROUP).into()
     }
 
     /// The cold items that were written longest ago.
     fn oldest_cold(&self) -> Vec<Key> {
         let first = self.cold.saturating_sub(COLD);
-        (first..self.cold.min(first + MOST_WRITES)).map(|write| self.cold_key(write)).collect()
+        (first..self.cold.min(first + MOST_WRITES)).map(Self::cold_key).collect()
     }
 
     /// Between one and `most` different items, mostly few.
@@ -130,7 +128,9 @@ impl ItemsGenerator {
             }
             BATCH => self.some(MOST_WRITES),
             TXN => self.some(MOST_TOGETHER),
-            _ if self.habits.is_indexed() && self.rng.random_ratio(1, 3) => vec![self.cold_item()],
+            _ if self.habits.cold_writes > 0.0 && self.rng.random_bool(self.habits.cold_writes) => {
+                vec![self.cold_item()]
+            }
             _ => vec![self.item()],
         };
         // A cold item may not have been there, and then nobody would see that it was not removed.
@@ -150,19 +150,14 @@ impl ItemsGenerator {
 
     fn read(&mut self, way: &'static str) -> Invocation {
         let items = match way {
-            QUERY | LSI => of_group(self.habits, self.group()),
-            SCAN | GSI => self.habits.keys().collect(),
+            QUERY => of_group(self.habits, self.group()),
+            SCAN => self.habits.keys().collect(),
             BATCH if self.cold > 0 && self.rng.random() => self.oldest_cold(),
             BATCH => self.some(MOST_READS),
             TXN => self.some(MOST_TOGETHER),
             _ => vec![self.item()],
         };
-        let ask = |item: Key| {
-            let may_move = way == GSI || (way == LSI && Place::of(&item).moves());
-            let via = if may_move { IF_SHOWN } else { way };
-            Invocation { key: Some(item), via: Some(via.into()), ..read(way) }
-        };
-        together(items.into_iter().map(ask).collect())
+        together(items.into_iter().map(|item| Invocation { key: Some(item), ..read(way) }).collect())
     }
 
     /// Every item, in every way that shows it as it is.
@@ -175,7 +170,7 @@ impl ItemsGenerator {
         let way = if in_batches { BATCH } else { QUERY };
         for group in 0..self.cold.min(COLD).div_ceil(COLD_GROUP) {
             let items = 0..COLD_GROUP.min(self.cold - group * COLD_GROUP);
-            let items = items.map(|item| Habits::key(self.habits.groups + group, item));
+            let items = items.map(|item| Self::cold_key(group * COLD_GROUP + item));
             reads.push(all(way, items.collect()));
         }
         for (way, _) in &self.offered.reads {
@@ -196,19 +191,15 @@ fn of_group(habits: &Habits, group: usize) -> Vec<Key> {
 
 impl Generator for ItemsGenerator {
     fn next(&mut self, context: &Context) -> Next {
-        let Some(reads) = &mut self.ending else { return Next::Op(self.operation()) };
-        match (reads.next(context), &mut self.settled) {
-            (Next::Done, Some(settled)) => settled.next(context),
-            (next, _) => next,
+        match &mut self.ending {
+            Some(reads) => reads.next(context),
+            None => Next::Op(self.operation()),
         }
     }
 
     fn update(&mut self, event: &Event) {
         if let Some(reads) = &mut self.ending {
             reads.update(event);
-            if let Some(settled) = &mut self.settled {
-                settled.update(event);
-            }
         }
     }
 
@@ -225,7 +216,9 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::items::{BATCHES, CANCEL, INDEX, ITEM, SCAN_PAGES};
+    use crate::indexes::INDEX;
+    use crate::items::{BATCHES, CANCEL, ITEM};
+    use crate::pagination::SCAN_PAGES;
     use crate::registry::tests::shape;
 
     fn operations(habits: &'static Habits, seed: u64) -> Vec<Invocation> {

@@ -1,12 +1,13 @@
 //! What requests cost, where that is known beforehand, and among which items a write was. Capacity and the sizes of collections are a
 //! server's estimates: where they differ from DynamoDB's it is told, and breaks no promise.
 
+use growler_checker::dynamodb::item::Layout;
 use serde::{Deserialize, Serialize};
 
 use super::{GET, Items, PUT, write};
 use crate::dynamodb::request::{GetItem, PutItem, Request, RequestKind};
-use crate::dynamodb::{AttributeValue, Client, Item};
-use crate::workload::Invocation;
+use crate::dynamodb::{Answer, AttributeValue, Client, Item};
+use crate::workload::{Invocation, Journal};
 
 /// A request that asks what it cost.
 #[derive(Serialize)]
@@ -54,8 +55,8 @@ const SMALL: i64 = -20_000;
 
 impl Items {
     /// Where this server's bills are not DynamoDB's, as sentences.
-    pub(super) async fn odd_costs(&self, client: &Client) -> Vec<String> {
-        let key = Some("g0/costs".into());
+    pub(super) async fn odd_costs(&self, client: &Client, journal: &dyn Journal) -> Vec<String> {
+        let key = self.habits.keys().next();
         let op = Invocation { key, ..write(PUT, SMALL.into()) };
         let steps = self.steps(&op);
         let (step, table_name) = (&steps[0], self.table.name());
@@ -66,23 +67,31 @@ impl Items {
             return_values: None,
         };
         let get = |consistent_read| GetItem { table_name, key: step.key(), consistent_read };
-        let written = bill(client, put, Some("SIZE")).await;
+        let mut written = None;
+        journal.begin(&op);
+        let answer = metered(client, put, Some("SIZE")).await.map(|bill| written = Some(bill));
+        journal.end(&answer.map(|()| op.value.clone()).completion(&op));
         let told = [
             written.as_ref().and_then(|bill| bill.odd(PUT, 1.0)),
-            written
-                .and_then(|bill| odd_collection(bill.collection, self.habits.is_indexed(), &step.partition)),
-            bill(client, get(true), None).await.and_then(|bill| bill.odd(GET, 1.0)),
-            bill(client, get(false), None).await.and_then(|bill| bill.odd("eventual get", 0.5)),
+            written.and_then(|bill| {
+                odd_collection(bill.collection, self.habits.layout == Layout::Indexed, &step.partition)
+            }),
+            bill(client, get(true)).await.and_then(|bill| bill.odd(GET, 1.0)),
+            bill(client, get(false)).await.and_then(|bill| bill.odd("eventual get", 0.5)),
         ];
         told.into_iter().flatten().collect()
     }
 }
 
 /// What a request cost; none where it was not served.
-async fn bill<R: Request>(client: &Client, request: R, metrics: Option<&'static str>) -> Option<Bill> {
+async fn bill<R: Request>(client: &Client, request: R) -> Option<Bill> {
+    metered(client, request, None).await.outcome.into_result().ok()
+}
+
+async fn metered<R: Request>(client: &Client, request: R, metrics: Option<&'static str>) -> Answer<Bill> {
     let request =
         Metered { request, return_consumed_capacity: "TOTAL", return_item_collection_metrics: metrics };
-    client.send(client.home(), &request).await.outcome.into_result().ok()
+    client.send(client.home(), &request).await
 }
 
 impl Bill {
@@ -100,16 +109,14 @@ impl Bill {
 fn odd_collection(told: Option<Collection>, has_local_index: bool, partition: &str) -> Option<String> {
     let why = match (told, has_local_index) {
         (None, false) => return None,
-        (None, true) => {
-            "a put into a table with a local index is told nothing of its item collection".to_owned()
-        }
+        (None, true) => "a put into a table with a local index returns no item collection".to_owned(),
         (Some(_), false) => "a table without a local index has item collections".to_owned(),
         (Some(Collection { key, gigabytes }), true) => {
             let expected = Item([("pk".to_owned(), AttributeValue::from(partition))].into_iter().collect());
             if key.as_ref() != Some(&expected) {
-                "a put is told of the item collection of another partition key".to_owned()
+                "a put returns the item collection of another partition key".to_owned()
             } else if !matches!(gigabytes[..], [from, to] if 0.0 <= from && from <= to) {
-                format!("an item collection is {gigabytes:?} GB large, from and to")
+                format!("the size estimate {gigabytes:?} GB is no range")
             } else {
                 return None;
             }
@@ -134,7 +141,7 @@ mod tests {
         assert_eq!(told(json!(null), false), None);
         assert_eq!(told(metrics("a", [0.0, 1.0]), true), None);
         for (odd, has_local_index, why) in [
-            (json!(null), true, "told nothing"),
+            (json!(null), true, "no item collection"),
             (metrics("a", [0.0, 1.0]), false, "without a local index"),
             (metrics("b", [0.0, 1.0]), true, "another partition key"),
             (metrics("a", [2.0, 1.0]), true, "[2.0, 1.0] GB"),

@@ -8,13 +8,15 @@
 //! How items are asked is [`Items`]' matter: an operation here is translated into its operations, and the answers back.
 
 use async_trait::async_trait;
+use growler_checker::dynamodb::call::Schema;
 use growler_checker::history::EventType;
 use growler_checker::verdict::Check;
 use serde_json::{Value, json};
 
 use super::forks::ForkGenerator;
+use super::probes::PROBE;
 use super::versions::VersionsGenerator;
-use super::{CHECK, Habits, Items, NEVER_WRITTEN, PUT, TXN, write};
+use super::{CHECK, Habits, Items, PUT, TXN, write};
 use crate::dynamodb::Client;
 use crate::generator::{invocation, together};
 use crate::workload::{Completion, Description, Generator, Invocation, Journal, SetUpError, Shape, Workload};
@@ -84,6 +86,10 @@ impl Workload for Transactions {
         self.0.description()
     }
 
+    fn schema(&self) -> Option<Schema> {
+        self.0.schema()
+    }
+
     async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
         self.0.set_up(client).await
     }
@@ -92,8 +98,8 @@ impl Workload for Transactions {
         // What is tried there are single items, and no transactions.
         let missing = self.0.probe(client, &Unrecorded).await?;
         // Now there is something that can be replaced.
-        let put = write(PUT, Value::from(NEVER_WRITTEN));
-        self.0.offers(client, &Unrecorded, &Invocation { key: Some("g0/probe".into()), ..put }, true).await?;
+        let put = Invocation { key: Some(PROBE.into()), ..write(PUT, 0.into()) };
+        self.0.rejection(client, &Unrecorded, &put).await?;
         Ok(missing)
     }
 

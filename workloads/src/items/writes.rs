@@ -2,16 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use growler_checker::dynamodb::item::{INDEX_KEY, Layout};
 use serde::Serialize;
 use serde_json::Value;
 
-use super::contents::{self, PLACE, attributes};
 use super::{BATCH, CHECK, Items, NESTED, Step, TXN, UPDATE, each, key_of, unprocessed};
 use crate::dynamodb::request::{
     ALL_OLD, BatchWriteItem, DeleteItem, DeleteRequest, Expressions, PutItem, PutRequest, Request,
     RequestKind, TransactWriteItems, WriteOutput, WriteRequest,
 };
 use crate::dynamodb::{Answer, AttributeValue, Client, Failure, Item, Number, Outcome, Pairs};
+use crate::features::{Feature, Features};
 use crate::replaced::Sent;
 use crate::tables::ItemKey;
 use crate::workload::Completion;
@@ -27,7 +28,8 @@ struct Change<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     condition_expression: Option<&'static str>,
     expression_attribute_values: Item,
-    return_values: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    return_values: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     return_values_on_condition_check_failure: Option<&'static str>,
 }
@@ -87,11 +89,14 @@ impl Wish {
         self.old.map(|old| if old.is_some() { "v = :old" } else { "attribute_not_exists(v)" })
     }
 
-    fn expressions<'a>(&self, value: &'a [(&'static str, Number)]) -> Expressions<'a> {
+    fn expressions<'a>(&self, value: &'a [(&'static str, Number)], features: &Features) -> Expressions<'a> {
         Expressions {
             condition_expression: self.condition(),
             expression_attribute_values: (!value.is_empty()).then_some(Pairs(value)),
-            return_values_on_condition_check_failure: self.old.map(|_| ALL_OLD),
+            return_values_on_condition_check_failure: self
+                .old
+                .filter(|_| features.has(Feature::FailureImages))
+                .map(|_| ALL_OLD),
             ..Expressions::default()
         }
     }
@@ -100,17 +105,6 @@ impl Wish {
 impl Items {
     /// Writes what the steps of one request ask for.
     pub(super) async fn write(&self, client: &Client, node: usize, steps: &[Step<'_>]) -> Completion {
-        let keys = steps.iter().filter_map(|step| step.op.key.as_ref()).filter(|_| self.habits.is_indexed());
-        let open: Vec<_> = keys.map(|key| (key, self.moves.begin(key))).collect();
-        let ended = self.send(client, node, steps).await;
-        for (at, (key, write)) in open.into_iter().enumerate() {
-            let one = at.checked_sub(1).and_then(|at| ended.with.get(at)).unwrap_or(&ended);
-            self.moves.end(key, write, one.kind, &steps[at].op.value);
-        }
-        ended
-    }
-
-    async fn send(&self, client: &Client, node: usize, steps: &[Step<'_>]) -> Completion {
         match steps[0].op.via.as_deref() {
             Some(BATCH) => self.write_batch(client, node, steps).await,
             Some(TXN) => self.write_together(client, node, steps).await,
@@ -121,8 +115,11 @@ impl Items {
     async fn write_one(&self, client: &Client, node: usize, step: &Step<'_>) -> Completion {
         let wish = Wish::of(step);
         let value = wish.value();
-        let (table_name, expressions, return_values) =
-            (self.table.name(), wish.expressions(&value), Some(ALL_OLD));
+        let (table_name, expressions, return_values) = (
+            self.table.name(),
+            wish.expressions(&value, &self.features),
+            self.features.has(Feature::OldImages).then_some(ALL_OLD),
+        );
         let (sent, answer) = match (wish.new, step.op.via.as_deref()) {
             (None, _) => {
                 let request = DeleteItem { table_name, key: step.key(), expressions, return_values };
@@ -136,8 +133,9 @@ impl Items {
                     update_expression: &update_expression,
                     condition_expression: wish.condition(),
                     expression_attribute_values,
-                    return_values: ALL_OLD,
-                    return_values_on_condition_check_failure: wish.old.map(|_| ALL_OLD),
+                    return_values,
+                    return_values_on_condition_check_failure: expressions
+                        .return_values_on_condition_check_failure,
                 };
                 (Sent::Update, client.send(node, &request).await)
             }
@@ -151,14 +149,13 @@ impl Items {
         let shown = |item: &Item| {
             // Nobody writes an item that is nothing but its key: some servers return that where there was none.
             if item.0.keys().all(|name| key.0.contains_key(name)) {
-                client.note_odd("UpdateItem", "the key alone as the old item, where there was none");
                 return Value::Null;
             }
-            contents::shown(item, self.place(step))
+            self.value_of(item)
         };
         let mut observed = answer.outcome.failure().and_then(|failure| failure.item.as_ref()).map(shown);
         let answer = answer.map(|written| {
-            observed = self.replaced.observed(sent, &written, shown);
+            observed = return_values.and_then(|_| self.replaced.observed(sent, &written, shown));
             step.op.value.clone()
         });
         Completion { observed, ..answer.completion(step.op) }
@@ -167,13 +164,13 @@ impl Items {
     /// An expression that sets all attributes to those of `new`, and its values.
     fn change(&self, step: &Step<'_>, wish: &Wish, new: i64, how: &str) -> (String, Item) {
         let number = AttributeValue::from(new);
-        let mut attributes = attributes(new, self.place(step));
+        let mut attributes = self.attributes(step, new);
         let (mut sets, mut values) = (Vec::new(), BTreeMap::new());
         for (name, path) in [("l", "l[0]"), ("m", "m.v")].into_iter().filter(|_| how == NESTED) {
             attributes.remove(name);
             sets.push(format!("{path} = :v"));
         }
-        let removes = self.place(step).is_some() && !attributes.contains_key(PLACE);
+        let removes = self.habits.layout == Layout::Indexed && !attributes.contains_key(INDEX_KEY);
         for (name, value) in attributes {
             sets.push(format!("{name} = :{name}"));
             values.insert(format!(":{name}"), value);
@@ -182,13 +179,19 @@ impl Items {
             values.insert(":old".to_owned(), old.into());
         }
         values.insert(":v".to_owned(), number);
-        let removes = if removes { format!(" REMOVE {PLACE}") } else { String::new() };
+        let removes = if removes { format!(" REMOVE {INDEX_KEY}") } else { String::new() };
         (format!("SET {}{removes}", sets.join(", ")), Item(values))
+    }
+
+    fn attributes(&self, step: &Step<'_>, value: i64) -> BTreeMap<String, AttributeValue> {
+        let attributes = self.habits.layout.attributes(&step.sort, value);
+        serde_json::from_value(attributes.into())
+            .expect("a layout has only types that `AttributeValue` holds")
     }
 
     /// The whole item that holds `new`.
     pub(super) fn item(&self, step: &Step<'_>, new: i64) -> Item {
-        let mut item = attributes(new, self.place(step));
+        let mut item = self.attributes(step, new);
         item.append(&mut key(step).0);
         Item(item)
     }
@@ -217,7 +220,7 @@ impl Items {
         let wishes: Vec<_> = steps.iter().map(Wish::of).collect();
         let values: Vec<_> = wishes.iter().map(Wish::value).collect();
         let part = |((step, wish), value): ((&Step<'_>, &Wish), _)| {
-            let (table_name, expressions) = (self.table.name(), wish.expressions(value));
+            let (table_name, expressions) = (self.table.name(), wish.expressions(value, &self.features));
             match wish.new {
                 Some(new) => {
                     let item = Some(self.item(step, new));
@@ -245,11 +248,11 @@ impl Items {
                 _ => Outcome::Fail(failure.clone()),
             }
         };
-        let met = |(place, step): (usize, &Step<'_>)| {
+        let met = |place: usize| {
             let item = failure.reasons.get(place)?.met.as_ref()?;
-            Some(contents::shown(item, self.place(step)))
+            Some(self.value_of(item))
         };
-        let mut observed = steps.iter().enumerate().map(met);
+        let mut observed = (0..steps.len()).map(met);
         let mut ended = each(steps, of);
         ended.observed = observed.next().flatten();
         for (other, observed) in ended.with.iter_mut().zip(observed) {

@@ -15,6 +15,7 @@
 //! A script that meets anything else (a server that is still settling) begins again on another key.
 
 use growler_checker::history::{EventType, Key};
+use growler_checker::verdict::NOT_TESTED;
 use serde_json::{Value, json};
 
 use super::{Registers, recorded};
@@ -134,20 +135,18 @@ impl OldImages {
         })
     }
 
-    /// What the server does not offer, as a sentence.
-    fn missing(&self) -> Option<String> {
-        let told = |what: &str, old: Old| {
+    /// A note for each kind of image that the server does not return.
+    fn missing(&self) -> Vec<String> {
+        let note = |(parameter, old): (&str, Old)| {
             let missing = By::ALL.into_iter().filter(|by| !self.asks(*by, old)).map(By::operation);
-            let by = missing.collect::<Vec<_>>().join(", ");
-            (!by.is_empty()).then(|| format!("{what} ({by})"))
+            let calls = missing.collect::<Vec<_>>().join(", ");
+            (!calls.is_empty()).then(|| {
+                format!("{NOT_TESTED}{parameter} ({calls}), which the server does not support; the run issues extra reads instead")
+            })
         };
-        let replaced = told("the items that writes replaced", Old::Replaced);
-        let met = told("the items that refused conditions met", Old::Met);
-        let all: Vec<_> = replaced.into_iter().chain(met).collect();
-        (!all.is_empty()).then(|| {
-            let all = all.join(" and ");
-            format!("not offered by the server, and no longer asked for: {all}; the run reads more instead")
-        })
+        let images =
+            [("ReturnValues ALL_OLD", Old::Replaced), ("ReturnValuesOnConditionCheckFailure", Old::Met)];
+        images.into_iter().filter_map(note).collect()
     }
 
     /// Whether any image is not offered.
@@ -224,7 +223,7 @@ impl Registers {
             }
         }
         self.images.settle();
-        Ok(self.images.missing().into_iter().collect())
+        Ok(self.images.missing())
     }
 
     /// Carries one script out, as far as its operations are served.
@@ -265,7 +264,7 @@ impl Registers {
             Some(old) => format!(" on the condition that the value is {old}"),
         };
         let place = if *was_there { "an item" } else { "no item" };
-        let reason = format!("it refuses {}{condition}, where there is {place}: {failure}", operation(op));
+        let reason = format!("it rejects {}{condition}, where there is {place}: {failure}", operation(op));
         SetUpError::unsupported(client, self.description.name, reason)
     }
 }

@@ -156,10 +156,10 @@ async fn a_truncated_body_is_unknown_even_when_its_beginning_is_json() {
 
 #[tokio::test]
 async fn a_body_without_end_is_given_up_long_before_the_deadline() {
-    let long = crate::support::response(200, &[], &vec![b' '; (1 << 20) + 1]);
+    let long = crate::support::response(200, &[], &vec![b' '; (2 << 20) + 1]);
     expect_reply(Reply::Stall(long), Class::Info, "oversized-answer").await;
     let mut chunks = b"HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n".to_vec();
-    chunks.extend(b"10\r\n                \r\n".repeat((1 << 16) + 1));
+    chunks.extend(b"10\r\n                \r\n".repeat((2 << 16) + 1));
     expect_reply(Reply::Stall(chunks), Class::Info, "oversized-answer").await;
 }
 

@@ -68,8 +68,8 @@ impl Checks {
                 }
             };
             checked.add(answer.unwrap_or_else(|| Checked {
-                defects: vec![format!("the check {name} broke")],
-                ..Checked::unanswered(name, "it did not come to an end")
+                defects: vec![format!("the check {name} crashed")],
+                ..Checked::unanswered(name, "it did not finish")
             }));
             open.next();
         }

@@ -47,7 +47,7 @@ pub(super) fn translated(events: &[Event]) -> Result<Translated, ExportError> {
     let mut changes: Vec<Change> = events.iter().map(|_| Change::Stays).collect();
     let mut left_out = 0;
     for operation in &operations {
-        if operation.is_eventual() || operation.f() == "replica-read" {
+        if operation.is_eventual() || operation.is_on_index() || operation.f() == "replica-read" {
             left_out += 1;
             for at in [operation.call].into_iter().chain(operation.ret) {
                 changes[at] = Change::Goes;

@@ -1,0 +1,91 @@
+//! Optional request shapes. One that the server rejects is left out, and the rest is still tested.
+
+use std::collections::BTreeMap;
+
+use growler_checker::verdict::NOT_TESTED;
+
+use crate::dynamodb::{Answer, Client};
+use crate::patience::Patient;
+use crate::set_up::SetUpError;
+
+/// Some servers answer what they have not implemented with status 500. So many of those count as a rejection.
+const SERVER_ERRORS_MAX: u32 = 5;
+
+/// A request shape that a workload can do without.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Feature {
+    DescendingQuery,
+    Projection,
+    ParallelScan,
+    ScanFilter,
+    OldImages,
+    FailureImages,
+    LocalIndex,
+    GlobalIndex,
+    IndexScan,
+    IndexRange,
+    LargePages,
+    Call(&'static str),
+}
+
+impl Feature {
+    fn name(self) -> &'static str {
+        match self {
+            Self::DescendingQuery => "descending queries",
+            Self::Projection => "ProjectionExpression",
+            Self::ParallelScan => "parallel scans",
+            Self::ScanFilter => "FilterExpression",
+            Self::OldImages => "ReturnValues ALL_OLD",
+            Self::FailureImages => "ReturnValuesOnConditionCheckFailure",
+            Self::LocalIndex => "local secondary indexes",
+            Self::GlobalIndex => "global secondary indexes",
+            Self::IndexScan => "Scan on an index",
+            Self::IndexRange => "sort key conditions on an index",
+            Self::LargePages => "pages cut at 1 MB",
+            Self::Call(api) => api,
+        }
+    }
+}
+
+/// The features that are left out, each with the reason.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Features(BTreeMap<Feature, String>);
+
+impl Features {
+    pub(crate) fn has(&self, feature: Feature) -> bool {
+        !self.0.contains_key(&feature)
+    }
+
+    /// Leaves a feature out if there is a reason to.
+    pub(crate) fn leave_out(&mut self, feature: Feature, reason: Option<String>) {
+        self.0.extend(reason.map(|reason| (feature, reason)));
+    }
+
+    /// One note for each that is left out.
+    pub(crate) fn notes(&self) -> Vec<String> {
+        self.0.iter().map(|(feature, reason)| format!("{NOT_TESTED}{} ({reason})", feature.name())).collect()
+    }
+}
+
+/// Repeats a read until it succeeds or is rejected, and returns the rejection.
+///
+/// # Errors
+/// When the server does neither in time.
+pub(crate) async fn rejection<T, F: Future<Output = Answer<T>>>(
+    client: &Client,
+    workload: &'static str,
+    feature: Feature,
+    read: impl Fn() -> F,
+) -> Result<Option<String>, SetUpError> {
+    let (patient, mut server_errors) = (Patient::new(client, workload), 0);
+    loop {
+        let Err(failure) = read().await.outcome.into_result() else { return Ok(None) };
+        server_errors += u32::from(failure.error == "http-500");
+        let is_rejected =
+            (failure.is_refusal() || failure.error == "http-501") && !patient.is_settling(&failure);
+        if is_rejected || server_errors == SERVER_ERRORS_MAX {
+            return Ok(Some(failure.to_string()));
+        }
+        patient.give_up_or_wait(client.home(), feature.name(), failure).await?;
+    }
+}
