@@ -72,9 +72,12 @@ impl Call {
         if let Value::Object(response) = &mut self.response {
             response.retain(|name, _| MEMBERS.contains(&name.as_str()));
         }
-        for body in [&mut self.request, &mut self.response] {
-            abbreviate(body, layout);
-            shorten(body);
+        let members =
+            [&mut self.request, &mut self.response].into_iter().filter_map(Value::as_object_mut).flatten();
+        // Rules read the expressions, however long.
+        for (_, member) in members.filter(|(name, _)| !name.ends_with("Expression")) {
+            abbreviate(member, layout);
+            shorten(member);
         }
     }
 

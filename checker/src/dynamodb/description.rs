@@ -9,12 +9,12 @@ use super::rule::Oddities;
 
 /// Members of CreateTable that a table's description repeats. A stream's description repeats the first two.
 const REPEATED: [(&str, &str); 6] = [
-    ("TableName", "a description without the requested `TableName`"),
-    ("KeySchema", "a description without the requested `KeySchema`"),
-    ("AttributeDefinitions", "a description without the requested `AttributeDefinitions`"),
-    ("LocalSecondaryIndexes", "a description without the requested `LocalSecondaryIndexes`"),
-    ("GlobalSecondaryIndexes", "a description without the requested `GlobalSecondaryIndexes`"),
-    ("StreamSpecification", "a description without the requested `StreamSpecification`"),
+    ("TableName", "a description that differs from the request in `TableName`"),
+    ("KeySchema", "a description that differs from the request in `KeySchema`"),
+    ("AttributeDefinitions", "a description that differs from the request in `AttributeDefinitions`"),
+    ("LocalSecondaryIndexes", "a description that differs from the request in `LocalSecondaryIndexes`"),
+    ("GlobalSecondaryIndexes", "a description that differs from the request in `GlobalSecondaryIndexes`"),
+    ("StreamSpecification", "a description that differs from the request in `StreamSpecification`"),
 ];
 
 pub(super) fn oddities(calls: &[Call]) -> Oddities {
@@ -41,8 +41,15 @@ pub(super) fn oddities(calls: &[Call]) -> Oddities {
             ),
             _ => continue,
         };
-        let differs =
-            |name: &str| requested.get(name).is_some_and(|wanted| !includes(&described[name], wanted));
+        let differs = |name: &str| match requested.get(name) {
+            Some(wanted) => !includes(&described[name], wanted),
+            // CreateTable requested no such index or stream.
+            None => {
+                let is_described =
+                    described[name].get(0).is_some() || described[name]["StreamEnabled"] == true;
+                is_described && requested.get("KeySchema").is_some()
+            }
+        };
         oddities.extend(members.iter().filter(|(name, _)| differs(name)).map(|(_, what)| (at, *what)));
     }
     oddities

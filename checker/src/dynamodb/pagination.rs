@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::call::Call;
 use super::indexes::LOCAL_INDEX;
-use super::item::{INDEX_KEY, Item, padding, scalar};
+use super::item::{INDEX_KEY, Item, LARGE, padding, scalar};
 use super::rule::{self, Inspection};
 use crate::anomaly::dynamodb::{
     ITEM_OUTSIDE_QUERY, PAGE_OUT_OF_ORDER, PAGE_OVER_LIMIT, PHANTOM_ITEM, REPEATED_ITEM, WRONG_COUNT,
@@ -170,10 +170,18 @@ fn order(inspection: &mut Inspection<'_>, call: &Call) {
 fn counts(inspection: &mut Inspection<'_>, call: &Call) {
     let items = call.items().count() as u64;
     let is_filtered = call.request.get("FilterExpression").is_some();
+    let layout = inspection.table.layout;
+    let sizes =
+        || call.items().filter(|_| layout.is_composite()).filter_map(|item| item.value(layout)).map(padding);
+    let is_cut = call.response.get("LastEvaluatedKey").is_some()
+        && sizes().sum::<usize>() + padding(LARGE) > PAGE_BYTES_MAX;
     for (name, may_exceed) in [("Count", false), ("ScannedCount", is_filtered)] {
         let count = &call.response[name];
         if count.is_null() {
             inspection.oddity("a page without `Count` or `ScannedCount`");
+        } else if name == "ScannedCount" && is_cut && *count == items + 1 {
+            // AWS does not say whether the item that crosses the limit counts as evaluated.
+            inspection.oddity("a `ScannedCount` that includes the item beyond 1 MB");
         } else if !count.as_u64().is_some_and(|count| count == items || (may_exceed && count > items)) {
             let predicate = format!("returned a page of {items} items with {name} {}", shown(Some(count)));
             inspection.violation(WRONG_COUNT, None, predicate);
@@ -187,10 +195,8 @@ fn counts(inspection: &mut Inspection<'_>, call: &Call) {
             format!("evaluated {evaluated} items with Limit {limit}"),
         );
     }
-    let layout = inspection.table.layout;
     // One item may cross the limit.
-    let bytes: usize = call.items().skip(1).filter_map(|item| item.value(layout)).map(padding).sum();
-    if layout.is_composite() && bytes > PAGE_BYTES_MAX {
+    if sizes().skip(1).sum::<usize>() > PAGE_BYTES_MAX {
         inspection.oddity("a page that is not cut at 1 MB");
     }
 }

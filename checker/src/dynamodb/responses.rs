@@ -87,7 +87,8 @@ fn updated_attributes(inspection: &mut Inspection<'_>, request: &Value, returned
             inspection.oddity("`UPDATED_NEW` without an updated attribute");
             continue;
         };
-        if assigned.is_some_and(|assigned| *assigned != value) || !attributes::has_type(layout, name, &value)
+        if assigned.is_some_and(|assigned| *assigned != value)
+            || !attributes::is_possible(layout, &returned, name, &value)
         {
             let set = assigned.map(|assigned| format!(", which it set to {assigned}")).unwrap_or_default();
             let predicate = format!("returned {} as the new `{name}` of key {key}{set}", shown(Some(&value)));

@@ -17,6 +17,8 @@ mod guarantees;
 mod hostile;
 mod hostile_files;
 mod main_job;
+mod mutated_responses;
+mod observations;
 mod quorum_store;
 mod recheck;
 mod recorder;

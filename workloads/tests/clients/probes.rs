@@ -109,7 +109,7 @@ async fn a_server_that_refuses_to_delete_what_is_not_there_is_told_as_that() {
     };
     let (.., found) = probe("register", strict).await;
     let said = found.unwrap_err().to_string();
-    assert!(said.contains("it refuses DeleteItem, where there is no item"), "{said}");
+    assert!(said.contains("it rejects DeleteItem, where there is no item"), "{said}");
     assert!(said.contains("ItemNotFoundException: item not found"), "{said}");
 }
 

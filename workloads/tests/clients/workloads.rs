@@ -117,8 +117,11 @@ async fn what_the_server_does_not_return_is_not_recorded_as_observed() {
         assert_eq!(bench.ended("cas", json!([null, 3])).await, (FAIL, json!([null, 3]), None, failed));
         assert_eq!(bench.by_update(json!([2, 3])).await, (FAIL, None));
         let told = bench.not_offered.concat();
-        assert!(told.contains("refused conditions met (PutItem, UpdateItem, DeleteItem)"), "{told}");
-        assert!(!told.contains("writes replaced"), "{told}");
+        assert!(
+            told.contains("ReturnValuesOnConditionCheckFailure (PutItem, UpdateItem, DeleteItem)"),
+            "{told}"
+        );
+        assert!(!told.contains("ReturnValues ALL_OLD"), "{told}");
     }
     let bench = Bench::new("cas-register", Gaps { no_old_images: true, ..Gaps::default() }).await;
     assert_eq!(bench.ended("write", json!(1)).await, (OK, json!(1), None, None));

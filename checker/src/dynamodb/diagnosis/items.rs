@@ -153,8 +153,15 @@ fn lost_batch_write(case: &Case<'_, '_>, key: &str) -> Diagnosis {
 
 fn omitted(case: &Case<'_, '_>, key: &str) -> Diagnosis {
     let is_bulk = |op: &Operation<'_>| is_paged(op) || op.api() == Some("BatchGetItem");
-    let mut absences = case.proof.iter().filter(|op| saw_absence(op));
-    let read = absences.next_back().filter(|read| is_bulk(read) && absences.all(|other| is_bulk(other)))?;
+    let read = case.proof.iter().rfind(|op| is_bulk(op) && saw_absence(op))?;
+    // The write that created the item saw it absent with good reason.
+    if case
+        .proof
+        .iter()
+        .any(|op| saw_absence(op) && !is_bulk(op) && (op.f() == "read" || Some(op.call) > read.ret))
+    {
+        return None;
+    }
     // If the next response about this item alone agrees, the item is really gone.
     let later = &case.related[case.related.partition_point(|op| op.call <= read.call)..];
     let next = later.iter().find(|op| op.outcome() == Outcome::Ok && !is_bulk(op));

@@ -2,7 +2,9 @@
 
 use serde_json::{Map, Value};
 
-use crate::anomaly::dynamodb::{TORN_ITEM, WRONG_ATTRIBUTES, WRONG_KEY, WRONG_RETURN_VALUES};
+use crate::anomaly::dynamodb::{
+    PHANTOM_INDEX_ENTRY, TORN_ITEM, WRONG_ATTRIBUTES, WRONG_KEY, WRONG_RETURN_VALUES,
+};
 use crate::dynamodb::item::{Item, Layout, integer, shorten, typed};
 use crate::dynamodb::rule::Inspection;
 use crate::wording::{clipped, shown};
@@ -31,7 +33,15 @@ pub(super) fn inspect_requested(inspection: &mut Inspection<'_>, request: &Value
 
 /// The item in a ConditionalCheckFailedException or a cancellation reason.
 pub(super) fn inspect_failed_condition(inspection: &mut Inspection<'_>, request: &Value, error: &Value) {
-    if error.get("Item").is_some() && request["ReturnValuesOnConditionCheckFailure"] != "ALL_OLD" {
+    let (is_requested, is_returned) =
+        (request["ReturnValuesOnConditionCheckFailure"] == "ALL_OLD", error.get("Item").is_some());
+    let has_failed = error.get("Code").is_none_or(|code| code == "ConditionalCheckFailed");
+    let needs_absence =
+        request["ConditionExpression"].as_str().is_some_and(|text| text.starts_with("attribute_not_exists"));
+    if is_requested && !is_returned && has_failed && needs_absence {
+        inspection.oddity("a failed condition without the requested `Item`");
+    }
+    if is_returned && !is_requested {
         let key = inspection.key(target(request));
         let predicate = format!("returned the item of key {key} without ReturnValuesOnConditionCheckFailure");
         inspection.violation(WRONG_RETURN_VALUES, Some(target(request)), predicate);
@@ -51,16 +61,14 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>, request: &Value, item: It
         Some(_) if item.0.is_array() && projection.is_none() => None,
         _ => {
             let attributes = item.expand(layout);
-            let torn = torn(layout, item, &attributes, &is_projected).map(|what| (TORN_ITEM, what));
+            let kind = if request.get("IndexName").is_some() { PHANTOM_INDEX_ENTRY } else { TORN_ITEM };
+            let torn = torn(layout, item, &attributes, &is_projected).map(|what| (kind, what));
             torn.or_else(|| {
                 malformed(layout, &attributes, &is_projected).map(|what| (WRONG_ATTRIBUTES, what))
             })
         }
     };
-    // The check of indexes reports an entry whose attributes disagree.
-    if let Some((kind, what)) =
-        defect.filter(|(kind, _)| *kind != TORN_ITEM || request.get("IndexName").is_none())
-    {
+    if let Some((kind, what)) = defect {
         inspection.violation(kind, Some(item), format!("returned key {} {what}", inspection.key(item)));
     }
 }
@@ -87,14 +95,15 @@ fn malformed(
     attributes: &Map<String, Value>,
     is_projected: &dyn Fn(&str) -> bool,
 ) -> Option<String> {
-    for (name, value) in attributes {
+    // Legacy global tables add attributes of their own.
+    for (name, value) in attributes.iter().filter(|(name, _)| !name.starts_with("aws:rep:")) {
         if !is_projected(name) {
             return Some(format!(
                 "with attribute `{}`, which is not in the ProjectionExpression",
                 clipped(name)
             ));
         }
-        if !has_type(layout, name, value) {
+        if !is_possible(layout, attributes, name, value) {
             return Some(format!(
                 "with `{}` = {}, which was never written",
                 clipped(name),
@@ -108,8 +117,14 @@ fn malformed(
     Some(format!("without its attribute `{missing}`"))
 }
 
-/// Whether the layout has this attribute, with the type of this value.
-pub(super) fn has_type(layout: Layout, name: &str, value: &Value) -> bool {
+/// Whether an item of the layout can have this attribute, with a value of this type.
+pub(super) fn is_possible(layout: Layout, item: &Map<String, Value>, name: &str, value: &Value) -> bool {
+    // The slots of a ring beyond its length hold 0, and the model does not see them.
+    let slot =
+        name.strip_prefix('e').and_then(|slot| slot.parse::<i64>().ok()).filter(|_| layout == Layout::Ring);
+    if slot.zip(item.get("n").and_then(integer)).is_some_and(|(slot, length)| slot > length) {
+        return integer(value) == Some(0);
+    }
     let mut all =
         layout.required().iter().copied().chain(layout.optional()).chain([("pk", "S"), ("sk", "S")]);
     match all.find(|(known, _)| *known == name) {

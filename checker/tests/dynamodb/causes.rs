@@ -1,0 +1,208 @@
+//! Small histories, and the names under which they are reported.
+
+use std::collections::BTreeSet;
+
+use growler_checker::dynamodb::add_checks;
+use growler_checker::dynamodb::diagnosis::diagnose;
+use growler_checker::history::{Event, History};
+use growler_checker::verdict::{Budget, CheckResult};
+use growler_checker::{checks_for, default_promise};
+use serde_json::{Value, json};
+
+/// A successful operation on the key `g0/01`, as its completion's line.
+fn op(api: &str, f: &str, value: impl Into<Value>) -> Value {
+    let key = (f != "txn").then_some("g0/01");
+    json!({"type": "ok", "api": api, "f": f, "key": key, "value": value.into()})
+}
+
+fn with(mut op: Value, field: &str, value: impl Into<Value>) -> Value {
+    op[field] = value.into();
+    op
+}
+
+fn put(value: i64) -> Value {
+    op("PutItem", "write", value)
+}
+
+fn get(value: impl Into<Value>) -> Value {
+    op("GetItem", "read", value)
+}
+
+fn with_call(op: Value, layout: &str, request: &Value, response: &Value) -> Value {
+    let call = json!({"api": op["api"], "request": request, "response": response});
+    with(op, "calls", json!({"table": {"layout": layout}, "list": [call]}))
+}
+
+/// Checks operations that ran one after the other.
+fn check(model: &str, ops: &[Value], strict: bool) -> Vec<CheckResult> {
+    let lines = ops.iter().zip(0..).flat_map(|(op, process)| {
+        let is_read = ["read", "index-read", "poll", "acquire"].iter().any(|f| op["f"] == *f);
+        let value = (!is_read).then_some(&op["value"]);
+        let start =
+            json!({"process": process, "type": "invoke", "f": op["f"], "key": op["key"], "value": value});
+        [start, with(op.clone(), "process", process)]
+    });
+    let events: Vec<Event> =
+        lines.zip(0..).map(|(line, at)| serde_json::from_value(with(line, "index", at)).unwrap()).collect();
+    let history = History::new(&events).unwrap();
+    let mut checks = checks_for(model, default_promise(model)).unwrap();
+    add_checks(&mut checks, &history, strict);
+    let mut results: Vec<_> = checks.iter().map(|check| check.judge(&history, &Budget::default())).collect();
+    results.iter_mut().for_each(|result| diagnose(&history, result));
+    results
+}
+
+#[track_caller]
+fn expect(names: &str, model: &str, ops: &[Value]) {
+    let results = check(model, ops, false);
+    let found: BTreeSet<_> =
+        results.iter().flat_map(|result| &result.anomalies).map(|one| one.kind.as_str()).collect();
+    assert_eq!(found, names.split_whitespace().collect(), "{results:#?}");
+    assert!(results.iter().all(|result| result.unknown.is_empty()), "{results:#?}");
+}
+
+#[test]
+fn findings_about_items_are_named_after_their_cause() {
+    let failed = |api, error: &str| with(with(op(api, "write", 1), "type", "fail"), "error", error);
+    let register = |names, ops: &[Value]| expect(names, "register", ops);
+    register("skipped-item", &[put(1), op("Query", "read", ()), get(1)]);
+    register("lost-write", &[put(1), op("Query", "read", ()), get(())]);
+    register("missing-batch-item", &[put(1), op("BatchGetItem", "read", ()), get(1)]);
+    register("repeated-item", &[put(1), op("Scan", "read", [1, 1])]);
+    register("torn-item", &[put(1), put(2), get(json!({"v": 2, "l": 1}))]);
+    register("wrong-return-values", &[put(1), with(put(2), "observed", 2)]);
+    register("lost-batch-write", &[put(1), op("BatchWriteItem", "write", 2), get(1)]);
+    register("stale-read", &[put(1), op("BatchWriteItem", "write", 2), get(1), get(2)]);
+    register("unprocessed-write-applied", &[failed("BatchWriteItem", "unprocessed"), get(1)]);
+    register(
+        "cancelled-write-applied",
+        &[failed("TransactWriteItems", "TransactionCanceledException"), get(1)],
+    );
+    register("throttled-write-applied", &[failed("PutItem", "ThrottlingException"), get(1)]);
+    let add = op("UpdateItem", "add", 2);
+    expect("lost-increment", "counter", &[add.clone(), add.clone(), get(2)]);
+    expect("nonlinearizable", "counter", &[add.clone(), add, get(2), get(4)]);
+    expect("lock-held-twice", "mutex", &[op("UpdateItem", "acquire", 1), op("UpdateItem", "acquire", 2)]);
+}
+
+#[test]
+fn a_renamed_finding_keeps_its_general_name() {
+    let results = check("register", &[put(1), op("Query", "read", ()), get(1)], false);
+    assert_eq!(results[0].names(0).collect::<Vec<_>>(), ["skipped-item", "stale-read"]);
+}
+
+#[test]
+fn an_item_keeps_its_expiry_time_and_lives_until_then() {
+    let item = |time: &str| json!({"Item": {"pk": {"S": "g0"}, "v": {"N": "1"}, "e": {"N": time}}});
+    let write = with_call(put(1), "expiring", &item("99"), &json!({}));
+    let read = |time| with_call(get(1), "expiring", &json!({"Key": ["g0"]}), &item(time));
+    expect("", "cas-register", &[write.clone(), read("99")]);
+    expect("wrong-ttl", "cas-register", &[write.clone(), read("98")]);
+    expect("early-expiry", "cas-register", &[write, read("99"), get(())]);
+}
+
+#[test]
+fn findings_about_transactions_are_named_after_their_cause() {
+    let write = |steps| op("TransactWriteItems", "txn", steps);
+    let append = |element| write(json!([["append", 0, element]]));
+    let read = |list: &[i64]| op("GetItem", "txn", json!([["r", 0, list]]));
+    expect("token-applied-twice", "list-append", &[append(1), read(&[1, 1])]);
+    expect("token-mismatch-accepted", "list-append", &[with(append(1), "via", "used-token"), read(&[])]);
+    let checks = write(json!([["r", 0, [1]], ["append", 1, 3]]));
+    expect("condition-check-ignored", "list-append", &[append(1), append(2), checks, read(&[1, 2])]);
+    // An excerpt of a long list shows the duplicate.
+    let mut ops: Vec<_> = (1..=9).map(|element| with(append(element), "api", "UpdateItem")).collect();
+    ops.push(read(&[1, 2, 2, 3, 4, 5, 6, 7, 8, 9]));
+    let explanation = &check("list-append", &ops, false)[0].anomalies[0].explanation;
+    assert!(explanation.contains("[… 2 2 … 4 5 6 7 8 9]"), "{explanation}");
+}
+
+#[test]
+fn a_page_is_checked_against_its_request() {
+    let request = json!({"KeyConditionExpression": "pk = :pk", "ExpressionAttributeValues": {":pk": {"S": "g0"}}, "Limit": 2});
+    let [a, b, c] = ["01", "02", "03"].map(|sk| json!(["g0", sk, 1]));
+    for (names, page) in [
+        ("", json!({"Items": [a, b], "Count": 2, "LastEvaluatedKey": ["g0", "02"]})),
+        ("page-out-of-order", json!({"Items": [b, a]})),
+        ("repeated-item", json!({"Items": [a, a]})),
+        ("page-over-limit", json!({"Items": [a, b, c]})),
+        ("wrong-count", json!({"Items": [a], "Count": 2})),
+        ("wrong-cursor", json!({"Items": [a, b], "LastEvaluatedKey": ["g0", "03"]})),
+        ("phantom-item", json!({"Items": [a, ["g0", "09", 1]]})),
+        ("item-outside-query", json!({"Items": [a, ["g1", "02", 1]]})),
+        ("wrong-attributes", json!({"Items": [a, ["g0", "02"]]})),
+    ] {
+        let mut ops = ["g0/01", "g0/02", "g0/03", "g1/02"].map(|key| with(put(1), "key", key)).to_vec();
+        ops.push(with_call(op("Query", "read", 1), "composite", &request, &page));
+        expect(names, "register", &ops);
+    }
+}
+
+fn index_read(index: &str, values: &[i64]) -> Value {
+    let page: Vec<_> = values.iter().map(|value| json!(["g0/01", value])).collect();
+    with(with(op("Query", "index-read", json!([page])), "via", index), "key", index)
+}
+
+#[test]
+fn index_entries_are_named_by_how_they_differ_from_the_table() {
+    // 1 and 5 have the same index key.
+    for (names, second, shown) in [
+        ("", 2, &[2][..]),
+        ("missing-index-entry", 2, &[]),
+        ("orphaned-index-entry", 2, &[1, 2]),
+        ("stale-index-entry", 5, &[1]),
+        ("phantom-index-entry", 2, &[3]),
+    ] {
+        for index in ["lsi", "gsi"] {
+            expect(names, "register", &[put(1), put(second), index_read(index, shown)]);
+        }
+        let lagging = with(index_read("gsi", shown), "consistency", "eventual");
+        expect(if shown == [3] { names } else { "" }, "register", &[put(1), put(second), lagging]);
+    }
+    // One correct index hides nothing of another.
+    expect("missing-index-entry", "register", &[put(1), index_read("gsi", &[]), index_read("gsi-2", &[1])]);
+    // The table may show an unacknowledged write before a local index does, but a global one has to converge.
+    let ops = |index| [put(1), with(put(5), "type", "info"), get(5), index_read(index, &[1])];
+    expect("", "register", &ops("lsi"));
+    expect("stale-index-entry", "register", &ops("gsi"));
+}
+
+#[test]
+fn an_item_that_vanishes_while_it_moves_is_a_warning_unless_strict() {
+    let ops = |pages| [put(1), with(put(2), "type", "info"), with(index_read("lsi", &[]), "value", pages)];
+    let counts = |pages, strict| {
+        let result = check("register", &ops(pages), strict).pop().unwrap();
+        (result.warnings().count(), result.anomalies.len())
+    };
+    assert_eq!(
+        [counts(json!([[]]), false), counts(json!([[]]), true), counts(json!([[], []]), true)],
+        [(1, 0), (0, 1), (0, 0)]
+    );
+}
+
+#[test]
+fn stream_records_are_named_by_how_they_differ_from_the_writes() {
+    let record = |new: i64| {
+        let (event, old) = if new == 1 { ("INSERT", None) } else { ("MODIFY", Some(new - 1)) };
+        json!({"key": "g0/01", "sequence": new.to_string(), "event": event, "old": old, "new": new})
+    };
+    let [a, b, c, d] = [1, 2, 3, 4].map(record);
+    let ops = |records| [put(1), put(2), put(3), op("GetRecords", "poll", records)];
+    for (names, records) in [
+        ("", json!([a, b, c])),
+        ("lost-stream-record", json!([a, c])),
+        ("lost-stream-record", json!([a, b])),
+        ("duplicate-stream-record", json!([a, b, b, c])),
+        ("reordered-stream-record", json!([a, c, b])),
+        ("phantom-stream-record", json!([a, b, c, d])),
+        ("wrong-stream-record", json!([a, b, with(record(3), "event", "INSERT")])),
+        ("wrong-stream-record", json!([a, b, with(record(3), "old", 1)])),
+        ("wrong-stream-metadata", json!([a, b, with(record(3), "sequence", "2")])),
+    ] {
+        expect(names, "stream", &ops(records));
+    }
+    // Before the deadline, a late record is not lost.
+    let mut early = ops(json!([a, b]));
+    early[3]["consistency"] = json!("eventual");
+    expect("", "stream", &early);
+}
