@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """What does growler find in a server that is not its own?
 
-The bundled store, healthy, is asked through a proxy that breaks one promise now and then. Each run ends with its first
-violation. Prints a table in Markdown, as DETECTION.md has it, and each run on standard error.
+Tests the healthy bundled store through a proxy that injects one kind of error (a lie). Each run ends at its first violation.
+Prints the Markdown table of docs/detection.md, and each run on standard error.
 
-Exits 1 if a run in which nothing was broken did not pass, or if a row was found in fewer than nine of ten runs. A run that
-passed with fewer than three times ONE_IN attempts is in the table, but was too short to count against its row.
+Exits 1 if a run without a lie did not pass, if a lie was found in fewer than nine of ten runs or never under its expected name,
+or if a rejected request shape was not reported as untested. A run that passed with fewer than three times ONE_IN attempts is
+in the table, but is too short to count against its row.
 """
 
 import argparse
@@ -25,35 +26,52 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "bench"))
 import programs  # noqa: E402
 
-# The lies of src/lies.rs, and the workloads that have to find each.
-LIES = {
-    "lost-add": "counter",
-    "lost-append": "list-append",
-    "lost-write": "register",
-    "condition-ignored": "cas-register upsert mutex",
-    "half-update": "item",
-    "page-skips": "scan",
-    "page-repeats": "scan",
-    "index-misses": "index",
-    "entry-never-true": "index",
-    "unprocessed-written": "batch",
-    "batch-drops-one": "batch",
-    "record-lost": "stream",
-    "record-twice": "stream",
-    "records-swapped": "stream",
-    "token-ignored": "list-append ring",
-    "used-token-taken": "list-append",
-    "torn-transaction": "bank rw-register",
-    "checks-dropped": "list-append ring rw-register",
-    "torn-read": "bank long-fork",
-    "cancelled-leaks": "cancel",
-    "renewal-ignored": "ttl",
-    "expires-early": "ttl",
+# The lies of src/lies.rs, the workloads that must find each, and the names that count as finding it.
+NAMES = {
+    ("lost-add", "counter"): "lost-increment",
+    ("lost-append", "list-append"): "lost-write",
+    ("lost-write", "register"): "lost-write",
+    ("condition-ignored", "cas-register"): "condition-held-though-it-failed",
+    ("condition-ignored", "upsert"): "condition-held-though-it-failed",
+    ("condition-ignored", "mutex"): "lock-held-twice",
+    ("condition-stripped", "upsert"): "condition-held-though-it-failed",
+    ("put-returns-new", "register"): "wrong-return-values",
+    ("half-update", "item"): "torn-item",
+    ("page-skips", "scan"): "skipped-item",
+    ("page-repeats", "scan"): "repeated-item",
+    ("index-misses", "index"): "missing-index-entry",
+    ("entry-never-true", "index"): "phantom-index-entry",
+    ("unprocessed-written", "batch"): "unprocessed-write-applied",
+    ("batch-drops-one", "batch"): "lost-batch-write",
+    ("record-lost", "stream"): "lost-stream-record",
+    ("record-twice", "stream"): "duplicate-stream-record",
+    ("records-swapped", "stream"): "reordered-stream-record",
+    ("token-ignored", "list-append"): "token-applied-twice",
+    ("token-ignored", "ring"): "token-applied-twice",
+    ("used-token-taken", "list-append"): "token-mismatch-accepted",
+    ("torn-transaction", "bank"): "money-lost money-created wrong-total",
+    ("torn-transaction", "rw-register"): "fractured-read",
+    ("checks-dropped", "list-append"): "condition-check-ignored",
+    ("checks-dropped", "ring"): "condition-check-ignored",
+    ("checks-dropped", "rw-register"): "condition-check-ignored",
+    ("torn-read", "bank"): "torn-read",
+    ("torn-read", "long-fork"): "G-nonadjacent",
+    ("cancelled-leaks", "cancel"): "cancelled-write-applied",
+    ("renewal-ignored", "ttl"): "wrong-ttl early-expiry",
+    ("expires-early", "ttl"): "wrong-ttl early-expiry",
 }
-ROWS = [(lie, workload) for lie, workloads in LIES.items() for workload in workloads.split()]
+# Request shapes that the proxy always rejects. The run must pass, with a "not tested" note that has these words.
+REJECTED = {
+    ("no-local-indexes", "index"): "local",
+    ("no-index-scan", "index"): "Scan",
+    ("no-failure-values", "cas-register"): "ReturnValuesOnConditionCheckFailure",
+    ("no-failure-values", "upsert"): "ReturnValuesOnConditionCheckFailure",
+}
+ROWS = [*NAMES, *REJECTED]
+LIES = list(dict.fromkeys(lie for lie, _ in ROWS))
 HEALTHY = [("nothing", workload) for workload in dict.fromkeys(workload for _, workload in ROWS)]
 
-Run = namedtuple("Run", "code anomalies attempts broken")
+Run = namedtuple("Run", "code anomalies notes attempts broken")
 
 
 @contextmanager
@@ -78,6 +96,7 @@ def run(options, port, lie, workload, one_in, seed):
     store = [options.growler, "store", "--nodes", "1"]
     proxy = [options.zoo, "--upstream", f"http://127.0.0.1:{port}", "--breaks", lie, "--one-in", str(one_in)]
     test = [options.growler, "test", "--endpoint", f"http://127.0.0.1:{port + 1}", "--wait", "30s", "--workload", workload]
+    test += ["--rate", options.rate] if options.rate else []
     with (
         server(store, port, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL),
         server(proxy, port + 1, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as liar,
@@ -89,7 +108,7 @@ def run(options, port, lie, workload, one_in, seed):
     anomalies = {found["type"] for check in results.get("checks", {}).values() for found in check["anomalies"]}
     said = sorted(anomalies) or results.get("reasons", ended.errors)
     print(f"{lie} 1 in {one_in}, {workload}, seed {seed}: exit {ended.code} after {ended.wall_s:.0f} s, {told} {said}", file=sys.stderr)
-    return Run(ended.code, anomalies, **told)
+    return Run(ended.code, anomalies, results.get("notes", []), **told)
 
 
 def cell(runs, one_in):
@@ -102,11 +121,22 @@ def cell(runs, one_in):
     return f"{found}/{len(runs)} | {min(attempts):,} to {max(attempts):,} | {lies}", is_good
 
 
+def complaint(row: tuple[str, str], runs: list[Run]) -> str | None:
+    """What is wrong with how the runs of a row reported the proxy's behaviour, if anything."""
+    if words := REJECTED.get(row):
+        noted = all(any(note.startswith("not tested: ") and words in note for note in one.notes) for one in runs)
+        return None if noted else f'no "not tested" note mentions {words}'
+    # A run stops at its first anomaly, which may be too early to tell the cause, so one run with the name is enough.
+    expected, found = NAMES.get(row, "").split(), {name for one in runs for name in one.anomalies}
+    return f"never found as {' or '.join(expected)}" if expected and found and found.isdisjoint(expected) else None
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("lies", nargs="*", help="only these; `nothing` is the healthy proxy (default: all the others)")
     parser.add_argument("--one-in", type=int, default=1000, help="one in so many attempts is broken (default 1000)")
     parser.add_argument("--time", default="60s", help="the longest that a run takes (default 60s)")
+    parser.add_argument("--rate", help="maximum operations per second (default: unlimited)")
     parser.add_argument("--seeds", type=int, default=10, help="runs of each row (default 10)")
     parser.add_argument("--first", type=int, default=1, help="the first seed")
     parser.add_argument("--parallel", type=int, default=1, help="runs side by side")
@@ -139,9 +169,13 @@ def main():
         for lie, workload in rows:
             runs = [next(ended) for _ in seeds]
             figures, is_good = cell(runs, options.one_in)
+            if (lie, workload) in REJECTED:
+                is_good = all(one.code == 0 for one in runs)
             names = Counter(name for one in runs for name in sorted(one.anomalies)).most_common(2)
             print(f"| `{lie}` | `{workload}` | {figures} | {', '.join(name for name, _ in names)} |", flush=True)
-            all_good &= is_good
+            if wrong := complaint((lie, workload), runs):
+                print(f"FAILED {lie}, {workload}: {wrong}", file=sys.stderr)
+            all_good &= is_good and not wrong
     finally:
         pool.shutdown(cancel_futures=True)
     return 0 if all_good else 1

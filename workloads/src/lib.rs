@@ -5,6 +5,7 @@
 //! is held to, and [`probe`] shows when it serves again.
 
 mod append;
+pub mod audit;
 mod bank;
 mod cart;
 mod counter;

@@ -1,26 +1,22 @@
-//! The histories in docs/guarantees.md break the promises that the page says, under the names that it says.
+//! The histories in examples/violations.txt show the anomalies that their headings name.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use crate::support::run;
 
 #[test]
-fn every_history_on_the_page_breaks_its_promise() {
-    let page = include_str!("../../../docs/guarantees.md");
+fn every_example_history_breaks_its_guarantee() {
+    let examples: Vec<_> = include_str!("../../../examples/violations.txt").split("\n\n").skip(1).collect();
+    assert!(examples.len() >= 18, "{}", examples.len());
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("history.jsonl");
-    let mut count = 0;
-    for (before, after) in page.match_indices("```json\n").map(|(at, mark)| page.split_at(at + mark.len())) {
-        let said =
-            before.lines().rev().find(|line| line.starts_with('`') && !line.starts_with("```")).unwrap();
-        let [model, promise, anomaly] = said.split('`').skip(1).step_by(2).collect::<Vec<_>>()[..] else {
-            panic!("{said}")
-        };
-        std::fs::write(&file, after.split("```").next().unwrap()).unwrap();
-        let checked = run(&["check", file.to_str().unwrap(), "--model", model, "--promise", promise]);
-        let answer = String::from_utf8_lossy(&checked.stdout);
-        assert_eq!(checked.status.code(), Some(1), "{said}: {answer}");
-        assert!(answer.lines().any(|line| line.trim_start().starts_with(anomaly)), "{said}: {answer}");
-        count += 1;
+    for example in examples {
+        let (heading, history) = example.split_once('\n').unwrap();
+        let words: Vec<_> = heading.split(' ').collect();
+        let ["#", _, options @ .., "finds", anomaly] = &words[..] else { panic!("{heading}") };
+        std::fs::write(&file, format!("{}\n", history.trim_end())).unwrap();
+        let checked = run(&[&["check", file.to_str().unwrap()], options].concat());
+        let output = String::from_utf8_lossy(&checked.stdout);
+        assert_eq!(checked.status.code(), Some(1), "{heading}: {output}");
+        assert!(output.lines().any(|line| line.trim_start().starts_with(anomaly)), "{heading}: {output}");
     }
-    assert!(count >= 7, "{count}");
 }

@@ -11,7 +11,7 @@ use crate::support::schema::Schema;
 use crate::support::{code, json as read, latest, run, stderr};
 use growler_checker::history::{Consistency, Event, EventType, Extra, Number, Process, Reason};
 use growler_nemesis::plan::Plan;
-use growler_results::audit::AuditFile;
+use growler_results::audit::Audit;
 use growler_results::schema::Versioned;
 use growler_results::suite::SuiteFile;
 use growler_results::{Results, TestFile};
@@ -108,7 +108,7 @@ fn schemas_are_those_of_the_types_that_are_written() {
         ("plan", derived::<Plan>("plan.json", "docs/contract.md#plans")),
         ("results", derived::<Results>("results.json", "docs/contract.md#verdicts")),
         ("suite", derived::<SuiteFile>("suite.json", "docs/contract.md#suites")),
-        ("audit", derived::<AuditFile>("audit.json", "docs/contract.md#audits")),
+        ("audit", derived::<Audit>("audit.json", "docs/contract.md#audits")),
     ];
     for (name, schema) in files {
         if std::env::var_os("WRITE_SCHEMAS").is_some() {

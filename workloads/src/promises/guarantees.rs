@@ -80,99 +80,96 @@ pub const GUARANTEES: &[GuaranteeRow] = &[
         Guarantee::ReadYourWrites,
         &[LWW, When::Fault("clock")],
         false,
-        "a client whose second write goes through a slow clock never reads it: its first one, or anybody's, is \
-         greater. That is the rule, by design",
+        "a write through a node with a slow clock loses to earlier writes, including the client's own; this is by \
+         design",
     ),
     row(
         Guarantee::ReadYourWrites,
         &[SLOPPY],
         false,
-        "the W nodes that have a write may be standing in for others, and a read through owners that are back \
-         does not ask them: R + W > N says nothing in a sloppy quorum",
+        "the W nodes that hold a write may be fallback nodes, which a later read does not consult: R + W > N \
+         guarantees nothing in a sloppy quorum",
     ),
     row(
         Guarantee::ReadYourWrites,
         &[STRICT, When::Overlap],
         true,
-        "the R owners that a read asks and the W that acknowledged the write have one in common",
+        "the R replicas that a read consults overlap the W that acknowledged the write",
     ),
     row(
         Guarantee::ReadYourWrites,
         &[],
         false,
-        "R + W ≤ N: a read may ask only owners that the write has not reached",
+        "R + W ≤ N: a read may consult only replicas that the write has not reached",
     ),
     row(
         Guarantee::MonotonicReads,
         &[SLOPPY],
         false,
-        "one read may ask a node that stands in, and the next one the owner that it stands in for",
+        "one read may consult a fallback node, and the next the replica that it replaced",
     ),
     row(
         Guarantee::MonotonicReads,
         &[STRICT, When::ReadsAll],
         true,
-        "every read asks all owners, so that what one of them has shown is in the next answer too",
+        "every read consults all replicas, so it sees whatever an earlier read saw",
     ),
     row(
         Guarantee::MonotonicReads,
         &[],
         false,
-        "a write that too few owners have, because it is under way or failed, is in one read and not in the next, \
-         even at R + W > N",
+        "a write in progress, or a failed one, may be visible to one read and not to the next, even at R + W > N",
     ),
     row(
         Guarantee::MonotonicWrites,
         &[LWW, When::Fault("clock")],
         false,
-        "a session's second write gets a lesser timestamp than its first where the clock of its coordinator is \
-         behind",
+        "a session's second write gets a lower timestamp than its first if its coordinator's clock is behind",
     ),
     row(
         Guarantee::MonotonicWrites,
         &[SLOPPY],
         false,
-        "the coordinator of the second write may not have the first: then they stand beside each other",
+        "the coordinator of the second write may lack the first, so they become siblings",
     ),
     row(
         Guarantee::MonotonicWrites,
         &[STRICT, When::WritesAll],
         true,
-        "when a write is acknowledged every owner has it, and each of them puts the next one after it",
+        "every replica holds an acknowledged write, and orders the next one after it",
     ),
     row(
         Guarantee::MonotonicWrites,
         &[STRICT, LWW, When::Overlap],
         true,
-        "with clocks that agree a later write has the greater timestamp, and whoever sees it and asks for the \
-         earlier one meets that at R + W > N",
+        "with synchronized clocks a later write has the higher timestamp, and at R + W > N a client that sees it \
+         can also read the earlier one",
     ),
     row(
         Guarantee::MonotonicWrites,
         &[],
         false,
-        "the coordinator of the second write may be an owner that the first has not reached: then they stand \
-         beside each other, or the first is missing where the second is seen",
+        "the coordinator of the second write may lack the first, so they become siblings, or the second is \
+         visible without the first",
     ),
     row(
         Guarantee::WritesFollowReads,
         &[LWW, When::Fault("clock")],
         false,
-        "a write gets a lesser timestamp than what its client had read where the clock of its coordinator is \
-         behind",
+        "a write gets a lower timestamp than a value its client has read if its coordinator's clock is behind",
     ),
     row(
         Guarantee::WritesFollowReads,
         &[STRICT, When::ReadsAll, LWW],
         true,
-        "with clocks that agree a later write has the greater timestamp, and every read asks all owners",
+        "with synchronized clocks a later write has the higher timestamp, and every read consults all replicas",
     ),
     row(
         Guarantee::WritesFollowReads,
         &[],
         false,
-        "a read may show what its write's coordinator does not have, and a write that does not say what its \
-         client had seen replaces only what its coordinator has",
+        "a client may have read a version that its write's coordinator lacks, and a write without a causal \
+         context supersedes only the coordinator's versions",
     ),
 ];
 

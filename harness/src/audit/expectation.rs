@@ -1,0 +1,53 @@
+//! `--expect-file`: which findings an earlier audit covers.
+
+use std::collections::BTreeSet;
+
+use growler_checker::anomaly::admits;
+use growler_checker::anomaly::dynamodb::is_specific;
+use growler_results::audit::{Answer, Audit};
+
+use super::outcome::Finding;
+
+/// Marks the findings that the earlier audit covers.
+pub(super) fn mark_known(findings: &mut [Finding<'_>], earlier: &Audit) {
+    // The same anomaly with the same meaning is one defect, whichever workload or check finds it this time.
+    let defect = |finding: &Finding<'_>| {
+        (finding.attribution.cause, finding.name.to_owned(), finding.attribution.breaks.clone())
+    };
+    let known: BTreeSet<_> =
+        findings.iter().filter(|finding| is_listed(finding, earlier)).map(defect).collect();
+    let proofs = findings.iter().filter(|finding| !finding.attribution.side_effect);
+    let new_causes: BTreeSet<_> =
+        proofs.map(defect).filter(|defect| !known.contains(defect)).map(|(cause, ..)| cause).collect();
+    for finding in findings {
+        finding.known = if finding.attribution.side_effect {
+            !new_causes.contains(&finding.attribution.cause)
+        } else {
+            known.contains(&defect(finding))
+        };
+    }
+}
+
+fn is_listed(finding: &Finding<'_>, earlier: &Audit) -> bool {
+    // A listed name is one that was found, not a category. Only a name that replaced it matches too.
+    let matches = |listed: &String| {
+        listed == finding.name
+            || finding.general_name.map_or_else(
+                || is_specific(finding.name) && admits(listed, finding.name),
+                |general| listed == general,
+            )
+    };
+    let row_lists = |workload: &&str| {
+        let mut broken = earlier.table.promises.iter().filter(|row| row.answer == Answer::Broken);
+        broken.any(|row| row.workload == *workload && row.anomalies.keys().any(matches))
+    };
+    let breaks = &finding.attribution.breaks;
+    // Files without `causes` list an anomaly under the workload that found it.
+    let in_rows = row_lists(&finding.workload) || (!breaks.is_empty() && breaks.iter().all(row_lists));
+    // No row lists side effects, or anomalies that break no guarantee.
+    in_rows
+        || earlier.causes.iter().flat_map(|group| &group.findings).any(|listed| {
+            matches(&listed.anomaly)
+                && (breaks.is_empty() || (listed.side_effect && listed.workload == finding.workload))
+        })
+}

@@ -1,0 +1,91 @@
+//! What the run of one guarantee's workload left behind.
+
+use std::path::Path;
+
+use growler_checker::history::History;
+use growler_results::Results;
+use growler_results::history::read_history;
+use growler_results::suite::Run;
+use growler_results::verdict::Verdict;
+use growler_workloads::audit::{Attribution, Evidence, Guarantee, attribute};
+
+/// One run of an audit.
+pub(super) struct Outcome {
+    pub(super) guarantee: &'static Guarantee,
+    pub(super) run: Run,
+    pub(super) results: Option<Results>,
+    /// One for each anomaly of a violation, in the order of the results.
+    evidence: Vec<Evidence>,
+}
+
+/// An anomaly and what it means for the audit.
+pub(super) struct Finding<'a> {
+    /// The workload that found it.
+    pub(super) workload: &'static str,
+    pub(super) name: &'a str,
+    /// The name it had before it was named after its cause.
+    pub(super) general_name: Option<&'a str>,
+    pub(super) explanation: &'a str,
+    pub(super) attribution: Attribution,
+    /// Whether `--expect-file` covers it.
+    pub(super) known: bool,
+}
+
+impl Outcome {
+    /// Reads a run of the suite in `directory`. If that fails, its verdict stands, and its first reason says why.
+    pub(super) fn read(guarantee: &'static Guarantee, run: Run, directory: &Path) -> Self {
+        let path = run.run.as_ref().map(|run| directory.join(run));
+        let mut outcome = Self { guarantee, run, results: None, evidence: Vec::new() };
+        if let Some(Err(error)) = path.map(|path| outcome.load(&path)) {
+            outcome.run.reasons.insert(0, format!("the files of the run cannot be read: {error}"));
+        }
+        outcome
+    }
+
+    fn load(&mut self, run: &Path) -> anyhow::Result<()> {
+        let results = self.results.insert(serde_json::from_slice(&std::fs::read(run.join("results.json"))?)?);
+        if self.run.verdict == Some(Verdict::Violation) {
+            let events = read_history(run)?.events;
+            let history = History::new(&events)?;
+            let anomalies = results.checks.values().flat_map(|check| &check.anomalies);
+            self.evidence = anomalies
+                .map(|anomaly| Evidence::new(self.guarantee, anomaly, history.operations()))
+                .collect();
+        }
+        Ok(())
+    }
+
+    /// What the run adds to the audit's verdict, apart from its findings.
+    pub(super) fn verdict(&self) -> Verdict {
+        match self.run.verdict {
+            // The options were valid, so the system lacks a feature.
+            Some(Verdict::Usage) => Verdict::Pass,
+            Some(Verdict::Violation) if !self.evidence.is_empty() => {
+                // No defect of the system excuses these.
+                let ours = [Verdict::Internal, Verdict::Interrupted];
+                ours.into_iter().find(|verdict| self.run.also.contains(verdict)).unwrap_or(Verdict::Pass)
+            }
+            other => other.unwrap_or(Verdict::Interrupted),
+        }
+    }
+}
+
+/// The findings of all runs.
+pub(super) fn findings(outcomes: &[Outcome]) -> Vec<Finding<'_>> {
+    let evidence: Vec<_> = outcomes.iter().flat_map(|outcome| outcome.evidence.clone()).collect();
+    let anomalies = outcomes.iter().filter(|outcome| !outcome.evidence.is_empty()).flat_map(|outcome| {
+        let checks = outcome.results.iter().flat_map(|results| results.checks.values());
+        checks.flat_map(move |check| (0..check.anomalies.len()).map(move |at| (outcome, check, at)))
+    });
+    anomalies
+        .zip(attribute(&evidence))
+        .map(|((outcome, check, at), attribution)| Finding {
+            workload: outcome.guarantee.workload,
+            name: &check.anomalies[at].kind,
+            general_name: check.names(at).nth(1),
+            explanation: &check.anomalies[at].explanation,
+            attribution,
+            known: false,
+        })
+        .collect()
+}

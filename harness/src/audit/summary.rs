@@ -1,0 +1,104 @@
+//! Sums findings up by guarantee and by cause.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use growler_checker::anomaly::dynamodb::is_specific;
+use growler_checker::sensitivity::is_judged;
+use growler_results::audit::{Answer, Asked, CauseGroup, FindingCount};
+use growler_results::verdict::{Exposure, Verdict};
+use growler_workloads::audit::Cause;
+
+use super::outcome::{Finding, Outcome};
+
+/// The result for the guarantee of one run, given the findings of all runs.
+pub(super) fn row(outcome: &Outcome, findings: &[Finding<'_>]) -> Asked {
+    let Outcome { guarantee, run, results, .. } = outcome;
+    let against: Vec<_> =
+        findings.iter().filter(|f| f.attribution.breaks.contains(&guarantee.workload)).collect();
+    let in_run: Vec<_> = findings.iter().filter(|f| f.workload == guarantee.workload).collect();
+    let answer = match run.verdict {
+        // Even if its own workload passed, or was rejected by the server.
+        _ if !against.is_empty() => Answer::Broken,
+        Some(Verdict::Pass) => Answer::Kept,
+        Some(Verdict::Usage) => Answer::NotOffered,
+        _ => Answer::NotShown,
+    };
+    let mut anomalies: BTreeMap<String, u64> = BTreeMap::new();
+    let mut reasons = Vec::new();
+    for finding in &against {
+        let count = anomalies.entry(finding.name.to_owned()).or_default();
+        *count += 1;
+        if *count == 1 {
+            reasons.push(format!("{}: {}", finding.name, finding.explanation));
+        }
+    }
+    if against.is_empty() {
+        let causes: BTreeSet<_> = in_run.iter().map(|finding| finding.attribution.cause).collect();
+        reasons.extend(
+            causes.iter().map(|cause| format!("undecided because of another defect: {}", cause.summary())),
+        );
+    }
+    let decisive = if against.is_empty() { in_run } else { against };
+    let sensitivity = results.iter().flat_map(|results| &results.sensitivity).flatten();
+    Asked {
+        promise: guarantee.statement.to_owned(),
+        source: guarantee.source.to_owned(),
+        workload: guarantee.workload.to_owned(),
+        answer,
+        anomalies,
+        known: !decisive.is_empty() && decisive.iter().all(|finding| finding.known),
+        reasons: if decisive.is_empty() { run.reasons.clone() } else { reasons },
+        operations: run.stats.map_or(0, |stats| stats.ok),
+        races: results
+            .as_ref()
+            .and_then(|results| results.exposure.as_ref())
+            .map_or(0, Exposure::acknowledged),
+        sensitivity: sensitivity
+            .filter(|(kind, _)| is_judged(kind))
+            .map(|(_, share)| *share)
+            .reduce(f64::min),
+        report: run.run.as_ref().map(|run| format!("{run}/index.html")),
+    }
+}
+
+/// The findings by cause, most severe first.
+pub(super) fn causes(findings: &[Finding<'_>], rows: &[Asked]) -> Vec<CauseGroup> {
+    let mut by_cause: BTreeMap<Cause, Vec<&Finding<'_>>> = BTreeMap::new();
+    for finding in findings {
+        by_cause.entry(finding.attribution.cause).or_default().push(finding);
+    }
+    by_cause.iter().map(|(cause, findings)| group(*cause, findings, rows)).collect()
+}
+
+fn group(cause: Cause, findings: &[&Finding<'_>], rows: &[Asked]) -> CauseGroup {
+    let mut group = CauseGroup::default();
+    group.cause = cause.name().to_owned();
+    group.summary = cause.summary().to_owned();
+    group.known = findings.iter().all(|finding| finding.known);
+    for Asked { workload, answer, .. } in rows {
+        if findings.iter().any(|finding| finding.attribution.breaks.contains(&workload.as_str())) {
+            group.breaks.push(workload.clone());
+        } else if *answer == Answer::NotShown && findings.iter().any(|finding| finding.workload == workload) {
+            group.undecided.push(workload.clone());
+        }
+    }
+    let mut counts: BTreeMap<_, FindingCount> = BTreeMap::new();
+    for finding in findings {
+        let side_effect = finding.attribution.side_effect;
+        let entry = counts.entry((finding.name, finding.workload, side_effect)).or_default();
+        if entry.count == 0 {
+            entry.anomaly = finding.name.to_owned();
+            entry.workload = finding.workload.to_owned();
+            entry.side_effect = side_effect;
+            entry.example = finding.explanation.to_owned();
+        }
+        entry.count += 1;
+    }
+    group.findings = counts.into_values().collect();
+    group.findings.sort_by_key(|entry| {
+        let is_elsewhere = group.breaks.first() != Some(&entry.workload);
+        (entry.side_effect, is_elsewhere, !is_specific(&entry.anomaly), Reverse(entry.count))
+    });
+    group
+}

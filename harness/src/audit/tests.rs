@@ -1,0 +1,199 @@
+use growler_results::audit::Answer::{self, Broken, Kept, NotOffered, NotShown};
+use growler_results::suite::{Row, Run};
+use serde_json::{Value, json};
+
+use super::*;
+use Verdict::{Internal, Pass, Usage, Vacuous, Violation};
+
+/// An audit's directory, in which every run passed unless a test says otherwise.
+struct Runs {
+    directory: tempfile::TempDir,
+    suite: SuiteFile,
+}
+
+impl Runs {
+    fn new() -> Self {
+        let row = |guarantee: &Guarantee| Row {
+            name: guarantee.workload.to_owned(),
+            test: String::new(),
+            options: serde_json::Map::new(),
+            judge: true,
+            expect_verdict: None,
+            measure: Vec::new(),
+            all_reads: false,
+            verdict: None,
+            runs: vec![Run { verdict: Some(Pass), ..Run::default() }],
+        };
+        let suite = SuiteFile { rows: GUARANTEES.iter().map(row).collect(), ..SuiteFile::default() };
+        Self { directory: tempfile::tempdir().unwrap(), suite }
+    }
+
+    fn run(&mut self, workload: &str) -> &mut Run {
+        &mut self.suite.rows.iter_mut().find(|row| row.name == workload).unwrap().runs[0]
+    }
+
+    fn write(&mut self, workload: &str, verdict: Verdict, checks: &Value, notes: &[&str]) {
+        *self.run(workload) =
+            Run { verdict: Some(verdict), run: Some(workload.to_owned()), ..Run::default() };
+        let stats = json!({"ops": 1, "ok": 1, "fail": 0, "info": 0});
+        let results =
+            json!({"verdict": verdict, "valid": true, "checks": checks, "stats": stats, "notes": notes});
+        let path = self.directory.path().join(workload);
+        std::fs::create_dir_all(&path).unwrap();
+        std::fs::write(path.join("results.json"), results.to_string()).unwrap();
+    }
+
+    fn ended(mut self, workload: &str, verdict: Verdict, notes: &[&str]) -> Self {
+        self.write(workload, verdict, &json!({}), notes);
+        self
+    }
+
+    /// A run with one anomaly about one call. `name` may be `specific/general`.
+    fn found(mut self, workload: &str, name: &str, api: &str) -> Self {
+        let (name, stats) = match name.split_once('/') {
+            Some((name, general)) => (name, json!({"general_names": {format!("{name} [0]"): general}})),
+            None => (name, json!({})),
+        };
+        let anomaly = json!({"type": name, "ops": [0], "explanation": "<i>why\u{1b}"});
+        self.write(
+            workload,
+            Violation,
+            &json!({"c": {"valid": false, "anomalies": [anomaly], "stats": stats}}),
+            &[],
+        );
+        let invoke = json!({"process": 0, "type": "invoke", "f": "write", "value": 1});
+        let ok = json!({"process": 0, "type": "ok", "f": "write", "value": 1, "api": api});
+        let history = self.directory.path().join(workload).join("history.jsonl");
+        std::fs::write(history, format!("{invoke}\n{ok}\n")).unwrap();
+        self
+    }
+
+    fn audit(&self, earlier: Option<&Audit>) -> Audit {
+        let audit = evaluate(&self.suite, String::new(), self.directory.path(), earlier);
+        serde_json::from_value(json!(audit)).unwrap()
+    }
+
+    fn verdict(&self, earlier: &Audit) -> Verdict {
+        self.audit(Some(earlier)).table.verdict
+    }
+}
+
+fn rows(audit: &Audit, answer: Answer) -> Vec<&str> {
+    audit.table.promises.iter().filter(|row| row.answer == answer).map(|row| row.workload.as_str()).collect()
+}
+
+/// An expect-file in the format of release b6563cb, which lists an anomaly under the workload that found it.
+fn old_file(broken: &[(&str, &str)]) -> Audit {
+    let row = |&(workload, name): &(&str, &str)| {
+        json!({"promise": "", "source": "", "workload": workload, "answer": "broken", "anomalies": {name: 1},
+            "operations": 1, "races": 1})
+    };
+    let rows: Vec<_> = broken.iter().map(row).collect();
+    let file = json!({"schema": 1, "verdict": "violation", "target": "", "started": "", "command": [], "promises": rows});
+    serde_json::from_value(file).unwrap()
+}
+
+#[test]
+fn the_time_is_shared_and_every_row_can_be_run() {
+    let text = suite(Duration::from_secs(300), PARALLEL, "faults = \"none\"\nstrict-indexes = true\n");
+    assert!(text.contains("time = \"21s\""), "{text}");
+    assert_eq!(crate::suite::rows_of_suite(&text).unwrap(), GUARANTEES.len());
+    assert!(suite(Duration::from_secs(1), 1, "").contains("time = \"15s\""));
+}
+
+#[test]
+fn a_missing_feature_passes_and_a_vacuous_run_does_not() {
+    let runs = Runs::new().ended("bank", Usage, &[]);
+    let audit = runs.audit(None);
+    assert_eq!((audit.table.verdict, rows(&audit, NotOffered)), (Pass, vec!["bank"]));
+    assert_eq!(runs.ended("set", Vacuous, &[]).audit(None).table.verdict, Vacuous);
+}
+
+#[test]
+fn ignored_conditions_are_broken_even_if_their_workload_was_rejected() {
+    let runs = Runs::new().ended("cas-register", Usage, &[]);
+    let audit = runs.found("upsert", "condition-held-though-it-failed", "PutItem").audit(None);
+    assert_eq!(rows(&audit, Broken), ["cas-register", "upsert"]);
+}
+
+#[test]
+fn the_calls_in_the_history_decide_which_guarantee_is_broken() {
+    for (api, broken) in [("GetItem", "register"), ("Scan", "scan"), ("BatchGetItem", "batch")] {
+        let audit = Runs::new().found("item", "stale-read", api).audit(None);
+        assert_eq!((rows(&audit, Broken), rows(&audit, NotShown)), (vec![broken], vec!["item"]));
+        assert_eq!(audit.causes[0].undecided, ["item"]);
+    }
+}
+
+#[test]
+fn an_anomaly_that_fits_no_row_fails_unless_it_is_expected() {
+    let runs = Runs::new().found("set", "node-crashed", "");
+    let audit = runs.audit(None);
+    assert_eq!((audit.table.verdict, rows(&audit, Broken)), (Violation, vec![]));
+    assert_eq!(runs.verdict(&old_file(&[("set", "node-crashed")])), Pass);
+    assert_eq!(Runs::new().found("bank", "node-crashed", "").verdict(&audit), Pass);
+    assert_eq!(runs.found("bank", "not-recovered", "").verdict(&audit), Violation);
+}
+
+#[test]
+fn an_expected_defect_covers_the_rows_it_leaves_undecided_and_nothing_else() {
+    let lossy = || Runs::new().found("register", "lost-write", "PutItem");
+    for earlier in [lossy().audit(None), old_file(&[("register", "lost-write")])] {
+        let runs =
+            lossy().found("scan", "lost-write", "PutItem").found("stream", "lost-stream-record", "PutItem");
+        let audit = runs.audit(Some(&earlier));
+        assert_eq!((audit.table.verdict, rows(&audit, NotShown)), (Pass, vec!["scan", "stream"]));
+        assert_eq!(
+            lossy().found("stream", "duplicate-stream-record", "PutItem").verdict(&earlier),
+            Violation
+        );
+        assert_eq!(lossy().found("batch", "lost-write", "BatchWriteItem").verdict(&earlier), Violation);
+        let mut defective = lossy();
+        defective.run("register").also.push(Internal);
+        assert_eq!(defective.verdict(&earlier), Internal);
+    }
+}
+
+#[test]
+fn old_names_match_what_they_matched() {
+    let runs = Runs::new()
+        .found("scan", "wrong-return-values/double-apply", "PutItem")
+        .found("ttl", "wrong-return-values", "PutItem")
+        .found("stream", "lost-stream-record", "PutItem");
+    assert_eq!(runs.verdict(&old_file(&[("scan", "double-apply"), ("stream", "G0-key-realtime")])), Pass);
+    assert_eq!(runs.verdict(&old_file(&[("scan", "double-apply")])), Violation);
+    let stale = Runs::new().found("register", "stale-read", "GetItem");
+    assert_eq!(stale.verdict(&old_file(&[("register", "nonlinearizable")])), Violation);
+}
+
+#[test]
+fn a_violation_whose_files_are_unreadable_still_fails() {
+    let runs = Runs::new().found("register", "lost-write", "PutItem");
+    let earlier = runs.audit(None);
+    std::fs::remove_file(runs.directory.path().join("register/history.jsonl")).unwrap();
+    let audit = runs.audit(Some(&earlier));
+    assert_eq!(audit.table.verdict, Violation);
+    assert!(audit.table.promises[0].grounds().contains("cannot be read"));
+}
+
+#[test]
+fn reports_show_causes_by_severity_and_what_was_left_out() {
+    let audit = Runs::new()
+        .ended("index", Pass, &["not tested: local indexes", "3 entries vanished"])
+        .found("scan", "wrong-return-values", "PutItem")
+        .found("bank", "money-lost", "TransactGetItems")
+        .audit(None);
+    assert!(rows(&audit, Kept).contains(&"index"));
+    assert_eq!(
+        audit.causes.iter().map(|group| &group.cause).collect::<Vec<_>>(),
+        ["atomicity", "return-values"]
+    );
+    let page = audit.page().unwrap();
+    assert!(!page.contains("<i>why"));
+    for report in [audit.lines().join("\n"), page] {
+        for text in ["not tested: local indexes", "3 entries vanished", "another defect", "money-lost (1)"] {
+            assert!(report.contains(text), "{text}");
+        }
+        assert!(!report.contains('\u{1b}'));
+    }
+}

@@ -1,0 +1,223 @@
+//! An audit as text and as HTML. Both show only what `audit.json` holds.
+
+use growler_checker::verdict::NOT_TESTED;
+use minijinja::value::Serde;
+use minijinja::{Value, context};
+
+use super::file::{Answer, Asked, Audit, AuditFile, CauseGroup};
+use crate::contents::ReportError;
+use crate::report::{STYLE, environment};
+use crate::suite::page::SUITE_STYLE;
+use crate::test_file::command_line;
+use crate::visible::visible;
+use crate::words::{self, count};
+
+const TEMPLATES: [(&str, &str); 1] = [("audit.html", include_str!("audit.html"))];
+
+impl Answer {
+    /// Its label in reports.
+    #[must_use]
+    pub fn words(self) -> &'static str {
+        match self {
+            Self::Kept => "kept",
+            Self::Broken => "broken",
+            Self::NotOffered => "not offered",
+            Self::NotShown => "not shown",
+        }
+    }
+
+    /// The verdict whose colour it has.
+    fn style(self) -> &'static str {
+        match self {
+            Self::Kept => "pass",
+            Self::Broken => "violation",
+            Self::NotOffered => "measured",
+            Self::NotShown => "vacuous",
+        }
+    }
+}
+
+impl Asked {
+    /// The evidence for the result, in a line.
+    #[must_use]
+    pub fn grounds(&self) -> String {
+        let evidence = match self.answer {
+            Answer::Broken if !self.anomalies.is_empty() => {
+                tally(self.anomalies.iter().map(|(name, n)| (name, *n)))
+            }
+            Answer::Kept => {
+                let sensitivity = self.sensitivity.map(|share| format!(", sensitivity {share:.2}"));
+                let races = format!("{} operations, {} races", count(self.operations), count(self.races));
+                races + &sensitivity.unwrap_or_default()
+            }
+            _ => self.reasons.first().cloned().unwrap_or_default(),
+        };
+        if self.known { format!("known: {evidence}") } else { evidence }
+    }
+}
+
+/// `lost-write (3), stale-read (1)`, in order of first appearance.
+fn tally<'a>(counts: impl Iterator<Item = (&'a String, u64)>) -> String {
+    let mut sums: Vec<(&String, u64)> = Vec::new();
+    for (name, count) in counts {
+        match sums.iter_mut().find(|(other, _)| *other == name) {
+            Some((_, sum)) => *sum += count,
+            None => sums.push((name, count)),
+        }
+    }
+    sums.iter().map(|(name, sum)| format!("{name} ({sum})")).collect::<Vec<_>>().join(", ")
+}
+
+impl CauseGroup {
+    /// What the cause's entry lists, with labels.
+    fn facts(&self) -> Vec<(&'static str, String)> {
+        let anomalies = |side_effect| {
+            let findings = self.findings.iter().filter(|finding| finding.side_effect == side_effect);
+            tally(findings.map(|finding| (&finding.anomaly, finding.count)))
+        };
+        let breaks =
+            if self.breaks.is_empty() { "no listed guarantee".to_owned() } else { self.breaks.join(", ") };
+        let facts = [
+            ("anomalies", anomalies(false)),
+            ("possible side effects", anomalies(true)),
+            ("breaks", breaks),
+            ("leaves undecided", self.undecided.join(", ")),
+        ];
+        facts.into_iter().filter(|(_, text)| !text.is_empty()).collect()
+    }
+}
+
+impl AuditFile {
+    /// One line for each guarantee.
+    #[must_use]
+    pub fn lines(&self) -> Vec<String> {
+        let width = self.promises.iter().map(|row| row.promise.chars().count()).max().unwrap_or(0);
+        let line = |row: &Asked| {
+            format!("{:<width$}  {:<11}  {}", row.promise, row.answer.words(), visible(&row.grounds()))
+        };
+        self.promises.iter().map(|row| line(row).trim_end().to_owned()).collect()
+    }
+
+    /// The HTML report, without causes and notes.
+    ///
+    /// # Errors
+    /// Those of [`Audit::page`].
+    pub fn page(&self) -> Result<String, ReportError> {
+        Audit::from(self.clone()).page()
+    }
+}
+
+impl Audit {
+    fn notes_of(&self, row: &Asked) -> &[String] {
+        self.notes.get(&row.workload).map_or(&[], Vec::as_slice)
+    }
+
+    /// The text for standard output: the guarantees with their notes, then the causes.
+    #[must_use]
+    pub fn lines(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        let width = self.table.promises.iter().map(|row| row.workload.len()).max().unwrap_or(0);
+        for row in &self.table.promises {
+            lines.push(format!("{:<width$}  {:<11}  {}", row.workload, row.answer.words(), row.promise));
+            let details = std::iter::once(row.grounds()).chain(self.notes_of(row).iter().cloned());
+            lines.extend(
+                details.filter(|text| !text.is_empty()).map(|text| format!("{:width$}{:17}{text}", "", "")),
+            );
+        }
+        for (number, group) in (1..).zip(&self.causes) {
+            let known = if group.known { " (known)" } else { "" };
+            lines.extend([String::new(), format!("cause {number}{known}: {}", group.summary)]);
+            lines.extend(group.findings.first().map(|first| format!("  example: {}", first.example)));
+            lines.extend(group.facts().iter().map(|(label, text)| format!("  {label}: {text}")));
+        }
+        lines.iter().map(|line| visible(line).to_string()).collect()
+    }
+
+    /// The HTML report.
+    ///
+    /// # Errors
+    /// [`ReportError::Render`] on a defect of the template.
+    pub fn page(&self) -> Result<String, ReportError> {
+        let table = &self.table;
+        let number = |answer| table.promises.iter().filter(|row| row.answer == answer).count();
+        let row = |row: &Asked| {
+            let (omitted, notes): (Vec<_>, Vec<_>) =
+                self.notes_of(row).iter().cloned().partition(|note| note.starts_with(NOT_TESTED));
+            let (label, style, evidence) = (row.answer.words(), row.answer.style(), row.grounds());
+            Value::from(Serde((row.clone(), label, style, evidence, omitted, notes)))
+        };
+        let cause = |group: &CauseGroup| {
+            let found_by =
+                |row: &&Asked| group.findings.iter().any(|finding| finding.workload == row.workload);
+            let runs: Vec<_> = table.promises.iter().filter(found_by).cloned().collect();
+            Value::from(Serde((group.clone(), group.facts(), runs)))
+        };
+        let page = context! {
+            style => Value::from_safe_string(format!("{STYLE}\n{SUITE_STYLE}")),
+            target => table.target.clone(),
+            started => words::moment(&table.started),
+            verdict => table.verdict.name(),
+            sign => table.verdict.sign(),
+            kept => number(Answer::Kept),
+            broken => number(Answer::Broken),
+            not_shown => number(Answer::NotShown),
+            not_offered => number(Answer::NotOffered),
+            offered => table.promises.len() - number(Answer::NotOffered),
+            causes => self.causes.iter().map(cause).collect::<Vec<_>>(),
+            rows => table.promises.iter().map(row).collect::<Vec<_>>(),
+            again => command_line(&table.command),
+        };
+        let failed =
+            |e: minijinja::Error| ReportError::Render { what: "audit.html", reason: format!("{e:#}") };
+        let environment = environment(&TEMPLATES).map_err(failed)?;
+        environment.get_template("audit.html").and_then(|template| template.render(page)).map_err(failed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::verdict::Verdict;
+
+    #[test]
+    fn the_page_and_the_table_say_what_became_of_each_promise() {
+        let asked = |promise: &str, answer| Asked {
+            promise: promise.to_owned(),
+            source: "Developer Guide".to_owned(),
+            workload: "bank".to_owned(),
+            answer,
+            anomalies: BTreeMap::new(),
+            known: false,
+            reasons: vec!["it does not offer <b>this</b>".to_owned()],
+            operations: 1234,
+            races: 56,
+            sensitivity: Some(0.98),
+            report: Some("runs/a/index.html".to_owned()),
+        };
+        let broken =
+            Asked { anomalies: [("torn-read".to_owned(), 3)].into(), ..asked("two", Answer::Broken) };
+        let audit = AuditFile {
+            verdict: Verdict::Violation,
+            target: "http://127.0.0.1:8000".to_owned(),
+            started: "2026-12-20T04:00:00Z".to_owned(),
+            command: vec!["audit".to_owned()],
+            promises: vec![asked("one", Answer::Kept), broken, asked("three", Answer::NotOffered)],
+        };
+        let anomalies = |names: &[&str]| names.iter().map(|name| ((*name).to_owned(), 1)).collect();
+        assert!(audit.knows("bank", &anomalies(&["torn-read"])));
+        assert!(!audit.knows("bank", &anomalies(&["torn-read", "lost-write"])));
+        assert!(!audit.knows("bank", &anomalies(&[])));
+        assert!(!audit.knows("set", &anomalies(&["torn-read"])));
+        let lines = audit.lines();
+        assert_eq!(lines[0], "one    kept         1\u{202f}234 operations, 56 races, sensitivity 0.98");
+        assert_eq!(lines[1], "two    broken       torn-read (3)");
+        assert!(lines[2].starts_with("three  not offered  it does not offer"));
+        let page = audit.page().unwrap();
+        assert!(
+            page.contains("torn-read (3)") && page.contains("&lt;b&gt;this") && !page.contains("<b>this")
+        );
+        assert!(page.contains("index.html\">bank") && page.contains("1 of 2 guarantees broken"));
+    }
+}

@@ -1,0 +1,14 @@
+//! What an audit knows about DynamoDB: its guarantees, the workload that tests each, and which anomaly breaks which.
+//!
+//! Workloads share API calls, so one defect shows in many of them. [`classification`] finds the [`Cause`] that a finding
+//! suggests by itself, and [`attribution`] weighs the findings of all runs together.
+
+mod attribution;
+mod cause;
+mod classification;
+mod guarantee;
+
+pub use attribution::{Attribution, attribute};
+pub use cause::Cause;
+pub use classification::Evidence;
+pub use guarantee::{GUARANTEES, Guarantee};

@@ -1,0 +1,104 @@
+//! Weighs the findings of all runs together: which ones prove a defect, and which may only follow from another.
+//!
+//! If PutItem loses writes, a stream without their records proves nothing about streams.
+
+use std::collections::BTreeSet;
+
+use growler_checker::anomaly::Facet;
+
+use super::cause::Cause;
+use super::classification::{Evidence, Rule};
+use super::guarantee::Guarantee;
+
+/// What a finding means for an audit.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Attribution {
+    /// The cause that it is grouped under.
+    pub cause: Cause,
+    /// The guarantees that it contradicts, by workload.
+    pub breaks: Vec<&'static str>,
+    /// Whether it may be a mere side effect of the cause, which other findings prove. It then breaks nothing.
+    pub side_effect: bool,
+}
+
+/// Other tests depend on what these causes break, so they are decided first, in this order.
+const BASIC: [Cause; 6] = [
+    Cause::LostWrites,
+    Cause::Reads,
+    Cause::ReturnValues,
+    Cause::Pagination,
+    Cause::BatchWrites,
+    Cause::BatchReads,
+];
+
+/// Attributes all findings of an audit. The result is in the same order.
+#[must_use]
+pub fn attribute(findings: &[Evidence]) -> Vec<Attribution> {
+    let causes: Vec<_> = findings.iter().map(Evidence::cause).collect();
+    let is_certain = |at: usize| matches!(findings[at].rule(), Rule::Certain(_) | Rule::Response);
+    // A cause that its own workload missed is doubtful, so every other explanation is tried first.
+    let confirms = |&at: &usize| is_certain(at) || findings[at].run.causes.contains(&causes[at]);
+    let confirmed: BTreeSet<_> = (0..findings.len()).filter(confirms).map(|at| causes[at]).collect();
+    let mut order: Vec<_> = (0..findings.len()).collect();
+    order.sort_by_cached_key(|&at| {
+        let rank = BASIC.iter().chain(Cause::ALL).position(|cause| *cause == causes[at]);
+        (!is_certain(at), !confirmed.contains(&causes[at]), rank)
+    });
+
+    let mut proven = Proven::default();
+    let mut roots = vec![None; findings.len()];
+    for at in order {
+        roots[at] = proven.explanation(&findings[at], causes[at]).filter(|_| !is_certain(at));
+        proven.add(&findings[at], causes[at], roots[at]);
+    }
+    (0..findings.len()).map(|at| attribution(&findings[at], causes[at], roots[at])).collect()
+}
+
+/// `root` is the other cause that can explain the finding, if any.
+fn attribution(finding: &Evidence, cause: Cause, root: Option<Cause>) -> Attribution {
+    let breaks = |cause| {
+        let own = finding.run.causes.contains(&cause).then_some(finding.run.workload);
+        Guarantee::broken_by(cause).into_iter().chain(own).collect::<BTreeSet<_>>()
+    };
+    // With two possible causes, it contradicts only what both of them break.
+    let grouped = root.unwrap_or(cause);
+    let breaks: Vec<_> = breaks(cause).intersection(&breaks(grouped)).copied().collect();
+    Attribution { cause: grouped, side_effect: root.is_some() && breaks.is_empty(), breaks }
+}
+
+/// The defects proven so far, and where they showed.
+#[derive(Default)]
+struct Proven {
+    calls: BTreeSet<(Cause, &'static str)>,
+    runs: BTreeSet<(Cause, &'static str)>,
+}
+
+impl Proven {
+    fn add(&mut self, finding: &Evidence, cause: Cause, root: Option<Cause>) {
+        self.runs.insert((root.unwrap_or(cause), finding.run.workload));
+        if root.is_none() {
+            let calls = finding.calls.iter().filter(|call| cause.shared_calls().contains(call));
+            self.calls.extend(calls.map(|call| (cause, *call)));
+        }
+    }
+
+    /// Another defect that affects a call of the finding's proof, or that damaged the data of its run.
+    fn explanation(&self, finding: &Evidence, cause: Cause) -> Option<Cause> {
+        // Specific names and disputed conditions do not rest on what writes return.
+        let uses_images =
+            matches!(finding.rule(), Rule::General(_)) && finding.facet != Some(Facet::Conditions);
+        let by_call = self.calls.iter().filter(|(root, call)| {
+            finding.calls.contains(call) && (*root != Cause::ReturnValues || uses_images)
+        });
+        let by_run =
+            self.runs.iter().filter(|(root, run)| *run == finding.run.workload && root.damages_data());
+        // Transactions that are not atomic are not serializable either.
+        let is_other =
+            |root: &Cause| *root != cause && (*root, cause) != (Cause::Atomicity, Cause::Isolation);
+        by_call.chain(by_run).map(|(root, _)| *root).find(is_other)
+    }
+}
+
+#[cfg(test)]
+mod tests;

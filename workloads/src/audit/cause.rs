@@ -1,0 +1,72 @@
+//! The kinds of defect by which an audit groups its findings.
+
+macro_rules! causes {
+    ($($cause:ident = $name:literal, $summary:literal;)*) => {
+        /// A kind of defect. The most severe sorts first: damaged data, then wrong reads, then the rest.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+        #[non_exhaustive]
+        pub enum Cause {
+            $(#[doc = $summary] $cause),*
+        }
+
+        impl Cause {
+            pub(super) const ALL: &[Self] = &[$(Self::$cause),*];
+
+            /// Its name in `audit.json`.
+            #[must_use]
+            pub fn name(self) -> &'static str {
+                match self { $(Self::$cause => $name),* }
+            }
+
+            /// Its heading in reports.
+            #[must_use]
+            pub fn summary(self) -> &'static str {
+                match self { $(Self::$cause => $summary),* }
+            }
+        }
+    };
+}
+
+causes! {
+    LostWrites = "lost-writes", "Single-item writes are lost or misapplied";
+    Conditions = "conditions", "Condition expressions are not enforced correctly";
+    Atomicity = "atomicity", "Transactions are partly applied or partly visible";
+    Cancellation = "cancellation", "Cancelled transactions change data";
+    TransactionConditions = "transaction-conditions", "Conditions in transactions are not enforced correctly";
+    Tokens = "tokens", "ClientRequestToken is not honoured";
+    Counters = "counters", "Increments are not atomic";
+    BatchWrites = "batch-writes", "BatchWriteItem misreports what it wrote";
+    Expiry = "expiry", "Items expire at the wrong time";
+    TornItems = "torn-items", "Updates are partly applied or partly visible";
+    Isolation = "isolation", "Transactions are not isolated";
+    Locks = "locks", "Lock operations are not atomic";
+    Reads = "reads", "GetItem returns stale or wrong items";
+    Pagination = "pagination", "Query or Scan returns the wrong items";
+    Convergence = "convergence", "Eventually consistent reads do not converge";
+    BatchReads = "batch-reads", "BatchGetItem returns the wrong items";
+    Indexes = "indexes", "A secondary index contradicts its table";
+    Streams = "streams", "A stream contradicts the writes to its table";
+    ReturnValues = "return-values", "Writes return the wrong attributes";
+    Availability = "availability", "Nodes crash or do not recover";
+    Responses = "responses", "Responses break the rules of the API";
+    Other = "other", "Other anomalies";
+}
+
+impl Cause {
+    /// Whether it leaves wrong data in the table, so that correct reads look wrong afterwards.
+    pub(super) fn damages_data(self) -> bool {
+        self < Self::Reads
+    }
+
+    /// The calls that it makes unreliable, and that the tests of other guarantees depend on.
+    pub(super) fn shared_calls(self) -> &'static [&'static str] {
+        match self {
+            Self::LostWrites | Self::ReturnValues => &["PutItem", "UpdateItem", "DeleteItem"],
+            Self::Reads => &["GetItem"],
+            Self::Pagination => &["Query", "Scan"],
+            Self::BatchReads => &["BatchGetItem"],
+            Self::BatchWrites => &["BatchWriteItem"],
+            _ => &[],
+        }
+    }
+}
