@@ -87,7 +87,7 @@ fn a_total_that_is_wrong_for_good_is_money_made_or_lost() {
     assert_eq!(result.anomalies[0].ops, [4, 6]);
     assert_eq!(
         result.anomalies[0].explanation,
-        "3 are gone: after the last transfer every transactional read shows a total of 17 instead of 20."
+        "3 were lost: after the last transfer every transactional read shows a total of 17 instead of 20."
     );
     assert_eq!(kinds(&check(&end(json!({"a": 10, "b": 15})))), ["money-created"]);
     assert_eq!(kinds(&check(&end(json!({"a": 7, "b": 13})))), Vec::<&str>::new());

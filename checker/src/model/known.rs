@@ -303,7 +303,10 @@ mod tests {
         assert_eq!(infer_model(&[]), Err(InferError::Empty));
         let adds = HistoryBuilder::new().invoke(0, "add", 1).invoke(1, "read", ()).events();
         let message = infer_model(&adds).unwrap_err().to_string();
-        assert!(message.contains("`counter`, `set` have them") && message.contains("--model"), "{message}");
+        assert!(
+            message.contains("fit several models: `counter`, `set`") && message.contains("--model"),
+            "{message}"
+        );
         let odd = HistoryBuilder::new().invoke(0, "dance", 1).events();
         assert!(infer_model(&odd).unwrap_err().to_string().contains("no model"));
     }

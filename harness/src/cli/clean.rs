@@ -72,7 +72,7 @@ impl CleanCommand {
                 for path in &removed {
                     super::print(&format!("removed {}", path.display()));
                 }
-                super::print(&format!("{} of killed runs removed", count(removed.len(), "folder")));
+                super::print(&format!("directories of killed runs removed: {}", removed.len()));
                 Ok(Verdict::Pass)
             }
             Some(url) => {

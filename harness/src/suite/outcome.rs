@@ -131,7 +131,7 @@ mod tests {
             assert_eq!(verdict(Exit::Code(code), b"{\"verdict\": \"pa"), expected, "half a verdict, {code}");
         }
         let outcome = read(Exit::Code(4), b"", "growler: the port is taken");
-        assert_eq!(outcome.reasons, ["it said: growler: the port is taken"]);
+        assert_eq!(outcome.reasons, ["its output: growler: the port is taken"]);
     }
 
     #[test]

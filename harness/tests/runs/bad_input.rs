@@ -22,7 +22,7 @@ fn mistakes_on_the_command_line_are_usage_errors_that_name_what_there_is() {
     let cases: &[(&[&str], &[&str])] = &[
         (
             &["test", "--workload", "nonsense"],
-            &["no workload `nonsense`", "register", "cas-register", "bank"],
+            &["unknown workload `nonsense`", "register", "cas-register", "bank"],
         ),
         (&["test", "--faults", "gremlins"], &["no fault `gremlins`", "partition", "kill"]),
         (&["test", "--faults", "none,kill"], &["none"]),

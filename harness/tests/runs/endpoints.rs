@@ -77,6 +77,27 @@ fn a_run_that_is_not_interrupted_removes_its_tables_too_and_keeps_no_secret() {
 }
 
 #[test]
+fn a_pass_prints_a_summary_and_the_details_on_request() {
+    let store = Store::start(&["--nodes", "1"]);
+    let out = tempfile::tempdir().unwrap();
+    let arguments = [
+        "test",
+        "--workload",
+        "cas-register",
+        "--endpoint",
+        store.url(),
+        "--out",
+        out.path().to_str().unwrap(),
+    ];
+    let summary = stdout(&run(&[&arguments[..], &SHORT[..]].concat()));
+    assert!(summary.starts_with("verdict: pass\n") && !summary.contains("cas fail: "), "{summary}");
+    let sensitivity = summary.lines().find(|line| line.starts_with("sensitivity: ")).unwrap();
+    assert!(sensitivity.len() < 80, "{summary}");
+    let details = stdout(&run(&["check", "-v", latest(out.path()).to_str().unwrap()]));
+    assert!(details.contains("\n  stale-read ") && details.contains("\n  cas fail: "), "{details}");
+}
+
+#[test]
 fn the_bank_is_refused_by_name_where_there_are_no_transactions() {
     let store = Store::start(&["--store", "quorum"]);
     let out = tempfile::tempdir().unwrap();

@@ -90,7 +90,7 @@ fn what_killed_runs_left_in_a_table_is_found_and_removed() {
     put(&store, "lent", &["pk", "sk"], "growler-of-another-kind");
     let clean = ["clean", "--endpoint", store.url(), "--table", "lent"];
     let said = stdout(&run(&clean));
-    assert!(said.contains("growler-20200101T000000000Z-  2 items  may go"), "{said}");
+    assert!(said.contains("growler-20200101T000000000Z-  2 items  safe to delete"), "{said}");
     assert!(said.contains("1 run to delete, 1 kept; nothing was deleted"), "{said}");
     assert_eq!(keys(&store, "lent").len(), 4);
 

@@ -441,7 +441,7 @@ pub(crate) const RUNS: &[Case] = &[
 ];
 
 pub(crate) const SUITES: &[Case] = &[
-    refused("a suite without end", "longer than", &[("s.toml", || vec![b'\n'; TOO_LONG])]),
+    refused("a suite without end", "cannot exceed 1 MiB", &[("s.toml", || vec![b'\n'; TOO_LONG])]),
     refused(
         "a matrix without end",
         "too many combinations",

@@ -131,7 +131,7 @@ fn facts(contents: &Contents<'_>) -> Vec<Fact> {
     if let Some(test) = &contents.test {
         facts.push(Fact { name: "System", value: test.system.description.clone() });
         facts.push(Fact { name: "Workload", value: test.workload.clone() });
-        facts.push(Fact { name: "Promise", value: test.promise.clone() });
+        facts.push(Fact { name: "Consistency", value: test.promise.clone() });
         facts.push(Fact { name: "Seed", value: test.seed.to_string() });
     }
     facts.push(Fact { name: "Length", value: duration(contents.end_ns()) });

@@ -107,7 +107,7 @@ mod tests {
             first(new().write(0, 1).invoke(1, "cas", json!([1, 2])).info(1)),
             "wrote what 2 asked for"
         );
-        assert_eq!(first(read(new(), json!(5)).write(0, 5)), "saw what 2 left");
+        assert_eq!(first(read(new(), json!(5)).write(0, 5)), "observed the result of 2");
         assert_eq!(first(read(read(new(), json!(5)), json!(5))), "observed the same value as 2");
         assert_eq!(first(read(read(new(), json!(5)), json!(6))), "for comparison");
         let [right, wrong] = [json!({"a": 3, "b": 7}), json!({"a": 3, "b": 6})];

@@ -214,7 +214,7 @@ pub(super) fn sessions(stats: &Stats<'_>) -> Block {
         caption: "Operations that had to reflect earlier ones of their session, and whether they did",
         head: vec![
             "guarantee",
-            "judged",
+            "checked",
             "held",
             "violated",
             "violation rate",
@@ -250,7 +250,7 @@ pub(super) fn causal(stats: &Stats<'_>) -> Block {
     };
     let table = Table {
         caption: "Operations that had to reflect causally preceding writes, and whether they did",
-        head: vec!["operation", "judged", "held", "violated", "violation rate"],
+        head: vec!["operation", "checked", "held", "violated", "violation rate"],
         rows: stats.members("by").filter_map(row).collect(),
         folded: false,
     };

@@ -183,8 +183,8 @@ fn late_recovery_and_crashes_are_violations_and_can_be_expected() {
     });
     let expected = [
         "node-crashed: n3 crashed at 4.000 s: signal 6",
-        "not-recovered: partition p1, asked through n2, acknowledged no write within 10.000 s after the heal \
-         at 21.300 s",
+        "not-recovered: partition p1, via n2, acknowledged no write within 10.000 s after the heal at \
+         21.300 s",
     ];
     assert_eq!(verdict(&input), (Verdict::Violation, expected.map(String::from).to_vec()));
     assert_eq!(input.all_checks()["recovery"].valid, Validity::Invalid);
