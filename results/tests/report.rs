@@ -58,7 +58,9 @@ fn the_first_screen_of_a_violation_answers_what_how_and_again() {
 fn a_pass_says_what_it_rests_on() {
     let out = tempfile::tempdir().unwrap();
     let page = built(&support::run(out.path(), 3_000, false));
-    assert!(section(&page, "verdict").contains("The promise “linearizable” held throughout this run."));
+    assert!(
+        section(&page, "verdict").contains("The consistency model “linearizable” held throughout this run.")
+    );
     assert!(!page.contains("id=\"counterexample\""));
     let figures = section(&page, "figures");
     for words in

@@ -120,7 +120,7 @@ fn a_node_is_ready_when_its_log_says_so_since_it_was_started() {
 #[test]
 fn what_a_command_says_is_not_believed() {
     let lies = [
-        ("true", "succeeded, and only is running"),
+        ("true", "succeeded, but only is running"),
         ("echo no; false", "failed"),
         ("sleep 600", "timed out after"),
     ];

@@ -114,7 +114,7 @@ pub(crate) const HISTORIES: &[Case] = &[
     refused("a line without end", LONGER, &[("h", || vec![b'a'; TOO_LONG])]),
     refused("a text without end", LONGER, &[("h", || writes(&format!("\"{}\"", "a".repeat(TOO_LONG))))]),
     refused("a file of zeros", LONGER, &[("h", || vec![0; TOO_LONG])]),
-    refused("blank lines", "no operation", &[("h", || vec![b'\n'; TOO_LONG])]),
+    refused("blank lines", "no client operations", &[("h", || vec![b'\n'; TOO_LONG])]),
     judged("a long text", &[0], &[("h", || writes(&format!("\"{}\"", "a".repeat(LONG))))]),
     judged(
         "a long text of escapes",
