@@ -10,6 +10,7 @@ mod list;
 mod mark;
 mod packaging;
 mod report;
+mod repro;
 mod store;
 mod suite;
 mod test;
@@ -58,6 +59,8 @@ enum Command {
     Export(export::ExportCommand),
     /// Rebuild a run's HTML report
     Report(report::ReportCommand),
+    /// Write a bug report and a standalone boto3 script for a finding
+    Repro(repro::ReproCommand),
     /// Annotate a running test; the note appears in its report
     Mark(mark::MarkCommand),
     /// Run the bundled DynamoDB-compatible store on this machine
@@ -83,6 +86,7 @@ pub(crate) fn run(cli: Cli) -> Result<Verdict, CommandError> {
         Command::Check(c) => c.run(),
         Command::Export(c) => c.run(),
         Command::Report(c) => c.run(),
+        Command::Repro(c) => c.run(),
         Command::Mark(c) => c.run(),
         Command::Store(c) => c.run(),
         Command::Clean(c) => c.run(),

@@ -6,6 +6,7 @@
 use growler_checker::history::{Event, History, Operation};
 use serde::de::DeserializeOwned;
 
+use crate::exchanges::ExchangesFile;
 use crate::history::{ReadError, ReadHistory, read_history};
 use crate::plan::PlanFile;
 use crate::run::{RunError, RunFolder};
@@ -40,6 +41,7 @@ pub(crate) struct Contents<'h> {
     pub(crate) test: Option<TestFile>,
     pub(crate) plan: Option<PlanFile>,
     pub(crate) results: Option<Results>,
+    pub(crate) exchanges: Option<ExchangesFile>,
     pub(crate) events: &'h [Event],
     pub(crate) operations: &'h [Operation<'h>],
     /// What is missing, as sentences.
@@ -56,8 +58,13 @@ impl<'h> Contents<'h> {
         let test = optional(run, &run.test_json(), "test.json", &mut notes)?;
         let plan = optional(run, &run.plan_json(), "plan.json", &mut notes)?;
         let results = optional(run, &run.results_json(), "results.json", &mut notes)?;
+        // Most runs have none, so only an unreadable one is worth a note.
+        let exchanges = run.read_json(&run.exchanges_json()).unwrap_or_else(|e| {
+            notes.push(e.to_string());
+            None
+        });
         let (events, operations) = (history.events(), history.operations());
-        Ok(Self { test, plan, results, events, operations, notes })
+        Ok(Self { test, plan, results, exchanges, events, operations, notes })
     }
 
     /// What is missing, and what the verdict has noted.

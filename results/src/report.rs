@@ -9,6 +9,7 @@
 mod axis;
 mod charts;
 mod convergence;
+mod exchanges;
 mod findings;
 mod meaning;
 mod overview;
@@ -35,9 +36,10 @@ use crate::verdict::Results;
 use growler_checker::history::History;
 
 /// The page's templates, by the names under which they include one another.
-const TEMPLATES: [(&str, &str); 11] = [
+const TEMPLATES: [(&str, &str); 12] = [
     ("page.html", include_str!("report/page/page.html")),
     ("finding.html", include_str!("report/page/finding.html")),
+    ("exchanges.html", include_str!("report/page/exchanges.html")),
     ("picture.html", include_str!("report/page/picture.html")),
     ("meanwhile.html", include_str!("report/page/meanwhile.html")),
     ("replicas.html", include_str!("report/page/replicas.html")),
@@ -49,7 +51,8 @@ const TEMPLATES: [(&str, &str); 11] = [
     ("tables.html", include_str!("report/page/tables.html")),
 ];
 
-pub(crate) const STYLE: &str = include_str!("report/page/style.css");
+pub(crate) const STYLE: &str =
+    concat!(include_str!("report/page/style.css"), include_str!("report/page/exchanges.css"));
 /// What only the report of an eventually consistent store needs.
 const CONVERGENCE_STYLE: &str = include_str!("report/page/convergence.css");
 const SCRIPTS: [&str; 2] = [include_str!("report/page/tracks.js"), include_str!("report/page/timeline.js")];
@@ -79,6 +82,7 @@ pub fn page_of(file: &Path, history: &History<'_>, results: &Results, to: &Path)
         test: None,
         plan: None,
         results,
+        exchanges: None,
         events: history.events(),
         operations: history.operations(),
         notes,
@@ -100,7 +104,7 @@ fn render(contents: &Contents<'_>, folder: &str) -> Result<String, ReportError> 
 
     let anomalies: Vec<_> = findings::told(contents).map(|(_, anomaly)| anomaly).collect();
     let (data, shown) = timeline::data(operations, &anomalies, &series, axis.run_ns);
-    let findings = findings::findings(contents, operations, axis.run_ns);
+    let findings = findings::findings(contents, folder, operations, axis.run_ns);
     let convergence = convergence::section(contents);
     let needs_style = convergence.is_some() || findings.show_replicas();
     let style = if needs_style { [STYLE, CONVERGENCE_STYLE].concat() } else { STYLE.to_owned() };

@@ -66,7 +66,7 @@ pub enum RunError {
         name: String,
     },
     /// A file of the run does not hold what it should.
-    #[error("{} is malformed: {reason}; it was changed or belongs to another version of growler", path.display())]
+    #[error("{} is malformed: {reason}; it was edited, or written by another version of growler", path.display())]
     Malformed {
         /// The file.
         path: PathBuf,
@@ -192,6 +192,12 @@ impl RunFolder {
         self.path.join("results.json")
     }
 
+    /// The requests and responses of the findings.
+    #[must_use]
+    pub fn exchanges_json(&self) -> PathBuf {
+        self.path.join("exchanges.json")
+    }
+
     /// The faults.
     #[must_use]
     pub fn plan_json(&self) -> PathBuf {
@@ -267,14 +273,16 @@ pub fn read_json<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, RunError
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(e) => return Err(io_error("read", path)(e)),
     }
+    // Editors on Windows add a byte order mark.
+    let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
     if bytes.len() as u64 > JSON_BYTES_MAX {
         return Err(malformed("it exceeds the 32 MiB limit for run files other than the history".to_owned()));
     }
-    check_room(&bytes).map_err(|full| malformed(full.to_string()))?;
-    if let Some(schema) = too_new(&bytes).map_err(|e| malformed(e.to_string()))? {
+    check_room(bytes).map_err(|full| malformed(full.to_string()))?;
+    if let Some(schema) = too_new(bytes).map_err(|e| malformed(e.to_string()))? {
         return Err(RunError::Newer { path: path.to_owned(), schema });
     }
-    serde_json::from_slice(&bytes).map(Some).map_err(|e| malformed(e.to_string()))
+    serde_json::from_slice(bytes).map(Some).map_err(|e| malformed(e.to_string()))
 }
 
 /// The longest path that a file system takes.
@@ -283,15 +291,22 @@ const PATH_BYTES_MAX: u64 = 4096;
 /// The longest file of a run but for its history.
 const JSON_BYTES_MAX: u64 = 32 << 20;
 
-/// Whether there is room for what a JSON text holds. What looks like structure in its strings is counted too.
+/// Whether there is room for what a JSON text holds. Strings may hold JSON, which does not count.
 fn check_room(json: &[u8]) -> Result<(), Full> {
     let mut room = Room::default();
     room.read(json.len());
-    json.iter().try_for_each(|byte| match byte {
-        b'{' => room.object(),
-        b',' => room.element(),
-        _ => Ok(()),
-    })
+    let (mut quoted, mut escaped) = (false, false);
+    for byte in json {
+        match byte {
+            _ if escaped => escaped = false,
+            b'\\' => escaped = true,
+            b'"' => quoted = !quoted,
+            b'{' if !quoted => room.object()?,
+            b',' if !quoted => room.element()?,
+            _ => {}
+        }
+    }
+    Ok(())
 }
 
 /// The path without symbolic links; a relative one stays relative where it is below the current folder.

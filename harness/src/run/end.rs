@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use growler_checker::history::{History, Operation};
 use growler_checker::verdict::Check;
+use growler_results::exchanges;
 use growler_results::plan::PlanFile;
 use growler_results::verdict::{
     Coverage, Cut, Ending, Exposure, FailureReason, Judgement, OPEN_MIN, OpCounts, RecoveryMiss, Refused,
@@ -98,8 +99,8 @@ async fn check(run: &Run, history: &'static History<'static>, pace: &Pace) -> Ch
         tokio::select! {
             () = run.interrupt.wait_insisted() => "interrupted twice: not checked".to_owned(),
             () = pace.over() => format!(
-                "it had not come to an end after {:.1} s, which is what the end of this run may take; `growler check {}` \
-                 lets it go on",
+                "it did not finish within {:.1} s, the time limit for this run; `growler check {}` \
+                 runs it without that limit",
                 pace.allowed().as_secs_f64(),
                 run.folder.path().display()
             ),
@@ -115,13 +116,13 @@ fn end(run: &mut Run, history: &History<'_>, checked: &Checked) -> RunEnd {
         // What happens on a machine that has no more to give shows nothing about the system.
         let (late, dead) = (std::mem::take(&mut not_recovered), std::mem::take(&mut crashed));
         let mut excused: Vec<_> =
-            dead.iter().map(|c| format!("node {} died: {}", c.node, c.reason)).collect();
+            dead.iter().map(|c| format!("node {} crashed: {}", c.node, c.reason)).collect();
         excused.extend(
-            (!late.is_empty()).then(|| format!("{} requests were not served again in time", late.len())),
+            (!late.is_empty()).then(|| format!("{} recovery probes missed their deadline", late.len())),
         );
         if !excused.is_empty() {
             push_once(&mut run.notes.environment, shortage);
-            run.notes.warnings.push(format!("not held against the store: {}", excused.join("; ")));
+            run.notes.warnings.push(format!("not counted against the store: {}", excused.join("; ")));
         }
     }
     if run.spec.target.store().is_none() {
@@ -175,7 +176,7 @@ async fn measure_sensitivity(
     let Some(end) = &mut judgement.run else { return };
     match measured {
         Ok(measured) => end.coverage.sensitivity = measured,
-        Err(e) => end.internal.push(format!("measuring the sensitivity broke: {e}")),
+        Err(e) => end.internal.push(format!("measuring sensitivity failed: {e}")),
     }
 }
 
@@ -257,7 +258,22 @@ fn misses(run: &Run) -> Vec<RecoveryMiss> {
 /// cannot be kept is no pass.
 fn write_down(run: &mut Run, mut judgement: Judgement, history: &History<'_>) -> Results {
     run.progress.phase("report", "");
+    // The log is discarded before the verdict is written, and the exchanges are written after it: on a full disk the
+    // verdict gets the space.
+    let exchanges = exchanges::collect(
+        &run.exchanges.log,
+        &Results::new(&judgement, &growler_checker::anomaly::admits),
+        history.operations(),
+        &run.test.nodes,
+        &run.exchanges.secrets,
+    );
     let mut results = keep(run, &judgement);
+    if let Some(exchanges) = exchanges
+        && let Err(e) = run.folder.write_json(&run.folder.exchanges_json(), &exchanges)
+    {
+        judgement.run.iter_mut().for_each(|end| end.notes.push(format!("the exchanges are lost: {e}")));
+        results = keep(run, &judgement);
+    }
     let folder = &run.folder;
     let step_summary = std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from);
     let failures = growler_results::show(folder, history, step_summary.as_deref());

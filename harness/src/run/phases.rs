@@ -143,7 +143,8 @@ impl Run {
         let Some(alarm) = control.alarm() else { return false };
         if self.notes.alarm.is_none() {
             let reason = alarm.describe();
-            self.progress.say(&format!("{reason}: the run is stopped early, and the whole history checked"));
+            self.progress
+                .say(&format!("{reason}: the run is stopped early, and the whole history will be checked"));
             self.test.timings.stopped_early = Some(StoppedEarly { at_ns: self.clock.now_ns(), reason });
             self.notes.alarm = Some(alarm);
         }
@@ -190,7 +191,7 @@ impl Run {
     fn note_faults(&mut self, report: Result<NemesisReport, JoinError>) {
         match report {
             Ok(report) => {
-                let errors = report.heal_errors.iter().map(|e| format!("a fault could not be undone: {e}"));
+                let errors = report.heal_errors.iter().map(|e| format!("a fault could not be healed: {e}"));
                 self.notes.environment.extend(errors);
                 let unable = report.crashed.iter().find_map(|e| told_of_start(&e.reason));
                 self.notes.shortage = self.notes.shortage.take().or(unable);
@@ -247,8 +248,8 @@ impl Run {
         let (missed, kept) = std::mem::take(&mut self.test.timings.recoveries).into_iter().partition(missed);
         self.test.timings.recoveries = kept;
         self.notes.environment.push(match gone.is_empty() {
-            false => format!("the endpoint went away: {} cannot be connected to; if nobody stopped it, it died under this load, and its own log \
-                 says why",
+            false => format!("the endpoint became unreachable: cannot connect to {}; unless it was stopped, it crashed under this \
+                 load: see its log",
                 gone.join(", ")),
             true => recovery::unserved(&missed, &refusals),
         });
@@ -260,7 +261,7 @@ impl Run {
             () = drain(workers) => (),
             () = self.interrupt.wait() => (),
             () = tokio::time::sleep(within) => {
-                self.notes.warnings.push(format!("final reads were not over within {within:?}"));
+                self.notes.warnings.push(format!("final reads did not finish within {within:?}"));
             }
         }
     }

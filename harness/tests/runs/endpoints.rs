@@ -149,7 +149,7 @@ fn an_endpoint_that_goes_away_is_no_violation_whether_or_not_faults_were_in_forc
         let (status, said) = running.wait();
         assert_eq!(code(status), 4, "faults {faults}: {said:#?}");
         let results = json(&latest(out.path()).join("results.json"));
-        assert!(results["reasons"].to_string().contains("went away"), "faults {faults}: {results}");
+        assert!(results["reasons"].to_string().contains("became unreachable"), "faults {faults}: {results}");
         assert_eq!(results["valid"], true, "faults {faults}: {results}");
     }
 }

@@ -118,7 +118,7 @@ fn a_server_that_cannot_keep_up_is_told_as_that_with_what_its_answers_were() {
         assert_eq!(code, 4, "{habit:?} {more:?}: {results:#}");
         let told = results["reasons"].to_string();
         assert!(told.contains(says) && told.contains(counts), "{habit:?} {more:?}: {told}");
-        assert!(!told.contains("went away"), "{habit:?} {more:?}: {told}");
+        assert!(!told.contains("became unreachable"), "{habit:?} {more:?}: {told}");
         assert_eq!(results["valid"], true, "{habit:?} {more:?}: {results:#}");
     }
 }

@@ -22,6 +22,7 @@ mod observations;
 mod quorum_store;
 mod recheck;
 mod recorder;
+mod repro;
 mod schemas;
 mod shortages;
 mod store;

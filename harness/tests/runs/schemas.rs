@@ -107,6 +107,10 @@ fn schemas_are_those_of_the_types_that_are_written() {
         ("test", derived::<TestFile>("test.json", "docs/contract.md#the-folder-of-a-run")),
         ("plan", derived::<Plan>("plan.json", "docs/contract.md#plans")),
         ("results", derived::<Results>("results.json", "docs/contract.md#verdicts")),
+        (
+            "exchanges",
+            derived::<growler_results::exchanges::ExchangesFile>("exchanges.json", "docs/repro.md#exchanges"),
+        ),
         ("suite", derived::<SuiteFile>("suite.json", "docs/contract.md#suites")),
         ("audit", derived::<Audit>("audit.json", "docs/contract.md#audits")),
     ];

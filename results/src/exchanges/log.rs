@@ -6,10 +6,12 @@
 //! The file is unlinked as soon as it is open, so no way of ending the process leaves it behind. A write error closes
 //! it, which returns its space to the history. The log never changes a verdict.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
 use std::ops::RangeInclusive;
 use std::path::Path;
+use std::rc::Rc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
@@ -25,6 +27,7 @@ use crate::run::make_beside;
 const DISK_BYTES_MAX: u64 = 256 << 20;
 const BATCH_BYTES: usize = 128 << 10;
 const QUEUED_BYTES_MAX: usize = 64 << 20;
+const CACHED_BYTES_MAX: usize = 16 << 20;
 const ZSTD_LEVEL: i32 = -1;
 
 /// Calls that define a table. They are held in memory, because every script needs them.
@@ -126,7 +129,12 @@ impl ExchangeLog {
             drop(queue);
             thread.join().unwrap_or_else(|_| Err(io::Error::other("its thread panicked")))
         });
-        ClosedLog { ring, dropped: state.dropped.take(), set_up: std::mem::take(&mut state.set_up) }
+        ClosedLog {
+            ring,
+            dropped: state.dropped.take(),
+            set_up: std::mem::take(&mut state.set_up),
+            cache: Cache::default(),
+        }
     }
 }
 
@@ -182,13 +190,15 @@ pub(super) struct ClosedLog {
     ring: io::Result<Ring>,
     dropped: Option<RangeInclusive<u64>>,
     pub(super) set_up: Vec<RawExchange>,
+    cache: Cache,
 }
 
 impl ClosedLog {
     /// The entry of an operation, or why there is none.
-    pub(super) fn find(&self, op: u64) -> Result<Entry, String> {
+    pub(super) fn find(&mut self, op: u64) -> Result<Rc<Entry>, String> {
         let ring = self.ring.as_ref().map_err(|e| format!("the exchange log could not be written: {e}"))?;
-        let entry = search(ring, op).map_err(|e| format!("the exchange log could not be read: {e}"))?;
+        let entry =
+            self.cache.search(ring, op).map_err(|e| format!("the exchange log could not be read: {e}"))?;
         let within = |span: &Option<RangeInclusive<u64>>| span.as_ref().is_some_and(|s| s.contains(&op));
         entry.ok_or_else(|| {
             if within(&ring.evicted) {
@@ -206,17 +216,31 @@ impl ClosedLog {
     }
 }
 
-fn search(ring: &Ring, op: u64) -> io::Result<Option<Entry>> {
-    for batch in ring.batches_with(op) {
-        let batch = zstd::decode_all(&batch?[..])?;
-        let mut rest = &batch[..];
-        while !rest.is_empty() {
-            let entry: Entry;
-            (entry, rest) = postcard::take_from_bytes(rest).map_err(io::Error::other)?;
-            if entry.ops.contains(&op) {
-                return Ok(Some(entry));
+/// The entries of the batches read last. The operations of a finding are usually close together.
+#[derive(Default)]
+struct Cache {
+    entries: BTreeMap<u64, Rc<Entry>>,
+    bytes: usize,
+}
+
+impl Cache {
+    fn search(&mut self, ring: &Ring, op: u64) -> io::Result<Option<Rc<Entry>>> {
+        let mut batches = ring.batches_with(op);
+        while !self.entries.contains_key(&op)
+            && let Some(batch) = batches.next()
+        {
+            if self.bytes > CACHED_BYTES_MAX {
+                *self = Self::default();
+            }
+            let batch = zstd::decode_all(&batch?[..])?;
+            self.bytes += batch.len();
+            let mut rest = &batch[..];
+            while !rest.is_empty() {
+                let entry: Rc<Entry>;
+                (entry, rest) = postcard::take_from_bytes(rest).map_err(io::Error::other)?;
+                self.entries.extend(entry.ops.iter().map(|op| (*op, Rc::clone(&entry))));
             }
         }
+        Ok(self.entries.get(&op).cloned())
     }
-    Ok(None)
 }

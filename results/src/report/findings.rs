@@ -10,10 +10,12 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::axis::Axis;
+use super::exchanges;
 use super::meaning;
 use super::picture::{Picture, draw};
 use super::replicas::{Replicas, replicas};
 use crate::contents::Contents;
+use crate::numbering;
 use crate::story::{STEPS_MAX, Step, Story, fault_sentence, tell};
 use crate::words::join_and;
 use growler_checker::history::Operation;
@@ -62,6 +64,7 @@ struct Finding {
     /// What was broken at that moment; empty where nothing was.
     faults: Vec<String>,
     plan_known: bool,
+    exchanges: Option<exchanges::Section>,
     /// Its place on the time axis, µs.
     from_us: u64,
     to_us: u64,
@@ -82,11 +85,7 @@ struct StepRow {
 /// The anomalies that are told, in the order of their numbers, with their checks' names. Of those of a name that name no
 /// operations only the first: it speaks for the others.
 pub(super) fn told<'c>(contents: &'c Contents<'_>) -> impl Iterator<Item = (&'c str, &'c Anomaly)> {
-    let mut spoken_for = BTreeSet::new();
-    let speaks = move |(_, anomaly): &(&str, &Anomaly)| {
-        !anomaly.ops.is_empty() || spoken_for.insert(anomaly.kind.clone())
-    };
-    anomalies(contents).filter(speaks).take(TOLD_MAX)
+    contents.results.iter().flat_map(numbering::findings).take(TOLD_MAX)
 }
 
 /// All anomalies, the most telling first.
@@ -95,12 +94,18 @@ pub(super) fn anomalies<'c>(contents: &'c Contents<'_>) -> impl Iterator<Item = 
 }
 
 /// Tells the findings.
-pub(super) fn findings(contents: &Contents<'_>, operations: &[Operation<'_>], run_ns: u64) -> Findings {
+pub(super) fn findings(
+    contents: &Contents<'_>,
+    folder: &str,
+    operations: &[Operation<'_>],
+    run_ns: u64,
+) -> Findings {
     let mut seen = BTreeSet::new();
     let found = told(contents).enumerate();
     let told: Vec<Finding> = found
         .map(|(at, (check, anomaly))| Finding {
             number: at + 1,
+            exchanges: exchanges::section(contents, folder, at + 1, anomaly),
             ..finding(contents, check, anomaly, operations, run_ns, &mut seen)
         })
         .collect();
@@ -129,6 +134,7 @@ fn finding(
     let is_drawable = |story: &&Story<'_>| replicas.is_none() && story.steps.len() <= STEPS_MAX;
     Finding {
         number: 0,
+        exchanges: None,
         kind: anomaly.kind.clone(),
         key: anomaly.key.as_ref().map(ToString::to_string).unwrap_or_default(),
         explanation: anomaly.explanation.clone(),
@@ -164,7 +170,7 @@ fn step_row(story: &Story<'_>, step: &Step<'_>, seen: &mut BTreeSet<u64>) -> Ste
 /// One step of a circle, as a sentence.
 fn precedence(two: &Precedence) -> String {
     let Precedence { before, after, ended, began } = two;
-    format!("{before} was in force before {after}: operation {ended} had ended before {began} began")
+    format!("{before} preceded {after}: operation {ended} completed before {began} started")
 }
 
 /// An observation that the rest of the object was judged without.
@@ -174,11 +180,11 @@ fn set_aside(dropped: &Dropped) -> String {
     match (dropped.op, dropped.facet) {
         (Some(op), Facet::Reads) => format!("what {op} read{about}"),
         (Some(op), Facet::Conditions) => format!("the outcome of the condition of {op}"),
-        (Some(op), Facet::Images) => format!("the old value that {op} reports"),
-        (Some(op), Facet::Acknowledgements) => format!("the answer to {op}"),
+        (Some(op), Facet::Images) => format!("the old value that {op} returned"),
+        (Some(op), Facet::Acknowledgements) => format!("the response to {op}"),
         (None, Facet::Reads) => "all its other reads".to_owned(),
         (None, Facet::Conditions) => "the outcomes of all its other conditions".to_owned(),
-        (None, Facet::Images) => "all other old values that are reported".to_owned(),
-        (None, Facet::Acknowledgements) => "the answers to all its other writes".to_owned(),
+        (None, Facet::Images) => "all other returned old values".to_owned(),
+        (None, Facet::Acknowledgements) => "the responses to all its other writes".to_owned(),
     }
 }

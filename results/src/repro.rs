@@ -1,0 +1,107 @@
+//! A bug report and a standalone boto3 script for one finding (`docs/repro.md`).
+//!
+//! [`case`] turns the finding's exchanges into a table, its items and a sequence of requests. [`script`] prints them as
+//! Python, followed by the modules of `repro/python/` that replay and check them. The script computes what to expect
+//! from the requests alone, so a badly chosen case can miss an anomaly but cannot invent one.
+
+mod bug_report;
+mod case;
+mod initial_items;
+mod request;
+mod rule;
+mod script;
+#[cfg(test)]
+mod tests;
+
+use std::path::{Path, PathBuf};
+
+use self::bug_report::BugReport;
+use self::case::Case;
+use crate::contents::{ReportError, results_of};
+use crate::exchanges::{ExchangesFile, of_finding};
+use crate::numbering;
+use crate::run::{RunError, RunFolder, io_error, replace_file};
+use crate::test_file::TestFile;
+
+/// Why there is no bug report.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ReproError {
+    /// A file of the run cannot be read.
+    #[error(transparent)]
+    Run(#[from] RunError),
+    /// The run has no verdict.
+    #[error(transparent)]
+    Results(#[from] ReportError),
+    /// There is nothing to reproduce.
+    #[error("the run has no findings")]
+    NoFindings,
+    /// The number is out of range.
+    #[error("there is no finding {0}: the run's findings are numbered 1 to {1}")]
+    NoSuchFinding(usize, usize),
+}
+
+/// The bug report and script of one finding.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Repro {
+    /// The finding's number.
+    pub number: usize,
+    /// How many findings the run has.
+    pub findings: usize,
+    /// The anomaly's name and key.
+    pub title: String,
+    /// The bug report, in Markdown.
+    pub bug_report: String,
+    /// The script, or why none can be derived.
+    pub script: Result<String, String>,
+    /// Whether a fault, which no script injects, had begun by the time of the finding.
+    pub may_need_fault: bool,
+}
+
+impl Repro {
+    /// Builds both for the finding with this number, from 1.
+    ///
+    /// # Errors
+    /// When the run's files cannot be read, or it has no such finding.
+    pub fn of(run: &RunFolder, number: usize) -> Result<Self, ReproError> {
+        let results = results_of(run)?;
+        let findings: Vec<_> = numbering::findings(&results).collect();
+        let &(check, anomaly) = findings.get(number.wrapping_sub(1)).ok_or(match findings.len() {
+            0 => ReproError::NoFindings,
+            count => ReproError::NoSuchFinding(number, count),
+        })?;
+        let test: TestFile = run.read_json(&run.test_json())?.unwrap_or_default();
+        let file: Option<ExchangesFile> = run.read_json(&run.exchanges_json())?;
+        let exchanges = of_finding(file.as_ref(), &results, number, anomaly);
+        let set_up = file.as_ref().map_or(&[][..], |file| &file.set_up);
+        let case = exchanges.and_then(|finding| Case::derive(anomaly, finding, set_up, &test));
+        let case = case.as_ref().map_err(|reason| *reason);
+        let report = BugReport { number, check, anomaly, test: &test, exchanges, case };
+        let (bug_report, may_need_fault) =
+            crate::contents::open(run, |contents| Ok(report.render(contents)))?;
+        let script = case.map(|case| script::render(case, anomaly, number)).map_err(str::to_owned);
+        Ok(Self {
+            number,
+            findings: findings.len(),
+            title: report.title(),
+            bug_report,
+            script,
+            may_need_fault,
+        })
+    }
+
+    /// Writes `finding-N.md` and, if there is a script, `finding-N.py`. Returns the path of the first.
+    ///
+    /// # Errors
+    /// When the directory or a file cannot be written.
+    pub fn write(&self, directory: &Path) -> Result<PathBuf, RunError> {
+        std::fs::create_dir_all(directory).map_err(io_error("create", directory))?;
+        let path = directory.join(format!("finding-{}.md", self.number));
+        if let Ok(script) = &self.script {
+            replace_file(&path.with_extension("py"), script.as_bytes())?;
+        }
+        replace_file(&path, self.bug_report.as_bytes())?;
+        Ok(path)
+    }
+}

@@ -1,0 +1,195 @@
+//! The Markdown bug report for one finding.
+
+use std::collections::BTreeSet;
+
+use growler_checker::verdict::Anomaly;
+use growler_checker::{anomaly, promise};
+
+use super::case::{Case, Oracle};
+use super::rule;
+use crate::contents::Contents;
+use crate::exchanges::body::layout;
+use crate::exchanges::{Exchange, FindingExchanges};
+use crate::story::{clip, fault_sentence, tell};
+use crate::summary::escaped;
+use crate::test_file::TestFile;
+use crate::visible::visible;
+
+/// Exchanges beyond this are left out, so that the report fits in a GitHub issue (65,536 characters).
+const EXCHANGE_BYTES_MAX: usize = 30_000;
+const BODY_CHARS_MAX: usize = 16 << 10;
+const SENTENCE_CHARS_MAX: usize = 400;
+
+pub(super) struct BugReport<'a> {
+    pub(super) number: usize,
+    pub(super) check: &'a str,
+    pub(super) anomaly: &'a Anomaly,
+    pub(super) test: &'a TestFile,
+    pub(super) exchanges: Result<&'a FindingExchanges, &'static str>,
+    pub(super) case: Result<&'a Case, &'static str>,
+}
+
+impl BugReport<'_> {
+    pub(super) fn title(&self) -> String {
+        let key = self.anomaly.key.as_ref().map(|key| format!(" on {key}")).unwrap_or_default();
+        format!("{}{key}", self.anomaly.kind)
+    }
+
+    /// The text, and whether a fault had begun by the end of the finding's operations.
+    pub(super) fn render(&self, contents: &Contents<'_>) -> (String, bool) {
+        let (test, end_ns) = (self.test, contents.end_ns());
+        let story = tell(self.anomaly, contents.operations, None, end_ns);
+        let (from, to) = story.as_ref().map_or((0, end_ns), |story| story.span);
+        let faults = contents.plan.iter().flat_map(|plan| &plan.faults);
+        let faults: Vec<_> = faults.filter(|fault| fault.overlaps(0, to, end_ns)).collect();
+        let active = faults.iter().filter(|fault| fault.overlaps(from, to, end_ns));
+        let mut fault_lines: Vec<_> = active.map(|fault| fault_sentence(fault, end_ns)).collect();
+        if fault_lines.is_empty() {
+            fault_lines.push(match (&contents.plan, faults.last()) {
+                (None, _) => "Unknown: the run has no plan.json.".to_owned(),
+                (_, None) => "None, and none had been injected before.".to_owned(),
+                (_, Some(last)) => {
+                    format!("None. The last one before was: {}.", fault_sentence(last, end_ns))
+                }
+            });
+        }
+        let steps = story.iter().flat_map(|story| &story.steps).map(|step| {
+            format!(
+                "{}, operation {}: {}",
+                step.time(),
+                step.op.index,
+                clip(&step.sentence(), SENTENCE_CHARS_MAX)
+            )
+        });
+        let version = test.versions.get("growler").map_or("", String::as_str);
+        let origin = format!(
+            "Found by growler {version} with the {} workload, on {}. Times count from {}.",
+            test.workload, test.system.description, test.timings.started
+        );
+        let sections = [
+            format!("# {}\n\n{}", escaped(&self.title()), escaped(&origin)),
+            format!("## Expected\n\n{}", self.expected()),
+            format!("## Observed\n\n{}\n\n{}", escaped(&self.observed()), list(steps)),
+            format!("## Rule\n\n{}", self.rule()),
+            format!("## Active faults\n\n{}", list(fault_lines.into_iter())),
+            format!("## To reproduce\n\n{}", self.instructions(!faults.is_empty())),
+            format!("## Requests and responses\n\n{}", self.exchanges()),
+        ];
+        (sections.map(|section| format!("{}\n", section.trim_end())).join("\n"), !faults.is_empty())
+    }
+
+    fn observed(&self) -> String {
+        let mut sentence = format!("{}.", self.anomaly.explanation.trim().trim_end_matches('.'));
+        if let Some(first) = sentence.get_mut(..1) {
+            first.make_ascii_uppercase();
+        }
+        sentence
+    }
+
+    fn expected(&self) -> String {
+        match (rule::expected(&self.anomaly.kind), promise::find(&self.test.promise)) {
+            (Some(text), _) => text.to_owned(),
+            (None, Some(model)) => format!("The consistency model `{}` holds: {}.", model.name, model.about),
+            (None, None) => "The anomaly defined below does not occur.".to_owned(),
+        }
+    }
+
+    fn rule(&self) -> String {
+        let definition = anomaly::find(&self.anomaly.kind).map(|kind| format!(": {}", kind.about));
+        let rule = format!(
+            "The {} check forbids {}{}.",
+            self.check,
+            self.anomaly.kind,
+            definition.unwrap_or_default()
+        );
+        let exchanges = self.exchanges.iter().flat_map(|finding| &finding.exchanges);
+        let apis: BTreeSet<_> =
+            exchanges.filter(|exchange| exchange.is_primary()).map(|exchange| &exchange.api).collect();
+        let apis = apis.into_iter().filter(|api| api.chars().all(|c| c.is_ascii_alphabetic()));
+        let links: Vec<_> = apis.map(|api| format!("[{api}]({})", rule::reference(api))).collect();
+        match links.is_empty() {
+            true => escaped(&rule),
+            false => format!("{}\n\nAPI reference: {}.", escaped(&rule), links.join(", ")),
+        }
+    }
+
+    fn instructions(&self, after_fault: bool) -> String {
+        let script = match self.case {
+            Ok(case) => format!(
+                "```sh\npip install boto3\npython3 finding-{}.py http://127.0.0.1:8000  # your server\n```\n\n\
+                 The script creates a table, repeats the requests below{} for up to a minute with retries off, and \
+                 deletes the table. It checks that {}. It exits with 1 if it observes a violation, 0 if it does not, \
+                 and 2 on an error.",
+                self.number,
+                if case.steps.iter().any(|step| step.len() > 1) {
+                    ", concurrently where they overlapped,"
+                } else {
+                    ""
+                },
+                match case.oracle {
+                    Oracle::Items => "some order of the requests explains all responses and the final items",
+                    Oracle::Pages => "the pages hold each matching item once, in order and up to date",
+                    Oracle::GlobalIndex => "the index converges to the table",
+                    Oracle::Stream => "the stream has each change once, in order and with the right images",
+                    Oracle::Ttl => "no item changes or disappears before its time",
+                }
+            ),
+            Err(reason) => format!("No script can be derived: {reason}."),
+        };
+        let rerun = match after_fault {
+            true => {
+                "**This finding may need a fault, and scripts inject none.** To repeat the test with its faults:"
+            }
+            false => "To repeat the whole test:",
+        };
+        format!("{script}\n\n{rerun}\n\n{}", code("sh", &visible(&self.test.command_line())))
+    }
+
+    fn exchanges(&self) -> String {
+        let finding = match self.exchanges {
+            Ok(finding) => finding,
+            Err(reason) => return format!("None: {reason}."),
+        };
+        let mut ranked: Vec<_> = finding.exchanges.iter().enumerate().collect();
+        ranked.sort_by_key(|(_, exchange)| (!exchange.is_primary(), exchange.role));
+        let (mut shown, mut bytes) = (Vec::new(), 0);
+        for (at, exchange) in ranked {
+            if bytes <= EXCHANGE_BYTES_MAX {
+                let text = exchange_text(exchange);
+                bytes += text.len();
+                shown.push((at, exchange.is_primary(), text));
+            }
+        }
+        shown.sort();
+        let join = |primary| {
+            shown.iter().filter(|(_, is, _)| *is == primary).map(|(.., text)| &**text).collect::<String>()
+        };
+        let (mut text, others) = (join(true), join(false));
+        if !others.is_empty() {
+            text += &format!(
+                "<details><summary>Other pages and nearby writes</summary>\n\n{others}</details>\n\n"
+            );
+        }
+        let omitted = finding.exchanges.len() - shown.len();
+        let omitted = (omitted > 0).then(|| format!("The run's exchanges.json has {omitted} more."));
+        let padding = text.contains('×').then(|| "⟨N×c⟩ stands for N times the character c.".to_owned());
+        text + &list(finding.missing.iter().cloned().chain(omitted).chain(padding))
+    }
+}
+
+fn exchange_text(exchange: &Exchange) -> String {
+    let bodies = [&exchange.request].into_iter().chain(&exchange.response);
+    let bodies: String = bodies.map(|body| code("json", &layout(&clip(body, BODY_CHARS_MAX)))).collect();
+    format!("**{}**, {}\n\n{bodies}", escaped(&exchange.api), escaped(&exchange.caption()))
+}
+
+fn list(lines: impl Iterator<Item = String>) -> String {
+    lines.map(|line| format!("- {}\n", escaped(&line))).collect()
+}
+
+/// A code block whose fence is longer than any run of backticks in it.
+fn code(language: &str, text: &str) -> String {
+    let longest = text.split(|c| c != '`').map(str::len).max().unwrap_or(0);
+    let fence = "`".repeat(longest.max(2) + 1);
+    format!("{fence}{language}\n{text}\n{fence}\n\n")
+}

@@ -1,0 +1,246 @@
+//! What a script replays: a table, its items, and the finding's requests in steps.
+
+use std::collections::BTreeSet;
+
+use growler_checker::anomaly::{self, admits, dynamodb};
+use growler_checker::verdict::Anomaly;
+use serde_json::{Value, json};
+
+use super::initial_items;
+use super::request::Request;
+use crate::exchanges::items::ItemKey;
+use crate::exchanges::{Exchange, FindingExchanges, Role};
+use crate::test_file::TestFile;
+
+/// A script searches the orders of its requests, and has a thread for each.
+const REQUESTS_MAX: usize = 16;
+
+/// Anomalies that DynamoDB's documentation permits, or that its API cannot show.
+const BEYOND_DYNAMODB: [&str; 8] = [
+    anomaly::SESSION_VIOLATED,
+    anomaly::CAUSALITY_VIOLATED,
+    anomaly::TOO_STALE,
+    anomaly::STALE_ELEMENT,
+    anomaly::UNAVAILABLE,
+    anomaly::DIVERGED,
+    anomaly::WRONG_VERSION,
+    dynamodb::VANISHED_INDEX_ENTRY,
+];
+
+/// How a script decides whether it has seen the anomaly.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Oracle {
+    Items,
+    Pages,
+    GlobalIndex,
+    Stream,
+    Ttl,
+}
+
+#[derive(Debug)]
+pub(super) struct Case {
+    pub(super) oracle: Oracle,
+    /// The parameters of `CreateTable`.
+    pub(super) table: Value,
+    pub(super) items: Vec<Value>,
+    /// Requests that change the table once it holds the items.
+    pub(super) set_up: Vec<Value>,
+    /// The requests of one step overlapped in time.
+    pub(super) steps: Vec<Vec<Value>>,
+    /// Whether some rounds delete the item at `LastEvaluatedKey` between two pages.
+    pub(super) delete_cursor: bool,
+}
+
+impl Case {
+    /// The error says why no script can be derived.
+    pub(super) fn derive(
+        anomaly: &Anomaly,
+        finding: &FindingExchanges,
+        set_up: &[Exchange],
+        test: &TestFile,
+    ) -> Result<Self, &'static str> {
+        if test.options.get("store").is_some_and(|store| store == "quorum") {
+            return Err(
+                "the quorum store's guarantees depend on versions and replicas that boto3 cannot see",
+            );
+        }
+        if BEYOND_DYNAMODB.iter().any(|name| admits(name, &anomaly.kind)) {
+            return Err(
+                "DynamoDB's documentation does not rule this out, so a script could accuse a correct server",
+            );
+        }
+        if anomaly.kind == dynamodb::WRONG_STREAM_METADATA {
+            return Err(
+                "scripts check a stream's records but not its metadata; the response itself shows the defect",
+            );
+        }
+        if !finding.exchanges.iter().any(|exchange| exchange.role == Role::Proof) {
+            return Err("the exchanges of the finding's operations were not kept");
+        }
+        let key = anomaly.key.as_ref().map(ToString::to_string);
+        let mut requests: Vec<_> = finding.exchanges.iter().filter_map(Request::parse).collect();
+        requests.retain(Request::is_about_items);
+        requests.sort_by_key(|request| request.exchange.sent_ns);
+        let name = requests.iter().find_map(Request::table).ok_or(NO_REQUESTS)?.to_owned();
+        // A script must touch no table but the one that it creates.
+        requests.retain(|request| request.table() == Some(&name));
+        let mut set_up: Vec<_> = set_up.iter().filter_map(Request::parse).collect();
+        set_up.retain(|request| request.table() == Some(&name));
+        let table = definition(&set_up).ok_or("the table's definition was not recorded")?;
+        set_up.retain(|change| is_needed(change, &requests));
+
+        let oracle = oracle(finding, &table, &set_up, &requests);
+        if matches!(oracle, Oracle::Stream | Oracle::Ttl) {
+            keep_one_item(&mut requests, key.as_deref())?;
+        }
+        let items = match oracle {
+            Oracle::Ttl => Vec::new(),
+            _ => initial_items::estimate(&requests, key.as_deref()),
+        };
+        let mut steps = steps(replayed(requests, &table), test, oracle);
+        complete_token_pair(&mut steps, &anomaly.kind, &table);
+        let set_up =
+            set_up.iter().map(|change| json!({"api": change.api(), "params": change.params})).collect();
+        let delete_cursor = matches!(
+            &*anomaly.kind,
+            dynamodb::SKIPPED_ITEM | dynamodb::REPEATED_ITEM | dynamodb::PAGE_OUT_OF_ORDER
+        );
+        Ok(Self { oracle, table, items, set_up, steps, delete_cursor })
+    }
+}
+
+const NO_REQUESTS: &str = "the finding has no request that a script can repeat";
+
+/// The parameters of `CreateTable`. A run with `--table` has only a description, of which the key is enough.
+fn definition(set_up: &[Request<'_>]) -> Option<Value> {
+    let find = |api| set_up.iter().find(|request| request.api() == api);
+    if let Some(create) = find("CreateTable") {
+        return Some(create.params.clone());
+    }
+    let describe = find("DescribeTable")?;
+    let key = describe.response["Table"]["KeySchema"].as_array()?;
+    let attribute = |part: &Value| json!({"AttributeName": part["AttributeName"], "AttributeType": "S"});
+    Some(json!({
+        "TableName": describe.table(),
+        "KeySchema": key,
+        "AttributeDefinitions": key.iter().map(attribute).collect::<Value>(),
+        "BillingMode": "PAY_PER_REQUEST",
+    }))
+}
+
+fn is_needed(change: &Request<'_>, requests: &[Request<'_>]) -> bool {
+    let added = &change.params["GlobalSecondaryIndexUpdates"][0]["Create"]["IndexName"];
+    let is_read = requests.iter().any(|request| request.params.get("IndexName") == Some(added));
+    change.api() == "UpdateTimeToLive" || (change.api() == "UpdateTable" && is_read)
+}
+
+fn reads_global_index(request: &Request<'_>, table: &Value) -> bool {
+    let mut local = table["LocalSecondaryIndexes"].as_array().into_iter().flatten();
+    request.params.get("IndexName").is_some_and(|name| local.all(|index| index["IndexName"] != *name))
+}
+
+fn oracle(
+    finding: &FindingExchanges,
+    table: &Value,
+    set_up: &[Request<'_>],
+    requests: &[Request<'_>],
+) -> Oracle {
+    if set_up.iter().any(|change| change.api() == "UpdateTimeToLive") {
+        Oracle::Ttl
+    } else if finding.check == "stream"
+        || finding.exchanges.iter().any(|exchange| exchange.api == "GetRecords")
+    {
+        Oracle::Stream
+    } else if requests.iter().any(|request| reads_global_index(request, table)) {
+        Oracle::GlobalIndex
+    } else if requests.iter().any(Request::is_paged) {
+        Oracle::Pages
+    } else {
+        Oracle::Items
+    }
+}
+
+/// Keeps the single-item requests about the finding's item, or else about the first one written.
+fn keep_one_item(requests: &mut Vec<Request<'_>>, key: Option<&str>) -> Result<(), &'static str> {
+    let item = |request: &Request<'_>| ItemKey::of(request.params.get("Key").or(request.params.get("Item"))?);
+    let written = requests.iter().filter(|request| request.is_write()).filter_map(item);
+    let chosen = written.min_by_key(|item| !key.is_some_and(|key| item.is(key))).ok_or(NO_REQUESTS)?;
+    requests.retain(|request| item(request).as_ref() == Some(&chosen));
+    Ok(())
+}
+
+/// The requests as the script sends them. It follows cursors and segments itself, so the pages of a read become one
+/// request. Reads become strongly consistent where they can, because an eventual read may return anything older.
+fn replayed<'a>(mut requests: Vec<Request<'a>>, table: &Value) -> Vec<(Request<'a>, [u64; 2])> {
+    let mut merged: Vec<(Request<'a>, [u64; 2])> = Vec::new();
+    requests.sort_by_key(|request| (request.exchange.role, request.exchange.secondary));
+    for mut request in requests {
+        if matches!(request.api(), "GetItem" | "Query" | "Scan") && !reads_global_index(&request, table) {
+            request.params["ConsistentRead"] = true.into();
+        }
+        let batch = request.params.get_mut("RequestItems").and_then(Value::as_object_mut);
+        for keys in batch.into_iter().flat_map(|tables| tables.values_mut()).filter(|keys| keys.is_object()) {
+            keys["ConsistentRead"] = true.into();
+        }
+        if let Some(params) = request.params.as_object_mut() {
+            params.remove("ExclusiveStartKey");
+            params.entry("Segment").and_modify(|segment| *segment = 0.into());
+        }
+        let Exchange { op, sent_ns, received_ns, .. } = *request.exchange;
+        let same_read = |other: &Request<'_>| {
+            other.is_paged() && other.exchange.op == op && other.params == request.params
+        };
+        match merged.iter_mut().find(|(other, _)| same_read(other)) {
+            Some((_, span)) => *span = [span[0].min(sent_ns), span[1].max(received_ns)],
+            None => merged.push((request, [sent_ns, received_ns])),
+        }
+    }
+    merged.truncate(REQUESTS_MAX);
+    merged.sort_by_key(|(_, span)| *span);
+    merged
+}
+
+/// Groups requests that overlapped in time.
+fn steps(requests: Vec<(Request<'_>, [u64; 2])>, test: &TestFile, oracle: Oracle) -> Vec<Vec<Value>> {
+    let started_ms = test.timings.started.parse().map_or(0, jiff::Timestamp::as_millisecond);
+    let (mut steps, mut busy_until) = (Vec::<Vec<Value>>::new(), 0);
+    for (request, [sent_ns, received_ns]) in requests {
+        let node = test.nodes.iter().position(|node| *node == request.exchange.node).unwrap_or(0);
+        let mut entry = json!({"api": request.api(), "node": node, "params": request.params});
+        if oracle == Oracle::Ttl {
+            entry["time"] = ((started_ms as f64 + (sent_ns / 1_000_000) as f64) / 1e3).into();
+        } else if request.is_nearby() {
+            entry["optional"] = true.into();
+        }
+        match steps.last_mut() {
+            Some(step) if sent_ns < busy_until => step.push(entry),
+            _ => steps.push(vec![entry]),
+        }
+        busy_until = busy_until.max(received_ns);
+    }
+    steps
+}
+
+/// A finding about a token may hold only one of its two uses: the first was long before, or the second was a copy that
+/// a fault delivered. This adds the other.
+fn complete_token_pair(steps: &mut Vec<Vec<Value>>, kind: &str, table: &Value) {
+    let own = steps.iter().flatten().filter(|entry| entry.get("optional").is_none());
+    let uses: Vec<Value> = own.filter(|entry| entry["api"] == "TransactWriteItems").cloned().collect();
+    let tokens: BTreeSet<_> =
+        uses.iter().map(|entry| entry["params"]["ClientRequestToken"].as_str()).collect();
+    if tokens.len() < uses.len() {
+        return;
+    }
+    for mut entry in uses {
+        if kind == dynamodb::TOKEN_APPLIED_TWICE {
+            steps.push(vec![entry]);
+        } else if kind == dynamodb::TOKEN_MISMATCH_ACCEPTED {
+            let names = table["KeySchema"].as_array().into_iter().flatten();
+            let names = names.filter_map(|part| part["AttributeName"].as_str());
+            let item: Value = names.map(|name| (name, json!({"S": "first-use"}))).collect();
+            entry["params"]["TransactItems"] =
+                json!([{"Put": {"TableName": table["TableName"], "Item": item}}]);
+            steps.insert(0, vec![entry]);
+        }
+    }
+}

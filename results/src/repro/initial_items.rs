@@ -1,0 +1,91 @@
+//! Estimates what the table held before a finding's first request. A wrong estimate only makes a script less likely to
+//! see the anomaly.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::request::Request;
+use crate::exchanges::items::{ItemKey, items_in};
+
+/// Enough for several pages.
+const ITEMS_MAX: usize = 48;
+
+/// The items to write first. `requests` are in the order in which they were sent.
+pub(super) fn estimate(requests: &[Request<'_>], finding_key: Option<&str>) -> Vec<Value> {
+    let mut by_relevance: Vec<_> = requests.iter().collect();
+    by_relevance.sort_by_key(|request| (request.is_nearby(), request.exchange.secondary));
+    let images: Vec<_> = by_relevance.iter().flat_map(|request| images(request)).collect();
+    let written = requests.iter().flat_map(Request::actions).map(|(key, _)| key);
+    let mut keys: Vec<_> = written.chain(images.iter().map(|(key, _)| key.clone())).collect();
+    keys.sort_by_key(|key| !finding_key.is_some_and(|name| key.is(name)));
+    let mut seen = BTreeSet::new();
+    keys.retain(|key| seen.insert(key.clone()));
+    let item = |key: &ItemKey| {
+        let image = images.iter().find(|(other, _)| other == key).map(|(_, image)| *image);
+        before_writes(key, image, requests)
+    };
+    let mut items: Vec<_> = keys.iter().filter_map(item).take(ITEMS_MAX).collect();
+    items.sort_by_key(ItemKey::of);
+    items
+}
+
+/// The items that a response shows, and those that a nearby write put.
+fn images<'r>(request: &'r Request<'_>) -> Vec<(ItemKey, &'r Value)> {
+    let shown = ["Item", "Items", "Responses", "Attributes"].map(|field| &request.response[field]);
+    let put = request.actions().filter(|_| request.is_nearby()).map(|(_, action)| &action["Item"]);
+    put.chain(shown).flat_map(items_in).collect()
+}
+
+/// One item before the finding's own writes, given the first image of it that anyone saw.
+fn before_writes(key: &ItemKey, image: Option<&Value>, requests: &[Request<'_>]) -> Option<Value> {
+    let own = requests.iter().filter(|request| !request.is_nearby());
+    let actions =
+        own.flat_map(|request| request.actions().map(move |(item, action)| (item, request, action)));
+    let writes: Vec<_> =
+        actions.filter(|(item, ..)| item == key).map(|(_, request, action)| (request, action)).collect();
+    let Some(&(request, first)) = writes.first() else { return image.cloned() };
+    // An item that already holds the written value would hide whether the write was applied.
+    let is_older = |item: &Value| {
+        let values = &first["ExpressionAttributeValues"];
+        let updated =
+            [&values[":v"], &values[":new"]].into_iter().filter(|_| first["UpdateExpression"].is_string());
+        let mut written = updated.chain([&first["Item"]["v"]]);
+        *item != first["Item"] && !written.any(|value| item.get("v") == Some(value))
+    };
+    if request.exchange.error.is_none() && first["ReturnValues"] == "ALL_OLD" {
+        let old = &request.response["Attributes"];
+        return (ItemKey::of(old).as_ref() == Some(key) && is_older(old)).then(|| old.clone());
+    }
+    let mut item = image.cloned();
+    let accepted = writes.iter().filter(|(request, _)| request.exchange.error.is_none());
+    let condition =
+        accepted.map(|(_, action)| *action).find(|action| action["ConditionExpression"].is_string());
+    if let Some(action) = condition {
+        let text = action["ConditionExpression"].as_str()?;
+        if text.starts_with("attribute_not_exists") {
+            return None;
+        }
+        if let Some((name, value)) = text.split_once(" = ")
+            && let Some(value) = action["ExpressionAttributeValues"].get(value)
+        {
+            let name = action["ExpressionAttributeNames"][name].as_str().unwrap_or(name);
+            item.get_or_insert_with(|| action.get("Key").unwrap_or(&action["Item"]).clone())[name] =
+                value.clone();
+        }
+    }
+    let mut item = item.filter(is_older)?;
+    writes.iter().for_each(|(_, action)| undo_append(&mut item, action));
+    Some(item)
+}
+
+/// Cuts the item's list before the element that this action appends.
+fn undo_append(item: &mut Value, action: &Value) {
+    let appended = &action["ExpressionAttributeValues"][":e"]["L"][0];
+    if action["UpdateExpression"].is_string()
+        && let Some(Value::Array(list)) = item.pointer_mut("/l/L")
+        && let Some(at) = list.iter().position(|element| element == appended)
+    {
+        list.truncate(at);
+    }
+}

@@ -1,0 +1,118 @@
+"""The check for a stream.
+
+A stream keeps each item's changes in order. So once the record of a final marker write has arrived, an earlier record
+of that item is lost and not merely late.
+"""
+
+from __future__ import annotations
+
+import functools
+import time
+
+from model import apply, key_attributes, key_of, plain, target, with_suffix
+from runtime import Anomaly, Call, Json, Session, show
+
+
+class Consumer:
+    """Reads all shards from the start, parents before their children."""
+
+    def __init__(self, session: Session) -> None:
+        url = session.options.streams_endpoint or session.options.endpoint[0]
+        self.client = session.connect("dynamodbstreams", url)
+        self.arn = session.require("DescribeTable").response["Table"]["LatestStreamArn"]
+        self.iterators: dict[str, str | None] = {}
+        self.positions: dict[str, int] = {}
+
+    def shards(self) -> dict[str, str]:
+        """Maps each shard to its parent."""
+        shards: dict[str, str] = {}
+        start: Json = {}
+        for _ in range(1000):
+            stream = self.client.describe_stream(StreamArn=self.arn, **start)["StreamDescription"]
+            shards.update((shard["ShardId"], shard.get("ParentShardId", "")) for shard in stream["Shards"])
+            if not stream.get("LastEvaluatedShardId"):
+                return shards
+            start = {"ExclusiveStartShardId": stream["LastEvaluatedShardId"]}
+        raise RuntimeError("the list of shards does not end")
+
+    def poll(self) -> list[Json]:
+        """Returns the next records of every shard that may be read."""
+        records, shards = [], self.shards()
+        for shard, parent in shards.items():
+            if parent in shards and self.iterators.get(parent, "unread"):
+                continue
+            if shard not in self.iterators:
+                start = {"StreamArn": self.arn, "ShardId": shard, "ShardIteratorType": "TRIM_HORIZON"}
+                self.iterators[shard] = self.client.get_shard_iterator(**start)["ShardIterator"]
+            if self.iterators[shard]:
+                response = self.client.get_records(ShardIterator=self.iterators[shard])
+                self.iterators[shard] = response.get("NextShardIterator")
+                for record in response["Records"]:
+                    previous, number = self.positions.get(shard, -1), int(record["dynamodb"]["SequenceNumber"])
+                    if number <= previous:
+                        raise Anomaly(f"in shard {show(shard)}, SequenceNumber {number} follows {previous}")
+                    self.positions[shard] = number
+                    records.append(record)
+        return records
+
+
+consumer_of = functools.cache(Consumer)
+
+
+def change(old: Json, new: Json) -> Json:
+    """The record that a change has to produce."""
+    return {"eventName": "MODIFY" if old and new else "INSERT" if new else "REMOVE", "OldImage": old, "NewImage": new}
+
+
+def mismatch(item: Json, writes: list[Call], records: list[Json], tried: set[str]) -> tuple[int, str] | None:
+    """None if some order of the writes produces the records. Otherwise the fewest records left over, and why."""
+    delivered = show(records[0]) if records else "nothing"
+    if not writes:
+        return (len(records), f"no write explains {delivered}") if records else None
+    failures = [(len(records), f"no write that could come next explains {delivered}")]
+    if (position := repr((item, [id(write) for write in writes], len(records)))) in tried:
+        return failures[0]
+    tried.add(position)
+    for write in writes:
+        new, rest = apply(write.api, write.params, item), [other for other in writes if other is not write]
+        if new is None or any(other.received < write.sent for other in rest):
+            continue
+        matches = records[:1] == [change(item, new)]
+        if not matches and new != item:  # A write that changes nothing needs no record.
+            failures.append((len(records), f"expected {show(change(item, new))}, but GetRecords returned {delivered}"))
+        elif failure := mismatch(new, rest, records[1:] if matches else records, tried):
+            failures.append(failure)
+        else:
+            return None
+    return min(failures)
+
+
+def records_until_marker(session: Session, key: Json) -> list[Json]:
+    """Writes a marker to the item, and returns the item's records once the marker's has arrived."""
+    records: list[Json] = []
+    start, next_marker, marker = time.monotonic(), 0.0, 0
+    while (waited := time.monotonic() - start) < 4 * session.options.settle:
+        if waited >= next_marker:  # The marker's own record may be the one that is lost.
+            marker, next_marker = marker + 1, 2 * waited + 1
+            session.require("PutItem", Item={**key, "marker": {"N": str(marker)}})
+        for record in consumer_of(session).poll():
+            if key_of(record["dynamodb"]["Keys"]) == key_of(key):
+                images = {name: plain(record["dynamodb"].get(name)) for name in ("OldImage", "NewImage")}
+                records.append({"eventName": record.get("eventName"), **images})
+        if any(record["NewImage"].get("marker") == marker for record in records):
+            return records
+        time.sleep(min(0.25, waited))
+    raise RuntimeError("the stream did not catch up; raise --settle")
+
+
+def check_stream(session: Session) -> None:
+    """One round, on a fresh item: the stream must hold each change once, in order, with the right images."""
+    steps, items = with_suffix([session.case["steps"], session.case["items"]], f"-{session.round}")
+    for item in items:
+        session.require("PutItem", Item=item)
+    session.play(steps, session.send_request)
+    first = steps[0][0]["params"]
+    records = records_until_marker(session, key_attributes(first.get("Key") or first["Item"]))
+    writes = [call for call in session.calls if call.api in ("PutItem", "UpdateItem", "DeleteItem") and not call.error]
+    if failure := mismatch({}, [write for write in writes if target(write.params) == target(first)], records, set()):
+        raise Anomaly(f"the stream does not match the writes to item {show(target(first))}: {failure[1]}")

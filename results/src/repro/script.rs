@@ -1,0 +1,153 @@
+//! Prints a case and the Python modules that it needs as one file. Recorded text appears only inside string literals.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+
+use growler_checker::verdict::Anomaly;
+use serde_json::{Value, json};
+
+use super::case::{Case, Oracle};
+use crate::exchanges::body::split_padding;
+use crate::story::clip;
+
+const RUNTIME: &str = include_str!("python/runtime.py");
+const MODEL: &str = include_str!("python/model.py");
+const ORDERING: &str = include_str!("python/ordering.py");
+const ITEMS: &str = include_str!("python/items.py");
+const PAGES: &str = include_str!("python/pages.py");
+const GLOBAL_INDEX: &str = include_str!("python/global_index.py");
+const STREAM: &str = include_str!("python/stream.py");
+const TTL: &str = include_str!("python/ttl.py");
+
+/// Imports of these are dropped, because their code is in the same file.
+const LOCAL_MODULES: [&str; 6] = ["__future__", "runtime", "model", "ordering", "items", "pages"];
+const LINE_CHARS_MAX: usize = 160;
+
+pub(super) fn render(case: &Case, anomaly: &Anomaly, number: usize) -> String {
+    let (check, modules): (_, &[&str]) = match case.oracle {
+        Oracle::Items => ("check_items", &[ORDERING, ITEMS]),
+        Oracle::Pages => ("check_pages", &[ORDERING, ITEMS, PAGES]),
+        Oracle::GlobalIndex => ("check_global_index", &[ORDERING, ITEMS, PAGES, GLOBAL_INDEX]),
+        Oracle::Stream => ("check_stream", &[STREAM]),
+        Oracle::Ttl => ("check_ttl", &[TTL]),
+    };
+    let (mut imports, mut code) = (BTreeSet::new(), String::new());
+    for module in [RUNTIME, MODEL].iter().chain(modules) {
+        code.push_str(&inline(module, &mut imports));
+    }
+    let (plain, from): (Vec<_>, Vec<_>) = imports.into_iter().partition(|line| line.starts_with("import "));
+    let imports = [plain, from].concat().join("\n");
+    let printer = Printer { table: case.table["TableName"].as_str().unwrap_or_default() };
+    let mut fields = vec![
+        ("finding", json!(format!("{}: {}", anomaly.kind, clip(&anomaly.explanation, 1_000)))),
+        ("table", case.table.clone()),
+        ("items", json!(case.items)),
+        ("set_up", json!(case.set_up)),
+        ("steps", json!(case.steps)),
+    ];
+    fields.extend((case.oracle == Oracle::Pages).then(|| ("delete_cursor", json!(case.delete_cursor))));
+    let fields =
+        fields.iter().map(|(name, value)| format!("    \"{name}\": {},\n", printer.literal(value, 1)));
+    let fields: String = fields.collect();
+    format!(
+        r#"#!/usr/bin/env python3
+"""Reproduces an anomaly that growler found. Needs Python 3.10 or newer and boto3.
+
+    python3 finding-{number}.py http://127.0.0.1:8000
+
+Creates a table, repeats the requests in CASE with retries off, and deletes the table.
+Exits with 1 if it observes the anomaly, 0 if it does not, and 2 on any error.
+"""
+
+from __future__ import annotations
+
+{imports}
+
+TABLE = "repro-" + uuid.uuid4().hex[:12]
+
+# Each round starts from "items" and sends "steps" in order. The requests of one step are concurrent.
+CASE: dict[str, Any] = {{
+{fields}}}
+{code}
+
+if __name__ == "__main__":
+    sys.exit(main(CASE, {check}))
+"#
+    )
+}
+
+/// A module's code, with its docstring as a comment. Its imports are moved to `imports`, one name a line.
+fn inline(module: &str, imports: &mut BTreeSet<String>) -> String {
+    let (docstring, rest) = module.trim_start_matches('"').split_once("\"\"\"").unwrap_or(("", module));
+    let mut code = Vec::new();
+    for line in rest.lines() {
+        match line.strip_prefix("from ").and_then(|line| line.split_once(" import ")) {
+            Some((source, _)) if LOCAL_MODULES.contains(&source) => {}
+            Some((source, names)) => {
+                imports.extend(names.split(", ").map(|name| format!("from {source} import {name}")))
+            }
+            None if line.starts_with("import ") => drop(imports.insert(line.to_owned())),
+            None => code.push(line),
+        }
+    }
+    let comment: Vec<_> = docstring.lines().map(|line| format!("# {line}").trim_end().to_owned()).collect();
+    format!("\n\n# {}\n{}\n\n{}\n", "-".repeat(100), comment.join("\n"), code.join("\n").trim())
+}
+
+/// Prints JSON as Python, with the recorded table's name replaced by the script's own.
+struct Printer<'a> {
+    table: &'a str,
+}
+
+impl Printer<'_> {
+    fn literal(&self, value: &Value, depth: usize) -> String {
+        let inner = |value| self.literal(value, depth + 1);
+        let (open, close, parts): (_, _, Vec<_>) = match value {
+            Value::Null => return "None".to_owned(),
+            Value::Bool(true) => return "True".to_owned(),
+            Value::Bool(false) => return "False".to_owned(),
+            Value::Number(number) => return number.to_string(),
+            Value::String(text) => return self.string(text),
+            Value::Array(elements) => ('[', ']', elements.iter().map(inner).collect()),
+            Value::Object(fields) => (
+                '{',
+                '}',
+                fields
+                    .iter()
+                    .map(|(name, value)| format!("{}: {}", self.string(name), inner(value)))
+                    .collect(),
+            ),
+        };
+        let (line, indent) = (parts.join(", "), "    ".repeat(depth));
+        if indent.len() + line.len() <= LINE_CHARS_MAX && !line.contains('\n') {
+            return format!("{open}{line}{close}");
+        }
+        let lines: String = parts.iter().map(|part| format!("{indent}    {part},\n")).collect();
+        format!("{open}\n{lines}{indent}{close}")
+    }
+
+    fn string(&self, text: &str) -> String {
+        match split_padding(text) {
+            _ if text == self.table => "TABLE".to_owned(),
+            Some((before, pad, count, "")) => format!("{} + {} * {count}", quoted(before), quoted(pad)),
+            Some((before, pad, count, after)) => {
+                format!("{} + {} * {count} + {}", quoted(before), quoted(pad), quoted(after))
+            }
+            None => quoted(text),
+        }
+    }
+}
+
+/// A Python string literal in printable ASCII.
+fn quoted(text: &str) -> String {
+    let mut literal = String::from('"');
+    for c in text.chars() {
+        let _ = match c {
+            '"' | '\\' => write!(literal, "\\{c}"),
+            ' '..='~' => write!(literal, "{c}"),
+            '\0'..='\u{ffff}' => write!(literal, "\\u{:04x}", u32::from(c)),
+            _ => write!(literal, "\\U{:08x}", u32::from(c)),
+        };
+    }
+    literal + "\""
+}
