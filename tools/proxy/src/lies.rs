@@ -130,7 +130,9 @@ static LIES: &[Lie] = &[
             Box::pin(async move {
                 let answer = up.ask(&r).await?;
                 r.body["ClientRequestToken"] = Value::from(format!("again-{}", rand::random::<u32>()));
-                up.ask(&r).await?;
+                if answer.0 == 200 {
+                    up.ask(&r).await?;
+                }
                 Ok(answer)
             })
         },
@@ -138,22 +140,15 @@ static LIES: &[Lie] = &[
     lie(
         "torn-transaction",
         |r| r.is("TransactWriteItems") && r.writes().len() > 1,
-        |up, mut r| {
-            if let Some(items) = r.body["TransactItems"].as_array_mut() {
-                items.pop();
-            }
-            Box::pin(async move { up.ask(&r).await })
+        |up, r| {
+            let last = r.writes().len() - 1;
+            Box::pin(up.omit(r, move |at, _| at == last))
         },
     ),
     lie(
         "checks-dropped",
         |r| r.writes().iter().any(|write| write.get("ConditionCheck").is_some()),
-        |up, mut r| {
-            if let Some(items) = r.body["TransactItems"].as_array_mut() {
-                items.retain(|write| write.get("ConditionCheck").is_none());
-            }
-            Box::pin(async move { up.ask(&r).await })
-        },
+        |up, r| Box::pin(up.omit(r, |_, write| write.get("ConditionCheck").is_some())),
     ),
     lie("torn-read", |r| r.is("TransactGetItems"), |up, r| Box::pin(up.one_by_one(r))),
     lie(
@@ -321,6 +316,24 @@ impl Upstream {
             responses.push(found);
         }
         Ok((200, json!({ "Responses": responses })))
+    }
+
+    /// Sends a transaction without some of its items. A cancellation still has a reason for each.
+    async fn omit(
+        &self,
+        mut request: Request,
+        omits: impl Fn(usize, &Value) -> bool,
+    ) -> anyhow::Result<Answer> {
+        let (omitted, sent): (Vec<_>, Vec<_>) =
+            request.writes().iter().cloned().enumerate().partition(|(at, write)| omits(*at, write));
+        request.body["TransactItems"] = sent.into_iter().map(|(_, write)| write).collect();
+        let mut answer = self.ask(&request).await?;
+        if let Some(reasons) = list(&mut answer, "CancellationReasons") {
+            for (at, _) in omitted {
+                reasons.insert(at.min(reasons.len()), json!({"Code": "None"}));
+            }
+        }
+        Ok(answer)
     }
 
     /// Does one write of a transaction that was cancelled.

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use growler_checker::anomaly::Facet;
 
-use super::cause::Cause;
+use super::cause::{CONDITIONAL, Cause};
 use super::classification::{Evidence, Rule};
 use super::guarantee::Guarantee;
 
@@ -23,9 +23,10 @@ pub struct Attribution {
 }
 
 /// Other tests depend on what these causes break, so they are decided first, in this order.
-const BASIC: [Cause; 6] = [
+const BASIC: [Cause; 7] = [
     Cause::LostWrites,
     Cause::Reads,
+    Cause::StaleImages,
     Cause::ReturnValues,
     Cause::Pagination,
     Cause::BatchWrites,
@@ -39,7 +40,12 @@ pub fn attribute(findings: &[Evidence]) -> Vec<Attribution> {
     let is_certain = |at: usize| matches!(findings[at].rule(), Rule::Certain(_) | Rule::Response);
     // A cause that its own workload missed is doubtful, so every other explanation is tried first.
     let confirms = |&at: &usize| is_certain(at) || findings[at].run.causes.contains(&causes[at]);
-    let confirmed: BTreeSet<_> = (0..findings.len()).filter(confirms).map(|at| causes[at]).collect();
+    let mut confirmed: BTreeSet<_> = (0..findings.len()).filter(confirms).map(|at| causes[at]).collect();
+    // `register` overwrites so quickly that it may see lost writes only as stale images. Two other workloads confirm them too.
+    let is_loss = |&at: &usize| causes[at] == Cause::LostWrites && !findings[at].calls.contains(&CONDITIONAL);
+    let lossy: BTreeSet<_> =
+        (0..findings.len()).filter(is_loss).map(|at| findings[at].run.workload).collect();
+    confirmed.extend((lossy.len() > 1).then_some(Cause::LostWrites));
     let mut order: Vec<_> = (0..findings.len()).collect();
     order.sort_by_cached_key(|&at| {
         let rank = BASIC.iter().chain(Cause::ALL).position(|cause| *cause == causes[at]);
@@ -48,9 +54,20 @@ pub fn attribute(findings: &[Evidence]) -> Vec<Attribution> {
 
     let mut proven = Proven::default();
     let mut roots = vec![None; findings.len()];
-    for at in order {
-        roots[at] = proven.explanation(&findings[at], causes[at]).filter(|_| !is_certain(at));
-        proven.add(&findings[at], causes[at], roots[at]);
+    for same_cause in order.chunk_by(|&a, &b| causes[a] == causes[b]) {
+        let root = |proven: &Proven, at: usize| {
+            proven.explanation(&findings[at], causes[at]).filter(|_| !is_certain(at))
+        };
+        // One side effect shows that the other defect reached this run, which may explain the rest.
+        for &at in same_cause {
+            proven.runs.extend(root(&proven, at).map(|root| (root, findings[at].run.workload)));
+        }
+        for &at in same_cause {
+            roots[at] = root(&proven, at);
+            if roots[at].is_none() {
+                proven.add(&findings[at], causes[at]);
+            }
+        }
     }
     (0..findings.len()).map(|at| attribution(&findings[at], causes[at], roots[at])).collect()
 }
@@ -75,12 +92,10 @@ struct Proven {
 }
 
 impl Proven {
-    fn add(&mut self, finding: &Evidence, cause: Cause, root: Option<Cause>) {
-        self.runs.insert((root.unwrap_or(cause), finding.run.workload));
-        if root.is_none() {
-            let calls = finding.calls.iter().filter(|call| cause.shared_calls().contains(call));
-            self.calls.extend(calls.map(|call| (cause, *call)));
-        }
+    fn add(&mut self, finding: &Evidence, cause: Cause) {
+        self.runs.insert((cause, finding.run.workload));
+        let calls = finding.calls.iter().filter(|call| cause.shared_calls().contains(call));
+        self.calls.extend(calls.map(|call| (cause, *call)));
     }
 
     /// Another defect that affects a call of the finding's proof, or that damaged the data of its run.
@@ -89,7 +104,8 @@ impl Proven {
         let uses_images =
             matches!(finding.rule(), Rule::General(_)) && finding.facet != Some(Facet::Conditions);
         let by_call = self.calls.iter().filter(|(root, call)| {
-            finding.calls.contains(call) && (*root != Cause::ReturnValues || uses_images)
+            finding.calls.contains(call)
+                && (!matches!(root, Cause::StaleImages | Cause::ReturnValues) || uses_images)
         });
         let by_run =
             self.runs.iter().filter(|(root, run)| *run == finding.run.workload && root.damages_data());

@@ -1,5 +1,8 @@
 //! The kinds of defect by which an audit groups its findings.
 
+/// Listed among the calls of a finding that involves a conditional single-item write.
+pub(super) const CONDITIONAL: &str = "conditional";
+
 macro_rules! causes {
     ($($cause:ident = $name:literal, $summary:literal;)*) => {
         /// A kind of defect. The most severe sorts first: damaged data, then wrong reads, then the rest.
@@ -46,6 +49,7 @@ causes! {
     BatchReads = "batch-reads", "BatchGetItem returns the wrong items";
     Indexes = "indexes", "A secondary index contradicts its table";
     Streams = "streams", "A stream contradicts the writes to its table";
+    StaleImages = "stale-images", "Writes return outdated items, or earlier writes were lost";
     ReturnValues = "return-values", "Writes return the wrong attributes";
     Availability = "availability", "Nodes crash or do not recover";
     Responses = "responses", "Responses break the rules of the API";
@@ -61,7 +65,10 @@ impl Cause {
     /// The calls that it makes unreliable, and that the tests of other guarantees depend on.
     pub(super) fn shared_calls(self) -> &'static [&'static str] {
         match self {
-            Self::LostWrites | Self::ReturnValues => &["PutItem", "UpdateItem", "DeleteItem"],
+            Self::LostWrites | Self::StaleImages | Self::ReturnValues => {
+                &["PutItem", "UpdateItem", "DeleteItem"]
+            }
+            Self::Conditions => &[CONDITIONAL],
             Self::Reads => &["GetItem"],
             Self::Pagination => &["Query", "Scan"],
             Self::BatchReads => &["BatchGetItem"],

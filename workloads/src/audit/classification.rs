@@ -3,7 +3,7 @@
 use growler_checker::anomaly::{self as general, Anomaly, Facet, dynamodb as names};
 use growler_checker::history::{INDEX_READ, Operation};
 
-use super::cause::Cause;
+use super::cause::{CONDITIONAL, Cause};
 use super::guarantee::Guarantee;
 
 /// What attribution needs to know about a finding.
@@ -48,7 +48,7 @@ const RULES: &[(Rule, &[&str])] = &[
         general::STALE_READ, general::PHANTOM_VALUE, general::FUTURE_READ, general::STALE_ELEMENT,
         general::UNEXPECTED_ELEMENT, general::UNEXPECTED_KEY, general::NIL_BALANCE,
     ]),
-    (Rule::General(Cause::ReturnValues), &[general::STALE_IMAGE]),
+    (Rule::General(Cause::StaleImages), &[general::STALE_IMAGE]),
     (Rule::General(Cause::Conditions), &[general::CONDITION_ACCEPTED, general::CONDITION_REFUSED]),
     (Rule::Response, &[names::WRONG_KEY, names::WRONG_BATCH_RESULT]),
     (Rule::Certain(Cause::ReturnValues), &[names::WRONG_RETURN_VALUES]),
@@ -105,6 +105,10 @@ impl Evidence {
             };
             let call = if operations[at].is_on_index() { Some(INDEX_READ) } else { operations[at].api() };
             calls.extend(call.filter(|call| !calls.contains(call)));
+            let is_conditional = matches!(operations[at].f(), "cas" | "acquire" | "release");
+            if is_conditional && call.and_then(feature).is_none() && !calls.contains(&CONDITIONAL) {
+                calls.push(CONDITIONAL);
+            }
         }
         Self { run, name: anomaly.kind.clone(), facet: disputed.map(|dropped| dropped.facet), calls }
     }
@@ -133,9 +137,9 @@ impl Evidence {
 
     fn cause_by_calls(&self, default: Cause) -> Cause {
         let disputed = self.calls.first().copied().and_then(feature);
-        // The most severe feature involved; a read that merely witnesses another wrong response is not suspected.
+        // The most severe feature involved; a read that merely witnesses the disputed operation is not suspected.
         let is_response = matches!(self.facet, Some(Facet::Reads | Facet::Images));
-        let involved = self.features().filter(|feature| !is_response || feature.damages_data()).min();
+        let involved = self.features().filter(|feature| self.facet.is_none() || feature.damages_data()).min();
         let suspect = disputed.filter(|_| is_response).or(involved);
         match (self.facet, suspect, self.run.causes) {
             (Some(Facet::Conditions), ..) if disputed == Some(Cause::Isolation) => {
@@ -153,7 +157,7 @@ impl Evidence {
                 Cause::Cancellation
             }
             (_, Some(feature), _) => feature,
-            (Some(Facet::Images), ..) => Cause::ReturnValues,
+            (Some(Facet::Images), ..) => Cause::StaleImages,
             _ => default,
         }
     }

@@ -36,7 +36,7 @@ pub const GUARANTEES: &[Guarantee] = &[
         workload: "register",
         statement: "a strongly consistent read reflects every acknowledged write, and a write returns the item it replaced",
         source: READS,
-        causes: &[Cause::LostWrites, Cause::Reads, Cause::ReturnValues],
+        causes: &[Cause::LostWrites, Cause::Reads, Cause::StaleImages, Cause::ReturnValues],
     },
     Guarantee {
         workload: "cas-register",
