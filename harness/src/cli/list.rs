@@ -97,7 +97,8 @@ fn summaries(rows: &[Value]) -> Vec<String> {
         let about = words(&row["about"]);
         let end = [": ", "; "].iter().filter_map(|mark| about.find(mark)).min().unwrap_or(about.len());
         let store = match row["stores"].as_array().map(Vec::as_slice) {
-            Some([only]) => format!(" [{}]", words(only)),
+            // A workload also runs on endpoints, so a store's name would mislead there.
+            Some([only]) if row["promised"].is_null() => format!(" [{}]", words(only)),
             _ => String::new(),
         };
         format!("{:<width$}  {}{store}", words(&row["name"]), &about[..end])
