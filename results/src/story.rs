@@ -325,7 +325,7 @@ mod tests {
             ),
             (
                 told("cas", &json!([1, null]), EventType::Fail, |e| e.observed = Some(json!(2).into())),
-                "client 4 set k7 from 1 to nothing through n1: refused after 3.10 ms, because the value was 2",
+                "client 4 set k7 from 1 to nothing through n1: rejected after 3.10 ms, because the value was 2",
                 "cas 1 → nothing",
             ),
             (

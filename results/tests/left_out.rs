@@ -36,7 +36,7 @@ fn clients_with_names_are_clients_and_who_never_invokes_is_none() {
     assert_eq!(
         history.warnings,
         [
-            "processes with names were given numbers: :a is 8, the text \"a\" is 9",
+            "processes with names were given numbers: :a is 8, the string \"a\" is 9",
             "processes that never invoke are shown but not checked: :watcher"
         ]
     );

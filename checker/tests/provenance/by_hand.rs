@@ -88,7 +88,7 @@ fn old_images_and_conditions_count_as_seen() {
     assert_eq!(kinds("register", wrote().invoke(1, "write", 2).ok_observed(1, 9)), ["phantom-value"]);
     let met = wrote().invoke(1, "cas", json!([3, 4])).condition_met(1, 9);
     let found = anomalies("cas-register", &met.events()).remove(0);
-    assert!(found.kind == "phantom-value" && found.explanation.contains("`cas` met 9"), "{found:?}");
+    assert!(found.kind == "phantom-value" && found.explanation.contains("`cas` observed 9"), "{found:?}");
     assert_eq!(kinds("cas-register", wrote().cas(1, 9, 4)), ["phantom-value"], "its condition held on 9");
     let fine = wrote().invoke(1, "cas", json!([1, 4])).ok_observed(1, 1).invoke(2, "cas", json!([7, 8]));
     assert_eq!(kinds("cas-register", fine.condition_met(2, 4).read(1, 4)), [""; 0]);

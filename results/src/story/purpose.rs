@@ -103,10 +103,7 @@ mod tests {
             first(read(new().invoke(0, "write", 1).fail(0), json!(1))),
             "it failed, and 2 read its value"
         );
-        assert_eq!(
-            first(new().write(0, 1).invoke(1, "cas", json!([1, 2])).info(1)),
-            "wrote what 2 asked for"
-        );
+        assert_eq!(first(new().write(0, 1).invoke(1, "cas", json!([1, 2])).info(1)), "wrote what 2 required");
         assert_eq!(first(read(new(), json!(5)).write(0, 5)), "observed the result of 2");
         assert_eq!(first(read(read(new(), json!(5)), json!(5))), "observed the same value as 2");
         assert_eq!(first(read(read(new(), json!(5)), json!(6))), "for comparison");
