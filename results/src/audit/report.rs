@@ -169,7 +169,8 @@ impl Audit {
         };
         let failed =
             |e: minijinja::Error| ReportError::Render { what: "audit.html", reason: format!("{e:#}") };
-        let environment = environment(&TEMPLATES).map_err(failed)?;
+        let mut environment = environment(&TEMPLATES).map_err(failed)?;
+        environment.add_filter("visible", |text: &str| visible(text).into_owned());
         environment.get_template("audit.html").and_then(|template| template.render(page)).map_err(failed)
     }
 }

@@ -33,6 +33,11 @@ const BASIC: [Cause; 7] = [
     Cause::BatchReads,
 ];
 
+/// The second is broken even if the first is the reason: transactions that are not atomic are not serializable either, and a
+/// condition must not see half an update.
+const NO_EXCUSE: [(Cause, Cause); 2] =
+    [(Cause::Atomicity, Cause::Isolation), (Cause::TornItems, Cause::Conditions)];
+
 /// Attributes all findings of an audit. The result is in the same order.
 #[must_use]
 pub fn attribute(findings: &[Evidence]) -> Vec<Attribution> {
@@ -109,9 +114,7 @@ impl Proven {
         });
         let by_run =
             self.runs.iter().filter(|(root, run)| *run == finding.run.workload && root.damages_data());
-        // Transactions that are not atomic are not serializable either.
-        let is_other =
-            |root: &Cause| *root != cause && (*root, cause) != (Cause::Atomicity, Cause::Isolation);
+        let is_other = |root: &Cause| *root != cause && !NO_EXCUSE.contains(&(*root, cause));
         by_call.chain(by_run).map(|(root, _)| *root).find(is_other)
     }
 }

@@ -38,6 +38,8 @@ fn a_defect_does_not_hide_one_that_it_cannot_explain() {
         summary([image, "scan skipped-item reads Query PutItem"]),
         "pagination return-values -> register scan"
     );
+    let race = ["upsert torn-item reads GetItem", "upsert lost-update conditions UpdateItem conditional"];
+    assert_eq!(summary(race), "conditions torn-items -> cas-register item upsert");
     let lost = "register lost-write acknowledgements PutItem GetItem";
     assert_eq!(
         summary([lost, "counter lost-increment reads UpdateItem"]),
