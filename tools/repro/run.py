@@ -21,6 +21,21 @@ from pathlib import Path
 
 CASES = [
     "bug=condition-ignored:cas-register",
+    "bug=page-skips-one:scan",
+    "bug=stream-record-lost:stream",
+    "bug=add-not-atomic:counter",
+    "bug=update-in-halves:item",
+    "bug=torn-read:bank",
+    "bug=token-seen-late:list-append",
+    "bug=check-not-held:list-append",
+    "bug=index-entry-stays:index",
+    "bug=local-index-apart:index",
+    "proxy=put-returns-new:register",
+    "proxy=batch-drops-one:batch",
+    "proxy=cancelled-leaks:cancel",
+    "proxy=expires-early:ttl",
+    "moto:list-append",
+    "moto:stream",
 ]
 
 

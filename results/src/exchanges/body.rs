@@ -13,7 +13,6 @@ const PAGE_BYTES_MAX: usize = 16 << 10;
 const BODY_CHARS_MAX: usize = 64 << 10;
 /// DynamoDB's limit for an item.
 const PADDING_MAX: usize = 400 << 10;
-const LINE_CHARS_MAX: usize = 160;
 
 /// Replaces padding by `⟨1000×-⟩`, which loses nothing.
 pub(super) fn abbreviate(body: &[u8]) -> String {
@@ -68,11 +67,14 @@ fn thinned(body: &str, key: &str) -> Option<String> {
 /// escaped. It works on the text, so the order of fields and any malformed JSON stay as they were.
 pub(crate) fn layout(body: &str) -> String {
     let body = visible(body.trim());
-    if body.len() <= LINE_CHARS_MAX || !body.starts_with('{') {
+    if !body.starts_with('{') {
         return body.into_owned();
     }
     let (mut text, mut open, mut quoted, mut escaped) = (String::new(), String::new(), false, false);
     for c in body.chars() {
+        if c == ' ' && !quoted && text.ends_with(' ') {
+            continue;
+        }
         text.push(c);
         match c {
             _ if escaped => escaped = false,
@@ -86,6 +88,7 @@ pub(crate) fn layout(body: &str) -> String {
         match (c, open.as_str()) {
             (',', "{") if !quoted => text.push_str("\n "),
             (',' | '[', "{[" | "{{[") if !quoted => text.push_str("\n  "),
+            (',', _) if !quoted => text.push(' '),
             _ => {}
         }
     }

@@ -95,7 +95,7 @@ impl Case {
         }
         let items = match oracle {
             Oracle::Ttl => Vec::new(),
-            _ => initial_items::estimate(&requests, key.as_deref()),
+            _ => initial_items::estimate(&requests, &table, key.as_deref()),
         };
         let mut steps = steps(replayed(requests, &table), test, oracle);
         complete_token_pair(&mut steps, &anomaly.kind, &table);

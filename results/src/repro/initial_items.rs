@@ -12,7 +12,7 @@ use crate::exchanges::items::{ItemKey, items_in};
 const ITEMS_MAX: usize = 48;
 
 /// The items to write first. `requests` are in the order in which they were sent.
-pub(super) fn estimate(requests: &[Request<'_>], finding_key: Option<&str>) -> Vec<Value> {
+pub(super) fn estimate(requests: &[Request<'_>], table: &Value, finding_key: Option<&str>) -> Vec<Value> {
     let mut by_relevance: Vec<_> = requests.iter().collect();
     by_relevance.sort_by_key(|request| (request.is_nearby(), request.exchange.secondary));
     let images: Vec<_> = by_relevance.iter().flat_map(|request| images(request)).collect();
@@ -20,14 +20,28 @@ pub(super) fn estimate(requests: &[Request<'_>], finding_key: Option<&str>) -> V
     let mut keys: Vec<_> = written.chain(images.iter().map(|(key, _)| key.clone())).collect();
     keys.sort_by_key(|key| !finding_key.is_some_and(|name| key.is(name)));
     let mut seen = BTreeSet::new();
-    keys.retain(|key| seen.insert(key.clone()));
+    let has_sort_key = table["KeySchema"].get(1).is_some();
+    keys.retain(|key| key.sk.is_some() == has_sort_key && seen.insert(key.clone()));
     let item = |key: &ItemKey| {
         let image = images.iter().find(|(other, _)| other == key).map(|(_, image)| *image);
         before_writes(key, image, requests)
     };
-    let mut items: Vec<_> = keys.iter().filter_map(item).take(ITEMS_MAX).collect();
+    let mut items: Vec<_> = keys.iter().filter_map(item).filter(is_plain_item).take(ITEMS_MAX).collect();
     items.sort_by_key(ItemKey::of);
     items
+}
+
+/// Whether an item has only the types that workloads write. Images come from a broken server, and a correct one need
+/// not return anything else, such as a set, exactly as it was written.
+fn is_plain_item(item: &Value) -> bool {
+    item.get("sk").is_none_or(|sk| sk["S"].is_string())
+        && item.as_object().is_some_and(|attributes| attributes.values().all(is_plain))
+}
+
+fn is_plain(value: &Value) -> bool {
+    let is_list = value["L"].as_array().is_some_and(|elements| elements.iter().all(is_plain));
+    value.as_object().is_some_and(|types| types.len() == 1)
+        && (value["S"].is_string() || value["N"].is_string() || is_list || is_plain_item(&value["M"]))
 }
 
 /// The items that a response shows, and those that a nearby write put.

@@ -95,3 +95,15 @@ fn every_dynamodb_anomaly_has_an_expected_behaviour() {
         assert!(is_family || rule::expected(kind.name).is_some(), "{}", kind.name);
     }
 }
+
+#[test]
+fn garbled_items_are_not_written_to_the_table() {
+    let garbled = [
+        json!({"pk": {"S": "a"}, "sk": {"S": "not in the key schema"}}),
+        json!({"pk": {"S": "b"}, "v": {"SS": ["2", "1"]}}),
+        json!({"pk": {"S": "c"}, "v": {"L": [7]}}),
+        item("a"),
+    ];
+    let scan = exchange("Scan", [1, 2], &json!({"TableName": "ours"}), &json!({"Items": garbled}));
+    assert_eq!(derive("wrong-attributes", vec![scan]).unwrap().items, [item("a")]);
+}

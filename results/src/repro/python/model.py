@@ -143,7 +143,7 @@ def apply(action: str, params: Json, item: Json) -> Json | None:
                     parent[last] = evaluate(operand, params, item)
                 elif verb == "ADD" and "N" in params["ExpressionAttributeValues"][operand]:
                     parent[last] = parent.get(last, 0) + evaluate(operand, params, item)
-                elif verb == "REMOVE" and not parents:
+                elif verb == "REMOVE" and not parents and (item or "SET " in params["UpdateExpression"]):
                     parent.pop(last, None)
                 else:
                     raise NotImplementedError(f"unsupported expression: {section}")

@@ -42,6 +42,9 @@ def failing(params: Json, response: Json) -> Effect:
 def writing(action: str, params: Json, response: Json) -> Effect:
     """A write that succeeded with these return values."""
     wanted, seen = params.get("ReturnValues", "NONE"), plain(response.get("Attributes"))
+    if wanted == "ALL_OLD" and seen and not holds(params, seen):
+        condition = show([params["ConditionExpression"], plain(params.get("ExpressionAttributeValues"))])
+        raise Anomaly(f"{action} succeeded, but its condition {condition} is false of its ALL_OLD item {show(seen)}")
 
     def effect(old: Json) -> Json | None:
         new = apply(action, params, old)
@@ -90,7 +93,12 @@ def transaction_operations(call: Call, calls: list[Call]) -> Iterator[Operation]
     if accepted and call is accepted[0]:
         whole = replace(call, sent=min(other.sent for other in attempts))
         effects = {target(params): writing(action, params, {}) for action, params in actions}
-        yield Operation(whole, effects, "succeeded", True)
+        conditions = [
+            [*target(params), params["ConditionExpression"], plain(params.get("ExpressionAttributeValues"))]
+            for _, params in actions
+            if "ConditionExpression" in params
+        ]
+        yield Operation(whole, effects, f"succeeded with the conditions {show(conditions)}", True)
     elif len(attempts) == 1 and (reasons := call.response.get("CancellationReasons")):
         if len(reasons) != len(actions):
             raise Anomaly(f"a transaction of {len(actions)} actions has {len(reasons)} CancellationReasons")

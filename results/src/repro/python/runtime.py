@@ -129,15 +129,15 @@ class Session:
     def play(self, steps: list[list[Json]], send: Callable[[Json], object]) -> None:
         """Sends the steps in order, and the requests of one step concurrently.
 
-        The first round is sequential. Later rounds vary: they leave out optional requests, send racing requests
-        several times, or go through the steps twice.
+        Every third round, from the first, is sequential. Some rounds leave out optional requests, send racing
+        requests several times, or go through the steps twice.
         """
 
         def race(request: Json, barrier: threading.Barrier) -> None:
             self.local.barrier = barrier
             send(request)
 
-        if self.round == 1:
+        if self.round % 3 == 1:
             steps = [[request] for step in steps for request in step]
         share = 1 if self.round == 1 else random.choice([0, 0.5, 1])
         for _ in range(2 if self.round % 5 == 0 else 1):
