@@ -23,7 +23,7 @@ pub enum ReportError {
     #[error(transparent)]
     History(#[from] ReadError),
     /// There is no verdict to show.
-    #[error("{} has no results.json: the run did not finish; run `growler check {}` first", .0, .0)]
+    #[error("{} has no results.json: the run did not finish; `growler check {}` checks what it recorded", .0, .0)]
     NoResults(String),
     /// What was to be written cannot be rendered.
     #[error("cannot render {what}: {reason} (a bug in growler)")]

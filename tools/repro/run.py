@@ -30,6 +30,7 @@ CASES = [
     "bug=check-not-held:list-append",
     "bug=index-entry-stays:index",
     "bug=local-index-apart:index",
+    "bug=expires-renewed:ttl",
     "proxy=put-returns-new:register",
     "proxy=batch-drops-one:batch",
     "proxy=cancelled-leaks:cancel",
@@ -106,7 +107,7 @@ def main() -> int:
     parser.add_argument("cases", nargs="*", default=CASES)
     parser.add_argument("--bin", type=Path, default=Path("target/release"), help="the directory of the binaries")
     parser.add_argument("--out", type=Path, default=Path("runs/repro"), help="where runs, scripts and logs are kept")
-    parser.add_argument("--time", default="8s", help="the length of each test")
+    parser.add_argument("--time", default="10s", help="the length of each test")
     parser.add_argument("--seconds", type=float, default=60, help="each script's time on the broken server")
     parser.add_argument("--healthy-seconds", type=float, default=10, help="each script's time on the healthy store")
     options = parser.parse_args()

@@ -29,7 +29,9 @@ impl ReproCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
         let folder = RunFolder::open(&self.run).usage()?;
         let repro = Repro::of(&folder, self.finding).usage()?;
-        let report = repro.write(&self.out.unwrap_or_else(|| folder.path().join("repro"))).environment()?;
+        let directory = self.out.unwrap_or_else(|| folder.path().join("repro"));
+        // The message already includes its cause.
+        let report = repro.write(&directory).map_err(|e| anyhow::anyhow!("{e}")).environment()?;
         let mut lines = vec![
             format!("finding {} of {}: {}", repro.number, repro.findings, repro.title),
             format!("bug report: {}", report.display()),

@@ -58,6 +58,7 @@ impl Schema {
                 (!holds).then(|| format!("{at}: {right} of {word} fit: {faults:?}"))
             }
             "minimum" => wrong(value.as_f64().is_none_or(|number| number >= wanted.as_f64().unwrap())),
+            "maximum" => wrong(value.as_f64().is_none_or(|number| number <= wanted.as_f64().unwrap())),
             "minItems" | "maxItems" => wrong(value.as_array().is_none_or(|items| {
                 let (items, bound) = (items.len() as u64, wanted.as_u64().unwrap());
                 if word == "minItems" { items >= bound } else { items <= bound }

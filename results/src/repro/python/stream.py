@@ -20,6 +20,7 @@ class Consumer:
         url = session.options.streams_endpoint or session.options.endpoint[0]
         self.client = session.connect("dynamodbstreams", url)
         self.arn = session.require("DescribeTable").response["Table"]["LatestStreamArn"]
+        self.pool = session.pool
         self.iterators: dict[str, str | None] = {}
         self.positions: dict[str, int] = {}
 
@@ -35,25 +36,26 @@ class Consumer:
             start = {"ExclusiveStartShardId": stream["LastEvaluatedShardId"]}
         raise RuntimeError("the list of shards does not end")
 
-    def poll(self) -> list[Json]:
-        """Returns the next records of every shard that may be read."""
-        records, shards = [], self.shards()
-        for shard, parent in shards.items():
-            if parent in shards and self.iterators.get(parent, "unread"):
-                continue
-            if shard not in self.iterators:
-                start = {"StreamArn": self.arn, "ShardId": shard, "ShardIteratorType": "TRIM_HORIZON"}
-                self.iterators[shard] = self.client.get_shard_iterator(**start)["ShardIterator"]
-            if self.iterators[shard]:
-                response = self.client.get_records(ShardIterator=self.iterators[shard])
-                self.iterators[shard] = response.get("NextShardIterator")
-                for record in response["Records"]:
-                    previous, number = self.positions.get(shard, -1), int(record["dynamodb"]["SequenceNumber"])
-                    if number <= previous:
-                        raise Anomaly(f"in shard {show(shard)}, SequenceNumber {number} follows {previous}")
-                    self.positions[shard] = number
-                    records.append(record)
+    def read(self, shard: str) -> list[Json]:
+        """Returns a shard's next records."""
+        if shard not in self.iterators:
+            start = {"StreamArn": self.arn, "ShardId": shard, "ShardIteratorType": "TRIM_HORIZON"}
+            self.iterators[shard] = self.client.get_shard_iterator(**start)["ShardIterator"]
+        response = self.client.get_records(ShardIterator=self.iterators[shard])
+        self.iterators[shard] = response.get("NextShardIterator")
+        records: list[Json] = response["Records"]
+        for record in records:
+            previous, number = self.positions.get(shard, -1), int(record["dynamodb"]["SequenceNumber"])
+            if number <= previous:
+                raise Anomaly(f"in shard {show(shard)}, SequenceNumber {number} follows {previous}")
+            self.positions[shard] = number
         return records
+
+    def poll(self) -> list[Json]:
+        """Returns the next records of every unfinished shard whose parent is finished."""
+        unfinished = {shard: parent for shard, parent in self.shards().items() if self.iterators.get(shard, "new")}
+        ready = [shard for shard, parent in unfinished.items() if parent not in unfinished]
+        return [record for records in self.pool.map(self.read, ready) for record in records]
 
 
 consumer_of = functools.cache(Consumer)
@@ -88,7 +90,7 @@ def mismatch(item: Json, writes: list[Call], records: list[Json], tried: set[str
 
 
 def records_until_marker(session: Session, key: Json) -> list[Json]:
-    """Writes a marker to the item, and returns the item's records once the marker's has arrived."""
+    """Writes a marker to the item, and returns the item's records up to the first marker's."""
     records: list[Json] = []
     start, next_marker, marker = time.monotonic(), 0.0, 0
     while (waited := time.monotonic() - start) < 4 * session.options.settle:
@@ -99,8 +101,8 @@ def records_until_marker(session: Session, key: Json) -> list[Json]:
             if key_of(record["dynamodb"]["Keys"]) == key_of(key):
                 images = {name: plain(record["dynamodb"].get(name)) for name in ("OldImage", "NewImage")}
                 records.append({"eventName": record.get("eventName"), **images})
-        if any(record["NewImage"].get("marker") == marker for record in records):
-            return records
+                if "marker" in images["NewImage"]:
+                    return records
         time.sleep(min(0.25, waited))
     raise RuntimeError("the stream did not catch up; raise --settle")
 
@@ -114,5 +116,7 @@ def check_stream(session: Session) -> None:
     first = steps[0][0]["params"]
     records = records_until_marker(session, key_attributes(first.get("Key") or first["Item"]))
     writes = [call for call in session.calls if call.api in ("PutItem", "UpdateItem", "DeleteItem") and not call.error]
-    if failure := mismatch({}, [write for write in writes if target(write.params) == target(first)], records, set()):
+    arrived = records[-1]["NewImage"]["marker"]
+    writes = [write for write in writes if plain(write.params.get("Item")).get("marker", 0) <= arrived]
+    if failure := mismatch({}, writes, records, set()):
         raise Anomaly(f"the stream does not match the writes to item {show(target(first))}: {failure[1]}")
