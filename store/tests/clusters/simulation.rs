@@ -157,9 +157,15 @@ async fn a_leader_store_keeps_what_it_acknowledged_and_reads_nothing_stale() {
 }
 
 #[tokio::test]
-async fn a_quorum_store_keeps_what_it_acknowledged() {
+async fn a_strict_quorum_store_keeps_what_it_acknowledged_and_reads_nothing_stale() {
     let end = of_quorums(Bugs::NONE).await;
-    assert!(end.lost.is_empty(), "{end:?}");
+    assert!(end.lost.is_empty() && end.stale.is_empty(), "{end:?}");
+}
+
+#[tokio::test]
+async fn quorums_that_do_not_overlap_read_stale() {
+    let options = Options { r: 1, w: 1, quorum: Quorum::Strict, ..bare() };
+    assert!(!story(QuorumCluster::start(3, options).await).await.stale.is_empty());
 }
 
 #[tokio::test]
