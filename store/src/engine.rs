@@ -11,6 +11,8 @@
 
 mod error;
 mod folder;
+mod migration;
+mod staging;
 mod tables;
 mod wal;
 
@@ -20,6 +22,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 
 pub use error::EngineError;
+pub(crate) use migration::{Step, migrate};
+pub(crate) use staging::{Converter, Value};
 pub use tables::{Direction, GroupRead, GroupRows, GroupSnapshot, GroupWrite, KeyRange, OfGroup, Visit};
 pub use wal::{Flushed, GroupWal, LogBounds, Wal, WalOptions};
 
@@ -74,8 +78,18 @@ impl std::fmt::Debug for Engine {
     }
 }
 
+/// The log is made before the tables, so tables without a log have lost it.
+fn require_log(disk: &dyn Disk) -> Result<(), EngineError> {
+    if Tables::exist(disk)? && !Wal::exists(disk)? {
+        let what = "the log's segments are missing".to_owned();
+        return Err(EngineError::Damaged { file: "wal".into(), offset: 0, what });
+    }
+    Ok(())
+}
+
 impl Engine {
-    /// Opens the data folder of `node`, or begins a new one in an empty folder.
+    /// Opens the data folder of `node`, or begins a new one in an empty folder. An older format needs
+    /// [`migrate`](crate::migration::migrate) first.
     ///
     /// # Errors
     /// Another process uses the folder, another node or a newer version made it, it is damaged, or the
@@ -87,12 +101,9 @@ impl Engine {
         node: &str,
         options: EngineOptions,
     ) -> Result<Self, EngineError> {
-        let lock = folder::take(&*disk, node)?;
-        // The log is made before the tables, so tables without a log have lost it.
-        if Tables::exist(&*disk)? && !Wal::exists(&*disk)? {
-            let what = "the log's segments are missing".to_owned();
-            return Err(EngineError::Damaged { file: "wal".into(), offset: 0, what });
-        }
+        let (lock, format) = folder::take(&*disk, node)?;
+        format.require_current()?;
+        require_log(&*disk)?;
         let wal = Wal::open(Arc::clone(&disk), Arc::clone(&spawn), options.wal.clone())?;
         let tables = Tables::open(&*disk, Arc::clone(&spawn), options.cache_bytes)?;
         let checkpointing = AtomicBool::new(false);

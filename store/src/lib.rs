@@ -20,6 +20,7 @@ pub mod expression;
 pub mod item;
 pub mod leader;
 pub mod member;
+pub mod migration;
 pub mod mutation;
 pub mod node;
 pub mod partiql;

@@ -19,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 use crate::api::Backend;
 use crate::bugs::{Bug, Bugs};
 use crate::engine::{Engine, EngineError, EngineOptions, GroupId, GroupRows};
+use crate::migration::migrate;
 use crate::peer::{Identity, Lane, Link, Links, Secret, Service, serve};
 use crate::world::World;
 
@@ -79,7 +80,7 @@ pub enum MemberError {
     #[error(transparent)]
     Data(#[from] EngineError),
     /// The cluster is not the one that the data is of.
-    #[error("the node cannot start on its data: {0}; start it as before, or with an empty folder")]
+    #[error("the node cannot start on its data: {0}; use the original options, or an empty directory")]
     Layout(String),
     /// An address cannot be listened on.
     #[error("cannot listen on {address}: {source}; choose another port, or stop what uses it")]
@@ -208,7 +209,7 @@ async fn open_engine(node: &str, has_peers: bool, bugs: Bugs, world: &World) -> 
     let (sender, receiver) = tokio::sync::oneshot::channel();
     world.spawn.blocking(Box::new(move || {
         // Nobody waits any more when the start was given up.
-        drop(sender.send(Engine::open(disk, spawn, &name, options)));
+        drop(sender.send(migrate(&*disk, &name).and_then(|_| Engine::open(disk, spawn, &name, options))));
     }));
     Ok(receiver.await.map_err(|_| MemberError::GivenUp)??)
 }
@@ -224,15 +225,15 @@ async fn keep_layout(engine: &Engine, layout: &Layout) -> Result<(), MemberError
     match postcard::from_bytes::<Layout>(&found) {
         Ok(found) if found == *layout => Ok(()),
         Ok(found) if style(&found) != style(layout) => {
-            Err(MemberError::Layout(String::from("it is of a store of another style")))
+            Err(MemberError::Layout(String::from("it was written in another replication mode (--store)")))
         }
         Ok(found) => Err(MemberError::Layout(format!(
-            "it has {} partitions of the nodes {}, and {} of {} were asked for",
+            "it has {} partitions on nodes {}, but the options specify {} on {}",
             found.partitions,
             found.members.join(", "),
             layout.partitions,
             layout.members.join(", ")
         ))),
-        Err(error) => Err(MemberError::Layout(format!("what it says of itself cannot be read: {error}"))),
+        Err(error) => Err(MemberError::Layout(format!("its cluster layout cannot be read: {error}"))),
     }
 }

@@ -9,7 +9,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::expression::{Condition, Update};
 use crate::item::size::{MAX_ITEM, item_size};
+use crate::item::value::MAX_DEPTH;
 use crate::item::{Item, PrimaryKey, TableSchema};
+
+/// Prefixes the table name in a log entry that was migrated from format 1; no real name has a colon. Such an entry may
+/// have been acknowledged, or applied on another replica, so it must keep the effect that it had then.
+pub(crate) const FORMAT_1: &str = "format-1:";
 
 /// A change to one item, with the condition under which it takes place.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -130,6 +135,8 @@ fn decide(
             return Err(MutationRefused::ConditionalCheckFailed { item: old.cloned() });
         }
     }
+    // In format 1 every update created its item, and values could nest one level deeper.
+    let is_format_1 = mutation.table.starts_with(FORMAT_1);
     match &mutation.action {
         Action::Put(item) if item_size(item) > MAX_ITEM => {
             Err(MutationRefused::ItemTooLarge { after_update: false })
@@ -138,10 +145,13 @@ fn decide(
         Action::Delete if old.is_some() => Ok((Change::Delete, None)),
         Action::Delete | Action::Check => Ok((Change::Keep, None)),
         // whatever the paths are: there is nothing that they could fail to fit
-        Action::Update(update) if old.is_none() && update.only_removes() => Ok((Change::Keep, None)),
+        Action::Update(update) if old.is_none() && update.only_removes() && !is_format_1 => {
+            Ok((Change::Keep, None))
+        }
         Action::Update(update) => {
             let start = old.cloned().unwrap_or_else(|| schema.key_map(&mutation.key));
-            let new = update.apply(&start).map_err(|error| MutationRefused::Validation(error.to_string()))?;
+            let new = update.apply_within(&start, MAX_DEPTH + usize::from(is_format_1));
+            let new = new.map_err(|error| MutationRefused::Validation(error.to_string()))?;
             if item_size(&new) > MAX_ITEM {
                 return Err(MutationRefused::ItemTooLarge { after_update: true });
             }

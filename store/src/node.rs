@@ -77,9 +77,7 @@ pub enum NodeError {
     #[error(transparent)]
     ClockPage(#[from] ClockPageError),
     /// The data folder cannot be made or used.
-    #[error(
-        "cannot use the data folder {folder}: {source}; check that it is a folder that this user may write"
-    )]
+    #[error("cannot use the data directory {folder}: {source}; check that it is a writable directory")]
     Folder {
         /// The folder.
         folder: PathBuf,

@@ -1,14 +1,18 @@
 //! `growler store`: the bundled store by itself, and (`growler store node`) one node of it as a process.
 
+mod secret;
+
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::{io, thread};
 
-use anyhow::anyhow;
+use anyhow::{Context, anyhow};
 use clap::{Args, Subcommand};
 use growler_results::verdict::Verdict;
+use growler_store::migration::migrate;
 use growler_store::node::{NodeConfig, Style};
 use growler_store::peer::Secret;
+use growler_store::world::HostDisk;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::error::{Blame, CommandError};
@@ -24,34 +28,34 @@ pub(crate) struct StoreCommand {
     #[command(subcommand)]
     node: Option<Node>,
 
-    /// Style of the store: `leader` or `quorum`
+    /// Replication mode: `leader` or `quorum`
     #[arg(long = "store", default_value_t, value_name = "STYLE")]
     style: Style,
 
-    /// Number of nodes. [default: 3, for the quorum store 5]
+    /// Number of nodes. [default: 3, or 5 in quorum mode]
     #[arg(long, value_name = "N")]
     nodes: Option<usize>,
 
-    /// The first node's port on loopback; the others follow it
+    /// Loopback port of the first node; the others use the following ports
     #[arg(long, default_value_t = 8000, value_name = "P")]
     port: u16,
 
-    /// Keep the data in this folder. [default: a scratch folder, removed at the end]
+    /// Data directory; data from an earlier release is migrated. [default: a temporary directory]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
 
-    /// A setting of the store: see `growler list settings`
+    /// Change a store setting; see `growler list settings`
     #[arg(long, value_name = "KEY=VALUE", value_parser = key_value)]
     set: Vec<(String, String)>,
 
-    /// Run with this planted bug: see `growler list bugs`. May be given again for another one
+    /// Enable a planted bug (repeatable); see `growler list bugs`
     #[arg(long, value_name = "NAME")]
     bug: Vec<String>,
 }
 
 #[derive(Debug, Subcommand)]
 enum Node {
-    /// Run one node as this process (`growler store` and `growler test` start these)
+    /// Run a single node in this process
     Node(Box<NodeCommand>),
 }
 
@@ -62,47 +66,48 @@ struct NodeCommand {
     #[arg(long)]
     name: String,
 
-    /// Style of the store: the same for all nodes
+    /// Replication mode; must be the same on all nodes
     #[arg(long = "store", default_value_t, value_name = "STYLE")]
     style: Style,
 
-    /// Its data folder
+    /// Data directory
     #[arg(long, value_name = "DIR")]
     data: PathBuf,
 
-    /// Where it listens for clients
+    /// Address to listen on for clients
     #[arg(long, value_name = "ADDRESS")]
     client: SocketAddr,
 
-    /// Where it listens for the other nodes
+    /// Address to listen on for peers
     #[arg(long, value_name = "ADDRESS")]
     listen: SocketAddr,
 
-    /// Another node, and the address at which this one reaches it
+    /// A peer's name and address (repeatable)
     #[arg(long, value_name = "NAME=ADDRESS", value_parser = peer)]
     peer: Vec<(String, SocketAddr)>,
 
-    /// The file with the cluster's secret: the same for all nodes, and for nobody else to read
+    /// Private file with the secret that all nodes share. [default: growler/secret under `$XDG_STATE_HOME` or
+    /// ~/.local/state, created on first use]
     #[arg(long, value_name = "FILE")]
-    secret: PathBuf,
+    secret: Option<PathBuf>,
 
-    /// A setting of the store
+    /// Change a store setting; see `growler list settings`
     #[arg(long, value_name = "KEY=VALUE", value_parser = key_value)]
     set: Vec<(String, String)>,
 
-    /// The page from which this node takes its clock. [default: the host's clock]
+    /// File that sets this node's clock offset and drift. [default: the host's clock]
     #[arg(long, value_name = "FILE")]
     clock_page: Option<PathBuf>,
 
-    /// Keep bytes that were not synced in this process's memory, so that its death is a power loss
+    /// Keep unsynced writes in memory, so that killing the process simulates a power loss
     #[arg(long)]
     volatile_disk: bool,
 
-    /// A planted bug
+    /// Enable a planted bug (repeatable)
     #[arg(long, value_name = "NAME")]
     bug: Vec<String>,
 
-    /// Seed of this node's random choices
+    /// Random seed
     #[arg(long, default_value_t = 0, value_name = "N")]
     seed: u64,
 }
@@ -119,19 +124,23 @@ impl StoreCommand {
     }
 
     async fn serve(self) -> Result<Verdict, CommandError> {
-        let interrupt = Interrupt::install().environment()?;
         let chosen = Store::new(self.style, self.nodes, &self.set, &self.bug).usage()?;
         let nodes = chosen.nodes;
         if u16::try_from(nodes - 1).ok().and_then(|n| self.port.checked_add(n)).is_none() {
-            let why = anyhow!("--nodes {nodes} --port {}: there are no such ports", self.port);
+            let why = anyhow!("--nodes {nodes} --port {}: the last port would exceed 65535", self.port);
             return Err(why).usage();
         }
+        // Before the signal handler is installed, so that Ctrl-C ends a long migration at once.
+        if let Some(data) = &self.data {
+            migrate_nodes(data, &chosen).environment()?;
+        }
+        let interrupt = Interrupt::install().environment()?;
         let scratch = match &self.data {
             Some(_) => None,
             None => Some(Scratch::create().environment()?),
         };
         let data = self.data.clone().or_else(|| scratch.as_ref().map(|s| s.path().to_owned()));
-        let data = data.ok_or_else(|| anyhow!("no folder for the data")).internal()?;
+        let data = data.ok_or_else(|| anyhow!("no data directory")).internal()?;
         let options = BundledOptions {
             store: chosen,
             client_ports: (self.port..)
@@ -154,9 +163,27 @@ impl StoreCommand {
         store.shut_down().await;
         match died.first() {
             None => Ok(Verdict::Pass),
-            Some(exit) => Err(anyhow!("node {} had ended with {}", exit.node, exit.status)).environment(),
+            Some(exit) => Err(anyhow!("node {} crashed with {}", exit.node, exit.status)).environment(),
         }
     }
+}
+
+/// Nodes would migrate their own data, but a large directory can take longer than they are given to start.
+fn migrate_nodes(data: &Path, store: &Store) -> anyhow::Result<()> {
+    for node in store.node_names() {
+        let directory = data.join(&node);
+        if !directory.exists() {
+            continue;
+        }
+        let context = || format!("cannot open {}", directory.display());
+        let disk = HostDisk::open(&directory).with_context(context)?;
+        // The message already includes its cause.
+        let migrated = migrate(&disk, &node).map_err(|error| anyhow!("{error}"));
+        if let Some(format) = migrated.with_context(context)? {
+            say(&format!("migrated {} from data format {format}", directory.display()));
+        }
+    }
+    Ok(())
 }
 
 /// Waits for Ctrl-C, and tells of nodes that die before: the others go on, as long as there are any.
@@ -170,8 +197,8 @@ async fn until_stopped(store: &Bundled, interrupt: &Interrupt) {
         let log = logs.iter().find(|(node, _)| *node == exit.node);
         let log = log.map(|(_, log)| log.display().to_string()).unwrap_or_default();
         say(&format!(
-            "node {} ended with {}. Its log is {log} until the store is stopped. {} of {} nodes go on; start the store \
-             again to have all of them",
+            "node {} crashed with {}; see {log} before you stop the store. {} of {} nodes are still running; restart \
+             the store to recover",
             exit.node,
             exit.status,
             logs.len() - died - 1,
@@ -187,14 +214,12 @@ fn how_to_use(endpoints: &[growler_workloads::dynamodb::Endpoint]) -> Vec<String
         endpoints.iter().map(|e| format!("{} http://{}", e.name, authority(e))).collect();
     let first = endpoints.first().map(authority).unwrap_or_default();
     lines.push(String::new());
-    lines.push(
-        "Any node answers any request. Paste into a shell, or the like of it into a client:".to_owned(),
-    );
+    lines.push("Every node accepts every request. To try it:".to_owned());
     lines
         .push("  export AWS_ACCESS_KEY_ID=local AWS_SECRET_ACCESS_KEY=local AWS_REGION=us-east-1".to_owned());
     lines.push(format!("  aws dynamodb list-tables --endpoint-url http://{first}"));
     lines.push(format!("  growler test --endpoint http://{first}"));
-    lines.push("Ctrl-C stops it.".to_owned());
+    lines.push("Press Ctrl-C to stop.".to_owned());
     lines
 }
 
@@ -220,7 +245,8 @@ impl NodeCommand {
 
     async fn run(self) -> Result<Verdict, CommandError> {
         let interrupt = Interrupt::install().environment()?;
-        let secret = Secret::read(&self.secret).environment()?;
+        let file = self.secret.map_or_else(secret::default_file, Ok).environment()?;
+        let secret = Secret::read(&file).environment()?;
         let config = NodeConfig {
             name: self.name,
             style: self.style,
@@ -241,7 +267,7 @@ impl NodeCommand {
 }
 
 fn peer(s: &str) -> Result<(String, SocketAddr), String> {
-    let (name, address) = s.split_once('=').ok_or("write NAME=ADDRESS")?;
+    let (name, address) = s.split_once('=').ok_or("expected NAME=ADDRESS")?;
     let address =
         address.parse().map_err(|_| format!("`{address}` is not an address such as 127.0.0.1:7000"))?;
     Ok((name.to_owned(), address))

@@ -6,12 +6,14 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
+use std::fs::File;
+use std::io::{BufRead, BufReader, Seek, SeekFrom};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use growler_nemesis::cluster::{CLIENTS, Clocks, Cluster, Network, NodeName, Processes, Roles};
@@ -87,10 +89,10 @@ impl Bundled {
     pub(crate) async fn start(options: BundledOptions) -> anyhow::Result<Self> {
         let scratch = match options.data {
             Some(_) => None,
-            None => Some(Scratch::create().context("cannot make a scratch folder for the nodes' data")?),
+            None => Some(Scratch::create().context("cannot create a temporary data directory")?),
         };
         let data = options.data.clone().or_else(|| scratch.as_ref().map(|s| s.path().to_owned()));
-        let data = data.context("no folder for the nodes' data")?;
+        let data = data.context("no data directory")?;
         let (listeners, ports) = choose_ports(&options)?;
         let network = match options.under_test {
             true => Some(Arc::new(ProxyNetwork::bind(links(&listeners)).await?)),
@@ -99,8 +101,8 @@ impl Bundled {
         let pages = page_paths(&options, &data);
         let observer = Observer::new()?;
         let client_ports: BTreeMap<_, _> = listeners.iter().map(|(n, e)| (n.clone(), e.client)).collect();
-        std::fs::create_dir_all(&data).with_context(|| format!("cannot make {}", data.display()))?;
-        Secret::create(&data.join(SECRET)).context("cannot keep a secret for the nodes")?;
+        std::fs::create_dir_all(&data).with_context(|| format!("cannot create {}", data.display()))?;
+        Secret::create(&data.join(SECRET)).context("cannot write the cluster secret")?;
         let clocks = match options.under_test {
             true => Some(ClockPages::create(pages.clone(), clock_report(&observer, &client_ports))?),
             false => None,
@@ -123,10 +125,17 @@ impl Bundled {
             _scratch: scratch,
             _ports: ports,
         };
+        let logs = bundled.logs();
+        let offsets: Vec<_> = logs.iter().map(|(_, log)| log.metadata().map_or(0, |m| m.len())).collect();
         if let Err(e) = bundled.wait_until_ready().await {
             bundled.cluster.processes.shutdown().await?;
-            let why = super::System::Bundled(bundled).shortage_told();
-            return Err(e.context(why.unwrap_or_else(|| last_words(&options.logs))));
+            let printed = logs.iter().zip(offsets).find_map(|((node, log), offset)| {
+                Some(anyhow!("node {node}: {}", fatal_error(log, offset)?))
+            });
+            let why = super::System::Bundled(bundled).shortage_told().unwrap_or_else(|| {
+                format!("the bundled store did not start (logs in {})", options.logs.display())
+            });
+            return Err(printed.unwrap_or(e).context(why));
         }
         Ok(bundled)
     }
@@ -140,7 +149,7 @@ impl Bundled {
         loop {
             let Err(missing) = cluster.ready().await else { return Ok(()) };
             if let Some(exit) = cluster.processes.unexpected_exits().first() {
-                bail!("node {} ended with {}", exit.node, exit.status);
+                bail!("node {} exited with {}", exit.node, exit.status);
             }
             if Instant::now() > deadline {
                 bail!("the nodes were not ready within {READY:?}: {missing}");
@@ -236,7 +245,7 @@ impl LocalCluster {
                 for (node, status) in self.statuses().await {
                     let members = status.map_err(|e| format!("node {node}: {e}"))?.members;
                     if members.len() != self.nodes.len() || members.values().any(|state| state != "up") {
-                        return Err(format!("node {node} does not see all others: {members:?}"));
+                        return Err(format!("node {node} cannot reach all its peers: {members:?}"));
                     }
                 }
                 Ok(())
@@ -278,7 +287,7 @@ fn choose_ports(options: &BundledOptions) -> anyhow::Result<(BTreeMap<NodeName, 
         let client = match options.client_ports.get(i) {
             Some(address) => {
                 std::net::TcpListener::bind(address).with_context(|| {
-                    format!("{address} cannot be listened on: choose other ports with --port")
+                    format!("cannot listen on {address} (choose other ports with --port)")
                 })?;
                 *address
             }
@@ -361,10 +370,10 @@ fn command(
     }
     let log = log_of(&options.logs, node);
     std::fs::create_dir_all(options.logs.join(node))
-        .with_context(|| format!("cannot make a folder for the log {}", log.display()))?;
+        .with_context(|| format!("cannot create the directory of {}", log.display()))?;
     Ok(NodeCommand {
         node: node.to_owned(),
-        program: std::env::current_exe().context("growler cannot find its own program")?,
+        program: std::env::current_exe().context("growler cannot find its own executable")?,
         args,
         env: Vec::new(),
         log,
@@ -397,7 +406,10 @@ fn describe(store: &Store) -> String {
     words
 }
 
-/// Where to look when the store did not start.
-fn last_words(logs: &Path) -> String {
-    format!("the bundled store did not start; its logs are in {}", logs.display())
+/// The error that a node printed as it exited. The log before `offset` is from earlier starts.
+fn fatal_error(log: &Path, offset: u64) -> Option<String> {
+    let mut file = File::open(log).ok()?;
+    file.seek(SeekFrom::Start(offset)).ok()?;
+    let mut lines = BufReader::new(file).lines().map_while(Result::ok);
+    lines.find_map(|line| line.strip_prefix("growler: ").map(str::to_owned))
 }

@@ -7,10 +7,12 @@ use std::path::PathBuf;
 #[derive(Debug, thiserror::Error)]
 pub enum EngineError {
     /// Another process has the folder open.
-    #[error("the data folder is used by another node process; stop that process or choose another folder")]
+    #[error(
+        "the data directory is used by another node process; stop that process or choose another directory"
+    )]
     InUse,
     /// The folder belongs to another node.
-    #[error("the data folder belongs to node {found}, not to {wanted}; give each node a folder of its own")]
+    #[error("the data directory belongs to node {found}, not to {wanted}; give each node its own directory")]
     OtherNode {
         /// The node that made the folder.
         found: String,
@@ -19,7 +21,7 @@ pub enum EngineError {
     },
     /// A newer version of the store wrote the folder.
     #[error(
-        "{file} was written by a newer version of the store (format {found}, this one knows {known}); use that version, or an empty folder"
+        "{file} was written by a newer version of the store (format {found}; this version reads up to {known}); upgrade growler, or use an empty directory"
     )]
     Newer {
         /// The file that says so.
@@ -31,7 +33,7 @@ pub enum EngineError {
     },
     /// An older version of the store wrote the folder, in a format that this one does not read.
     #[error(
-        "{file} was written by an older version of the store (format {found}, this one reads {known}); use that version, or an empty folder"
+        "{file} was written by an older version of the store (format {found}) and was not migrated to format {known}; use that version, or an empty directory"
     )]
     Older {
         /// The file that says so.
@@ -43,7 +45,7 @@ pub enum EngineError {
     },
     /// Bytes that were once durable have changed or are missing.
     #[error(
-        "{file} is damaged at byte {offset}: {what}; this is not what a crash leaves behind: restore the folder, or empty it and let the node catch up from its peers"
+        "{file} is damaged at byte {offset}: {what}; a crash cannot cause this: restore the directory, or empty it and let the node catch up from its peers"
     )]
     Damaged {
         /// The damaged file.
@@ -72,7 +74,7 @@ pub enum EngineError {
         applied: Option<u64>,
     },
     /// A snapshot from another node cannot be installed.
-    #[error("the snapshot is refused: {0}; the sender must make another one")]
+    #[error("snapshot rejected: {0}; the sender must create a new one")]
     Snapshot(String),
     /// The system refused.
     #[error("cannot {doing} {file}: {source}")]

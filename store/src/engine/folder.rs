@@ -15,34 +15,62 @@ const UNBORN: &str = "VERSION.unborn";
 /// The format of the folder as a whole: 3 since there are transactions.
 const VERSION: u32 = 3;
 const NAME: &str = "growler-store";
+const STAGED: &str = " staged";
+
+/// The format that `VERSION` names.
+#[derive(Clone, Copy)]
+pub(super) struct Format {
+    pub(super) number: u32,
+    /// A migration to this format has committed, and its files may not all be in place.
+    pub(super) staged: bool,
+}
+
+impl Format {
+    pub(super) fn require_current(self) -> Result<(), EngineError> {
+        if self.number < VERSION {
+            return Err(EngineError::Older { file: VERSION_FILE.into(), found: self.number, known: VERSION });
+        }
+        if self.staged {
+            let unfinished = io::Error::other("a migration is unfinished; start the node to complete it");
+            return Err(EngineError::io("use", VERSION_FILE)(unfinished));
+        }
+        Ok(())
+    }
+}
 
 /// Takes the folder for `node`; it is this process's alone until the guard is dropped.
-pub(super) fn take(disk: &dyn Disk, node: &str) -> Result<Box<dyn DiskLock>, EngineError> {
+pub(super) fn take(disk: &dyn Disk, node: &str) -> Result<(Box<dyn DiskLock>, Format), EngineError> {
     let lock = disk.lock(Path::new(LOCK)).map_err(|error| match error.kind() {
         io::ErrorKind::WouldBlock => EngineError::InUse,
         _ => EngineError::io("lock", LOCK)(error),
     })?;
     let names = disk.list(Path::new("")).map_err(EngineError::io("list", "."))?;
     if names.iter().any(|name| name == VERSION_FILE) {
-        check(disk, node)?;
-    } else if let Some(stray) = names.iter().find(|name| ![LOCK, UNBORN].contains(&name.as_str())) {
-        return Err(damaged(format!("the file is missing, and the folder is not empty ({stray})")));
-    } else {
-        create(disk, node).map_err(EngineError::io("create", VERSION_FILE))?;
+        return Ok((lock, check(disk, node)?));
     }
-    Ok(lock)
+    if let Some(stray) = names.iter().find(|name| ![LOCK, UNBORN].contains(&name.as_str())) {
+        return Err(damaged(format!("the file is missing, and the directory is not empty ({stray})")));
+    }
+    let format = Format { number: VERSION, staged: false };
+    write(disk, node, format)?;
+    Ok((lock, format))
 }
 
-fn create(disk: &dyn Disk, node: &str) -> io::Result<()> {
-    let file = disk.open(Path::new(UNBORN), OpenMode::Create)?;
-    file.set_len(0)?;
-    file.write_at(0, format!("{NAME} {VERSION}\nnode {node}\n").as_bytes())?;
-    file.sync()?;
-    disk.rename(Path::new(UNBORN), Path::new(VERSION_FILE))?;
-    disk.sync_dir(Path::new(""))
+/// Replaces `VERSION` atomically and durably.
+pub(super) fn write(disk: &dyn Disk, node: &str, format: Format) -> Result<(), EngineError> {
+    let mark = if format.staged { STAGED } else { "" };
+    let replace = || {
+        let file = disk.open(Path::new(UNBORN), OpenMode::Create)?;
+        file.set_len(0)?;
+        file.write_at(0, format!("{NAME} {}{mark}\nnode {node}\n", format.number).as_bytes())?;
+        file.sync()?;
+        disk.rename(Path::new(UNBORN), Path::new(VERSION_FILE))?;
+        disk.sync_dir(Path::new(""))
+    };
+    replace().map_err(EngineError::io("write", VERSION_FILE))
 }
 
-fn check(disk: &dyn Disk, node: &str) -> Result<(), EngineError> {
+fn check(disk: &dyn Disk, node: &str) -> Result<Format, EngineError> {
     let read = || {
         let file = disk.open(Path::new(VERSION_FILE), OpenMode::Existing)?;
         let mut bytes = vec![0; usize::try_from(file.len()?).map_err(io::Error::other)?];
@@ -52,16 +80,15 @@ fn check(disk: &dyn Disk, node: &str) -> Result<(), EngineError> {
     let bytes = read().map_err(EngineError::io("read", VERSION_FILE))?;
     let text = String::from_utf8_lossy(&bytes);
     let mut lines = text.lines();
-    let format = lines.next().and_then(|line| line.strip_prefix(NAME)?.trim().parse::<u32>().ok());
+    let first = lines.next().unwrap_or_default();
+    let format = first.trim_end_matches(STAGED).strip_prefix(NAME).and_then(|n| n.trim().parse::<u32>().ok());
     let found = format.ok_or_else(|| damaged("it does not name a format".to_owned()))?;
     if found > VERSION {
         return Err(EngineError::Newer { file: VERSION_FILE.into(), found, known: VERSION });
     }
-    if found < VERSION {
-        return Err(EngineError::Older { file: VERSION_FILE.into(), found, known: VERSION });
-    }
+    let format = Format { number: found, staged: first.ends_with(STAGED) };
     match lines.next().and_then(|line| line.strip_prefix("node ")) {
-        Some(found) if found == node => Ok(()),
+        Some(found) if found == node => Ok(format),
         Some(found) => Err(EngineError::OtherNode { found: found.to_owned(), wanted: node.to_owned() }),
         None => Err(damaged("it does not name a node".to_owned())),
     }

@@ -18,6 +18,7 @@ mod keys;
 mod moment;
 mod rows;
 mod snapshot;
+mod stage;
 
 use std::path::Path;
 use std::sync::Arc;

@@ -20,6 +20,7 @@ mod group;
 mod record;
 mod replay;
 mod segment;
+mod stage;
 mod writer;
 
 use std::collections::BTreeMap;
@@ -35,6 +36,8 @@ use parking_lot::Mutex;
 
 use self::group::GroupLog;
 use self::record::Record;
+pub(super) use self::segment::FOLDER as DIRECTORY;
+pub(super) use self::stage::stage;
 use self::writer::{Batch, Heads, Writer};
 use super::{EngineError, GroupId};
 use crate::world::{Disk, Spawn};

@@ -38,6 +38,11 @@ impl Update {
     /// # Errors
     /// When the update does not fit the item; nothing is to be changed then.
     pub fn apply(&self, old: &Item) -> Result<Item, UpdateError> {
+        self.apply_within(old, MAX_DEPTH)
+    }
+
+    /// Like [`Self::apply`], with a given limit on nesting.
+    pub(crate) fn apply_within(&self, old: &Item, max_depth: usize) -> Result<Item, UpdateError> {
         let mut writes = Vec::with_capacity(self.set.len() + self.add.len());
         for (path, value) in &self.set {
             writes.push((path, value.evaluate(old)?));
@@ -58,7 +63,7 @@ impl Update {
         let mut new = old.clone();
         writes.sort_by_key(|(path, _)| *path);
         for (path, value) in writes {
-            if path.steps.len() + value.depth() + 1 > MAX_DEPTH {
+            if path.steps.len() + value.depth() + 1 > max_depth {
                 return Err(UpdateError::TooDeep);
             }
             path.set(&mut new, value)?;

@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use super::command::{Command, Reply, TableEntry, TableId, TableState};
 use crate::item::TableSchema;
+use crate::mutation::FORMAT_1;
 
 /// Applies one of the catalogue's commands at a position of its log.
 pub(super) fn apply(tables: &mut BTreeMap<TableId, TableEntry>, index: u64, command: Command) -> Reply {
@@ -32,11 +33,15 @@ pub(super) fn apply(tables: &mut BTreeMap<TableId, TableEntry>, index: u64, comm
             _ => change(tables, table, TableState::Active),
         },
         Command::AlterTable { table, version, schema } => alter(tables, index, table, version, schema),
-        Command::DeleteTable { name } => match by_name(tables, &name).map(|entry| (entry.id, entry.state)) {
-            Some((_, TableState::Creating)) => Reply::BeingCreated,
-            Some((table, _)) => change(tables, table, TableState::Deleting),
-            None => Reply::NoSuchTable,
-        },
+        Command::DeleteTable { name } => {
+            // Format 1 also deleted tables that were still being created.
+            let migrated = name.strip_prefix(FORMAT_1);
+            match by_name(tables, migrated.unwrap_or(&name)).map(|entry| (entry.id, entry.state)) {
+                Some((_, TableState::Creating)) if migrated.is_none() => Reply::BeingCreated,
+                Some((table, _)) => change(tables, table, TableState::Deleting),
+                None => Reply::NoSuchTable,
+            }
+        }
         Command::ForgetTable { table } => tables.remove(&table).map_or(Reply::NoSuchTable, Reply::Table),
         // A partition's command in the catalogue's log: there is nothing that it could change.
         Command::Write { .. }
@@ -117,6 +122,15 @@ mod tests {
         assert_eq!(tables[&1].state, TableState::Updating);
         apply(&mut tables, 7, Command::ActivateTable { table: 1, version: 4 });
         assert_eq!(tables[&1].state, TableState::Active);
+    }
+
+    #[test]
+    fn a_deletion_from_format_1_also_applies_during_creation() {
+        let mut tables = BTreeMap::new();
+        apply(&mut tables, 1, Command::CreateTable { schema: schema(), created_ns: 0 });
+        apply(&mut tables, 2, Command::DeleteTable { name: format!("{FORMAT_1}a") });
+        apply(&mut tables, 3, Command::ActivateTable { table: 1, version: 1 });
+        assert_eq!(tables[&1].state, TableState::Deleting);
     }
 
     #[test]

@@ -69,7 +69,7 @@ pub(super) fn replay(disk: &dyn Disk) -> Result<Replayed, EngineError> {
     Ok(replayed)
 }
 
-fn read(disk: &dyn Disk, number: SegmentNumber) -> Result<Bytes, EngineError> {
+pub(super) fn read(disk: &dyn Disk, number: SegmentNumber) -> Result<Bytes, EngineError> {
     let path = segment::path(number);
     let read = || {
         let file = disk.open(&path, OpenMode::Existing)?;

@@ -11,7 +11,7 @@ use crate::engine::EngineError;
 use crate::world::{Disk, DiskFile, OpenMode};
 
 /// The folder of the segments, inside the data folder.
-pub(super) const FOLDER: &str = "wal";
+pub(in crate::engine) const FOLDER: &str = "wal";
 /// The format that this build writes, and the newest that it reads.
 const VERSION: u32 = 1;
 const MAGIC: [u8; 4] = *b"GWAL";
@@ -49,6 +49,20 @@ pub(super) fn create(
     number: SegmentNumber,
     head: &[u8],
 ) -> std::io::Result<(Arc<dyn DiskFile>, u32)> {
+    let unborn = Path::new(FOLDER).join(UNBORN);
+    let written = write(disk, &unborn, number, head)?;
+    disk.rename(&unborn, &path(number))?;
+    disk.sync_dir(Path::new(FOLDER))?;
+    Ok(written)
+}
+
+/// Writes and syncs a segment under a temporary name.
+pub(super) fn write(
+    disk: &dyn Disk,
+    path: &Path,
+    number: SegmentNumber,
+    head: &[u8],
+) -> std::io::Result<(Arc<dyn DiskFile>, u32)> {
     let length = u32::try_from(HEADER + head.len()).map_err(std::io::Error::other)?;
     let mut bytes = Vec::with_capacity(HEADER + head.len());
     bytes.extend_from_slice(&MAGIC);
@@ -58,13 +72,10 @@ pub(super) fn create(
     bytes.extend_from_slice(&crc32fast::hash(&bytes).to_le_bytes());
     bytes.extend_from_slice(head);
 
-    let unborn = Path::new(FOLDER).join(UNBORN);
-    let file = disk.open(&unborn, OpenMode::Create)?;
+    let file = disk.open(path, OpenMode::Create)?;
     file.set_len(0)?;
     file.write_at(0, &bytes)?;
     file.sync()?;
-    disk.rename(&unborn, &path(number))?;
-    disk.sync_dir(Path::new(FOLDER))?;
     Ok((file, length))
 }
 
