@@ -77,8 +77,9 @@ impl Store {
     /// One request to one node, with these headers besides.
     pub fn ask(&self, node: usize, operation: &str, body: &str, headers: &[(&str, &str)]) -> Answer {
         let more: String = headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect();
+        let api = if ["GetShardIterator", "GetRecords"].contains(&operation) { "Streams" } else { "" };
         let head = format!(
-            "X-Amz-Target: DynamoDB_20120810.{operation}\r\n\
+            "X-Amz-Target: DynamoDB{api}_20120810.{operation}\r\n\
              Content-Type: application/x-amz-json-1.0\r\n\
              Authorization: AWS4-HMAC-SHA256 Credential=x/20260101/us-east-1/dynamodb/aws4_request, \
              SignedHeaders=host, Signature=0\r\nX-Amz-Date: 20260101T000000Z\r\n{more}"
@@ -126,7 +127,7 @@ impl Drop for Store {
 }
 
 /// The first of so many ports in a row that were free a moment ago.
-fn free_ports(count: u16) -> u16 {
+pub fn free_ports(count: u16) -> u16 {
     loop {
         let first = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();

@@ -1,0 +1,13 @@
+//! Compatibility with every release: its command line still works, and what it stored still opens.
+//!
+//! `tools/releases/fixtures.py` records the fixtures with a release's own binary. Never edit them to make a test pass.
+#![allow(clippy::unwrap_used, reason = "a test may panic")]
+
+mod data;
+mod fixture;
+mod interface;
+mod migration;
+mod node;
+mod runs;
+#[path = "../support/mod.rs"]
+mod support;

@@ -1,0 +1,64 @@
+//! Run directories of each release. `WORKLOAD` passed; `WORKLOAD+BUG` found a planted bug.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use serde_json::Value;
+
+use crate::fixture::{names_in, releases, unpack};
+use crate::support::{code, json, run, stderr, stdout};
+
+/// Calls `test` with the label, directory and recorded results of every run.
+fn each_run(test: impl Fn(&str, &str, &Value)) {
+    for release in releases() {
+        let runs = unpack(&release, "runs");
+        for name in names_in(runs.path()) {
+            let directory = runs.path().join(&name);
+            let recorded = json(&directory.join("results.json"));
+            test(&format!("{release}/{name}"), directory.to_str().unwrap(), &recorded);
+        }
+    }
+}
+
+fn anomaly_types(results: &Value) -> BTreeSet<&str> {
+    let checks = results["checks"].as_object().unwrap().values();
+    let anomalies = checks.filter_map(|check| check["anomalies"].as_array()).flatten();
+    anomalies.map(|anomaly| anomaly["type"].as_str().unwrap()).collect()
+}
+
+/// The paths of the object fields that `old` has and `new` lacks.
+fn missing_fields(old: &Value, new: &Value) -> Vec<String> {
+    let missing = |(name, old): (&String, &Value)| match new.get(name) {
+        None => vec![name.clone()],
+        Some(new) => missing_fields(old, new).iter().map(|path| format!("{name}.{path}")).collect(),
+    };
+    old.as_object().into_iter().flatten().flat_map(missing).collect()
+}
+
+#[test]
+fn check_keeps_the_verdict_anomalies_and_fields() {
+    each_run(|label, directory, recorded| {
+        let output = run(&["check", directory, "--json"]);
+        let printed = stdout(&output) + &stderr(&output);
+        assert_eq!(code(output.status), i32::from(label.contains('+')), "{label}: {printed}");
+        let results: Value = serde_json::from_slice(&output.stdout).unwrap();
+        assert_eq!(results["verdict"], recorded["verdict"], "{label}");
+        let (then, now) = (anomaly_types(recorded), anomaly_types(&results));
+        assert!(then.is_subset(&now), "{label} had {then:?} and has {now:?}");
+        // What the release's own `check --json` printed.
+        let checked = json(&Path::new(directory).join("check.json"));
+        assert_eq!(missing_fields(&checked, &results), [""; 0], "{label}");
+    });
+}
+
+#[test]
+fn report_shows_the_recorded_anomalies() {
+    each_run(|label, directory, recorded| {
+        let output = run(&["report", directory]);
+        assert_eq!(code(output.status), 0, "{label}: {}", stderr(&output));
+        let report = std::fs::read_to_string(Path::new(directory).join("index.html")).unwrap();
+        for word in anomaly_types(recorded).into_iter().chain(recorded["verdict"].as_str()) {
+            assert!(report.contains(word), "{label}: the report lacks `{word}`");
+        }
+    });
+}

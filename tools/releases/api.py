@@ -1,0 +1,150 @@
+#!/usr/bin/env python3
+"""Compare the public Rust API of the working tree with a release. Exits with 1 if a caller could break.
+
+    cargo install cargo-public-api --version 0.52.0 --locked
+    tools/releases/api.py [COMMIT]
+
+A break is a removed or changed item, a new required trait item, or a new field or variant in an exhaustive type.
+The catalogues and returned records in may-grow.txt may gain fields and variants.
+"""
+
+import argparse
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+from typing import Any, TypedDict
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parents[1]
+TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve()
+CRATES = ["growler", *(f"growler_{name}" for name in ("checker", "workloads", "nemesis", "results", "store"))]
+# JSON output is unstable. Enabling it for rustdoc alone lets cargo reuse what `cargo check` has built.
+RUSTDOC = '#!/bin/sh\nRUSTC_BOOTSTRAP=1 exec rustdoc -Z unstable-options --output-format json --cap-lints allow "$@"\n'
+# Not part of the API, or not relied on by callers.
+IGNORED = re.compile(r"^impl.*( !core::|UnwindSafe|Freeze|UnsafeUnpin|StructuralPartialEq)")
+
+
+class Api(TypedDict):
+    """The API of one crate."""
+
+    items: list[str]
+    # By path, what a caller must list in full to construct, match or implement a type or trait.
+    members: dict[str, list[str]]
+
+
+def members(doc: dict[str, Any]) -> dict[str, list[str]]:
+    """Read Api.members from rustdoc's JSON. `..` stands for private fields or `#[non_exhaustive]`."""
+    index, found = doc["index"], {}
+    for number, item in index.items():
+        ((kind, inner),) = item["inner"].items()
+        if item["crate_id"] or number not in doc["paths"]:
+            continue
+        if kind == "enum":
+            ids = inner["variants"]
+        elif kind == "trait":
+            ids = [id_ for id_ in inner["items"] if is_required(index[str(id_)]["inner"])]
+        elif kind in ("struct", "variant"):
+            (ids,) = inner["kind"].values() if isinstance(inner["kind"], dict) else ([],)
+            if isinstance(ids, dict):
+                ids = ids["fields"] + [None] * ids["has_stripped_fields"]
+        else:
+            continue
+        names = [".." if id_ is None else index[str(id_)]["name"] for id_ in ids]
+        found["::".join(doc["paths"][number]["path"])] = names + [".."] * ("non_exhaustive" in item["attrs"])
+    return found
+
+
+def is_required(inner: dict[str, Any]) -> bool:
+    """Whether a trait item has no default."""
+    ((kind, item),) = inner.items()
+    return not item[{"function": "has_body", "assoc_const": "value", "assoc_type": "type"}[kind]]
+
+
+def describe(source: Path) -> dict[str, Api]:
+    """The API of each crate of a source tree."""
+    rustdoc = TARGET / "api/rustdoc"
+    rustdoc.write_text(RUSTDOC)
+    rustdoc.chmod(0o755)
+    files = {crate: TARGET / f"doc/{crate}.json" for crate in CRATES}
+    for crate, file in files.items():
+        file.unlink(missing_ok=True)
+        shutil.rmtree(TARGET / "doc" / crate, ignore_errors=True)
+    environment = os.environ | {"RUSTDOC": str(rustdoc), "CARGO_TARGET_DIR": str(TARGET)}
+    subprocess.run(["cargo", "doc", "--workspace", "--lib", "--no-deps"], cwd=source, env=environment, check=True)
+    listing = ["cargo-public-api", "--omit", "blanket-impls", "--rustdoc-json"]
+    return {
+        crate: Api(
+            items=subprocess.check_output([*listing, str(file)], cwd=source, text=True).splitlines(),
+            members=members(json.loads(file.read_text())),
+        )
+        for crate, file in files.items()
+    }
+
+
+def released(revision: str) -> dict[str, Api]:
+    """The API at a commit, cached for each compiler version."""
+    commit = subprocess.check_output(["git", "rev-parse", "--short=7", revision], cwd=ROOT, text=True).strip()
+    compiler = subprocess.check_output(["rustc", "--version"], text=True).split()[1]
+    cache = TARGET / f"api/{commit}-{compiler}.json"
+    if not cache.exists():
+        with tempfile.TemporaryDirectory() as source:
+            archive = subprocess.check_output(["git", "archive", commit], cwd=ROOT)
+            subprocess.run(["tar", "-xf", "-", "-C", source], input=archive, check=True)
+            # A version of its own keeps cargo from mistaking these crates for the working tree's.
+            manifest = Path(source, "Cargo.toml")
+            manifest.write_text(re.sub(r"(?m)^version = .*", f'version = "0.0.0-g{commit}"', manifest.read_text()))
+            cache.write_text(json.dumps(describe(Path(source))))
+    api: dict[str, Api] = json.loads(cache.read_text())
+    return api
+
+
+def unqualified(text: str) -> str:
+    """Drop the modules from growler's type names, so that a type may move if its old path is re-exported."""
+    return re.sub(r"\b(growler\w*::)(?:[a-z_0-9]+::)+(?=[A-Z])", r"\1", text)
+
+
+def signature(item: str) -> str:
+    """An item without attributes. Only the path that it declares keeps its modules."""
+    item = re.sub(r"#\[.*?\] ", "", item)
+    declared = re.match(r"pub (struct|enum|trait|type|const|static) (?:[a-z_0-9]+::)+\w+\b(?!::)", item)
+    end = declared.end() if declared else 0
+    return item[:end] + unqualified(item[end:])
+
+
+def breaks(old: Api, new: Api, may_grow: set[str]) -> list[str]:
+    """What could stop a caller of `old` from compiling against `new`."""
+    kept = {signature(item) for item in new["items"]}
+    kept |= {item.replace("pub const fn", "pub fn") for item in kept}
+    gone = [item for item in old["items"] if signature(item) not in kept and not IGNORED.match(item)]
+    found = [f"removed or changed: {item}" for item in dict.fromkeys(gone)]
+    moved = {unqualified(path): names for path, names in new["members"].items() if path not in old["members"]}
+    for path, before in old["members"].items():
+        after = new["members"].get(path, moved.get(unqualified(path), []))
+        added = [name for name in after if name not in before]
+        if added and ".." not in before and (".." in added or unqualified(path) not in may_grow):
+            found.append(f"new field, variant or required item: {unqualified(path)}: {', '.join(added)}")
+    return found
+
+
+def main() -> None:
+    """Print the breaks."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("commit", nargs="?", default="b6563cb")
+    commit = parser.parse_args().commit
+    if not shutil.which("cargo-public-api"):
+        parser.error("cargo-public-api is not installed; see --help")
+    (TARGET / "api").mkdir(parents=True, exist_ok=True)
+    may_grow = set(re.sub(r"#.*", "", (HERE / "may-grow.txt").read_text()).split())
+    old, new = released(commit), describe(ROOT)
+    found = [line for crate in CRATES for line in breaks(old[crate], new[crate], may_grow)]
+    print(*found, f"{len(found)} breaks in {sum(len(api['items']) for api in old.values())} items of {commit}", sep="\n")
+    sys.exit(bool(found))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,135 @@
+#!/usr/bin/env python3
+"""Record the compatibility fixtures of a release, using that release's binary.
+
+    tools/releases/fixtures.py COMMIT BINARY [interface] [runs] [data]
+
+Writes harness/tests/releases/fixtures/COMMIT/, which `cargo test --test releases` reads. Needs tar and zstd.
+"""
+
+import argparse
+import json
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+from typing import Any
+
+from store_data import record_data
+
+FIXTURES = Path(__file__).resolve().parents[2] / "harness/tests/releases/fixtures"
+LISTS = ["workloads", "faults", "recipes", "models", "promises", "anomalies", "bugs", "settings", "formats"]
+SMALL = {
+    "--time": "2s",
+    "--rate": "100",
+    "--concurrency": "4",
+    "--keys": "4",
+    "--faults": "none",
+    "--min-ok": "10",
+    "--min-exposure": "0",
+    "--min-sensitivity": "0",
+}
+# Workload, planted bug, and options that differ from SMALL. Each gives a passing run and, with a bug, a failing one.
+RUNS: list[tuple[str, str | None, dict[str, str]]] = [
+    ("register", None, {"--faults": "kill", "--time": "8s", "--rate": "30"}),
+    ("cas-register", "condition-ignored", {}),
+    ("set", None, {}),
+    ("cart", None, {"--store": "quorum", "--nodes": "3"}),
+    ("bank", "torn-transaction", {}),
+    ("scan", "page-skips-one", {"--keys": "8"}),
+    ("index", "local-index-apart", {}),
+    ("index", "index-entry-stays", {}),
+    ("stream", "stream-record-lost", {}),
+    ("ttl", "expires-renewed", {"--time": "6s", "--keys": "16"}),
+    ("batch", "throttled-applied", {"--set": "capacity=50"}),
+    ("list-append", "token-seen-late", {}),
+]
+
+
+def growler(binary: Path, *arguments: str, cwd: Path | None = None) -> subprocess.CompletedProcess[str]:
+    """Run the binary under the name `growler`, so that its path is recorded nowhere."""
+    command = ["growler", *arguments]
+    return subprocess.run(command, executable=binary, cwd=cwd, capture_output=True, text=True, check=False)
+
+
+def commands(binary: Path, command: str = "") -> dict[str, list[str]]:
+    """The flags of a command and its subcommands. A flag that takes a value ends in `=`."""
+    text = growler(binary, *command.split(), "--help").stdout
+    flags = re.findall(r"^  (?:(-\w), |    )(--[\w-]+)( <)?", text, re.MULTILINE)
+    found = {command: [name + ("=" if value else "") for *names, value in flags for name in names if name]}
+    section = text.partition("\nCommands:\n")[2].partition("\n\n")[0]
+    for name in re.findall(r"^  (\w+)", section, re.MULTILINE):
+        if name != "help":
+            found |= commands(binary, f"{command} {name}".strip())
+    return found
+
+
+def lists(binary: Path) -> dict[str, Any]:
+    """The names and JSON fields of each `growler list` that the release has."""
+    found = {}
+    for what in LISTS:
+        output = growler(binary, "list", what, "--json")
+        if output.returncode == 0:
+            rows = json.loads(output.stdout)
+            found[what] = {"names": [row["name"] for row in rows], "fields": sorted({f for row in rows for f in row})}
+    return found
+
+
+def record_run(binary: Path, options: dict[str, str], target: Path) -> None:
+    """Record one run. Such a short run can miss a planted bug, so a failing run may take several seeds."""
+    wanted = 1 if "--bug" in options else 0
+    arguments = [word for option in options.items() for word in option]
+    for seed in range(1, 9 if wanted else 2):
+        with tempfile.TemporaryDirectory() as work:
+            output = growler(binary, "test", "--seed", str(seed), *arguments, cwd=Path(work))
+            print(f"{target.name}, seed {seed}: exit code {output.returncode}", flush=True)
+            if output.returncode == wanted:
+                # The report is large and the tests rebuild it; node logs hold local paths.
+                skip = shutil.ignore_patterns("index.html", "nodes")
+                shutil.copytree(Path(work, "runs/latest"), target, ignore=skip)
+                (target / "check.json").write_text(growler(binary, "check", ".", "--json", cwd=target).stdout)
+                return
+    sys.exit(f"{target.name}: expected exit code {wanted}\n{output.stdout}{output.stderr}")
+
+
+def record_runs(binary: Path, out: Path) -> None:
+    """Record the runs of RUNS that the release's bundled store supports."""
+    listed = json.loads(growler(binary, "list", "workloads", "--json").stdout)
+    stores, flags = {row["name"]: row["stores"] for row in listed}, commands(binary)["test"]
+    small = {flag: value for flag, value in SMALL.items() if f"{flag}=" in flags}
+    for workload, bug, changed in RUNS:
+        if changed.get("--store", "leader") not in stores.get(workload, []):
+            continue
+        options = small | changed | {"--workload": workload}
+        if not (out / workload).exists():
+            record_run(binary, options, out / workload)
+        if bug:
+            record_run(binary, options | {"--bug": bug}, out / f"{workload}+{bug}")
+
+
+def main() -> None:
+    """Record the parts named on the command line, or all of them."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("commit")
+    parser.add_argument("binary", type=Path)
+    parser.add_argument("parts", nargs="*", default=["interface", "runs", "data"])
+    arguments = parser.parse_args()
+    binary, out = arguments.binary.resolve(), FIXTURES / arguments.commit
+    recorders = {"runs": record_runs, "data": record_data}
+    if unknown := set(arguments.parts) - {"interface", *recorders}:
+        parser.error(f"unknown part: {', '.join(unknown)}")
+    out.mkdir(parents=True, exist_ok=True)
+    for part in arguments.parts:
+        if part == "interface":
+            interface = {"commands": commands(binary), "lists": lists(binary)}
+            (out / "interface.json").write_text(json.dumps(interface, indent=1) + "\n")
+            continue
+        with tempfile.TemporaryDirectory() as work:
+            recorders[part](binary, Path(work))
+            tar = ["tar", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mtime=@0", "-I", "zstd -19"]
+            subprocess.run([*tar, "-cf", out / f"{part}.tar.zst", "-C", work, "."], check=True)
+
+
+if __name__ == "__main__":
+    main()
