@@ -163,9 +163,8 @@ async fn a_strict_quorum_store_keeps_what_it_acknowledged_and_reads_nothing_stal
 }
 
 #[tokio::test]
-async fn quorums_that_do_not_overlap_read_stale() {
-    let options = Options { r: 1, w: 1, quorum: Quorum::Strict, ..bare() };
-    assert!(!story(QuorumCluster::start(3, options).await).await.stale.is_empty());
+async fn a_quorum_store_that_acknowledges_before_replicating_reads_stale() {
+    assert!(!of_quorums(Bugs::with(Bug::AcknowledgedBeforeW)).await.stale.is_empty());
 }
 
 #[tokio::test]
