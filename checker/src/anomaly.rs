@@ -12,6 +12,9 @@ use std::sync::LazyLock;
 pub use found::{Anomaly, Dependency, DependencyKind, Dropped, Facet, Precedence};
 use serde::Serialize;
 
+#[allow(deprecated)]
+pub use crate::deprecated::Kind;
+
 /// One kind of anomaly, as `growler list anomalies` shows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct AnomalyKind {

@@ -34,6 +34,9 @@ mod words;
 
 use crate::history::book::{Book, Moment, Place};
 
+#[allow(deprecated)]
+pub use crate::deprecated::order;
+
 /// The invocations and completions of a history of so many events in their order: whose, and whether it is the
 /// completion. Completions of unknown outcome are left out.
 fn moments(book: &Book<'_>, events: usize) -> impl Iterator<Item = (Place, bool)> + use<> {

@@ -9,6 +9,7 @@
 pub mod anomaly;
 pub mod convergence;
 mod copies;
+mod deprecated;
 pub mod dynamodb;
 pub mod evidence;
 mod findings;

@@ -27,6 +27,9 @@ use crate::cluster::{ClusterError, NodeName};
 use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Stage};
 
+#[allow(deprecated)]
+pub use crate::deprecated::FaultDescription;
+
 /// One fault of a plan.
 #[async_trait]
 pub trait Fault: Send {

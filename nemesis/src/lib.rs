@@ -13,6 +13,7 @@
 
 pub mod clock;
 pub mod cluster;
+mod deprecated;
 pub mod doctor;
 pub mod fault;
 pub mod network;
@@ -30,3 +31,6 @@ pub use planner::recipes::{Recipe, recipes};
 pub use planner::{Capabilities, PlanError, PlanRequest};
 pub use process::{Exit, LocalProcesses, NodeCommand};
 pub use run::{ActiveFault, NOT_REACHED, Nemesis, NemesisReport};
+
+#[allow(deprecated)]
+pub use deprecated::FaultDescription;

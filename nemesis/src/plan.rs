@@ -10,6 +10,9 @@ use serde_json::Value;
 
 use crate::cluster::NodeName;
 
+#[allow(deprecated)]
+pub use crate::deprecated::{Capabilities, PlanError, PlanRequest};
+
 /// The faults of a run.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]

@@ -18,7 +18,8 @@ use tokio::time::sleep;
 use crate::cluster::{Cluster, ClusterError, NemesisEvent, NodeName};
 use crate::fault::{Evidence, Fault, build};
 use crate::plan::{Condition, Outcome, Plan, PlannedFault};
-use crate::stage::{FaultId, RunClock, Stage};
+pub use crate::stage::RunClock;
+use crate::stage::{FaultId, Stage};
 
 /// Time between two looks for evidence.
 const LOOK_EVERY: Duration = Duration::from_millis(100);

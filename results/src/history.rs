@@ -17,6 +17,9 @@ pub(crate) use reader::{place, read_lines, reason};
 pub(crate) use source::{EVENT_BYTES_MAX, MARK, Source, TOO_LONG, skip_mark};
 pub use writer::{RecordError, Recorder, Written};
 
+#[allow(deprecated)]
+pub use crate::deprecated::History;
+
 /// The names of a history in a run's folder, in the order of preference.
 const OWN: [&str; 2] = ["history.jsonl", "history.jsonl.zst"];
 

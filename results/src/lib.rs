@@ -15,6 +15,7 @@ mod advice;
 pub mod audit;
 pub mod availability;
 mod contents;
+mod deprecated;
 pub mod exchanges;
 pub mod formats;
 pub mod history;
@@ -44,3 +45,6 @@ pub use run::RunFolder;
 pub use shown::show;
 pub use test_file::TestFile;
 pub use verdict::{Judgement, Results, Verdict, judge};
+
+#[allow(deprecated)]
+pub use deprecated::operations;

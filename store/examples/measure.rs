@@ -380,7 +380,7 @@ async fn main() -> Result<(), Error> {
         }
     }
     println!(
-        "| operation, {connections} at once | server | processor time | a second | median | 99 % | 99 % at half of that rate | refused |"
+        "| operation, {connections} at once | server | CPU time | ops/s | p50 | p99 | p99 at 50 % load | rejected |"
     );
     println!("|---|---|---|---|---|---|---|---|");
     for at in (0..ALL.len()).filter(asked) {

@@ -45,3 +45,6 @@ pub use backend::{Ask, Backend, BackendError, Consistency};
 pub use bounds::Bounds;
 pub use memory::MemoryBackend;
 pub use server::{Service, Status, serve};
+
+#[allow(deprecated)]
+pub use crate::deprecated::serve_connection;

@@ -25,3 +25,8 @@ pub use key::{KeyAttribute, KeyType, KeyValue, PrimaryKey, SortCondition};
 pub use number::{Number, NumberError};
 pub use schema::{Billing, SchemaMismatch, TableSchema};
 pub use value::{AttributeValue, Item};
+
+#[allow(deprecated)]
+pub use crate::deprecated::mutation::{
+    self, Action, Applied, Change, Mutation, MutationRefused, MutationReply, apply,
+};

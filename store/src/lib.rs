@@ -15,6 +15,7 @@
 
 pub mod api;
 pub mod bugs;
+mod deprecated;
 pub mod engine;
 pub mod expression;
 pub mod item;

@@ -19,7 +19,6 @@ use tokio_util::sync::CancellationToken;
 use crate::api::Backend;
 use crate::bugs::{Bug, Bugs};
 use crate::engine::{Engine, EngineError, EngineOptions, GroupId, GroupRows};
-use crate::migration::migrate;
 use crate::peer::{Identity, Lane, Link, Links, Secret, Service, serve};
 use crate::world::World;
 
@@ -209,7 +208,7 @@ async fn open_engine(node: &str, has_peers: bool, bugs: Bugs, world: &World) -> 
     let (sender, receiver) = tokio::sync::oneshot::channel();
     world.spawn.blocking(Box::new(move || {
         // Nobody waits any more when the start was given up.
-        drop(sender.send(migrate(&*disk, &name).and_then(|_| Engine::open(disk, spawn, &name, options))));
+        drop(sender.send(Engine::open(disk, spawn, &name, options)));
     }));
     Ok(receiver.await.map_err(|_| MemberError::GivenUp)??)
 }

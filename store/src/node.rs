@@ -23,6 +23,7 @@ use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
 pub use files::besides_clients;
+pub(crate) use settings::parse_leader;
 pub use settings::{
     Limits, SettingError, SettingInfo, Style, UnknownStyle, complete_settings, limits, settings,
 };
@@ -30,10 +31,13 @@ pub use settings::{
 use crate::api;
 use crate::bugs::{Bugs, UnknownBug};
 use crate::leader::member::LeaderMember;
-use crate::member::{Member, MemberError, Plan};
+use crate::member::{self, MemberError, Plan};
 use crate::peer::Secret;
 use crate::quorum::member::QuorumMember;
 use crate::world::{Clock, ClockPageError, Listener, World};
+
+#[allow(deprecated)]
+pub use crate::deprecated::{Member, MemberPlan, Settings, check_settings};
 
 /// How a node process is set up.
 #[derive(Clone, Debug)]
@@ -108,7 +112,7 @@ fn run_boxed(
     Box::pin(async move {
         match config.style {
             Style::Leader => {
-                let options = settings::parse_leader(&config.settings)?;
+                let options = parse_leader(&config.settings)?;
                 run_as::<LeaderMember>(config, options, shutdown).await
             }
             Style::Quorum => {
@@ -119,7 +123,7 @@ fn run_boxed(
     })
 }
 
-async fn run_as<M: Member>(
+async fn run_as<M: member::Member>(
     config: NodeConfig,
     options: M::Options,
     shutdown: BoxFuture<'static, ()>,
@@ -157,13 +161,14 @@ pub struct Node<M> {
     world: World,
 }
 
-impl<M: Member> Node<M> {
+impl<M: member::Member> Node<M> {
     /// Starts a node's part in its cluster, then listens for clients.
     ///
     /// # Errors
     /// See [`MemberError`].
     pub async fn start(plan: Plan<M::Options>, clients: Clients, world: World) -> Result<Self, MemberError> {
         let name = plan.name.clone();
+        crate::migration::before_start(&world, &name).await?;
         let member = Arc::new(M::start(plan, world.clone()).await?);
         let Clients { listen, bounds } = clients;
         let listener = world.net.listen(&listen).await;
@@ -211,7 +216,7 @@ impl<M: Member> Node<M> {
 }
 
 /// What `GET /growler/status` answers: the clocks, and what the style says of its part.
-fn status_of(name: &str, member: Weak<impl Member>, clock: Arc<dyn Clock>) -> api::Status {
+fn status_of(name: &str, member: Weak<impl member::Member>, clock: Arc<dyn Clock>) -> api::Status {
     let name = name.to_owned();
     Arc::new(move || {
         let mut status = json!({

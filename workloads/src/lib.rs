@@ -9,6 +9,7 @@ pub mod audit;
 mod bank;
 mod cart;
 mod counter;
+mod deprecated;
 pub mod dynamodb;
 mod expiry;
 mod features;

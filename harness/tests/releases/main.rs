@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod data;
+mod deprecated;
 mod fixture;
 mod interface;
 mod migration;

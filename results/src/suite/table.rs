@@ -5,6 +5,9 @@ use crate::verdict::Verdict;
 use crate::visible::visible;
 use growler_checker::verdict::Validity;
 
+#[allow(deprecated)]
+pub use crate::deprecated::text;
+
 /// The lines that follow on the verdict.
 #[must_use]
 pub fn lines(suite: &SuiteFile) -> Vec<String> {

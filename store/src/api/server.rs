@@ -40,6 +40,9 @@ use super::reply::Reply;
 use super::{serialization, signature};
 use crate::world::{BoxStream, Clock, HttpTimer, Listener, Seldom, Spawn};
 
+#[allow(deprecated)]
+pub use crate::deprecated::serve_connection;
+
 /// The response header that names the partition which decided the request.
 pub const PARTITION_HEADER: &str = "x-growler-partition";
 
@@ -226,7 +229,7 @@ pub async fn serve(
         let Some((stream, place)) = stop.run_until_cancelled(next).await else { break };
         let (service, stop, dropped) = (service.clone(), stop.clone(), dropped.clone());
         tasks.task(Box::pin(connections.track_future(async move {
-            dropped.run_until_cancelled(serve_connection(stream, service, stop)).await;
+            dropped.run_until_cancelled(serve_stream(stream, service, stop)).await;
             drop(place);
         })));
     }
@@ -235,7 +238,7 @@ pub async fn serve(
 }
 
 /// Serves one connection until the client closes it or `stop` is cancelled.
-async fn serve_connection(stream: BoxStream, service: Arc<Service>, stop: CancellationToken) {
+pub(crate) async fn serve_stream(stream: BoxStream, service: Arc<Service>, stop: CancellationToken) {
     let (head, clock) = (service.bounds.head, service.clock.clone());
     let respond = service_fn(move |request| {
         let service = service.clone();

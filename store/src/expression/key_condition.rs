@@ -7,6 +7,9 @@ use super::ast::{Comparator, Condition, Operand, Path};
 use super::error::ExpressionError;
 use crate::item::{AttributeValue, KeyValue, SortCondition, TableSchema};
 
+#[allow(deprecated)]
+pub use crate::deprecated::parse_key_condition;
+
 /// The key conditions of a query, not yet held against a table.
 #[derive(Clone, Debug, PartialEq)]
 pub struct KeyCondition(Vec<OneKey>);

@@ -6,7 +6,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::extras::Extras;
-use super::key::{KeyAttribute, KeyType, KeyValue, MAX_HASH_KEY, MAX_SORT_KEY, PrimaryKey};
+pub use super::key::{KeyAttribute, KeyType};
+use super::key::{KeyValue, MAX_HASH_KEY, MAX_SORT_KEY, PrimaryKey};
 use super::value::Item;
 
 /// How a table is paid for. The store only remembers it, for DescribeTable.

@@ -4,6 +4,9 @@ use serde::Serialize;
 
 use super::types::NodeId;
 
+#[allow(deprecated)]
+pub use crate::deprecated::ReplicaGroup;
+
 /// Why a command was not, or not certainly, applied.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {

@@ -42,7 +42,7 @@ const HEALTH: Duration = Duration::from_millis(200);
 
 /// A running member of a leader store.
 pub struct LeaderMember {
-    store: Arc<LeaderStore>,
+    pub(crate) store: Arc<LeaderStore>,
     router: Arc<Router>,
     tables: Arc<Tables>,
     feeder: Arc<Feeder>,
@@ -139,7 +139,7 @@ impl LeaderMember {
     }
 
     /// The name of a node. They are numbered from 1 in the order of their names.
-    fn name_of(&self, id: NodeId) -> Option<&str> {
+    pub(crate) fn name_of(&self, id: NodeId) -> Option<&str> {
         let position = usize::try_from(id).ok()?.checked_sub(1)?;
         self.foundation.members.get(position).map(String::as_str)
     }

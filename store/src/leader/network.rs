@@ -31,6 +31,9 @@ use super::wire::{Answer, GroupId, Request, encode};
 use crate::peer::{CallError, Links};
 use crate::world::Clock;
 
+#[allow(deprecated)]
+pub use crate::deprecated::PeerLinks;
+
 /// How long a follower may take to write entries to its disk.
 const APPEND: Duration = Duration::from_millis(1500);
 /// How long a piece of a snapshot may take, and its installation.

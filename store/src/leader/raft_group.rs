@@ -36,7 +36,7 @@ use super::command::{Command, Reply, TableId};
 use super::group::{GroupStatus, NotLeader, ProposeError, Role};
 use super::machine::{Machine, SnapshotContent};
 use super::network::GroupNetwork;
-use super::options::{GroupOptions, Reads};
+pub use super::options::{GroupOptions, Reads, Timing};
 use super::planted::Planted;
 use super::propose::{not_leader, propose};
 use super::runtime::NodeContext;

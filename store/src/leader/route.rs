@@ -72,7 +72,7 @@ impl Router {
     }
 
     /// This node's members, the catalogue's first.
-    pub(super) fn groups(&self) -> &[Arc<RaftGroup>] {
+    pub(crate) fn groups(&self) -> &[Arc<RaftGroup>] {
         &self.groups
     }
 

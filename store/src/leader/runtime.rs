@@ -24,7 +24,7 @@ use rand::{Rng, TryRng};
 use crate::world::{Clock, Mono, Spawn, World};
 
 tokio::task_local! {
-    static CONTEXT: Arc<NodeContext>;
+    pub(crate) static CONTEXT: Arc<NodeContext>;
 }
 
 /// What every task of a node's consensus carries: the node's clock and its generator.

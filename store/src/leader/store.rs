@@ -18,7 +18,8 @@ use super::coordinator::Coordinator;
 use super::reader::Reader;
 use super::route::{Router, odd};
 use super::tables::Tables;
-use super::wire::{GroupId, Operation, Outcome, RangeRead, partition_name};
+pub use super::wire::{CATALOGUE, partition_name};
+use super::wire::{GroupId, Operation, Outcome, RangeRead};
 use crate::api::backend::{
     Alteration, Got, IndexRange, Page, QueryRange, ScanRange, TableDescription, TableStatus, Together,
     Transacted, Transaction, Written,
@@ -34,8 +35,8 @@ use crate::record::{ShardPart, ShardRead};
 
 /// One node of the leader style, as its clients see it.
 pub struct LeaderStore {
-    router: Arc<Router>,
-    tables: Arc<Tables>,
+    pub(crate) router: Arc<Router>,
+    pub(crate) tables: Arc<Tables>,
     coordinator: Arc<Coordinator>,
     reader: Reader,
     bugs: Bugs,

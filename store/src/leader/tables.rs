@@ -28,7 +28,7 @@ const REPAIR: Duration = Duration::from_secs(3);
 const HEARSAY: Duration = Duration::from_millis(500);
 
 /// The catalogue of tables, for those who need one.
-pub(super) struct Tables {
+pub(crate) struct Tables {
     clock: Arc<dyn Clock>,
     router: Arc<Router>,
 }
@@ -44,7 +44,7 @@ impl Tables {
     }
 
     /// The names of the tables that this node knows.
-    pub(super) fn known_names(&self) -> Vec<String> {
+    pub(crate) fn known_names(&self) -> Vec<String> {
         self.copy().values().map(|entry| entry.schema.name.clone()).collect()
     }
 
@@ -186,7 +186,7 @@ impl Tables {
     }
 
     /// Finishes what others left half-done, for as long as it is polled.
-    pub(super) async fn repair(&self) {
+    pub(crate) async fn repair(&self) {
         let mut seen: Vec<(TableId, TableState)> = Vec::new();
         loop {
             self.clock.sleep(REPAIR).await;

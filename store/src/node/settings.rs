@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-pub(super) use leader::parse as parse_leader;
+pub(crate) use leader::parse as parse_leader;
 pub(super) use quorum::parse as parse_quorum;
 
 use crate::quorum::options::Quorum;

@@ -26,7 +26,7 @@ const BATCH: usize = 256;
 /// The way to one peer. Clones share it.
 #[derive(Clone, Debug)]
 pub struct Link {
-    peer: Arc<str>,
+    pub(crate) peer: Arc<str>,
     heard: Arc<Mutex<Mono>>,
     /// Whether the last dialling ended with a connection.
     reached: Arc<AtomicBool>,

@@ -9,17 +9,17 @@ use super::ring::{PartitionId, Ring, partition_name};
 
 /// The nodes that answer for a key.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Placement<'a> {
+pub(crate) struct Placement<'a> {
     /// The ring partition.
     pub(super) partition: PartitionId,
     /// The N nodes that should have it.
-    pub(super) owners: &'a [String],
+    pub(crate) owners: &'a [String],
     /// Those that may stand in for them, in that order: none in a strict quorum.
     pub(super) stand_ins: &'a [String],
 }
 
 /// The ring, what this node believes of those on it, and links to them.
-pub(super) struct Cluster {
+pub(crate) struct Cluster {
     me: String,
     ring: Arc<Ring>,
     /// The preference list of each partition.
@@ -54,7 +54,7 @@ impl Cluster {
     }
 
     /// Who is up, as this node believes.
-    pub(super) fn membership(&self) -> &Membership {
+    pub(crate) fn membership(&self) -> &Membership {
         &self.membership
     }
 
@@ -64,7 +64,7 @@ impl Cluster {
     }
 
     /// The placement of a place in the hash space.
-    pub(super) fn placement(&self, hash: u64) -> Placement<'_> {
+    pub(crate) fn placement(&self, hash: u64) -> Placement<'_> {
         self.placement_of(self.ring.partition_of(hash))
     }
 
@@ -87,7 +87,7 @@ impl Cluster {
     }
 
     /// The names of the partitions that this node is an owner of.
-    pub(super) fn owned(&self) -> Vec<String> {
+    pub(crate) fn owned(&self) -> Vec<String> {
         let all = 0..self.ring.partitions();
         all.filter(|partition| self.owns(self.placement_of(*partition))).map(partition_name).collect()
     }

@@ -31,6 +31,9 @@ use crate::item::PrimaryKey;
 use crate::member::{Foundation, Member, MemberError, Plan};
 use crate::world::World;
 
+#[allow(deprecated)]
+pub use crate::deprecated::{QuorumError, QuorumPlan};
+
 /// What stands among the members of a layout, so that no other style takes the data for its own.
 const MARK: &str = "style=quorum";
 
@@ -39,7 +42,7 @@ const HEALTH: Duration = Duration::from_millis(200);
 
 /// A running member of a quorum store.
 pub struct QuorumMember {
-    store: Arc<QuorumStore>,
+    pub(crate) store: Arc<QuorumStore>,
     cluster: Arc<Cluster>,
     tables: Arc<Tables>,
     replica: Replica,

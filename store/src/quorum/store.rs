@@ -26,8 +26,8 @@ use crate::mutation::Mutation;
 /// One node of the quorum style, as its clients see it.
 pub struct QuorumStore {
     options: Options,
-    cluster: Arc<Cluster>,
-    tables: Arc<Tables>,
+    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) tables: Arc<Tables>,
     reader: Arc<Reader>,
     coordinator: Arc<Coordinator>,
     pager: Pager,

@@ -22,10 +22,10 @@ use crate::world::World;
 const EVERY: Duration = Duration::from_millis(500);
 
 /// The tables, as this node knows them and tells the others.
-pub(super) struct Tables {
+pub(crate) struct Tables {
     world: World,
     cluster: Arc<Cluster>,
-    replica: Replica,
+    pub(crate) replica: Replica,
     /// How long another node may take to answer.
     patience: Duration,
 }
@@ -36,7 +36,7 @@ impl Tables {
     }
 
     /// The names of the tables that there are, in order.
-    pub(super) fn names(&self) -> Vec<String> {
+    pub(crate) fn names(&self) -> Vec<String> {
         self.replica.tables(|tables| {
             tables.entries().filter(|entry| !entry.deleted).map(|entry| entry.schema.name.clone()).collect()
         })

@@ -5,7 +5,8 @@
 //! decides an outcome beside it. A read has no effect whatever happens to it, so each of its failures is
 //! *fail*. An error that is not in the table is *info*: an unknown name promises nothing.
 
-use growler_checker::history::{CONDITION_FAILED, EventType};
+pub use growler_checker::history::CONDITION_FAILED;
+use growler_checker::history::EventType;
 use std::fmt;
 
 use serde_json::Value;

@@ -65,7 +65,7 @@ pub(super) const CATALOGUE: &[SettingInfo] = &[
 ///
 /// # Errors
 /// A name is unknown, or a value is not possible.
-pub(in crate::node) fn parse(given: &BTreeMap<String, String>) -> Result<Options, SettingError> {
+pub(crate) fn parse(given: &BTreeMap<String, String>) -> Result<Options, SettingError> {
     let given = Given::new(Style::Leader, given)?;
     let reads = given.word("reads", &[("index", Reads::Index), ("lease", Reads::Lease)])?;
     let election = given.number("election-timeout-ms", 100, 60_000)?;
