@@ -24,7 +24,7 @@ use super::faults::{Fault, faults};
 use super::words::moment;
 use crate::anomaly;
 use crate::findings::Findings;
-use crate::history::{Event, History, Operation, Process};
+use crate::history::{Event, History, Operation, POLL, Process};
 use crate::verdict::{Budget, Check, CheckResult};
 
 /// The name for all clients together in a grudge.
@@ -222,7 +222,8 @@ impl<'e> Count<'e> {
             return;
         };
         let noticed = u128::from(era.time) + floor.after.as_nanos() <= u128::from(invocation.time);
-        let counts = !(floor.writes_only && operation.f() == "read");
+        let counts =
+            !(floor.writes_only && (matches!(operation.f(), "read" | POLL) || operation.is_on_index()));
         if noticed && counts && !era.otherwise_disturbed && next.is_none_or(|next| ret < next) {
             let is_majority = nodes * 2 > era.sides.of.len();
             if is_majority { &mut self.majority } else { &mut self.minority }.take(served);

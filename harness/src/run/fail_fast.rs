@@ -67,7 +67,8 @@ impl Watching {
         if !spec.demands.fail_fast {
             return None;
         }
-        if MODELS.contains(&spec.workload.model) {
+        // The monitor of registers does not see indexes.
+        if MODELS.contains(&spec.workload.model) && !spec.workload.lags {
             return Some(Self::Online);
         }
         let judge = match Isolation::of(spec.workload.model, &spec.promise) {

@@ -230,7 +230,7 @@ fn wrong_old_images_are_findings_and_missing_ones_are_told() {
         let (code, results) = outcome(Habit::ReturnsNoImages, false, more);
         assert_eq!(code, 0, "the sensitivity stays above its minimum, {more:?}: {results:#}");
         let notes = results["notes"].to_string();
-        assert!(notes.contains("not offered by the server") && notes.contains("PutItem"), "{notes}");
+        assert!(notes.contains("not tested: ReturnValues") && notes.contains("PutItem"), "{notes}");
     }
 }
 
