@@ -100,7 +100,7 @@ impl Canary {
     ///
     /// # Errors
     /// When it was not acknowledged.
-    async fn write(&self, client: &Client, node: usize, key: &str) -> Result<Option<String>, Failure> {
+    pub async fn write(&self, client: &Client, node: usize, key: &str) -> Result<Option<String>, Failure> {
         let partition = self.table.partition(key);
         let request = PutItem {
             table_name: self.table.name(),
