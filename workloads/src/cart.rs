@@ -88,7 +88,7 @@ impl Carts {
         };
         let versioning = read.versioning.unwrap_or_default();
         let Some(token) = versioning.token else {
-            let failure = Failure::new("no-context", "the answer to the read carries none");
+            let failure = Failure::new("no-context", "the response to the read has no causal context");
             return not_written(op, failure, read.partition);
         };
         let mut elements: BTreeSet<i64> = merged(&got).iter().filter_map(Value::as_i64).collect();
@@ -157,7 +157,7 @@ impl Workload for Carts {
             Through::Reads => Err(SetUpError::unsupported(
                 client,
                 CART.name,
-                "it keeps no versions, so that of two concurrent additions one would be lost rightly",
+                "it keeps no versions, so one of two concurrent adds would legitimately be lost",
             )),
         }
     }

@@ -72,6 +72,8 @@ anomalies! {
         "a transaction with one ClientRequestToken was applied twice";
     TOKEN_MISMATCH_ACCEPTED = "token-mismatch-accepted", None,
         "a used ClientRequestToken was accepted for a different transaction";
+    PARTIAL_TRANSACTION = "partial-transaction", Some(NONSERIALIZABLE),
+        "a transaction was acknowledged, but only some of its writes were applied";
     CONDITION_CHECK_IGNORED = "condition-check-ignored", Some(NONSERIALIZABLE),
         "a transaction committed although its ConditionCheck no longer held";
     INDEX_VIOLATED = "index-violated", None,

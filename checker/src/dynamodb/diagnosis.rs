@@ -53,6 +53,7 @@ pub fn may_rename_to(name: &str) -> bool {
         names::TOKEN_APPLIED_TWICE,
         names::TOKEN_MISMATCH_ACCEPTED,
         names::CONDITION_CHECK_IGNORED,
+        names::PARTIAL_TRANSACTION,
     ]
     .contains(&name)
 }
@@ -80,7 +81,7 @@ pub fn diagnose(history: &History<'_>, result: &mut CheckResult) {
         };
         let explanation = match items::diagnose(&case).or_else(|| transactions::diagnose(&case)) {
             Some((name, explanation)) => {
-                debug_assert!(may_rename_to(name), "{name}");
+                debug_assert!(may_rename_to(name) || !names::is_specific(name), "{name}");
                 renamed.insert(at, name);
                 explanation
             }

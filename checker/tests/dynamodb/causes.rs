@@ -79,6 +79,9 @@ fn findings_about_items_are_named_after_their_cause() {
         &[failed("TransactWriteItems", "TransactionCanceledException"), get(1)],
     );
     register("throttled-write-applied", &[failed("PutItem", "ThrottlingException"), get(1)]);
+    let over = |new, old: i64| with(put(new), "observed", old);
+    register("lost-write", &[put(1), over(2, 1), over(3, 1)]);
+    register("stale-image", &[put(1), over(2, 1), get(2), over(3, 1)]);
     let add = op("UpdateItem", "add", 2);
     expect("lost-increment", "counter", &[add.clone(), add.clone(), get(2)]);
     expect("nonlinearizable", "counter", &[add.clone(), add, get(2), get(4)]);
@@ -108,6 +111,13 @@ fn findings_about_transactions_are_named_after_their_cause() {
     let read = |list: &[i64]| op("GetItem", "txn", json!([["r", 0, list]]));
     expect("token-applied-twice", "list-append", &[append(1), read(&[1, 1])]);
     expect("token-mismatch-accepted", "list-append", &[with(append(1), "via", "used-token"), read(&[])]);
+    expect("lost-write", "list-append", &[append(1), append(2), read(&[1])]);
+    let both = write(json!([["append", 0, 1], ["append", 1, 2]]));
+    expect(
+        "partial-transaction",
+        "list-append",
+        &[both, op("GetItem", "txn", json!([["r", 1, [2]]])), read(&[])],
+    );
     let checks = write(json!([["r", 0, [1]], ["append", 1, 3]]));
     expect("condition-check-ignored", "list-append", &[append(1), append(2), checks, read(&[1, 2])]);
     // An excerpt of a long list shows the duplicate.

@@ -94,7 +94,7 @@ fn run_check(check: &dyn Check, model: &str, history: &History<'_>, file: &Path)
         checked.defects.push(defect(&format!("the check {name} panicked ({why})"), file));
         CheckResult::undecided("it did not finish")
     });
-    info!("{name}: judged in {:.1?}", began.elapsed());
+    info!("{name}: checked in {:.1?}", began.elapsed());
     let verifier = VERIFIED.iter().find(|(verified, _)| *verified == name);
     if let Some((_, verify_all)) = verifier.filter(|_| !result.anomalies.is_empty()) {
         let began = Instant::now();
@@ -175,7 +175,7 @@ fn describe(anomaly: &Anomaly, fault: &CertificateFault) -> String {
 /// A sentence that says what to do about a defect.
 fn defect(what: &str, file: &Path) -> String {
     format!(
-        "{what}. This is a defect of growler, not of the system under test: please report it with the \
+        "{what}. This is a bug in growler, not in the system under test: please report it with the \
          history, which is kept in {}",
         file.display()
     )

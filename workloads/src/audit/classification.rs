@@ -68,6 +68,7 @@ const RULES: &[(Rule, &[&str])] = &[
     ]),
     (Rule::Inferred(Cause::Atomicity), &[
         general::WRONG_TOTAL, general::MONEY_CREATED, general::MONEY_LOST, general::TORN_READ, general::FRACTURED_READ,
+        names::PARTIAL_TRANSACTION,
     ]),
     (Rule::Certain(Cause::Tokens), &[names::TOKEN_APPLIED_TWICE, names::TOKEN_MISMATCH_ACCEPTED]),
     (Rule::Inferred(Cause::TransactionConditions), &[names::CONDITION_CHECK_IGNORED, general::NEGATIVE_VALUE]),

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::{Case, Diagnosis};
 use crate::anomaly::dynamodb as names;
-use crate::anomaly::{ABORTED_READ, NONLINEARIZABLE, PHANTOM_VALUE};
+use crate::anomaly::{ABORTED_READ, LOST_WRITE, NIL_BALANCE, NONLINEARIZABLE, PHANTOM_VALUE, STALE_IMAGE};
 use crate::dynamodb::pagination::is_paged;
 use crate::dynamodb::ttl::Expiry;
 use crate::history::{Event, Operation, Outcome};
@@ -20,6 +20,8 @@ pub(super) fn diagnose(case: &Case<'_, '_>) -> Diagnosis {
         early_expiry,
         lost_increment,
         two_holders,
+        unapplied_write,
+        omitted_account,
     ];
     let key = named(case.anomaly.key.as_ref());
     causes.into_iter().find_map(|cause| cause(case, &key))
@@ -151,6 +153,36 @@ fn lost_batch_write(case: &Case<'_, '_>, key: &str) -> Diagnosis {
     Some((names::LOST_BATCH_WRITE, text))
 }
 
+/// An old image that misses an earlier write is not stale if that write never shows anywhere.
+fn unapplied_write(case: &Case<'_, '_>, key: &str) -> Diagnosis {
+    let writes =
+        case.proof.iter().filter(|op| case.anomaly.kind == STALE_IMAGE && op.outcome() == Outcome::Ok);
+    writes.clone().find_map(|write| {
+        let value = written(write).filter(|value| !value.is_null())?;
+        let misses = |op: &&&Operation<'_>| write.ret < Some(op.call) && op.observed() == write.observed();
+        let later = writes.clone().find(misses)?;
+        let shows = |op: &Operation<'_>| seen(op) == Some(value) || (op.outcome() == Outcome::Ok && op.argument()[0] == *value);
+        let (write, old) = (call(write), shown(Some(later.observed()?)));
+        let text = format!(
+            "{write} acknowledged the write of {value} to {key}, but no response shows it: {} still returned {old} as the old value.",
+            call(later)
+        );
+        (!case.related.iter().any(shows)).then_some((LOST_WRITE, text))
+    })
+}
+
+/// An account that the pages of a Query lack, while the next transactional read has it.
+fn omitted_account(case: &Case<'_, '_>, _key: &str) -> Diagnosis {
+    let read = case.proof.first().filter(|read| case.anomaly.kind == NIL_BALANCE && is_paged(read))?;
+    let all =
+        case.related.iter().filter(|op| op.call > read.call && !is_paged(op)).find_map(seen)?.as_object()?;
+    let account =
+        all.keys().find(|account| seen(read).is_some_and(|balances| balances.get(account).is_none()))?;
+    let text =
+        format!("A strongly consistent {} did not return account {account} on any of its pages.", call(read));
+    Some((names::SKIPPED_ITEM, text))
+}
+
 fn omitted(case: &Case<'_, '_>, key: &str) -> Diagnosis {
     let is_bulk = |op: &Operation<'_>| is_paged(op) || op.api() == Some("BatchGetItem");
     let read = case.proof.iter().rfind(|op| is_bulk(op) && saw_absence(op))?;
@@ -197,9 +229,12 @@ fn early_expiry(case: &Case<'_, '_>, key: &str) -> Diagnosis {
         Expiry::Unchanged => None,
     });
     let (write, time) = times.next()?;
+    let was_seen = case.related.iter().any(|op| seen(op) == written(write));
+    let doubt =
+        if was_seen { "" } else { " No response shows that write, so it may have been lost instead." };
     let verb = if write.api() == Some("UpdateItem") { "extended" } else { "set" };
     let text = format!(
-        "{} found {key} gone before its expiry time. {} had {verb} that time to {} (Unix seconds), and no client deletes items.",
+        "{} found {key} gone before its expiry time. {} had {verb} that time to {} (Unix seconds), and no client deletes items.{doubt}",
         call(read),
         call(write),
         time?

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::{Case, Diagnosis};
 use crate::anomaly::dynamodb as names;
-use crate::anomaly::{DUPLICATE_ELEMENT, DependencyKind};
+use crate::anomaly::{DUPLICATE_ELEMENT, DependencyKind, LOST_WRITE};
 use crate::dynamodb::call::{Calls, elements};
 use crate::dynamodb::pagination::is_paged;
 use crate::history::{Operation, Outcome, TRANSACTION};
@@ -13,7 +13,7 @@ use crate::wording::call;
 const WRITE: Option<&str> = Some("TransactWriteItems");
 
 pub(super) fn diagnose(case: &Case<'_, '_>) -> Diagnosis {
-    let causes = [single_item, applied_twice, used_token, ignored_check];
+    let causes = [single_item, applied_twice, used_token, unapplied_write, ignored_check];
     causes
         .into_iter()
         .filter(|_| case.proof.iter().all(|op| op.f() == TRANSACTION))
@@ -97,6 +97,35 @@ fn used_token(case: &Case<'_, '_>) -> Diagnosis {
         case.anomaly.explanation
     );
     Some((names::TOKEN_MISMATCH_ACCEPTED, text))
+}
+
+/// An acknowledged write that a later transaction of the proof missed, and that no other transaction ever read.
+fn unapplied_write(case: &Case<'_, '_>) -> Diagnosis {
+    let committed = || case.proof.iter().filter(|op| op.outcome() == Outcome::Ok);
+    committed().find_map(|write| {
+        let is_seen = |step: &&Value| {
+            let shows = |read: &Value| {
+                let list = elements(read[2].get("last").unwrap_or(&read[2]));
+                read[0] == "r" && read[1] == step[1] && (read[2] == step[2] || list.contains(&step[2]))
+            };
+            let others = case.related.iter().filter(|op| op.ret > Some(write.call) && op.index != write.index);
+            others.filter(|op| op.outcome() == Outcome::Ok).flat_map(steps).any(shows)
+        };
+        let (seen, unseen): (Vec<_>, Vec<_>) = steps(write).iter().filter(|step| step[0] != "r").partition(is_seen);
+        let (lost, reader) = unseen.into_iter().find_map(|step| {
+            let reads_key = |op: &Operation<'_>| steps(op).iter().any(|read| read[0] == "r" && read[1] == step[1]);
+            Some((step, committed().find(|op| write.ret < Some(op.call) && reads_key(op))?))
+        })?;
+        let (name, rest) = match seen.first() {
+            Some(applied) => (names::PARTIAL_TRANSACTION, format!(" Its write to key {} was applied.", applied[1])),
+            None => (LOST_WRITE, String::new()),
+        };
+        let text = format!(
+            "{} acknowledged the write of {} to key {}, but {} missed it, and no other response shows it.{rest} {}",
+            call(write), lost[2], lost[1], call(reader), case.anomaly.explanation
+        );
+        Some((name, text))
+    })
 }
 
 /// A cycle in which every missed write was missed by a ConditionCheck: a writing transaction's read of a key that it does not write.

@@ -78,7 +78,7 @@ fn certificates_that_prove_nothing_are_a_defect_of_growler() {
     assert_eq!(results.verdict, Verdict::Internal);
     assert_eq!(results.verdict.exit_code(), 255);
     let [first, _] = results.reasons.as_slice() else { panic!("{:?}", results.reasons) };
-    for said in ["on key a", "proves nothing", "defect of growler", "report", "kept.jsonl"] {
+    for said in ["on key a", "proves nothing", "bug in growler", "report", "kept.jsonl"] {
         assert!(first.contains(said), "{first}");
     }
     assert_eq!(results.checks["linearizable"].valid, Validity::Invalid, "the checker's own answer stays");
@@ -90,7 +90,7 @@ fn one_proven_violation_is_enough_and_the_defect_is_told_beside_it() {
     assert_eq!(results.verdict, Verdict::Violation);
     let [violation, defect] = results.reasons.as_slice() else { panic!("{:?}", results.reasons) };
     assert!(!violation.contains("more)"), "what is not proven is not counted: {violation}");
-    assert!(defect.contains("on key a") && defect.contains("defect of growler"), "{defect}");
+    assert!(defect.contains("on key a") && defect.contains("bug in growler"), "{defect}");
 }
 
 #[test]
