@@ -1,8 +1,8 @@
 //! Transfers that were acknowledged and are missing: by hand, and against the plain statement.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::history::{Event, EventType, HistoryBuilder, Process, pair};
+use growler_checker::history::{Event, EventType, HistoryBuilder, Operation, Outcome, Process, pair};
 use growler_checker::invariants::bank::{Balances, Bank};
 use growler_checker::invariants::transfers::Transfers;
 use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
@@ -170,20 +170,54 @@ fn holds(events: &[Event], initial: Option<i64>) -> bool {
     })
 }
 
+/// Whether each account by itself is linearizable, by trying every order.
+fn has_order(events: &[Event], initial: Option<i64>) -> bool {
+    fn extend(ops: &[Operation<'_>], name: &str, done: u32, balance: i64, tried: &mut BTreeSet<u32>) -> bool {
+        let left = || (0..ops.len()).filter(|at| done >> at & 1 == 0);
+        let due = left().filter(|at| ops[*at].outcome() == Outcome::Ok).filter_map(|at| ops[at].ret).min();
+        let Some(due) = due else { return true };
+        tried.insert(done)
+            && left().filter(|at| ops[*at].call < due).any(|at| {
+                let argument = ops[at].argument();
+                let sign = i64::from(argument["to"] == name) - i64::from(argument["from"] == name);
+                let fits =
+                    ops[at].f() != "read" || ops[at].result().is_some_and(|read| read[name] == balance);
+                fits && extend(
+                    ops,
+                    name,
+                    done | 1 << at,
+                    balance + sign * argument["amount"].as_i64().unwrap_or(0),
+                    tried,
+                )
+            })
+    }
+    let operations = pair(events).expect("a history");
+    let firsts = || initial.map_or(-60..=80, |first| first..=first);
+    NAMES.iter().all(|name| firsts().any(|first| extend(&operations, name, 0, first, &mut BTreeSet::new())))
+}
+
 #[test]
 fn the_answer_is_that_of_the_plain_statement() {
     let mut answers: BTreeMap<(bool, bool), u32> = BTreeMap::new();
+    let mut beyond = 0;
     for seed in 0..4_000 {
         for is_bad in [false, true] {
             let events = history(seed, is_bad);
             for initial in [Some(10), None] {
                 let transfers = Transfers::new(if initial.is_some() { first() } else { Balances::default() });
                 let is_valid = transfers.check(&events, &Budget::default()).valid == Validity::Valid;
-                assert_eq!(is_valid, holds(&events, initial), "seed {seed}, bad {is_bad}, {initial:?}");
+                // It finds all that each read shows by itself, and beyond that only what no order explains.
+                if is_valid != holds(&events, initial) {
+                    assert!(
+                        !is_valid && !has_order(&events, initial),
+                        "seed {seed}, bad {is_bad}, {initial:?}"
+                    );
+                    beyond += 1;
+                }
                 assert!(is_valid || is_bad, "seed {seed}: an honest bank");
                 *answers.entry((is_bad, is_valid)).or_default() += 1;
             }
         }
     }
-    assert!(answers[&(true, false)] > 500, "{answers:?}");
+    assert!(answers[&(true, false)] > 500 && beyond > 10, "{answers:?}, {beyond}");
 }

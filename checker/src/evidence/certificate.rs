@@ -32,7 +32,7 @@ use super::aside;
 pub use super::fault::CertificateFault;
 use crate::history::{Event, Key, Operation, by_key, pair};
 use crate::model::Model;
-use crate::model::mutex::Mutex;
+use crate::model::mutex::TryLock;
 use crate::parallel::in_parallel;
 use crate::verdict::{Anomaly, Dropped};
 
@@ -134,7 +134,7 @@ impl Findings<'_> {
             }
             "kv" => claim.verify(reading::kv::read, &ordering::kv::can_be_ordered),
             "mutex" => claim.verify(reading::mutex::read, &|strong, weak, steps| {
-                ordering::model::can_be_ordered(&Mutex, strong, weak, steps)
+                ordering::model::can_be_ordered(&TryLock, strong, weak, steps)
             }),
             _ => Err(CertificateFault::Undecided { why: "there is no verifier for this model" }),
         }

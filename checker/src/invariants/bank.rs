@@ -104,20 +104,27 @@ impl Books {
 }
 
 /// A transfer that may have moved money.
-pub(super) struct Transfer<'h> {
-    pub(super) operation: Operation<'h>,
-    pub(super) from: String,
-    pub(super) to: String,
-    pub(super) amount: i128,
+pub(crate) struct Transfer<'h> {
+    pub(crate) operation: Operation<'h>,
+    pub(crate) from: String,
+    pub(crate) to: String,
+    pub(crate) amount: i128,
 }
 
 impl<'h> Transfer<'h> {
     pub(super) fn of(operation: &Operation<'h>) -> Option<Self> {
-        if operation.f() != "transfer" || operation.outcome() == Outcome::Fail {
-            return None;
-        }
-        let argument = operation.argument();
-        let account = |name| argument.get(name).and_then(Value::as_str).map(str::to_owned);
+        Self::attempted(operation).filter(|_| operation.outcome() != Outcome::Fail)
+    }
+
+    /// The same, whatever its outcome.
+    pub(crate) fn attempted(operation: &Operation<'h>) -> Option<Self> {
+        let argument = Some(operation).filter(|operation| operation.f() == "transfer")?.argument();
+        // In a read the same account is the key of an object, and so a string.
+        let account = |side| match argument.get(side)? {
+            Value::String(name) => Some(name.clone()),
+            Value::Number(number) => Some(number.to_string()),
+            _ => None,
+        };
         Some(Self {
             operation: *operation,
             from: account("from")?,
@@ -136,6 +143,16 @@ impl<'h> Transfer<'h> {
         self.ended().is_none_or(|end| end > read.call)
             && read.ret.is_some_and(|end| self.operation.call < end)
     }
+}
+
+/// The first operation that is neither a read nor a well-formed transfer. One that failed has no effect, whatever it was.
+pub(crate) fn malformed<'o, 'h>(operations: &'o [Operation<'h>]) -> Option<&'o Operation<'h>> {
+    operations.iter().find(|op| {
+        op.outcome() != Outcome::Fail
+            && op.f() != "read"
+            && !op.is_replica_read()
+            && Transfer::attempted(op).is_none()
+    })
 }
 
 /// The reads that returned something.
@@ -162,6 +179,12 @@ impl Check for Bank {
     fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
         let mut result = CheckResult::valid();
         let operations = history.operations();
+        if let Some(operation) = malformed(operations) {
+            return CheckResult::undecided(format!(
+                "event {} is neither a read nor a transfer",
+                operation.index
+            ));
+        }
         let ledger = self.ledger(operations);
         let (mut snapshots, mut all) = (0_u64, 0_u64);
         let mut in_order: Vec<&Operation<'_>> = reads(operations).collect();

@@ -11,7 +11,8 @@
 //!
 //! **How.** Each read says within which bounds lies what was there at first, and there must be an amount that all of them
 //! allow. So the check needs no first balances, though it sees more with them. The bounds are those of all sums that the
-//! open transfers can come to; a transfer that is smaller than what they leave open may be missing unseen. O(n log n).
+//! open transfers can come to; a transfer that is smaller than what they leave open may be missing unseen. What a read proves of
+//! indeterminate transfers holds for all later reads, so only those never seen leave room. O(n log n).
 //!
 //! Eventual reads promise none of this, and reads of an index neither.
 
@@ -22,7 +23,7 @@ use serde_json::Value;
 use super::bank::{Balances, Transfer, reads};
 use crate::anomaly;
 use crate::history::{History, Operation};
-use crate::verdict::{Anomaly, Budget, Check, CheckResult, Validity};
+use crate::verdict::{Anomaly, Budget, Check, CheckResult, Validity, WARNINGS};
 use crate::wording::{capitalised, when, who};
 
 /// The check that no acknowledged transfer is missing. Its name in verdicts is `transfers`.
@@ -53,15 +54,20 @@ impl Check for Transfers {
         let mut looks = 0_u64;
         for read in in_order {
             for (name, balance) in read.result().and_then(Value::as_object).into_iter().flatten() {
-                let (Some(account), Some(balance)) = (accounts.get_mut(name), balance.as_i64()) else {
-                    continue;
-                };
+                let Some(balance) = balance.as_i64() else { continue };
                 looks += 1;
-                account.look(read, balance.into());
+                accounts.entry(name.clone()).or_insert_with(|| self.account(name)).look(read, balance.into());
             }
         }
         let mut result = CheckResult::valid();
         result.stats.insert("balances".to_owned(), looks.into());
+        if let Some(room) = accounts.values().map(Account::unresolved).max().filter(|room| *room > 0) {
+            let warning = format!(
+                "blind spot: by the end, indeterminate transfers that no read showed could hide lost transfers of up to \
+                 {room} in one account"
+            );
+            result.stats.insert(WARNINGS.to_owned(), vec![warning].into());
+        }
         result.anomalies =
             accounts.iter().filter_map(|(name, account)| account.anomaly(name, timed)).collect();
         if !result.anomalies.is_empty() {
@@ -79,7 +85,9 @@ impl Transfers {
         for transfer in &transfers {
             for (name, by) in transfer.sides() {
                 let account = accounts.entry(name.clone()).or_insert_with(|| self.account(name));
-                account.begun.add(transfer.operation.call, by);
+                let moved =
+                    if transfer.ended().is_some() { &mut account.begun } else { &mut account.indeterminate };
+                moved.add(transfer.operation.call, by);
             }
         }
         transfers.sort_by_key(Transfer::ended);
@@ -120,6 +128,14 @@ impl Moved {
         self.0.push((moment, came + by.max(0), went + by.min(0)));
     }
 
+    /// From this moment on, at least so much has come and gone.
+    fn reach(&mut self, moment: usize, came: i128, went: i128) {
+        let known = self.before(usize::MAX);
+        if came > known.0 || went < known.1 {
+            self.0.push((moment, came.max(known.0), went.min(known.1)));
+        }
+    }
+
     /// What came and what went before this moment.
     fn before(&self, moment: usize) -> (i128, i128) {
         let count = self.0.partition_point(|&(at, ..)| at < moment);
@@ -139,8 +155,12 @@ struct Wrong<'h> {
 /// One account, as the reads show it one after the other.
 #[derive(Debug, Default)]
 struct Account<'h> {
-    /// All transfers, by their invocation.
+    /// The acknowledged transfers, by their invocation.
     begun: Moved,
+    /// The indeterminate ones, by their invocation.
+    indeterminate: Moved,
+    /// How much of those the reads prove to be applied, by the reads' completions. It cannot be applied again, or undone.
+    applied: Moved,
     /// Those that were acknowledged, by their answer.
     over: Moved,
     /// Between which bounds lies what was there at first.
@@ -156,19 +176,32 @@ struct Account<'h> {
 impl<'h> Account<'h> {
     fn look(&mut self, read: &Operation<'h>, balance: i128) {
         let (came, went) = self.over.before(read.call);
-        let (may_come, may_go) = self.begun.before(read.ret.unwrap_or(usize::MAX));
+        let end = read.ret.unwrap_or(usize::MAX);
+        let (may_come, may_go) = self.begun.before(end);
         // What was acknowledged has begun, too: beside that, all that comes may have come, and all that goes gone.
-        let (least, most) = (came + may_go, may_come + went);
+        let acknowledged = (came + may_go, may_come + went);
+        let (gained, spent) = self.applied.before(read.call);
+        let (may_gain, may_spend) = self.indeterminate.before(end);
+        let (least, most) = (acknowledged.0 + gained + may_spend, acknowledged.1 + may_gain + spent);
         let (low, high) = self.first;
         let first = (low.max(balance - most), high.min(balance - least));
         if first.0 <= first.1 {
             self.first = first;
+            // What the acknowledged transfers leave unexplained must come from indeterminate ones.
+            let (surplus, deficit) = (balance - first.1 - acknowledged.1, balance - first.0 - acknowledged.0);
+            self.applied.reach(end, surplus - spent, deficit - gained);
             self.last_right = Some(read.index);
             self.stale = self.stale.or(self.wrong.take().map(|(wrong, _)| wrong));
             return;
         }
         let bounds = (low.saturating_add(least), high.saturating_add(most));
         self.wrong.get_or_insert((Wrong { read: *read, balance, bounds }, 0)).1 += 1;
+    }
+
+    /// By how much indeterminate transfers may still change the balance.
+    fn unresolved(&self) -> i128 {
+        let (all, applied) = (self.indeterminate.before(usize::MAX), self.applied.before(usize::MAX));
+        (all.0 - applied.0).max(applied.1 - all.1)
     }
 
     /// The worst of what was found.

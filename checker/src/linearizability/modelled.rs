@@ -464,6 +464,7 @@ fn told(operation: &Operation<'_>, looked: bool, timed: bool) -> String {
     };
     let answer = match (operation.outcome(), operation.result()) {
         (history::Outcome::Info, _) => " was indeterminate".to_owned(),
+        (history::Outcome::Fail, _) => " was rejected by its condition".to_owned(),
         (_, Some(result)) if looked || result != operation.argument() => {
             format!(" returned {}", clipped(&result.to_string()))
         }

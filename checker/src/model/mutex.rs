@@ -69,3 +69,36 @@ impl Model for Mutex {
         next.into_iter()
     }
 }
+
+/// A lock whose rejected acquires are observations too.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct TryLock;
+
+/// A call on a [`TryLock`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Attempt {
+    Applied(MutexOp),
+    /// An acquire failed its condition, so the lock was held.
+    Rejected,
+}
+
+impl Model for TryLock {
+    type State = Lock;
+    type Op = Attempt;
+
+    fn initial(&self) -> Lock {
+        Lock::default()
+    }
+
+    fn step(&self, state: &Lock, op: &Attempt) -> impl Iterator<Item = Lock> {
+        let next = match op {
+            Attempt::Applied(op) => Mutex.step(state, op).next(),
+            Attempt::Rejected => state.holder.map(|_| *state),
+        };
+        next.into_iter()
+    }
+
+    fn is_read(&self, op: &Attempt) -> bool {
+        *op == Attempt::Rejected
+    }
+}

@@ -8,14 +8,14 @@
 use super::EVENTUAL;
 use crate::dynamodb::stream::Stream;
 use crate::history::History;
-use crate::invariants::bank::Bank;
+use crate::invariants::bank::{Bank, malformed};
 use crate::invariants::transfers::Transfers;
-use crate::linearizability::modelled::{Modelled, Vocabulary};
+use crate::linearizability::modelled::{Modelled, Vocabulary, VocabularyError};
 use crate::linearizability::{HistoryError, Linearizable};
 use crate::model::counter::Counter;
 use crate::model::kv::Kv;
 use crate::model::multi_register::MultiRegister;
-use crate::model::mutex::Mutex;
+use crate::model::mutex::TryLock;
 use crate::model::queue::Queue;
 use crate::model::set::Set;
 use crate::model::unordered_queue::UnorderedQueue;
@@ -81,8 +81,12 @@ pub(super) const MODELS: &[Judged] = &[
     modelled::<Queue>("queue", LINEARIZABLE),
     modelled::<UnorderedQueue>("unordered-queue", LINEARIZABLE),
     modelled::<Kv>("kv", LINEARIZABLE),
-    Judged { checks: bank, ..Judged::new("bank", &["conservation", "dynamodb-region"], "dynamodb-region") },
-    modelled::<Mutex>("mutex", &["linearizable", "dynamodb-region"]),
+    Judged {
+        checks: bank,
+        validate: validate_bank,
+        ..Judged::new("bank", &["conservation", "dynamodb-region"], "dynamodb-region")
+    },
+    modelled::<TryLock>("mutex", &["linearizable", "dynamodb-region"]),
     Judged {
         checks: |level| isolation(Objects::Lists, level),
         validate: |history| Isolation::validate(Objects::Lists, history),
@@ -129,4 +133,14 @@ fn bank(promise: &str) -> Vec<Box<dyn Check>> {
         checks.push(Box::new(Transfers::default()));
     }
     checks
+}
+
+fn validate_bank(history: &History<'_>) -> Result<(), HistoryError> {
+    let Some(operation) = malformed(history.operations()) else { return Ok(()) };
+    let (index, f, model) = (operation.index, operation.f().to_owned(), "bank");
+    if f != "transfer" {
+        return Err(VocabularyError::UnknownFunction { index, f, model }.into());
+    }
+    let (expected, found) = ("{from, to, amount} with an integer amount", operation.argument().to_string());
+    Err(VocabularyError::Shape { index, f, model, expected, found }.into())
 }

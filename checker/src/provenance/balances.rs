@@ -17,7 +17,7 @@ use super::says::Facet;
 use super::sums::Sums;
 use crate::history::{Moment, Operation, Outcome};
 use crate::ids::numbered;
-use crate::invariants::bank::{Balances, is_snapshot, whole};
+use crate::invariants::bank::{Balances, Transfer, is_snapshot, whole};
 
 /// Judges all balances that were read.
 pub(super) fn judge(report: &mut Report<'_, '_>, initial: Option<&Balances>) {
@@ -32,7 +32,12 @@ pub(super) fn judge(report: &mut Report<'_, '_>, initial: Option<&Balances>) {
         let whole = reads.filter_map(|(place, read)| Some((read.ret, place, whole(read)?)));
         whole.min_by_key(|&(ret, ..)| ret).map(|(_, place, balances)| (total(&balances), Some(place)))
     };
-    let money = known.or_else(snapshot);
+    // Once an account is overdrawn, which the bank's own check reports, another can hold more than the total.
+    let reads =
+        operations.iter().filter(|operation| operation.f() == "read" && operation.outcome() == Outcome::Ok);
+    let mut balances = reads.filter_map(|read| read.result()?.as_object()).flatten();
+    let has_overdraft = balances.any(|(_, balance)| balance.as_i64().is_some_and(i64::is_negative));
+    let money = known.or_else(snapshot).filter(|_| !has_overdraft);
     let transfers = initial.map(|_| transfers(operations));
     for (place, operation) in numbered(operations) {
         let is_read = operation.f() == "read" && operation.outcome() == Outcome::Ok;
@@ -62,17 +67,13 @@ pub(super) fn judge(report: &mut Report<'_, '_>, initial: Option<&Balances>) {
 }
 
 /// What transfers moved into each account and out of it: those that did not certainly fail, and those that did.
-fn transfers<'h>(operations: &[Operation<'h>]) -> HashMap<&'h str, (Sums, Sums)> {
-    let mut moved: HashMap<&str, (Sums, Sums)> = HashMap::new();
-    for operation in operations.iter().filter(|operation| operation.f() == "transfer") {
-        let argument = operation.argument();
-        let amount = argument.get("amount").and_then(Value::as_i64).map(i128::from);
-        for (side, sign) in [("from", -1), ("to", 1)] {
-            let account = argument.get(side).and_then(Value::as_str);
-            let Some((account, amount)) = account.zip(amount) else { continue };
+fn transfers(operations: &[Operation<'_>]) -> HashMap<String, (Sums, Sums)> {
+    let mut moved: HashMap<String, (Sums, Sums)> = HashMap::new();
+    for Transfer { operation, from, to, amount } in operations.iter().filter_map(Transfer::attempted) {
+        for (account, amount) in [(from, -amount), (to, amount)] {
             let (sums, failed) = moved.entry(account).or_default();
             let sums = if operation.outcome() == Outcome::Fail { failed } else { sums };
-            sums.add(Moment::of(operation.call), sign * amount);
+            sums.add(Moment::of(operation.call), amount);
         }
     }
     moved

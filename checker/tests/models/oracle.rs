@@ -30,11 +30,14 @@ pub(crate) fn operations(model: &str, events: &[Event]) -> Vec<Op> {
     for (at, event) in events.iter().enumerate().filter(|(_, event)| event.kind == EventType::Invoke) {
         let end = (at + 1..events.len()).find(|&end| events[end].process == event.process);
         let kind = end.map_or(EventType::Info, |end| events[end].kind);
+        // A rejected acquire is a successful look at a lock that is held.
+        let is_rejected = end.is_some_and(|end| events[end].error_name() == Some("condition-failed"));
+        let (f, kind) = if is_rejected { ("held", EventType::Ok) } else { (event.f.as_str(), kind) };
         ops.push(Op {
             index: event.index,
             call: at,
             ret: if kind == EventType::Info { usize::MAX } else { end.unwrap() },
-            f: event.f.to_string(),
+            f: f.to_owned(),
             argument: event.value.to_value(),
             kind,
             result: end.map_or(Value::Null, |end| events[end].value.to_value()),
@@ -59,7 +62,7 @@ fn initial(model: &str) -> Value {
 /// Whether the operation only looks.
 fn looks(op: &Op) -> bool {
     match op.f.as_str() {
-        "read" | "get" => true,
+        "read" | "get" | "held" => true,
         "dequeue" => op.kind == EventType::Ok && op.result.is_null(),
         "txn" => !op.argument.as_array().unwrap().iter().any(|step| step[0] == "w"),
         _ => false,
@@ -97,6 +100,7 @@ fn apply(state: &Value, op: &Op, answer: bool) -> Option<Value> {
             Some((first, rest)) => (!answer || *first == op.result).then(|| Value::from(rest.to_vec())),
             None => (!answer).then(|| state.clone()),
         },
+        ("held", _) => (state["held"] == true).then(|| state.clone()),
         ("acquire" | "release", _) => lock(state, op, answer),
         _ => transact(state, op, answer),
     }
@@ -282,6 +286,7 @@ pub(crate) fn random_history(random: &mut impl Rng, model: &str) -> Vec<Event> {
         history = match random.random_range(0..12) {
             0 => history.fail(process),
             1 | 2 => history.info(process),
+            3..7 if f == "acquire" => history.condition_failed(process),
             3 if model == "counter" && f == "add" => {
                 let before = random.random_range(-1..3);
                 history.ok(process, answer).edit(|event| event.observed = Some(json!(before).into()))

@@ -87,8 +87,10 @@ pub(super) fn strengths<'h, O: Clone + Eq>(
 ) -> (Vec<Strength<O>>, Vec<u64>) {
     let aside = Aside::of(dropped);
     let mut symbols = Symbols::with_room(object.len());
-    let happened =
-        |operation: &&Operation<'h>| operation.outcome() != Outcome::Fail && operation.f() != "replica-read";
+    let happened = |operation: &&Operation<'h>| match operation.outcome() {
+        Outcome::Fail => operation.f() == "acquire" && operation.condition_failed(),
+        Outcome::Ok | Outcome::Info => operation.f() != "replica-read",
+    };
     let mut said = |operation: &'_ Operation<'h>| {
         let said = read(operation, aside.untold(operation.index), &mut symbols)?;
         Some((*operation, said))
@@ -116,7 +118,7 @@ impl<O: Eq> Said<O> {
 
     /// The same with its moments.
     fn strength(self, operation: &Operation<'_>, is_alone: impl Fn(&Brought) -> bool) -> Strength<O> {
-        let must = operation.outcome() == Outcome::Ok;
+        let must = operation.outcome() != Outcome::Info;
         let (call, ret) =
             (Moment::of(operation.call), operation.ret.filter(|_| must).map_or(END, Moment::of));
         let weak = self.weak.map(|Weak { op, is_free, brings }| {

@@ -2,7 +2,7 @@
 //!
 //! | call | `ok` | `info` | `fail` |
 //! |---|---|---|---|
-//! | `acquire` | the lock was free, and is held under the value, its fencing token, if there is one | it may become held, under a token that nobody knows | nothing |
+//! | `acquire` | the lock was free, and is held under the value, its fencing token, if there is one | it may become held, under a token that nobody knows | with `condition-failed`: it was held |
 //! | `release` t | it was held under t (by whomever, where no token is named), and is free | it may become free | nothing |
 //!
 //! The token of a release is its argument, or else its result.
@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use super::{Names, Said, SingleFault, Vocabulary, VocabularyError, Weak};
 use crate::history::{Event, EventType, Operation, Outcome};
-use crate::model::mutex::{Mutex, MutexOp, Token};
+use crate::model::mutex::{Attempt, Mutex, MutexOp, Token, TryLock};
 
 impl Vocabulary for Mutex {
     fn name(&self) -> &'static str {
@@ -74,5 +74,43 @@ impl Vocabulary for Mutex {
             completion.value = operations[fault.other].result().cloned().unwrap_or_default().into();
             completion.error = None;
         }
+    }
+}
+
+impl Vocabulary for TryLock {
+    fn name(&self) -> &'static str {
+        Mutex.name()
+    }
+
+    fn say<'h>(
+        &self,
+        operation: &Operation<'h>,
+        names: &mut Names<'h>,
+    ) -> Result<Option<Said<Attempt>>, VocabularyError> {
+        if operation.f() == "acquire" && operation.condition_failed() {
+            return Ok(Some(Said::look(Attempt::Rejected)));
+        }
+        Ok(Mutex.say(operation, names)?.map(|Said { op, weak }| {
+            let weak = match weak {
+                Weak::Nothing => Weak::Nothing,
+                Weak::Anytime(op) => Weak::Anytime(Attempt::Applied(op)),
+                Weak::InTime(op) => Weak::InTime(Attempt::Applied(op)),
+            };
+            Said { op: Attempt::Applied(op), weak }
+        }))
+    }
+
+    fn faults(&self, operations: &[Operation<'_>]) -> Vec<SingleFault> {
+        Mutex.faults(operations)
+    }
+
+    fn answer(
+        &self,
+        fault: SingleFault,
+        operations: &[Operation<'_>],
+        operation: &Operation<'_>,
+        completion: &mut Event,
+    ) {
+        Mutex.answer(fault, operations, operation, completion);
     }
 }

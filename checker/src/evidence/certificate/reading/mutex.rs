@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `acquire`, ok → t | it was free, and is held under the fencing token t, if that is not null |
 //! | `acquire`, info | the same, under a token that nobody knows |
+//! | `acquire`, `condition-failed` | it saw that it was held |
 //! | `release` t, ok or info | it was held under t, and is free |
 //!
 //! The token of a release is its argument or else its result; one without a token gives back whatever is held.
@@ -12,18 +13,19 @@ use serde_json::Value;
 
 use super::{Said, Symbols, answer, whole};
 use crate::history::Operation;
-use crate::model::mutex::{MutexOp, Token};
+use crate::model::mutex::{Attempt, MutexOp, Token};
 
 pub(in super::super) fn read<'h>(
     operation: &Operation<'h>,
     _: &[&'h Value],
     symbols: &mut Symbols<'h>,
-) -> Option<Said<MutexOp>> {
+) -> Option<Said<Attempt>> {
     let mut token = |value: Option<&'h Value>| {
         let value = value.filter(|value| !value.is_null())?;
         Some(Token { name: symbols.of(value), number: whole(value) })
     };
     let (full, weak) = match operation.f() {
+        "acquire" if operation.condition_failed() => return Some(Said::look(Attempt::Rejected)),
         "acquire" => (MutexOp::Acquire(token(answer(operation))), MutexOp::Acquire(None)),
         "release" => {
             let asked = Some(operation.argument()).filter(|argument| !argument.is_null());
@@ -32,5 +34,5 @@ pub(in super::super) fn read<'h>(
         }
         _ => return None,
     };
-    Some(Said::in_time(full, weak))
+    Some(Said::in_time(Attempt::Applied(full), Attempt::Applied(weak)))
 }
