@@ -216,7 +216,7 @@ fn provenance(model: &str) -> Option<Box<dyn Check>> {
 fn weak_checks(model: &str, promise: &str, terms: &Terms) -> Vec<Box<dyn Check>> {
     let rules = terms.rules;
     let mut checks: Vec<Box<dyn Check>> =
-        vec![Box::new(Convergence::new(rules)), Box::new(Resurrection::new(rules))];
+        vec![Box::new(Convergence::new(rules)), Box::new(Resurrection::new(rules).of_model(model))];
     checks.extend(provenance(model));
     if model == "set" {
         checks.push(Box::new(SetFull::eventual()));

@@ -17,6 +17,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use growler_checker::history::Key;
+use serde_json::Value;
 
 use crate::plan::PlanFile;
 use crate::test_file::Timings;
@@ -119,12 +120,37 @@ pub fn disturbances(plan: &PlanFile, timings: &Timings, run_ns: u64) -> Vec<(u64
 pub fn availability(operations: &[Operation<'_>], disturbed: &[(u64, u64)], run_ns: u64) -> Availability {
     let known = partitions_of_keys(operations);
     let inferred = |op: &Operation<'_>| op.invocation.key.as_ref().and_then(|key| known.get(key).copied());
-    let nodes = operations.iter().filter_map(|op| Some((op.node()?, op)));
-    let partitions = operations.iter().filter_map(|op| Some((op.partition().or_else(|| inferred(op))?, op)));
+    // An expiry is no request.
+    let requests = || operations.iter().filter(|op| op.via() != Some("expiry"));
+    let nodes = requests().filter_map(|op| Some((op.node()?, op)));
+    let partitions = requests().filter_map(|op| Some((op.partition().or_else(|| inferred(op))?, op)));
     Availability {
         nodes: parts(&nodes.collect::<Vec<_>>(), disturbed, run_ns),
         partitions: parts(&partitions.collect::<Vec<_>>(), disturbed, run_ns),
     }
+}
+
+/// Whether the system handled the request. Conflicts and rejected tokens are normal outcomes.
+fn is_available(op: &Operation<'_>) -> bool {
+    const NORMAL: [&str; 10] = [
+        "TransactionCanceledException",
+        "None",
+        "ConditionalCheckFailed",
+        "TransactionConflict",
+        "TransactionConflictException",
+        "TransactionInProgressException",
+        "used-token",
+        "unsent",
+        "not-shown",
+        "not-a-replica",
+    ];
+    let is_normal = |word: &Value| NORMAL.iter().any(|normal| word == normal);
+    let ended_normally = op.error().is_some_and(|error| match error.as_array() {
+        // A cancellation lists a reason per item, which may be throttling.
+        Some(words) if error[0] == NORMAL[0] => words.iter().all(is_normal),
+        _ => is_normal(error.get(0).unwrap_or(error)),
+    });
+    op.is_served() || ended_normally
 }
 
 /// The partition that each key was last seen in.
@@ -148,9 +174,9 @@ fn parts(
         let Some([all, calm]) = tallies.get_mut(part) else { continue };
         let (from, to) = (op.start_ns(), op.end_ns().unwrap_or(run_ns).max(op.start_ns()));
         let slot = |ns: u64| usize::try_from(ns / second_ns).unwrap_or(usize::MAX).min(slots - 1);
-        all.add(slot(from), slot(to), op.is_served());
+        all.add(slot(from), slot(to), is_available(op));
         if !overlaps(disturbed, from, to) {
-            calm.add(slot(from), slot(to), op.is_served());
+            calm.add(slot(from), slot(to), is_available(op));
         }
     }
     let finished = tallies.into_iter().map(|(name, [all, calm])| {
@@ -225,6 +251,16 @@ mod tests {
         let kind = if answer.is_some() { EventType::Ok } else { EventType::Info };
         let partition = answer.map(Name::from);
         [invoke.clone(), Event { time: to * SECOND / 10, kind, partition, ..invoke }]
+    }
+
+    #[test]
+    fn a_conflict_is_no_outage_but_throttling_is() {
+        for (reason, expected) in [("TransactionConflict", true), ("ThrottlingError", false)] {
+            let error = serde_json::json!(["TransactionCanceledException", "None", reason]);
+            let history = growler_checker::history::HistoryBuilder::new().invoke(0, "transfer", ()).fail(0);
+            let events = history.edit(|event| event.error = Some(error.into())).events();
+            assert_eq!(is_available(&pair(&events).unwrap()[0]), expected, "{reason}");
+        }
     }
 
     #[test]

@@ -257,6 +257,11 @@ impl<'e> Count<'e> {
                 )
             });
         }
+        if judged_sides == 0 && floor.is_some_and(|floor| floor.share > 0.0) {
+            let reason = "--min-availability measures the sides of a partition while no other fault is active, and this \
+                          history has no such period; use --faults partition, or a longer run";
+            findings.undecided(reason.to_owned());
+        }
         let seconds = self
             .by_second
             .iter()

@@ -96,7 +96,7 @@ impl Check for Convergence {
         for places in causes::by_key(book).iter() {
             audit.key(places, quiet.ending(book, places));
         }
-        audit.answer()
+        audit.answer(self.settle)
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
@@ -222,7 +222,7 @@ impl Audit<'_, '_> {
         });
     }
 
-    fn answer(mut self) -> CheckResult {
+    fn answer(mut self, settle: Duration) -> CheckResult {
         let counts = self.counts;
         for (node, keys) in &counts.uncovered {
             let text = format!("{node} did not return its final state for {keys} keys");
@@ -243,7 +243,8 @@ impl Audit<'_, '_> {
         }
         if counts.keys > 0 && counts.unread == counts.keys {
             self.findings.undecided(
-                "no key was read after its last write, so convergence cannot be checked".to_owned(),
+                format!("convergence needs a `replica-read` of a key, or a read {settle:?} or more after its last write \
+                 and the last fault, and this history has none"),
             );
         }
         let coverage =

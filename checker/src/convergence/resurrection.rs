@@ -25,11 +25,14 @@
 //!   timestamp wins, and the delete's is not;
 //! - of `indeterminate` ones the write was never answered, or answered without saying.
 
+mod elements;
+
 use std::collections::HashMap;
 
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
+use super::faults::faults;
 use super::final_state::causes;
 use super::final_state::ending::{End, Quiet};
 use super::final_state::holding::{Agreement, agreement, shows, written, written_twice};
@@ -51,13 +54,19 @@ use crate::wording::{named, shown};
 pub struct Resurrection {
     rules: Rules,
     settle: std::time::Duration,
+    is_set: bool,
 }
 
 impl Resurrection {
     /// The check for a store with these rules.
     #[must_use]
     pub fn new(rules: Rules) -> Self {
-        Self { rules, settle: SETTLE }
+        Self { rules, settle: SETTLE, is_set: false }
+    }
+
+    /// The same check, which also looks for removed elements if the objects are sets.
+    pub(crate) fn of_model(self, model: &str) -> Self {
+        Self { is_set: model == "set", ..self }
     }
 
     /// The same check, but ordinary reads count as the end only this long after all was quiet.
@@ -77,7 +86,15 @@ impl Check for Resurrection {
         let quiet = Quiet::new(history.events(), self.settle);
         let mut audit =
             Audit { book, rules: self.rules, findings: Findings::new(), counts: Counts::default() };
+        let is_skewed = faults(history.events()).iter().any(|fault| fault.kind == "clock");
+        let mut explained = 0;
         for places in causes::by_key(book).iter() {
+            if self.is_set
+                && places.iter().any(|&place| book.operation(place).f() == "remove")
+                && let Some(end) = quiet.ending(book, places).seen()
+            {
+                explained += elements::check(book, places, &end, self.rules, is_skewed, &mut audit.findings);
+            }
             let deletes: Vec<Place> =
                 places.iter().copied().filter(|&place| audit.is_delete(place)).collect();
             if deletes.is_empty() {
@@ -89,6 +106,13 @@ impl Check for Resurrection {
             if let Some(end) = quiet.ending(book, places).seen() {
                 audit.in_the_end(places, &deletes, &end);
             }
+        }
+        if explained > 0 {
+            audit.findings.stat("elements_back", explained);
+            audit.findings.warning(format!(
+                "removed elements that are back in their sets: {explained}. Concurrent or indeterminate adds, or \
+                 last-writer-wins under clock skew, explain that"
+            ));
         }
         audit.answer()
     }

@@ -73,7 +73,7 @@ fn each_side_of_a_partition_must_reach_the_floor() {
         "a side of two promises nothing"
     );
     let unnoticed = judge(&events, Floor { after: Duration::from_secs(3), ..floor(0.75) });
-    assert_eq!((unnoticed.valid, &unnoticed.stats["judged_sides"]), (Validity::Valid, &json!(0)));
+    assert_eq!((unnoticed.valid, &unnoticed.stats["judged_sides"]), (Validity::Unknown, &json!(0)));
     let measured = Availability::default().check(&events, &Budget::default());
     assert_eq!(measured.valid, Validity::Valid);
     assert_eq!(measured.stats["seconds"], json!([[3, "n1", "n1+n2", 10, 7], [3, "n4", "n3+n4+n5", 10, 10]]));
