@@ -14,6 +14,7 @@ mod error;
 mod interrupt;
 mod judge;
 mod offer;
+mod panics;
 mod run;
 mod spec;
 mod suite;
@@ -46,6 +47,7 @@ pub fn main() -> ExitCode {
         terminal::be_verbose();
     }
     start_logging(arguments.verbose);
+    panics::watch();
     run::raise_descriptors();
     // Fails only where a provider is installed already, which is as good.
     let _ = rustls::crypto::ring::default_provider().install_default();

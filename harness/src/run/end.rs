@@ -37,6 +37,7 @@ pub(super) async fn finish(mut run: Run) -> Finished {
     {
         push_once(&mut run.notes.environment, e.to_string());
     }
+    run.notes.internal.extend(crate::panics::seen());
     let history = read_back(&mut run);
     let pace = Pace::after(run.clock.elapsed());
     let checked = check(&run, history, &pace).await;

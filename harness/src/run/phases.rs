@@ -122,6 +122,9 @@ impl Run {
                 () = control.early_end().comes() => return !self.interrupt.requested() && self.heed(control),
                 () = tokio::time::sleep(left.min(LOOK_EVERY)) => (),
             }
+            if !crate::panics::seen().is_empty() {
+                return false;
+            }
             if let Some(failure) = self.recorder.failure() {
                 self.notes.environment.push(failure.to_string());
                 return false;
