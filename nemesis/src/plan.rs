@@ -18,6 +18,7 @@ pub use crate::deprecated::{Capabilities, PlanError, PlanRequest};
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Plan {
     /// The seed from which the plan was made.
+    #[serde(default)]
     pub seed: u64,
     /// The faults, in the order in which they are planned to begin.
     pub faults: Vec<PlannedFault>,

@@ -22,13 +22,15 @@ enum Answer {
     Violation(&'static [&'static str]),
     /// Exit code 0.
     Pass,
+    /// Exit code 2, and the verdict says this.
+    Unknown(&'static str),
     /// Exit code 3.
     Vacuous,
     /// Exit code 254, and standard error says this.
     Refused(&'static str),
 }
 
-use Answer::{Pass, Refused, Vacuous, Violation};
+use Answer::{Pass, Refused, Unknown, Vacuous, Violation};
 
 const fn case(file: &'static str, options: &'static str, answer: Answer) -> Case {
     Case { file, options, answer }
@@ -38,6 +40,20 @@ const fn case(file: &'static str, options: &'static str, answer: Answer) -> Case
 const NOBODYS: &[&str] = &["phantom-value", "future-read", "aborted-read", "unexpected-element"];
 
 const CASES: &[Case] = &[
+    // No check ignores an operation, or passes what it did not examine.
+    case("bank-numeric-accounts.jsonl", "", Violation(&["lost-write"])),
+    case("bank-lost-after-info.jsonl", "", Violation(&["lost-write"])),
+    case("bank-untouched-account.jsonl", "", Violation(&["lost-write"])),
+    case("bank-allow-negative.jsonl", "", Violation(&["negative-value"])),
+    case("bank-allow-negative.jsonl", "--allow negative-value", Pass),
+    case("bank-amount-as-text.jsonl", "", Refused("event 2: `transfer` of the `bank` model needs")),
+    case("mutex-release-ignored.jsonl", "", Violation(&["nonlinearizable"])),
+    case("set-resurrected.jsonl", "--model set --promise eventual", Violation(&["resurrected"])),
+    case("set-resurrected.jsonl", "--model cart --promise eventual", Pass),
+    case("set-back-after-indeterminate-add.jsonl", "--model set --promise eventual", Pass),
+    case("late-failed-invoke.edn", "--promise serializable", Pass),
+    case("late-failed-invoke.edn", "--min-availability 0.9", Unknown("has no such period")),
+    case("eventual-unread.edn", "--promise eventual", Unknown("or more after its last write")),
     // Where did this value come from?
     case("phantom-eventual-read.jsonl", "--model register --promise eventual", Violation(NOBODYS)),
     case("phantom-eventual-read.jsonl", "--model register --promise sessions", Violation(NOBODYS)),
@@ -136,6 +152,7 @@ fn every_case_gets_its_answer() {
                 exit == 1 && (expected.is_empty() || found.iter().any(|name| expected.contains(name)))
             }
             Pass => exit == 0,
+            Unknown(reason) => exit == 2 && results["reasons"].to_string().contains(reason),
             Vacuous => exit == 3,
             Refused(reason) => exit == 254 && said.contains(reason),
         };

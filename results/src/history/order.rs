@@ -5,7 +5,9 @@
 //! [`SLACK`] is refused until somebody says which of the two counts. Recorders that take the time before they take the lock
 //! are off by less.
 
-use growler_checker::history::{Event, Process};
+use std::collections::BTreeMap;
+
+use growler_checker::history::{CONDITION_FAILED, Event, EventType, Process};
 
 use super::ReadHistory;
 
@@ -57,15 +59,26 @@ impl ReadHistory {
 
 fn contradiction(events: &[Event]) -> Option<Contradiction> {
     let mut latest = 0_u64;
-    let clients = events.iter().filter(|event| matches!(event.process, Process::Client(_)));
-    for event in clients {
+    // An invocation that comes too early counts unless it fails: Jepsen writes such a pair after a failed reconnect.
+    let mut early = BTreeMap::new();
+    for event in events.iter().filter(|event| matches!(event.process, Process::Client(_))) {
+        if let Some(invocation) = early.remove(&event.process)
+            && (event.kind != EventType::Fail
+                || event.observed.is_some()
+                || event.error_name() == Some(CONDITION_FAILED))
+        {
+            return Some(invocation);
+        }
         let back_ns = latest.saturating_sub(event.time);
         if back_ns > SLACK {
-            return Some(Contradiction { index: event.index, back_ns });
+            early.insert(event.process, Contradiction { index: event.index, back_ns });
+            if event.kind != EventType::Invoke {
+                break;
+            }
         }
         latest = latest.max(event.time);
     }
-    None
+    early.into_values().min_by_key(|contradiction| contradiction.index)
 }
 
 #[cfg(test)]
