@@ -29,9 +29,18 @@ const BANK_ALONE: &[&str] = &["--workload", "bank", "--faults", "none"];
 const INDEX_ALONE: &[&str] = &["--workload", "index", "--faults", "none"];
 
 /// What an index shows that is not as the table.
-const OF_INDEXES: &[&str] = &["stale-read", "phantom-value", "resurrected", "lost-write", "nonlinearizable"];
+const OF_INDEXES: &[&str] = &[
+    "missing-index-entry",
+    "orphaned-index-entry",
+    "stale-index-entry",
+    "stale-read",
+    "phantom-value",
+    "resurrected",
+    "lost-write",
+    "nonlinearizable",
+];
 /// What a read shows that leaves an item out.
-const MISSED: &[&str] = &["stale-read", "lost-write", "lost-update", "nonlinearizable"];
+const MISSED: &[&str] = &["skipped-item", "stale-read", "lost-write", "lost-update", "nonlinearizable"];
 
 pub(super) const BUGS: &[BugInfo] = &[
     BugInfo {
@@ -210,14 +219,14 @@ pub(super) const BUGS: &[BugInfo] = &[
         Bug::StreamRecordLost,
         "stream-record-lost",
         "a change is sometimes missing from the stream",
-        &["phantom-value", "nonserializable"],
+        &["lost-stream-record", "phantom-value", "nonserializable"],
     ),
     shown_by(
         &["--workload", "ttl", "--faults", "none"],
         Bug::ExpiresRenewed,
         "expires-renewed",
         "an expired item is deleted although its TTL was extended in the meantime",
-        &["lost-write", "lost-update", "stale-read", "stale-image", "nonlinearizable"],
+        &["early-expiry", "lost-write", "lost-update", "stale-read", "stale-image", "nonlinearizable"],
     ),
     of_the_bank(
         Bug::TornTransaction,
@@ -251,7 +260,7 @@ pub(super) const BUGS: &[BugInfo] = &[
         name: "check-not-held",
         about: "items that a transaction only checks are not locked until it commits",
         stores: &["leader"],
-        expect: &["nonserializable"],
+        expect: &["condition-check-ignored", "nonserializable"],
         options: LISTS_ALONE,
         quiet: BANK_ALONE,
     },
@@ -274,7 +283,7 @@ pub(super) const BUGS: &[BugInfo] = &[
         name: "token-lost-on-failover",
         about: "a new leader forgets ClientRequestTokens, so retries commit again",
         stores: &["leader"],
-        expect: &["duplicate-element"],
+        expect: &["token-applied-twice", "duplicate-element"],
         options: &["--workload", "list-append", "--faults", "restart"],
         quiet: LISTS_ALONE,
     },
@@ -283,7 +292,7 @@ pub(super) const BUGS: &[BugInfo] = &[
         name: "token-seen-late",
         about: "a ClientRequestToken is recorded late, so concurrent retries both commit",
         stores: &["leader"],
-        expect: &["duplicate-element"],
+        expect: &["token-applied-twice", "token-mismatch-accepted", "duplicate-element"],
         options: LISTS_ALONE,
         quiet: BANK_ALONE,
     },
@@ -298,14 +307,22 @@ pub(super) const BUGS: &[BugInfo] = &[
         Bug::ThrottledApplied,
         "throttled-applied",
         "a throttled write is applied anyway",
-        &["aborted-read", "lost-write", "lost-update", "stale-read", "nonlinearizable"],
+        &[
+            "throttled-write-applied",
+            "unprocessed-write-applied",
+            "aborted-read",
+            "lost-write",
+            "lost-update",
+            "stale-read",
+            "nonlinearizable",
+        ],
     ),
     BugInfo {
         bug: Bug::AddNotAtomic,
         name: "add-not-atomic",
         about: "UpdateItem is a non-atomic read-modify-write; one of two concurrent updates is lost",
         stores: &["leader"],
-        expect: &["nonlinearizable"],
+        expect: &["lost-increment", "nonlinearizable"],
         options: &["--workload", "counter", "--faults", "none"],
         quiet: REGISTER_ALONE,
     },
@@ -314,7 +331,7 @@ pub(super) const BUGS: &[BugInfo] = &[
         Bug::UpdateInHalves,
         "update-in-halves",
         "an update sets its attributes in two steps, visible to readers",
-        &["phantom-value"],
+        &["torn-item", "phantom-value"],
     ),
     shown_by(
         &["--workload", "scan", "--faults", "none"],
@@ -337,7 +354,7 @@ pub(super) const BUGS: &[BugInfo] = &[
         name: "answers-mixed-up",
         about: "after a reconnect, a pending request receives another request's response",
         stores: &["leader"],
-        expect: &["phantom-value", "stale-image", "stale-read", "lost-write", "not-recovered"],
+        expect: &["wrong-key", "phantom-value", "stale-image", "stale-read", "lost-write", "not-recovered"],
         options: &["--workload", "register", "--faults", "connection"],
         quiet: REGISTER_ALONE,
     },
