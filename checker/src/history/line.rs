@@ -347,7 +347,8 @@ mod tests {
             r#"{"index":7,"time":9,"process":3,"client":1,"type":"fail","f":"cas","key":"k7","value":[1,null],"#,
             r#""observed":null,"error":["condition-failed",1.5],"consistency":"eventual","via":"get","#,
             r#""node":"n1","partition":"p2","intended":8,"token":"t-1","attempt":2,"version":[1,2,3],"#,
-            r#""context":{"a":[]},"sent":{"a":3},"timestamp":-4,"siblings":2,"region":"eu"}"#
+            r#""context":{"a":[]},"sent":{"a":3},"timestamp":-4,"siblings":2,"region":"eu","#,
+            r#""api":"PutItem","calls":{"list":[]}}"#
         );
         let least = r#"{"index":0,"time":0,"process":"nemesis","type":"info","f":"kill","value":null}"#;
         for line in [whole, least] {

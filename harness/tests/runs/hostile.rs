@@ -187,7 +187,7 @@ fn what_is_allowed_hides_nothing_and_proves_nothing() {
     // Every read shows the first value: with that allowed, nothing is left that was tested.
     let (code, results) = outcome(Habit::ShowsTheFirst, false, &["--allow", "nonlinearizable"]);
     assert_eq!(code, 3, "{results:#}");
-    assert!(results["reasons"].to_string().contains("are left to be judged"), "{results:#}");
+    assert!(results["reasons"].to_string().contains("remain to be checked"), "{results:#}");
 }
 
 #[test]

@@ -158,8 +158,5 @@ fn what_no_verifier_looks_at_is_told_to_be_unconfirmed() {
     let found = checked.checks.iter().filter(|(_, result)| !result.anomalies.is_empty());
     let found: Vec<&String> = found.map(|(name, _)| name).collect();
     assert_eq!(found, ["sessions"]);
-    assert_eq!(
-        checked.warnings,
-        ["not confirmed: what the check sessions found, for which there is no verifier"]
-    );
+    assert_eq!(checked.warnings, ["not confirmed: the check sessions has no independent verifier"]);
 }

@@ -117,7 +117,7 @@ fn what_is_left_beside_an_allowed_anomaly_must_be_judged_and_be_enough() {
     assert_eq!(allowed(of_items(&["stale-read"], 100, 50)).0, Verdict::Pass);
     let run = |reads, left| covering(of_items(&["stale-read"], reads, left));
     assert_eq!(allowed(run(100, 50)).0, Verdict::Pass);
-    let reason = "only 49 of 100 reads are left to be judged beside what is allowed".to_owned();
+    let reason = "only 49 of 100 reads remain to be checked beside the allowed anomalies".to_owned();
     assert_eq!(allowed(run(100, 49)), (Verdict::Vacuous, vec![reason]));
     let mut input = of_items(&["stale-read"], 100, 100);
     input.checks.get_mut("linearizable").unwrap().unknown.push("key k1: too hard".to_owned());
@@ -128,7 +128,7 @@ fn what_is_left_beside_an_allowed_anomaly_must_be_judged_and_be_enough() {
 
 #[test]
 fn a_server_that_is_wrong_in_one_thing_is_told_so() {
-    let note = "each sort of answer judged by itself: images are wrong on 2 keys; reads and conditions are right on all \
+    let note = "checked separately: images are wrong on 2 keys; reads and conditions are right on all \
                 9 keys";
     assert_eq!(of_items(&["stale-read"], 100, 100).all_notes(), [note]);
     let input =
