@@ -100,7 +100,8 @@ fn a_stream_is_valid_exactly_if_it_is_an_execution_of_the_writes() {
             (1, at) => delivered.push(delivered[at].clone()),
             (2, at) => delivered.swap(0, at),
             (3, at) => {
-                delivered[at][rng.random_range(0..2)] = json!(Some(rng.random_range(0..5)).filter(|v| *v > 0))
+                delivered[at][rng.random_range(0..2)] =
+                    json!(Some(rng.random_range(0..5)).filter(|v| *v > 0));
             }
             _ => {}
         }

@@ -26,14 +26,14 @@ impl Observer {
     pub fn observe(&self, exchanges: &mut [Exchange]) -> Option<Observation> {
         let truncated = exchanges.iter().any(|exchange| exchange.truncated);
         recording::observe(&self.table, calls(exchanges), truncated, |at, what| {
-            self.clients.note_odd(exchanges[at].api, what)
+            self.clients.note_odd(exchanges[at].api, what);
         })
     }
 
     /// Compares the descriptions that the set-up got with what it requested.
     pub fn observe_set_up(&self, exchanges: &mut [Exchange]) {
         recording::note_descriptions(&calls(exchanges), |at, what| {
-            self.clients.note_odd(exchanges[at].api, what)
+            self.clients.note_odd(exchanges[at].api, what);
         });
     }
 }

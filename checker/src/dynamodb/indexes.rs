@@ -157,7 +157,8 @@ fn check_convergence<'h>(history: &History<'h>, table: &Table<'h>, findings: &mu
         }
         match due.next_back().filter(|read| !read.was_capped()) {
             Some(read) => {
-                findings.undecided(format!("the final read of index {index} failed: {}", shown(read.error())))
+                findings
+                    .undecided(format!("the final read of index {index} failed: {}", shown(read.error())));
             }
             None => findings.warning(format!(
                 "{NOT_TESTED}the convergence of index {index}, because the run ended first"
@@ -189,7 +190,7 @@ impl Check for Indexes {
                 check_convergence(history, &table, &mut findings);
             }
             Err(index) => {
-                findings.undecided(format!("event {index}: indexes need plain writes of unique integers"))
+                findings.undecided(format!("event {index}: indexes need plain writes of unique integers"));
             }
         }
         findings.answer()

@@ -42,7 +42,7 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) {
         ("GetItem", None) => attributes::inspect_requested(inspection, &call.request, &call.response["Item"]),
         ("PutItem" | "UpdateItem" | "DeleteItem", None) => return_values(inspection, call),
         ("Query" | "Scan", None) => {
-            call.items().for_each(|item| attributes::inspect(inspection, &call.request, item))
+            call.items().for_each(|item| attributes::inspect(inspection, &call.request, item));
         }
         ("BatchGetItem", None) => batch::inspect_get(inspection, call),
         ("BatchWriteItem", None) => batch::inspect_write(inspection, call),

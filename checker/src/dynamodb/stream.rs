@@ -144,7 +144,7 @@ impl Check for Stream {
             Some(poll) => findings
                 .undecided(format!("{undelivered} when the final poll failed: {}", shown(poll.error()))),
             None if log.deliveries.is_empty() => {
-                findings.undecided(format!("{undelivered}: no poll returned a record"))
+                findings.undecided(format!("{undelivered}: no poll returned a record"));
             }
             None => findings.warning(format!("{NOT_TESTED}{undelivered} when the run ended")),
         }

@@ -90,6 +90,30 @@ impl Oddity {
         reading.name(key)
     }
 
+    /// A list that was read, shortened so that the offending elements stay.
+    fn excerpt(self, reading: &Reading<'_, '_>, list: &Read) -> String {
+        let read_at = |read: u32| &reading.reads[read as usize];
+        match self {
+            Self::Duplicate { read, place, .. } => {
+                excerpt(reading, list, |_, one| one == reading.element(read_at(read), place))
+            }
+            Self::Incompatible { read, longest } => {
+                let [one, other] = [read, longest].map(read_at);
+                let start = one.skipped.max(other.skipped);
+                let from_start =
+                    |read: &Read| reading.elements(read).iter().skip((start - read.skipped) as usize);
+                let first = from_start(one).zip(from_start(other)).zip(start..).find(|((a, b), _)| a != b);
+                excerpt(reading, list, |at, _| first.is_some_and(|(_, first)| at == first))
+            }
+            Self::Reordered { write, .. } => {
+                let own = [reading.writes[write as usize].before, write]
+                    .map(|write| reading.writes[write as usize].value);
+                excerpt(reading, list, |_, one| own.contains(&one))
+            }
+            _ => show(reading, list),
+        }
+    }
+
     /// What happened, in a sentence.
     pub(super) fn explain(self, reading: &Reading<'_, '_>, timed: bool) -> String {
         let key = self.key(reading);
@@ -99,6 +123,7 @@ impl Oddity {
         };
         let reader = |read: u32| transaction(reading.reads[read as usize].by);
         let writer = |write: u32| transaction(reading.writes[write as usize].by);
+        let seen = |read: u32| self.excerpt(reading, &reading.reads[read as usize]);
         let value = |write: u32| clipped(&reading.value(reading.writes[write as usize].value).to_string());
         let element = |read: u32, place: u32| {
             let read = &reading.reads[read as usize];
@@ -112,9 +137,6 @@ impl Oddity {
                 format!("{} read {} from {key}, which was never written", reader(read), element(read, place))
             }
             Self::Duplicate { read, place, earlier } => {
-                let duplicate = reading.element(&reading.reads[read as usize], place);
-                let seen =
-                    |read: u32| excerpt(reading, &reading.reads[read as usize], |_, one| one == duplicate);
                 let shown = if read == earlier { String::new() } else { format!(" and {}", seen(earlier)) };
                 format!(
                     "{} found {} twice in {key}: {}{shown}",
@@ -140,28 +162,15 @@ impl Oddity {
             Self::Future { read, write } => {
                 format!("{} read {} from {key} before writing that value itself", reader(read), value(write))
             }
-            Self::Incompatible { read, longest } => {
-                let [one, other] = [read, longest].map(|read| &reading.reads[read as usize]);
-                let end = |read: &Read| {
-                    (read.skipped..).zip(reading.elements(read)).last().map_or(0, |(at, _)| at + 1)
-                };
-                let mut shared = one.skipped.max(other.skipped)..end(one).min(end(other));
-                let first = shared.find(|at| reading.element(one, *at) != reading.element(other, *at));
-                let seen =
-                    |read: u32| excerpt(reading, &reading.reads[read as usize], |at, _| Some(at) == first);
-                format!(
-                    "{} read {key} as {}, and {} read it as {}: the lists differ at the same position",
-                    reader(read),
-                    seen(read),
-                    reader(longest),
-                    seen(longest)
-                )
-            }
+            Self::Incompatible { read, longest } => format!(
+                "{} read {key} as {}, and {} read it as {}: the lists differ at the same position",
+                reader(read),
+                seen(read),
+                reader(longest),
+                seen(longest)
+            ),
             Self::Reordered { write, read } => {
                 let before = reading.writes[write as usize].before;
-                let own = [before, write].map(|write| reading.writes[write as usize].value);
-                let seen =
-                    |read: u32| excerpt(reading, &reading.reads[read as usize], |_, one| own.contains(&one));
                 format!(
                     "{} appended {} to {key} and then {}, and {} read them in the opposite order: {}",
                     writer(write),

@@ -1,3 +1,5 @@
+//! Which guarantees the findings of an audit break, and what it reports.
+
 use growler_results::audit::Answer::{self, Broken, Kept, NotOffered, NotShown};
 use growler_results::suite::{Row, Run};
 use serde_json::{Value, json};

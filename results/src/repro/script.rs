@@ -84,7 +84,7 @@ fn inline(module: &str, imports: &mut BTreeSet<String>) -> String {
         match line.strip_prefix("from ").and_then(|line| line.split_once(" import ")) {
             Some((source, _)) if LOCAL_MODULES.contains(&source) => {}
             Some((source, names)) => {
-                imports.extend(names.split(", ").map(|name| format!("from {source} import {name}")))
+                imports.extend(names.split(", ").map(|name| format!("from {source} import {name}")));
             }
             None if line.starts_with("import ") => drop(imports.insert(line.to_owned())),
             None => code.push(line),

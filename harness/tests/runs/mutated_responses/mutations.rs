@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
+type Edit<'a> = &'a dyn Fn(&mut Vec<Value>);
+
 /// Makes each mutation of each field once.
 #[derive(Default)]
 pub(super) struct Mutations {
@@ -56,7 +58,7 @@ impl Mutations {
                         let last =
                             if is_last && name == "LastEvaluatedKey" { " (no more items)" } else { "" };
                         vary(format!("{path}.{name} drop{empty}{last}"), &|all| {
-                            drop(all.as_object_mut().unwrap().remove(name))
+                            drop(all.as_object_mut().unwrap().remove(name));
                         });
                     } else {
                         vary(format!("{path}.{name} add"), &|all| all[name] = member.clone());
@@ -66,7 +68,7 @@ impl Mutations {
             Value::Array(elements) => {
                 // An empty object stands for nothing, so there is nothing to alter or repeat in it.
                 let Some(at) = elements.iter().position(|one| *one != json!({})) else { return Vec::new() };
-                let edits: [(&str, &dyn Fn(&mut Vec<Value>)); 4] = [
+                let edits: [(&str, Edit<'_>); 4] = [
                     ("add", &|all| all.push(altered(&all[at]))),
                     ("drop", &|all| drop(all.remove(at))),
                     ("repeat", &|all| all.insert(at, all[at].clone())),

@@ -1,3 +1,5 @@
+//! Which guarantees the findings of an audit break, and what it reports.
+
 use super::*;
 use crate::audit::GUARANTEES;
 
