@@ -12,6 +12,7 @@ pub mod item;
 mod pagination;
 pub mod projection;
 pub mod recording;
+pub mod redaction;
 mod responses;
 mod rule;
 pub mod stream;

@@ -8,7 +8,6 @@ mod collect;
 mod file;
 pub(crate) mod items;
 mod log;
-mod redact;
 mod ring;
 #[cfg(test)]
 mod tests;

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use growler_checker::dynamodb::redaction::redact;
 use growler_checker::history::{Operation, Outcome};
 use growler_checker::verdict::Anomaly;
 
@@ -10,7 +11,6 @@ use super::body::{abbreviate, shorten};
 use super::file::{Exchange, ExchangesFile, FindingExchanges, Role};
 use super::items::{ItemKey, Relevance, WRITE_APIS, keys_in};
 use super::log::{ClosedLog, Entry, ExchangeLog, RawExchange};
-use super::redact::redact;
 use crate::numbering;
 use crate::story::clip;
 use crate::verdict::{Results, Verdict};

@@ -1,5 +1,6 @@
 //! From the log to `exchanges.json`.
 
+use growler_checker::dynamodb::redaction::redact;
 use growler_checker::history::{Event, EventType, History, Process};
 use growler_checker::verdict::{Anomaly, CheckResult, Validity};
 use serde_json::{Value, json};
@@ -141,6 +142,6 @@ fn echoed_credentials_and_signatures_are_redacted_however_they_are_escaped() {
         (secrets[1].replace('/', r"\/").replace('+', "%2B"), r"(redacted)\/(redacted)%2B(redacted)="),
         ("table test-é 0123abcd".to_owned(), "table test-é 0123abcd"),
     ] {
-        assert_eq!(redact::redact(&text, &secrets), expected);
+        assert_eq!(redact(&text, &secrets), expected);
     }
 }

@@ -219,7 +219,13 @@ impl Client {
                 let partition = header(response.headers(), &PARTITION).map(str::to_owned);
                 let versioning = Versioning::read(response.headers());
                 let (output, parsed) = read::<R>(response, &self.shared.shapes);
-                let outcome = output.map_or_else(|(seen, why)| failed(seen, *why).outcome, Outcome::Ok);
+                let outcome = match output {
+                    Ok(output) => Outcome::Ok(output),
+                    Err((seen, why)) => {
+                        failed(seen, Failure { message: self.shared.signer.redact(&why.message), ..*why })
+                            .outcome
+                    }
+                };
                 (Answer { outcome, partition, versioning }, parsed)
             }
             Err((seen, message)) => (failed(*seen, Failure::new("", message)), None),

@@ -7,10 +7,12 @@
 
 use std::time::SystemTime;
 
+use aws_credential_types::Credentials;
 use aws_sigv4::http_request::{SignableBody, SignableRequest, SigningError, SigningSettings, sign};
 use aws_sigv4::sign::v4;
 use aws_smithy_runtime_api::client::identity::Identity as SigningIdentity;
 use bytes::Bytes;
+use growler_checker::dynamodb::redaction::redact;
 use http::{HeaderMap, HeaderName, HeaderValue, Response};
 
 use super::credentials::Identity;
@@ -78,6 +80,14 @@ impl Signer {
         response
     }
 
+    /// Removes the credentials and signatures that a server echoed in an error message, which the history records.
+    pub(super) fn redact(&self, message: &str) -> String {
+        let secrets = self.identity.data::<Credentials>().into_iter().flat_map(|keys| {
+            [keys.access_key_id(), keys.secret_access_key()].into_iter().chain(keys.session_token())
+        });
+        redact(message, &secrets.map(str::to_owned).collect::<Vec<_>>())
+    }
+
     /// Adds the signature's headers to `headers`, which must hold all others that are sent, `host` included.
     /// `path` is the URL's.
     pub(super) fn sign(
@@ -122,7 +132,6 @@ fn without(bytes: &[u8], secret: &[u8]) -> Option<Vec<u8>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::dynamodb::Credentials;
     use std::time::{Duration, UNIX_EPOCH};
 
     fn signer(token: Option<&str>) -> Signer {
@@ -157,6 +166,15 @@ mod tests {
         let headers = signed(Some("t0ken"));
         assert_eq!(headers["x-amz-security-token"], "t0ken");
         assert!(headers["authorization"].to_str().unwrap().contains(";x-amz-security-token;"));
+    }
+
+    #[test]
+    fn an_error_message_loses_an_echoed_signature_and_an_escaped_token() {
+        let message = format!("bad Signature={} for FwoGZXIvYXdzEBYa%2BDHtokenSecondPart", "9c".repeat(32));
+        assert_eq!(
+            signer(Some("FwoGZXIvYXdzEBYa+DHtokenSecondPart")).redact(&message),
+            "bad Signature=(redacted) for (redacted)%2B(redacted)"
+        );
     }
 
     #[test]

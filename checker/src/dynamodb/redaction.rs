@@ -8,7 +8,9 @@ const SECRET_CHARS_MIN: usize = 12;
 /// A SigV4 signature has 64 hex digits. An escaped `=` before it (`\u003d`, `%3D`) adds up to four.
 const SIGNATURE_CHARS: std::ops::RangeInclusive<usize> = 64..=68;
 
-pub(super) fn redact(text: &str, secrets: &[String]) -> String {
+/// Returns `text` without `secrets` and without anything that has the form of a signature.
+#[must_use]
+pub fn redact(text: &str, secrets: &[String]) -> String {
     // JSON, HTML and URLs each escape a token's punctuation differently, but none escapes what is between.
     let parts = secrets.iter().flat_map(|secret| secret.split(|c: char| !c.is_ascii_alphanumeric()));
     let secrets = secrets.iter().map(String::as_str).chain(parts).filter(|s| s.len() >= SECRET_CHARS_MIN);
