@@ -120,7 +120,7 @@ fn nobody_is_asked_whom_the_user_did_not_name() {
             let (code, told) = ended(server.url(), &[]);
             assert_eq!(code, 4, "{status}: {told}");
             assert!(!told.contains("t0ken"), "{told}");
-            assert!(since == Since::Load || told.contains(&format!("points to {place}")), "{told}");
+            assert!(since == Since::Load || told.contains(&format!("redirects to {place}")), "{told}");
         }
     }
     assert!(other.accept().is_err(), "somebody came");

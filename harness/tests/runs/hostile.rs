@@ -61,8 +61,8 @@ fn odd_shapes_that_can_only_mean_one_thing_are_told_and_judged_as_that() {
         let notes = results["notes"].to_string();
         for odd in [
             "nonstandard but harmless responses",
-            "an item without attributes for none",
-            "a number that is no text",
+            "an empty item instead of none",
+            "a number that is not a string",
         ] {
             assert!(notes.contains(odd), "{odd}: {notes}");
         }
@@ -239,7 +239,7 @@ fn wrong_old_images_are_findings_and_missing_ones_are_told() {
 fn a_server_that_refuses_conditions_from_the_start_cannot_run_a_workload_that_needs_them() {
     for operation in ["PutItem", "UpdateItem", "DeleteItem"] {
         let refuses = Habit::KnowsNoConditionsOf(operation, Since::Ever);
-        let said = format!("it refuses {operation} on the condition that");
+        let said = format!("it rejects {operation} on the condition that");
         must_end(refuses, false, CAS, &[254], &said);
         must_end(refuses, false, CAS, &[254], "ValidationException: unsupported ConditionExpression");
     }

@@ -9,7 +9,10 @@ use std::path::{Path, PathBuf};
 
 use crate::support::schema::Schema;
 use crate::support::{code, json as read, latest, run, stderr};
-use growler_checker::history::{Consistency, Event, EventType, Extra, Number, Process, Reason};
+use growler_checker::dynamodb::call::{self, Call};
+use growler_checker::dynamodb::item::Layout;
+use growler_checker::dynamodb::recording::observe;
+use growler_checker::history::{Consistency, Event, EventType, Extra, LazyValue, Number, Process, Reason};
 use growler_nemesis::plan::Plan;
 use growler_results::audit::Audit;
 use growler_results::schema::Versioned;
@@ -197,6 +200,8 @@ fn the_schema_of_a_line_has_every_field_of_an_event() {
         siblings: Some(2),
         region: Some("eu".into()),
     };
+    let call = Call::new("BatchWriteItem", json!({"RequestItems": {}}), json!({}), None);
+    let observation = observe(&call::Schema::new(Layout::Expiring, ""), vec![call], false, |_, _| ());
     let event = Event {
         index: 1,
         process: Process::Client(0),
@@ -204,7 +209,7 @@ fn the_schema_of_a_line_has_every_field_of_an_event() {
         consistency: Some(Consistency::Eventual),
         f: "cas".into(),
         key: Some("k1".into()),
-        value: json!([1, 2]).into(),
+        value: LazyValue::from(json!([1, 2])).derived_from(observation),
         extra: Some(Box::new(extra)),
         observed: Some(json!(3).into()),
         time: 9,
