@@ -16,7 +16,7 @@ use support::hostile::{Habit, Hostile, Since};
 use support::wire::{LIES, Lie, at_once};
 use support::{Running, code, json, latest};
 
-/// What one process of growler may need at most. The largest answer that it reads is a mebibyte.
+/// What one process of growler may need at most. The largest response that it reads is 2 MiB.
 const MOST_MEMORY_KIB: i64 = 300 * 1024;
 
 /// Runs at a time: they wait for most of their time.

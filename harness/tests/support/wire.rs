@@ -154,17 +154,13 @@ pub const LIES: &[Row] = &[
     (
         "a packed body of a gigabyte",
         || Lie::Say(answer("Content-Encoding: gzip\r\n", bomb())),
-        "it is packed",
+        "it is compressed",
     ),
-    (
-        "a hundred thousand lists in one another",
-        || Lie::Say(answer("", "[".repeat(100_000))),
-        "no answer to it",
-    ),
+    ("a hundred thousand lists in one another", || Lie::Say(answer("", "[".repeat(100_000))), "is malformed"),
     (
         "a hundred thousand objects in one another",
         || Lie::Say(answer("", r#"{"a":"#.repeat(100_000))),
-        "no answer to it",
+        "is malformed",
     ),
     (
         "half a million members",
@@ -264,13 +260,13 @@ pub const LIES: &[Row] = &[
         || Lie::Say(b"HTTP/1.1 999 X\r\nContent-Length: 0\r\n\r\n".into()),
         "http-999",
     ),
-    ("an empty body", || Lie::Say(answer("", "")), "no answer to it"),
-    ("a list", || Lie::Say(answer("", "[]")), "no answer to it"),
-    ("letters that are none", || Lie::Say(answer("", b"{\"Item\":\"\xff\xfe\xc0\x80\"}")), "no answer to it"),
+    ("an empty body", || Lie::Say(answer("", "")), "is malformed"),
+    ("a list", || Lie::Say(answer("", "[]")), "is malformed"),
+    ("letters that are none", || Lie::Say(answer("", b"{\"Item\":\"\xff\xfe\xc0\x80\"}")), "is malformed"),
     (
         "a number beyond all numbers",
         || Lie::Say(answer("", r#"{"Table":{"TableStatus":1e999999999}}"#)),
-        "no answer to it",
+        "is malformed",
     ),
     ("a checksum of something else", || Lie::Say(answer("x-amz-crc32: 1\r\n", "{}")), "wrong-checksum"),
     (
