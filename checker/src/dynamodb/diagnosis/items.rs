@@ -273,7 +273,13 @@ fn two_holders(case: &Case<'_, '_>, key: &str) -> Diagnosis {
     case.proof.iter().copied().filter(is_holder).find_map(|second| {
         let releases = case.related.iter().filter(|op| op.f() == "release" && op.outcome() != Outcome::Fail);
         let mut releases = releases.take_while(|release| Some(release.call) < second.ret);
-        let first = case.related.iter().filter(is_holder).rfind(|first| first.ret < Some(second.call))?;
+        // Tokens order acquires that overlap.
+let token = |acquire: &Operation<'_>| acquire.result()?.as_u64();
+let earlier = case.related.iter().filter(is_holder).filter(|first| match token(first).zip(token(second)) {
+    Some((one, other)) if Some(first.call) < second.ret && one < other => true,
+    _ => first.ret < Some(second.call),
+});
+let first = earlier.max_by_key(|first| token(first))?;
         let frees = |release: &Operation<'_>| {
             Some(release.argument()) == first.result() || (release.argument().is_null() && release.call > first.call)
         };
