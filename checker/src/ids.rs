@@ -24,6 +24,17 @@ pub(crate) trait Id: Copy + Ord + Default {
     fn index(self) -> usize;
 }
 
+/// For the transaction graphs, which number everything with plain integers.
+impl Id for u32 {
+    fn new(index: usize) -> Self {
+        number(index).get() - 1
+    }
+
+    fn index(self) -> usize {
+        self as usize
+    }
+}
+
 /// Declares types of numbers, each an [`Id`].
 macro_rules! ids {
     ($($(#[$about:meta])* $visibility:vis $name:ident;)+) => {$(

@@ -5,6 +5,7 @@
 //! front, and judged like any other: no model, no check and no verifier has to know of it ([`Begun`]). Findings name the
 //! operations of the history as it was, so what stands in front is taken out of them again ([`Begun::restore`]).
 
+mod registers;
 mod shown;
 
 use serde_json::{Value, json};
@@ -25,6 +26,8 @@ pub struct Begun {
     first: u64,
     /// By so much its indexes are greater now.
     shift: u64,
+    /// Whether values were renamed instead: see [`mod@registers`].
+    is_renamed: bool,
 }
 
 /// Why a history cannot begin so.
@@ -73,7 +76,13 @@ impl Begun {
         });
         let process = processes.max().map_or(0, |greatest| greatest.saturating_add(1));
         let (first, time) = events.first().map_or((0, 0), |event| (event.index, event.time));
-        let mut begun = Self { events: Vec::new(), process, first, shift: 2 * calls.len() as u64 };
+        let mut begun = Self {
+            events: Vec::new(),
+            process,
+            first,
+            shift: 2 * calls.len() as u64,
+            is_renamed: model == "rw-register",
+        };
         for (key, f, value) in calls {
             for kind in [EventType::Invoke, EventType::Ok] {
                 let mut event = Event::new(Process::Client(process), kind, f, value.clone());
@@ -83,7 +92,16 @@ impl Begun {
         }
         let shifted = events.iter().map(|event| Event { index: event.index + begun.shift, ..event.clone() });
         begun.events.extend(shifted);
+        if begun.is_renamed {
+            begun.events.iter_mut().for_each(|event| registers::rename(event, initial));
+        }
         Ok(begun)
+    }
+
+    /// Whether [`Begun::process`] has any operations.
+    #[must_use]
+    pub fn has_process(&self) -> bool {
+        self.shift > 0
     }
 
     /// The index of an event of the history as it was; none of what stands in front of it.
@@ -97,6 +115,10 @@ impl Begun {
         let only_own = |indexes: &mut Vec<u64>| *indexes = indexes.iter().filter_map(|&at| own(at)).collect();
         for found in findings {
             found.explanation = self.retold(&found.explanation);
+            if self.is_renamed {
+                let reasons = found.dependencies.iter_mut().map(|step| &mut step.because);
+                reasons.chain([&mut found.explanation]).for_each(|text| *text = registers::restore(text));
+            }
             only_own(&mut found.ops);
             only_own(&mut found.context);
             found.dropped.retain(|dropped| dropped.op.is_none_or(|op| own(op).is_some()));
@@ -155,10 +177,8 @@ fn puts<'h>(
         _ => refused("a list of its elements, such as [1, 2]"),
     };
     match (model, value) {
-        ("mutex" | "bank" | "list-append" | "rw-register", _) => {
-            Err(InitialError::Model { model: model.to_owned() })
-        }
-        (_, Value::Null) => Ok(Vec::new()),
+        ("mutex" | "bank" | "list-append", _) => Err(InitialError::Model { model: model.to_owned() }),
+        ("rw-register", _) | (_, Value::Null) => Ok(Vec::new()),
         ("register" | "cas-register", value) => Ok(vec![("write", value.clone())]),
         ("counter", Value::Number(number)) if !number.is_f64() => Ok(vec![("add", value.clone())]),
         ("counter", _) => refused("an integer"),
@@ -181,12 +201,7 @@ fn registers<'h>(value: &Value, events: impl Iterator<Item = &'h Event>) -> Valu
             names.push(name);
         }
     }
-    let written = names.into_iter().filter_map(|name| {
-        let text = name.as_str().map_or_else(|| name.to_string(), str::to_owned);
-        let value = if let Value::Object(by_name) = value { by_name.get(&text)? } else { value };
-        Some(json!(["w", name, value]))
-    });
-    written.collect()
+    names.into_iter().filter_map(|name| Some(json!(["w", name, registers::value_of(name, value)?]))).collect()
 }
 
 #[cfg(test)]

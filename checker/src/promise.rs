@@ -4,10 +4,12 @@
 //! illusion survives concurrency and faults. [`checks_for`] turns the pair into checks. A pair without a
 //! check is an error that says what can be checked: a promise is never passed over in silence.
 
+mod aliases;
 mod judged;
 
 use std::time::Duration;
 
+pub use aliases::canonical;
 use judged::Judged;
 use serde::Serialize;
 
@@ -57,12 +59,16 @@ const CATALOGUE: &[Info] = &[
          values that were written",
     ),
     promise("read-uncommitted", true, "no cycles of write-write dependencies (G0)"),
+    promise("strong-session-read-uncommitted", true, "read uncommitted in each client's session order"),
+    promise("strong-read-uncommitted", true, "read uncommitted in real-time order"),
     promise(
         "read-committed",
         true,
         "transactions read only committed data; there are no cycles of write-write and write-read \
          dependencies (G1)",
     ),
+    promise("strong-session-read-committed", true, "read committed in each client's session order"),
+    promise("strong-read-committed", true, "read committed in real-time order"),
     promise("read-atomic", true, "read committed, and transactions become visible atomically"),
     promise(
         "snapshot-isolation",

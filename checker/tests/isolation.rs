@@ -1,16 +1,20 @@
 //! The check of isolation, against an oracle that tries every order of a few transactions.
 //!
-//! For lists the two must agree about every history and every level, but for the doubt that the check admits to. For
-//! registers the check may not know; when it does, it must be right. Every anomaly must be confirmed by the verifier.
+//! The two must agree about every history and every level. Only ambiguous reads may leave the check undecided. Every anomaly
+//! must be confirmed by the verifier.
 
 #![expect(clippy::unwrap_used, reason = "a test's helpers may panic as the test may")]
 
+#[path = "isolation/blind.rs"]
+mod blind;
 #[path = "isolation/minimal.rs"]
 mod minimal;
 #[path = "isolation/online.rs"]
 mod online;
 #[path = "isolation/oracle.rs"]
 mod oracle;
+#[path = "isolation/store.rs"]
+mod store;
 
 use std::collections::BTreeMap;
 
@@ -146,6 +150,11 @@ fn times() -> u32 {
     std::env::var("ISOLATION_TIMES").map_or(1, |times| times.parse().unwrap()) * HISTORIES
 }
 
+/// The levels that the oracle defines.
+fn levels() -> Vec<&'static str> {
+    LEVELS.iter().map(|level| level.name).filter(|name| !name.ends_with("read-uncommitted")).collect()
+}
+
 /// What came of many comparisons.
 #[derive(Debug, Default)]
 struct Tally {
@@ -214,17 +223,15 @@ impl Tally {
 
 #[test]
 fn transactions_on_lists_are_judged_as_by_trying_every_order() {
-    let levels: Vec<&str> =
-        LEVELS.iter().map(|level| level.name).filter(|&name| name != "read-uncommitted").collect();
+    let levels = levels();
     let tally = Tally::of("list-append", "append", &levels, 1);
-    assert!(tally.unknown < times() / 10, "{} unknown", tally.unknown);
+    assert_eq!(tally.unknown, 0);
 }
 
 /// Reads show one or two elements at the end, and the length.
 #[test]
 fn transactions_on_lists_that_are_shown_in_part_are_never_misjudged() {
-    let levels: Vec<&str> =
-        LEVELS.iter().map(|level| level.name).filter(|&name| name != "read-uncommitted").collect();
+    let levels = levels();
     for (shown, seed) in [(1, (3, false)), (2, (4, true))] {
         let shorten = |event: &mut Event| {
             let steps = event.value.clone();
@@ -248,12 +255,11 @@ fn transactions_on_lists_that_are_shown_in_part_are_never_misjudged() {
 /// Of a transaction that was never answered, and took place, what it had asked to meet was so.
 #[test]
 fn transactions_that_say_what_they_have_to_meet_are_judged_as_by_trying_every_order() {
-    let levels: Vec<&str> =
-        LEVELS.iter().map(|level| level.name).filter(|&name| name != "read-uncommitted").collect();
+    let levels = levels();
     let tally = Tally::changed("list-append", "append", &levels, (5, true), &|_| ());
-    assert!(tally.unknown < times() / 10, "{} unknown", tally.unknown);
-    let tally = Tally::changed("rw-register", "w", OF_REGISTERS, (6, true), &|_| ());
-    assert!(tally.unknown < times(), "{} unknown", tally.unknown);
+    assert_eq!(tally.unknown, 0);
+    let tally = Tally::changed("rw-register", "w", &levels, (6, true), &|_| ());
+    assert_eq!(tally.unknown, 0);
 }
 
 /// Levels at which registers say something.
@@ -266,9 +272,29 @@ const OF_REGISTERS: &[&str] = &[
 ];
 
 #[test]
-fn transactions_on_registers_are_never_misjudged() {
-    let tally = Tally::of("rw-register", "w", OF_REGISTERS, 2);
-    assert!(tally.unknown < times(), "{} unknown", tally.unknown);
+fn transactions_on_registers_are_judged_as_by_trying_every_order() {
+    let tally = Tally::of("rw-register", "w", &levels(), 2);
+    assert_eq!(tally.unknown, 0);
+}
+
+/// No read here is wrong on its own, so the verdict depends on the version order.
+#[test]
+fn blind_writes_and_unread_appends_are_judged_as_by_trying_every_order() {
+    use store::Guarantee::{Causal, Committed, Serializable, Snapshots};
+    for (model, write) in [("rw-register", "w"), ("list-append", "append")] {
+        let (mut random, mut tally) = (ChaCha8Rng::seed_from_u64(11), Tally::default());
+        for round in 0..times() as usize / 3 {
+            let guarantee = [Serializable, Snapshots, Causal, Committed, Committed][round % 5];
+            let (transactions, keys, lag) =
+                (random.random_range(3..=6), random.random_range(1..=3), random.random_range(0..=3));
+            let events =
+                store::Store { guarantee, write, transactions, clients: 3, keys, lag, indeterminate: 0.1 }
+                    .run(&mut random);
+            levels().iter().for_each(|level| tally.compare(model, level, &events));
+        }
+        assert!(tally.wrong.is_empty(), "{}", tally.wrong.join("\n"));
+        assert!(tally.unknown == 0 && tally.valid > times() && tally.found.len() > 8, "{tally:?}");
+    }
 }
 
 /// The second value is the first one written again, or none at all.

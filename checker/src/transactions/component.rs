@@ -10,8 +10,10 @@ use super::graph::{Edge, Edges, Graph, Relation};
 use super::phenomena::{Phenomenon, Within};
 use super::reading::Reading;
 use super::search::{Exhausted, Step, shortest};
-use super::time::{Span, in_time};
+use super::subhistory::Subhistory;
+use super::time::order;
 use super::versions::Versions;
+use super::visibility::missed_append;
 
 /// So many pairs of a read and a write are looked at to tell who saw whom.
 const PAIRS: usize = 20_000_000;
@@ -89,7 +91,14 @@ impl<'c, 'a, 'h> Component<'c, 'a, 'h> {
         let members = self.members.len() as u32;
         let found = match (phenomenon, within) {
             (Phenomenon::FracturedRead, Within::Nothing) | (Phenomenon::MissedCause, Within::Sessions) => {
-                shortest(&self.sight(within)?, members, phenomenon, steps)?
+                if matches!(self.versions, Versions::Lists(_)) {
+                    let history = Subhistory::new(self.reading, self.versions, &self.members);
+                    return missed_append(&history, within == Within::Sessions);
+                }
+                // For registers this finds only the plain cases. Inference decides the rest, so giving up is harmless.
+                self.sight(within)
+                    .and_then(|graph| shortest(&graph, members, phenomenon, steps))
+                    .unwrap_or(None)
             }
             // Only these two levels ask for what was seen.
             (Phenomenon::FracturedRead | Phenomenon::MissedCause, _) => None,
@@ -106,7 +115,7 @@ impl<'c, 'a, 'h> Component<'c, 'a, 'h> {
     /// The data's graph with the order that is asked for.
     pub(super) fn graph(&self, within: Within) -> Graph {
         let mut edges = Edges { all: self.data.all.clone(), nodes: self.data.nodes };
-        self.order(within, &mut edges);
+        order(self.reading, &self.members, within, &mut edges);
         Graph::new(&edges)
     }
 
@@ -136,30 +145,7 @@ impl<'c, 'a, 'h> Component<'c, 'a, 'h> {
                 }
             }
         }
-        self.order(within, &mut edges);
+        order(self.reading, &self.members, within, &mut edges);
         Ok(Graph::new(&edges))
-    }
-
-    /// Adds an order among the members.
-    fn order(&self, within: Within, edges: &mut Edges) {
-        let Some(relation) = within.relation() else { return };
-        let mut groups: BTreeMap<Option<u64>, Vec<Span>> = BTreeMap::new();
-        for (&member, node) in self.members.iter().zip(0..) {
-            let operation = self.reading.operation(member);
-            let span = Span::of(operation, node);
-            match within {
-                Within::Sessions => groups.entry(operation.session()).or_default().push(span),
-                Within::Items => {
-                    for key in self.reading.keys_of(member) {
-                        groups.entry(Some(key.into())).or_default().push(span);
-                    }
-                }
-                Within::Nothing | Within::RealTime => groups.entry(None).or_default().push(span),
-            }
-        }
-        for (group, spans) in groups {
-            let key = group.filter(|_| within == Within::Items).unwrap_or(0);
-            in_time(edges, &spans, relation, key as u32);
-        }
     }
 }

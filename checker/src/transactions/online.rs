@@ -13,10 +13,11 @@
 //!
 //! Every value must be written to an object once. The monitor cannot know that a forgotten one is written again.
 
+use super::analysis::analyze;
 use super::reading::{Past, Reading};
 use super::step::Objects;
 use super::versions::Versions;
-use super::{Isolation, Within};
+use super::{Isolation, Phenomenon, Within};
 use crate::history::{Event, History, Outcome, Process};
 use crate::verdict::{Budget, CheckResult};
 
@@ -46,7 +47,7 @@ impl Monitor {
     #[must_use]
     pub fn new(check: Isolation, generation: usize) -> Self {
         // Who may see what is written later may as well see what nobody has written yet.
-        let is_timed = check.level.within.includes(Within::Items);
+        let is_timed = check.level.is_refuted_by(Phenomenon::CircularInformation, Within::Items);
         let past =
             Past { goes_on: true, open: !is_timed, until: (!is_timed).then_some(0), ..Past::default() };
         Self { check, generation, events: Vec::new(), young: 0, past }
@@ -76,7 +77,7 @@ impl Monitor {
         let judged = History::new(&self.events).map_err(|error| error.to_string()).and_then(|history| {
             let reading = Reading::after(self.past, self.check.objects, history.operations());
             let reading = reading.map_err(|error| error.to_string())?;
-            let (answer, versions) = self.check.answer(&reading, &BUDGET);
+            let (answer, versions) = analyze(self.check.level, &reading, &BUDGET);
             Ok((answer, forgets.then(|| self.sort_out(&reading, &versions))))
         });
         let (answer, sorted) = match judged {

@@ -87,7 +87,22 @@ pub struct Level {
 impl Level {
     /// Whether a phenomenon within an order refutes this level.
     pub(super) fn is_refuted_by(&self, phenomenon: Phenomenon, within: Within) -> bool {
-        phenomenon <= self.forbids && self.within.includes(within)
+        self.strength().includes(Strength(phenomenon, within))
+    }
+
+    pub(super) fn strength(&self) -> Strength {
+        Strength(self.forbids, self.within)
+    }
+}
+
+/// A level that need not have a name: the mildest phenomenon that it forbids, and the order that it respects.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Strength(pub(super) Phenomenon, pub(super) Within);
+
+impl Strength {
+    /// Whether a history that satisfies `self` satisfies `other`.
+    pub(super) fn includes(self, other: Self) -> bool {
+        other.0 <= self.0 && self.1.includes(other.1)
     }
 }
 
@@ -98,7 +113,11 @@ const fn level(name: &'static str, forbids: Phenomenon, within: Within) -> Level
 /// All levels, weaker ones before those that include them.
 pub const LEVELS: &[Level] = &[
     level("read-uncommitted", Phenomenon::DirtyWrite, Within::Nothing),
+    level("strong-session-read-uncommitted", Phenomenon::DirtyWrite, Within::Sessions),
+    level("strong-read-uncommitted", Phenomenon::DirtyWrite, Within::RealTime),
     level("read-committed", Phenomenon::CircularInformation, Within::Nothing),
+    level("strong-session-read-committed", Phenomenon::CircularInformation, Within::Sessions),
+    level("strong-read-committed", Phenomenon::CircularInformation, Within::RealTime),
     level("read-atomic", Phenomenon::FracturedRead, Within::Nothing),
     level("causal", Phenomenon::MissedCause, Within::Sessions),
     level("snapshot-isolation", Phenomenon::Nonadjacent, Within::Nothing),

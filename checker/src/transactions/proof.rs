@@ -3,6 +3,7 @@
 //! Each step of the circle gets the reads and writes that show it, straight from the history, so that
 //! [`evidence::dependencies`](crate::evidence::dependencies) can judge it without knowing how it was found.
 
+use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::atom::Atom;
@@ -10,11 +11,15 @@ use super::component::Circle;
 use super::graph::Relation;
 use super::oddity::show;
 use super::phenomena::{Phenomenon, Within};
-use super::reading::{NONE, Read, Reading};
+use super::reading::{NONE, Read, Reading, Write};
 use super::search::Step;
+use super::subhistory::Case;
 use super::versions::Versions;
 use crate::anomaly::{self, Anomaly, Dependency, DependencyKind};
 use crate::wording::{clipped, when, who};
+
+/// The number of cases that an explanation spells out.
+const CASES: usize = 4;
 
 /// The name of a phenomenon within an order.
 pub(super) fn name(phenomenon: Phenomenon, within: Within) -> &'static str {
@@ -41,59 +46,79 @@ pub(super) struct Prover<'c, 'a, 'h> {
 impl Prover<'_, '_, '_> {
     /// The anomaly that a circle is.
     pub(super) fn anomaly(&self, circle: &Circle) -> Anomaly {
-        let first = (0..circle.steps.len()).min_by_key(|&at| circle.steps[at].from).unwrap_or(0);
-        let steps: Vec<Step> = circle.steps[first..].iter().chain(&circle.steps[..first]).copied().collect();
-        let mut members: Vec<u32> = Vec::new();
-        for step in &steps {
-            if !members.contains(&step.from) {
-                members.push(step.from);
-            }
-        }
-        let label = |member: u32| match members.iter().position(|&other| other == member) {
-            Some(at) => format!("T{}", at + 1),
-            None => "another".to_owned(),
-        };
-        let dependencies: Vec<Dependency> = steps.iter().map(|&step| self.dependency(step, &label)).collect();
-        let introduced: Vec<String> = members
-            .iter()
-            .map(|&member| {
-                let operation = self.reading.operation(member);
-                format!(
-                    "{} is the transaction of {} {}",
-                    label(member),
-                    who(operation),
-                    when(operation, self.timed)
-                )
-            })
-            .collect();
-        let reasons: Vec<String> = steps
-            .iter()
-            .zip(&dependencies)
-            .map(|(step, found)| {
-                format!("{} precedes {}: {}", label(step.from), label(step.to), found.because)
-            })
-            .collect();
-        let explanation = format!(
-            "These transactions form a dependency cycle{}. {}. {}.",
-            nickname(&steps),
-            introduced.join("; "),
-            reasons.join("; ")
-        );
-        let index = |&member: &u32| self.reading.operation(member).index;
-        let mut ops: Vec<u64> = members.iter().map(index).collect();
-        ops.extend(dependencies.iter().filter_map(|found| found.witness));
-        ops.sort_unstable();
-        ops.dedup();
-        Anomaly { explanation, dependencies, ..Anomaly::claim(name(circle.phenomenon, circle.within), &ops) }
+        let case = Case { assumptions: Vec::new(), steps: circle.steps.clone() };
+        self.explain(name(circle.phenomenon, circle.within), &[case])
     }
 
-    fn dependency(&self, step: Step, label: &dyn Fn(u32) -> String) -> Dependency {
+    /// The anomaly of transactions that have a cycle in every version order. Its dependencies are those of the first case.
+    pub(super) fn explain(&self, kind: &str, cases: &[Case]) -> Anomaly {
+        // Transactions are numbered in order of appearance, so those of the cases that are shown come first.
+        let (mut members, mut numbers, mut shown) = (Vec::new(), FxHashMap::default(), 0);
+        for (at, case) in cases.iter().enumerate() {
+            for member in rotated(&case.steps).map(|step| step.from).chain(case.writers(self.reading)) {
+                numbers.entry(member).or_insert_with(|| {
+                    members.push(self.reading.operation(member));
+                    members.len()
+                });
+            }
+            shown = if at < CASES { members.len() } else { shown };
+        }
+        let label = |member: u32| format!("T{}", numbers[&member]);
+        let introduce = |(operation, number)| {
+            format!("T{number} is the transaction of {} {}", who(operation), when(operation, self.timed))
+        };
+        let introduced: Vec<String> = members[..shown].iter().copied().zip(1..).map(introduce).collect();
+        let mut found = Anomaly::claim(kind, &members.iter().map(|member| member.index).collect::<Vec<_>>());
+        found.explanation = format!(
+            "These transactions form a dependency cycle{}{}. {}.",
+            nickname(&cases[0].steps),
+            if cases.len() > 1 { " in every order of their writes" } else { "" },
+            introduced.join("; "),
+        );
+        for (at, case) in cases.iter().enumerate() {
+            let dependencies: Vec<_> =
+                rotated(&case.steps).map(|step| self.dependency(step, case, &label)).collect();
+            found.ops.extend(dependencies.iter().filter_map(|step| step.witness));
+            if at < CASES {
+                let reason = |(step, found): (Step, &Dependency)| {
+                    format!("{} precedes {}: {}", label(step.from), label(step.to), found.because)
+                };
+                let reasons: Vec<String> = rotated(&case.steps).zip(&dependencies).map(reason).collect();
+                found.explanation += &format!(" {}{}.", self.premise(case), reasons.join("; "));
+            }
+            if at == 0 {
+                found.dependencies = dependencies;
+            }
+        }
+        if cases.len() > CASES {
+            found.explanation +=
+                &format!(" Every other order has a cycle too ({} cases in all).", cases.len());
+        }
+        found.ops.sort_unstable();
+        found.ops.dedup();
+        found
+    }
+
+    /// What a case assumes, as the beginning of a sentence.
+    fn premise(&self, case: &Case) -> String {
+        let order = |&(earlier, later): &(u32, u32)| {
+            let [earlier, later] = [earlier, later].map(|write| self.reading.writes[write as usize]);
+            let [one, other] = [earlier, later].map(|write| self.told(Some(write.value)));
+            format!("{one} was written to {} before {other}", self.reading.name(earlier.key))
+        };
+        let orders: Vec<String> = case.assumptions.iter().map(order).collect();
+        if orders.is_empty() { String::new() } else { format!("If {}, then ", orders.join(" and ")) }
+    }
+
+    fn dependency(&self, step: Step, case: &Case, label: &dyn Fn(u32) -> String) -> Dependency {
         let (before, after) = (self.reading.operation(step.from), self.reading.operation(step.to));
         let key = &self.reading.name(step.label.key() % self.reading.keys.len().max(1) as u32);
         let (kind, values, witness, because) = match step.label.relation() {
-            Relation::Write => self.written(step, key, label),
+            Relation::Write => {
+                self.assumed(step, case, key, label).unwrap_or_else(|| self.written(step, key, label))
+            }
             Relation::Read => self.read(step, key, label),
-            Relation::Anti | Relation::Update => self.missed(step, key, label),
+            Relation::Anti | Relation::Update => self.missed(step, case, key, label),
             Relation::Session => {
                 let because = format!("{} issued them in that order", who(before));
                 (DependencyKind::Session, Vec::new(), None, because)
@@ -117,6 +142,25 @@ impl Prover<'_, '_, '_> {
             witness,
             because,
         }
+    }
+
+    /// A write-write dependency that a case assumes.
+    fn assumed(&self, step: Step, case: &Case, key: &Value, label: &dyn Fn(u32) -> String) -> Option<Shown> {
+        let [earlier, later] = self.overwritten(step, case).find(|[earlier, _]| earlier.by == step.from)?;
+        let values = [Some(earlier.value), Some(later.value)];
+        let [one, other] = values.map(|value| self.told(value));
+        let because = format!("its {one} comes before the {other} from {} in {key}", label(step.to));
+        Some((DependencyKind::Write, self.values(values), None, because))
+    }
+
+    /// The assumed pairs of writes to a step's key in which the step's target wrote the later one.
+    fn overwritten(&self, step: Step, case: &Case) -> impl Iterator<Item = [Write; 2]> {
+        let writes =
+            |&(earlier, later): &(u32, u32)| [earlier, later].map(|at| self.reading.writes[at as usize]);
+        case.assumptions
+            .iter()
+            .map(writes)
+            .filter(move |[_, later]| later.by == step.to && later.key == step.label.key())
     }
 
     /// The other's write came after this one's.
@@ -175,8 +219,12 @@ impl Prover<'_, '_, '_> {
     }
 
     /// This one was not shown what the other wrote.
-    fn missed(&self, step: Step, key: &Value, label: &dyn Fn(u32) -> String) -> Shown {
-        let found = self.pair(step.from, step.to, step.label.key(), false);
+    fn missed(&self, step: Step, case: &Case, key: &Value, label: &dyn Fn(u32) -> String) -> Shown {
+        let assumed = self.overwritten(step, case).find_map(|[earlier, later]| {
+            let mut reads = self.reading.reads_of(step.from).iter();
+            Some((reads.find(|read| read.key == earlier.key && read.seen == earlier.value)?, later.value))
+        });
+        let found = assumed.or_else(|| self.pair(step.from, step.to, step.label.key(), false));
         let seen = found.map_or_else(String::new, |(seen, _)| show(self.reading, seen));
         let value = found.map(|(_, value)| value);
         let because =
@@ -215,6 +263,12 @@ impl Prover<'_, '_, '_> {
     fn values<const N: usize>(&self, values: [Option<Atom>; N]) -> Vec<Value> {
         values.into_iter().flatten().map(|value| self.reading.value(value)).collect()
     }
+}
+
+/// The steps of a cycle, from its earliest transaction.
+fn rotated(steps: &[Step]) -> impl Iterator<Item = Step> {
+    let first = (0..steps.len()).min_by_key(|&at| steps[at].from).unwrap_or(0);
+    steps[first..].iter().chain(&steps[..first]).copied()
 }
 
 /// What a step is, the values that show it, who saw them, and the same in words.

@@ -3,7 +3,7 @@
 //! A read of a register shows the last write only, so of two writes that nobody read in between nothing says which came
 //! first. What does tell: a transaction that read a value and then replaced it wrote the next version. Where every write is
 //! such, the order is complete, and so is the judgement. Of the others only what holds in any order is concluded, and
-//! [`explained`](super::witness::explained) looks for an order that explains everything.
+//! [`inference`](super::inference) decides the rest.
 //!
 //! Nothing was there before the first write. Where anybody wrote null, nothing may also have been there later, so that who
 //! read it says nothing.
@@ -117,6 +117,11 @@ impl Registers {
     /// The write that replaced another, if a transaction says so.
     pub(super) fn next(&self, write: u32) -> u32 {
         self.next[write as usize]
+    }
+
+    /// Whether every value of a key has one writer.
+    pub(super) fn is_clear(&self, key: u32) -> bool {
+        !self.unclear[key as usize]
     }
 
     /// Whether nothing was there only before the first write of a key.

@@ -4,7 +4,11 @@
 //! are joints in a row: who ends leads into the next of them, and whoever begins comes out of the last. That makes at most
 //! three edges a transaction.
 
+use std::collections::BTreeMap;
+
 use super::graph::{Edges, Relation};
+use super::phenomena::Within;
+use super::reading::Reading;
 use crate::history::{Operation, Outcome};
 
 /// When a transaction that is a node was open. The end is none where nobody knows that it ended.
@@ -55,6 +59,29 @@ pub(super) fn in_time(edges: &mut Edges, spans: &[Span], relation: Relation, key
             }
         };
         edges.add(node, joint, relation, key);
+    }
+}
+
+/// Adds an order among these transactions, which are the first nodes.
+pub(super) fn order(reading: &Reading<'_, '_>, members: &[u32], within: Within, edges: &mut Edges) {
+    let Some(relation) = within.relation() else { return };
+    let mut groups: BTreeMap<Option<u64>, Vec<Span>> = BTreeMap::new();
+    for (&member, node) in members.iter().zip(0..) {
+        let operation = reading.operation(member);
+        let span = Span::of(operation, node);
+        match within {
+            Within::Sessions => groups.entry(operation.session()).or_default().push(span),
+            Within::Items => {
+                for key in reading.keys_of(member) {
+                    groups.entry(Some(key.into())).or_default().push(span);
+                }
+            }
+            Within::Nothing | Within::RealTime => groups.entry(None).or_default().push(span),
+        }
+    }
+    for (group, spans) in groups {
+        let key = group.filter(|_| within == Within::Items).unwrap_or(0);
+        in_time(edges, &spans, relation, key as u32);
     }
 }
 

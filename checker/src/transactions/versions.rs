@@ -36,6 +36,14 @@ impl Versions {
         happened
     }
 
+    /// Whether the reads of a key are unambiguous.
+    pub(super) fn is_clear(&self, key: u32) -> bool {
+        match self {
+            Self::Lists(lists) => lists.is_clear(key),
+            Self::Registers(registers) => registers.is_clear(key),
+        }
+    }
+
     /// Adds who came before whom, as far as what was read and written tells it.
     pub(super) fn relate(&self, reading: &Reading<'_, '_>, happened: &[bool], edges: &mut Edges) {
         match self {

@@ -1,7 +1,7 @@
 //! An order that explains every answer, if a simple way finds one.
 //!
-//! Of registers a history seldom tells all versions, so that no circle is no proof that all is well. An order of the
-//! transactions that gives every read what it showed is one. It is made as a store would: a write waits until nobody has to read what
+//! A read of null is ambiguous once a transaction writes null, so [`inference`](super::inference) leaves it out. An order of the
+//! transactions that gives every read what it showed proves such a history valid. It is made as a store would: a write waits until nobody has to read what
 //! it replaces, and of those that could take place now the most urgent does. Urgent is who had ended first, or comes before somebody who
 //! had: of a write that was never answered only its readers say when it took place. That finds an order for what a serializable store
 //! does, in time linear but for the queue. Where it does not, there may still be one: nobody knows.

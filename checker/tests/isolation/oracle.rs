@@ -167,9 +167,8 @@ fn snapshots(all: &[Txn], keeps: &dyn Fn(&Txn, &Txn) -> bool) -> bool {
 
 /// Whether each read shows a state that had been committed before; `atomic`: all reads of a transaction show all of
 /// whatever they show a part of; `causal`: and all that led to it.
-fn committed(all: &[Txn], atomic: bool, causal: bool) -> bool {
-    let sessions = |one: &Txn, other: &Txn| causal && one.client == other.client && one.precedes(other);
-    any_order(all, &sessions, &|order| {
+fn committed(all: &[Txn], sessions: &dyn Fn(&Txn, &Txn) -> bool, atomic: bool, causal: bool) -> bool {
+    any_order(all, sessions, &|order| {
         let mut pasts: Vec<u32> = Vec::new();
         order.iter().enumerate().all(|(at, txn)| {
             let before = &order[..at];
@@ -205,12 +204,18 @@ fn seen_by(txn: &Txn, before: &[&Txn], atomic: bool) -> Option<Vec<(String, u32,
         if !txn.tells(value) {
             continue;
         }
+        // A register that the transaction wrote shows nothing of the others.
+        if let Some(own) = own.get(key).filter(|own| !own.is_array()) {
+            (own == value).then_some(())?;
+            continue;
+        }
         let mut state = State::new();
         let mut found = None;
         for upto in 0..=before.len() {
             let mut whole = held(&state, key).as_array().cloned().unwrap_or_default();
             whole.extend(held(&own, key).as_array().cloned().unwrap_or_default());
-            if same(&json!(whole), value) && found.is_none() {
+            let whole = if whole.is_empty() { held(&state, key) } else { json!(whole) };
+            if same(&whole, value) && found.is_none() {
                 found = Some(upto);
             }
             if let Some(next) = before.get(upto) {
@@ -221,7 +226,9 @@ fn seen_by(txn: &Txn, before: &[&Txn], atomic: bool) -> Option<Vec<(String, u32,
         let writers = |range: std::ops::Range<usize>| {
             range.filter(|&at| before[at].writes_to(key)).fold(0_u32, |set, at| set | 1 << at)
         };
-        seen.push((key.clone(), writers(0..upto), writers(upto..before.len())));
+        // A register shows only its last write.
+        let first = if value.is_number() { upto - 1 } else { 0 };
+        seen.push((key.clone(), writers(first..upto), writers(upto..before.len())));
     }
     let shown = seen.iter().fold(0, |all, (_, shown, _)| all | shown);
     let is_whole = seen.iter().all(|(_, _, missed)| missed & shown == 0);
@@ -238,9 +245,11 @@ pub(crate) fn allows(level: &str, all: &[Txn]) -> bool {
     };
     let time = |one: &Txn, other: &Txn| one.precedes(other);
     match level {
-        "read-committed" => committed(all, false, false),
-        "read-atomic" => committed(all, true, false),
-        "causal" => committed(all, true, true),
+        "read-committed" => committed(all, &nothing, false, false),
+        "strong-session-read-committed" => committed(all, &session, false, false),
+        "strong-read-committed" => committed(all, &time, false, false),
+        "read-atomic" => committed(all, &nothing, true, false),
+        "causal" => committed(all, &session, true, true),
         "snapshot-isolation" => snapshots(all, &nothing),
         "strong-session-snapshot-isolation" => snapshots(all, &session),
         "strong-snapshot-isolation" => snapshots(all, &time),

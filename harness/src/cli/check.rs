@@ -51,7 +51,7 @@ pub(crate) struct CheckCommand {
 
     /// Consistency model: see `growler list promises` [default: from the run's test.json, else linearizable,
     /// or dynamodb-region for transactions]
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", value_parser = growler_checker::promise::canonical)]
     promise: Option<String>,
 
     /// Report this known anomaly without failing [default: as in the run]
@@ -213,7 +213,8 @@ impl CheckCommand {
         if let Some(begun) = begun {
             checked.checks.values_mut().for_each(|check| begun.restore(&mut check.anomalies));
             let process = begun.process;
-            checked.warnings.push(format!("process {process} represents the initial state (--initial)"));
+            let note = || format!("process {process} represents the initial state (--initial)");
+            checked.warnings.extend(begun.has_process().then(note));
         }
         checked.hand_over(judgement);
         Ok(())

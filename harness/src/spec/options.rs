@@ -176,7 +176,7 @@ pub(crate) struct TestOptions {
     ///
     /// [default: the strongest that the target guarantees for the workload]
     #[arg(long, value_name = "NAME")]
-    #[arg(help_heading = VERDICT)]
+    #[arg(help_heading = VERDICT, value_parser = growler_checker::promise::canonical)]
     pub(crate) promise: Option<String>,
 
     /// Report this known anomaly without failing

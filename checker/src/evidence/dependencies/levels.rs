@@ -1,0 +1,168 @@
+//! Verifies a cycle that assumes a version order: its transactions must violate the named level in every order.
+//!
+//! The level's definition is written as constraints on the start and the commit of each transaction. Reads of other
+//! transactions' writes are left out.
+
+use serde_json::Value;
+
+use super::constraints::{Before, Closure};
+use super::transactions::{Told, answers, part, precedes, reads, steps, writes};
+use crate::anomaly;
+use crate::evidence::fault::CertificateFault;
+use crate::history::{Operation, Outcome};
+
+/// The constraints are quadratic in the number of transactions.
+const MOST: usize = 1_000;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Model {
+    ReadAtomic,
+    Causal,
+    Snapshots,
+    Serial,
+}
+
+/// The model that an anomaly rules out, and the order that it needs: none, sessions, real time per key, or real time.
+fn level(kind: &str) -> Option<(Model, usize)> {
+    let family = |names: [&str; 4], model| Some((model, names.iter().position(|name| *name == kind)?));
+    match kind {
+        anomaly::FRACTURED_READ => Some((Model::ReadAtomic, 0)),
+        anomaly::CAUSALITY_VIOLATED => Some((Model::Causal, 1)),
+        _ => family(anomaly::G_SINGLE, Model::Snapshots)
+            .or_else(|| family(anomaly::G_NONADJACENT, Model::Snapshots))
+            .or_else(|| family(anomaly::G2_ITEM, Model::Serial)),
+    }
+}
+
+/// Whether no execution of these transactions satisfies the level that the anomaly `kind` rules out.
+pub(super) fn is_violated<'h>(
+    told: &Told<'_, 'h>,
+    kind: &str,
+    members: &[&Operation<'h>],
+) -> Result<bool, CertificateFault> {
+    let Some((model, within)) = level(kind) else { return Ok(false) };
+    let count = members.len();
+    if count > MOST {
+        return Err(CertificateFault::SPENT);
+    }
+    let start = if model == Model::Snapshots { count } else { 0 };
+    let mut execution =
+        Execution { told, members, start, order: Closure::new(count + start), choices: Vec::new() };
+    (0..start).for_each(|member| execution.order.add((start + member, member)));
+    let pairs = || {
+        (0..count)
+            .rev()
+            .flat_map(|one| (0..count).filter(move |&other| other != one).map(move |other| (one, other)))
+    };
+    for (one, other) in pairs() {
+        execution.pair(one, other, within);
+    }
+    let mut sources = Vec::new();
+    for (reader, member) in members.iter().enumerate() {
+        for (key, seen, own) in answers(member) {
+            if part(seen).is_some()
+                && members.iter().flat_map(|member| steps(member)).any(|(f, ..)| f == "append")
+            {
+                execution.list(reader, key, seen);
+            } else if own.is_empty() {
+                sources.extend(execution.source(reader, key, seen).map(|source| (reader, key, source)));
+            }
+        }
+    }
+    let causes = execution.order.clone();
+    for &(reader, key, source) in &sources {
+        let is_rival = |&other: &usize| {
+            other != reader && Some(other) != source && !writes(members[other], key).is_empty()
+        };
+        for rival in (0..count).filter(is_rival) {
+            let matters = match model {
+                Model::ReadAtomic => sources.iter().any(|&(by, _, from)| by == reader && from == Some(rival)),
+                Model::Causal => causes.has((rival, reader)),
+                Model::Snapshots | Model::Serial => true,
+            };
+            match source {
+                _ if !matters => {}
+                Some(source) => execution.choices.push([(rival, source), (start + reader, rival)]),
+                None => execution.order.add((start + reader, rival)),
+            }
+        }
+    }
+    Ok(!execution.order.can_satisfy(execution.choices)?)
+}
+
+/// Member `n` commits at event `n` and starts at event `start + n`.
+struct Execution<'t, 'a, 'h> {
+    told: &'t Told<'a, 'h>,
+    members: &'t [&'t Operation<'h>],
+    start: usize,
+    order: Closure,
+    choices: Vec<[Before; 2]>,
+}
+
+impl Execution<'_, '_, '_> {
+    /// The order that the level respects, and that writers of one key do not overlap.
+    fn pair(&mut self, one: usize, other: usize, within: usize) {
+        let (first, second) = (self.members[one], self.members[other]);
+        let mut shared = steps(first);
+        shared.retain(|(_, key, _)| steps(second).iter().any(|(_, of, _)| of == key));
+        let is_respected = [false, first.session() == second.session(), !shared.is_empty(), true][within];
+        if is_respected && precedes(first, second) {
+            self.order.add((one, self.start + other));
+        }
+        let both_write = |key| !writes(first, key).is_empty() && !writes(second, key).is_empty();
+        if self.start > 0 && one < other && shared.iter().any(|(_, key, _)| both_write(key)) {
+            self.choices.push([(one, self.start + other), (other, self.start + one)]);
+        }
+    }
+
+    /// A list holds the appends that committed before the reader started, in commit order.
+    fn list(&mut self, reader: usize, key: &Value, seen: &Value) {
+        let appended = |(at, member)| writes(member, key).into_iter().map(move |element| (at, element));
+        let appends: Vec<_> = self.members.iter().copied().enumerate().flat_map(appended).collect();
+        let others = || {
+            appends
+                .iter()
+                .filter(|&&(writer, element)| writer != reader && is_unique(self.told, key, element))
+        };
+        for &(writer, element) in others() {
+            match self.told.includes(key, seen, element) {
+                Some(true) => self.order.add((writer, self.start + reader)),
+                Some(false) => self.order.add((self.start + reader, writer)),
+                None => {}
+            }
+            for &(next, _) in others()
+                .filter(|&&(next, later)| next != writer && self.told.stand_so(key, seen, element, later))
+            {
+                self.order.add((writer, next));
+            }
+        }
+    }
+
+    /// The member whose write a register read returned, or `Some(None)` for the initial state. None if that is not certain.
+    fn source(&mut self, reader: usize, key: &Value, seen: &Value) -> Option<Option<usize>> {
+        if seen.is_null() {
+            return self.told.writers(key, seen).is_empty().then_some(None);
+        }
+        let writer = self.members.iter().position(|member| writes(member, key).contains(&seen));
+        let writer = writer.filter(|&writer| writer != reader && is_unique(self.told, key, seen))?;
+        self.order.add((writer, self.start + reader));
+        Some(Some(writer))
+    }
+}
+
+fn is_unique(told: &Told<'_, '_>, key: &Value, value: &Value) -> bool {
+    told.writers(key, value).iter().filter(|&&at| told.operations[at].outcome() != Outcome::Fail).count() == 1
+}
+
+/// Whether a dependency would hold in some version order.
+pub(super) fn is_possible(step: &anomaly::Dependency, before: &Operation<'_>, after: &Operation<'_>) -> bool {
+    let Some(key) = &step.key else { return false };
+    let wrote = |operation, value| writes(operation, key).contains(&value);
+    match (step.kind, step.values.as_slice()) {
+        (anomaly::DependencyKind::Write, [one, other]) => wrote(before, one) && wrote(after, other),
+        (anomaly::DependencyKind::Anti, [value]) => {
+            wrote(after, value) && reads(before, key).iter().any(|seen| *seen != value)
+        }
+        _ => false,
+    }
+}

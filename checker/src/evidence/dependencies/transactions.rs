@@ -1,0 +1,266 @@
+//! The verifier's own reading of transactions: their steps, who wrote each value, and which of them committed.
+
+use std::cell::OnceCell;
+use std::collections::{BTreeSet, HashMap};
+
+use serde_json::Value;
+
+use crate::evidence::fault::CertificateFault;
+use crate::history::{Operation, Outcome};
+
+/// See [`Told::took_place`].
+const LINKS: usize = 4;
+
+/// What a transaction did: a function, a key, a value.
+type Step<'h> = (&'h str, &'h Value, &'h Value);
+
+/// A history as the verifier reads it.
+pub(super) struct Told<'a, 'h> {
+    pub(super) operations: &'a [Operation<'h>],
+    /// Who wrote each value of each key; made when first asked for.
+    writers: OnceCell<HashMap<(&'h Value, &'h Value), Vec<usize>>>,
+    /// Where the elements stand in lists of which some read shows the end only; made when first asked for.
+    places: OnceCell<HashMap<&'h Value, Places<'h>>>,
+}
+
+/// Where the elements of a list stand.
+#[derive(Debug, Default)]
+struct Places<'h> {
+    of: HashMap<&'h Value, usize>,
+    known: BTreeSet<usize>,
+    length: usize,
+}
+
+impl Places<'_> {
+    fn are_all_known(&self) -> bool {
+        self.known.len() == self.length
+    }
+}
+
+/// The steps of a transaction, with the answers to its reads where it has any.
+pub(super) fn steps<'h>(operation: &Operation<'h>) -> Vec<Step<'h>> {
+    let answered = operation.result().filter(|value| operation.outcome() == Outcome::Ok && value.is_array());
+    let steps = answered.unwrap_or(operation.argument()).as_array().into_iter().flatten();
+    let step =
+        |step: &'h Value| Some((step.get(0)?.as_str()?, step.get(1)?, step.get(2).unwrap_or(&Value::Null)));
+    steps.filter_map(step).collect()
+}
+
+pub(super) fn is_read(f: &str) -> bool {
+    matches!(f, "r" | "read")
+}
+
+/// What a read shows of a list, and how many elements stand before that. None if it shows no list.
+pub(super) fn part(seen: &Value) -> Option<(usize, &[Value])> {
+    let Value::Object(end) = seen else { return Some((0, seen.as_array()?)) };
+    let last = end.get("last")?.as_array()?;
+    let length = usize::try_from(end.get("length")?.as_u64()?).ok()?;
+    Some((length.checked_sub(last.len())?, last))
+}
+
+/// A key, what a read showed of it, and what the reader had written there before.
+type Answer<'h> = (&'h Value, &'h Value, Vec<&'h Value>);
+
+/// What a transaction read. One that was never answered says at most what it had asked to meet, which it did if it took place.
+pub(super) fn answers<'h>(operation: &Operation<'h>) -> Vec<Answer<'h>> {
+    let is_told = |seen: &Value| match operation.outcome() {
+        Outcome::Ok => !operation.is_eventual(),
+        Outcome::Info => !seen.is_null(),
+        Outcome::Fail => false,
+    };
+    let (mut written, mut answers): (Vec<(&Value, &Value)>, Vec<Answer<'_>>) = (Vec::new(), Vec::new());
+    for (f, key, value) in steps(operation) {
+        if !is_read(f) {
+            written.push((key, value));
+        } else if is_told(value) {
+            let own = written.iter().filter(|(of, _)| *of == key).map(|(_, own)| *own).collect();
+            answers.push((key, value, own));
+        }
+    }
+    answers
+}
+
+pub(super) fn reads<'h>(operation: &Operation<'h>, key: &Value) -> Vec<&'h Value> {
+    answers(operation).into_iter().filter(|(of, ..)| *of == key).map(|(_, seen, _)| seen).collect()
+}
+
+pub(super) fn writes<'h>(operation: &Operation<'h>, key: &Value) -> Vec<&'h Value> {
+    let writes = steps(operation).into_iter().filter(|(f, of, _)| !is_read(f) && *of == key);
+    writes.map(|(_, _, value)| value).collect()
+}
+
+/// Whether one had ended, for certain, before the other began.
+pub(super) fn precedes(one: &Operation<'_>, other: &Operation<'_>) -> bool {
+    one.outcome() == Outcome::Ok && one.ret.is_some_and(|end| end < other.call)
+}
+
+impl<'a, 'h> Told<'a, 'h> {
+    pub(super) fn new(operations: &'a [Operation<'h>]) -> Self {
+        Self { operations, writers: OnceCell::new(), places: OnceCell::new() }
+    }
+
+    pub(super) fn find(&self, index: u64) -> Result<&Operation<'h>, CertificateFault> {
+        let place = self.operations.partition_point(|operation| operation.index < index);
+        let found = self.operations.get(place).filter(|operation| operation.index == index);
+        found.ok_or(CertificateFault::Stranger { index })
+    }
+
+    pub(super) fn writers<'s>(&'s self, key: &'s Value, value: &'s Value) -> &'s [usize] {
+        let writers = self.writers.get_or_init(|| {
+            let mut writers: HashMap<_, Vec<usize>> = HashMap::new();
+            for (at, operation) in self.operations.iter().enumerate() {
+                for (f, key, value) in steps(operation) {
+                    if !is_read(f) {
+                        writers.entry((key, value)).or_default().push(at);
+                    }
+                }
+            }
+            writers
+        });
+        writers.get(&(key, value)).map_or(&[], Vec::as_slice)
+    }
+
+    /// Where the elements of a list stand, if some read shows only its end.
+    fn places(&self, key: &Value) -> Option<&Places<'h>> {
+        let places = self.places.get_or_init(|| {
+            let mut places: HashMap<&Value, Places<'_>> = HashMap::new();
+            for (key, seen, _) in self.operations.iter().flat_map(answers) {
+                if part(seen).is_some_and(|(skipped, _)| skipped > 0) {
+                    places.entry(key).or_default();
+                }
+            }
+            if places.is_empty() {
+                return places;
+            }
+            let is_ok = |operation: &Operation<'h>| operation.outcome() == Outcome::Ok;
+            for operation in self.operations {
+                let mut answers = answers(operation);
+                answers.retain(|(key, ..)| places.contains_key(key));
+                if answers.is_empty() || !(is_ok(operation) || self.is_read_by(operation, &is_ok)) {
+                    continue;
+                }
+                for (key, seen, own) in answers {
+                    let Some((places, (skipped, shown))) = places.get_mut(key).zip(part(seen)) else {
+                        continue;
+                    };
+                    // What it had appended itself stands where it did to nobody else. Who does not see it is wrong anyway.
+                    let Some(others) = shown.len().checked_sub(own.len()).map(|start| shown.split_at(start))
+                    else {
+                        continue;
+                    };
+                    if !others.1.iter().eq(own) {
+                        continue;
+                    }
+                    places.length = places.length.max(skipped + others.0.len());
+                    for (element, place) in others.0.iter().zip(skipped..) {
+                        places.of.insert(element, place);
+                        places.known.insert(place);
+                    }
+                }
+            }
+            places
+        });
+        places.get(key)
+    }
+
+    /// Whether a list has an element, or a register that value. None where nobody can tell.
+    pub(super) fn includes(&self, key: &Value, seen: &Value, value: &Value) -> Option<bool> {
+        let Some((skipped, shown)) = part(seen) else { return Some(seen == value) };
+        if shown.contains(value) || skipped == 0 {
+            return Some(shown.contains(value));
+        }
+        let places = self.places(key)?;
+        match places.of.get(value) {
+            Some(place) => Some(*place < skipped),
+            None => places.are_all_known().then_some(false),
+        }
+    }
+
+    pub(super) fn has(&self, key: &Value, seen: &Value, value: &Value) -> bool {
+        self.includes(key, seen, value) == Some(true)
+    }
+
+    pub(super) fn lacks(&self, key: &Value, seen: &Value, value: &Value) -> bool {
+        self.includes(key, seen, value) == Some(false)
+    }
+
+    /// Where an element stands in a list that a read shows.
+    fn place(&self, key: &Value, seen: &Value, value: &Value) -> Option<usize> {
+        let (skipped, shown) = part(seen)?;
+        let here = shown.iter().position(|element| element == value).map(|at| at + skipped);
+        here.or_else(|| self.places(key).filter(|_| skipped > 0)?.of.get(value).copied())
+    }
+
+    /// Whether one element stands before another, which may be missing.
+    pub(super) fn stand_so(&self, key: &Value, seen: &Value, one: &Value, other: &Value) -> bool {
+        let is_whole = part(seen).is_some_and(|(skipped, _)| skipped == 0);
+        self.place(key, seen, one).is_some_and(|one| match self.place(key, seen, other) {
+            Some(other) => one < other,
+            None => is_whole || self.places(key).is_some_and(Places::are_all_known),
+        })
+    }
+
+    /// Whether one of the transactions read another's appends in another order than they were made in.
+    pub(super) fn is_reordered(
+        &self,
+        writer: &Operation<'_>,
+        members: &[&Operation<'_>],
+        key: &Value,
+    ) -> bool {
+        let own = writes(writer, key);
+        let pairs = || {
+            own.iter().enumerate().flat_map(|(at, one)| own[at + 1..].iter().map(move |other| (*one, *other)))
+        };
+        let is_so = |seen| {
+            pairs().any(|(one, other)| self.has(key, seen, other) && !self.stand_so(key, seen, one, other))
+        };
+        members.iter().flat_map(|member| reads(member, key)).any(is_so)
+    }
+
+    /// Whether a reader saw something of a writer, and not what it wrote to the same key after that.
+    pub(super) fn is_half_done(&self, reader: &Operation<'_>, writer: &Operation<'_>, key: &Value) -> bool {
+        let own = writes(writer, key);
+        // Who appended both put the second one behind the first.
+        let ends_with = |seen: &Value, mine: &[&Value], value: &Value| {
+            let others = |(skipped, shown): (usize, &[Value])| {
+                skipped + shown.iter().filter(|element| !mine.contains(element)).count()
+            };
+            self.place(key, seen, value).is_some_and(|place| part(seen).map(others) == Some(place + 1))
+        };
+        answers(reader).iter().filter(|(of, ..)| *of == key).any(|(_, seen, mine)| {
+            own.windows(2).any(|pair| {
+                self.has(key, seen, pair[0])
+                    && (self.lacks(key, seen, pair[1]) || ends_with(seen, mine, pair[0]))
+            })
+        })
+    }
+
+    /// Whether a transaction reads a list of which some read shows only the end.
+    pub(super) fn is_partial(&self, reader: &Operation<'h>) -> bool {
+        steps(reader).into_iter().any(|(f, key, _)| is_read(f) && self.places(key).is_some())
+    }
+
+    /// Whether a transaction certainly took place: it was acknowledged, or somebody read what it wrote.
+    pub(super) fn happened(&self, operation: &Operation<'h>) -> bool {
+        self.took_place(operation, LINKS)
+    }
+
+    /// The same, where so many of those that were never answered may each say that the next one took place.
+    fn took_place(&self, operation: &Operation<'h>, links: usize) -> bool {
+        let is_reader = |other: &Operation<'h>| {
+            other.outcome() == Outcome::Ok
+                || (links > 0 && other.outcome() == Outcome::Info && self.took_place(other, links - 1))
+        };
+        operation.outcome() == Outcome::Ok || self.is_read_by(operation, &is_reader)
+    }
+
+    /// Whether a reader of this sort was shown something that the transaction wrote.
+    fn is_read_by(&self, operation: &Operation<'h>, is_reader: &dyn Fn(&Operation<'h>) -> bool) -> bool {
+        let was_read = |(f, key, value): Step<'h>| {
+            let shows = |seen: &Value| part(seen).map_or(seen == value, |(_, shown)| shown.contains(value));
+            let has = |other: &&Operation<'h>| reads(other, key).into_iter().any(shows);
+            !is_read(f) && self.operations.iter().filter(has).any(is_reader)
+        };
+        steps(operation).into_iter().any(was_read)
+    }
+}

@@ -1,0 +1,151 @@
+//! Decides isolation levels where reads leave the version order open: blind writes to registers, and appends that no read returned.
+//!
+//! Levels are tried from the strongest down, because one that holds settles all below it, and real time makes the search local.
+//! The weakest levels that fail are reported, so that allowing a mild anomaly does not hide a worse one.
+
+use super::graph::Relation;
+use super::phenomena::{Phenomenon, Strength, Within};
+use super::reading::Reading;
+use super::subhistory::{Case, Decision, Subhistory};
+use super::versions::Versions;
+use super::{solver, visibility};
+use crate::verdict::Budget;
+
+/// The levels that depend on the version order, each before those that it includes.
+const LADDER: [Strength; 10] = [
+    Strength(Phenomenon::Any, Within::RealTime),
+    Strength(Phenomenon::Nonadjacent, Within::RealTime),
+    Strength(Phenomenon::Any, Within::Items),
+    Strength(Phenomenon::Nonadjacent, Within::Items),
+    Strength(Phenomenon::Any, Within::Sessions),
+    Strength(Phenomenon::Nonadjacent, Within::Sessions),
+    Strength(Phenomenon::Any, Within::Nothing),
+    Strength(Phenomenon::Nonadjacent, Within::Nothing),
+    Strength(Phenomenon::MissedCause, Within::Sessions),
+    Strength(Phenomenon::FracturedRead, Within::Nothing),
+];
+
+/// Search steps per transaction for a level other than the requested one, and the least that such a search gets.
+const STEPS: (u64, u64) = (500, 1_000_000);
+
+/// Larger counterexamples are not minimized, which takes a search per transaction.
+const MINIMIZED: usize = 200;
+
+/// Transactions that violate a level in every version order.
+pub(super) struct Refutation {
+    pub(super) strength: Strength,
+    /// The most plausible case comes first.
+    pub(super) cases: Vec<Case>,
+    /// Whether each transaction was shown to be necessary.
+    pub(super) is_minimal: bool,
+}
+
+/// What was established about some transactions.
+#[derive(Default)]
+pub(super) struct Inferred {
+    /// The weakest levels that fail.
+    pub(super) refutations: Vec<Refutation>,
+    /// Levels that were not tried, or whose search ran out of budget.
+    pub(super) undecided: Vec<Strength>,
+}
+
+/// Decides `wanted` for these committed transactions. Levels for which `is_open` is false are already decided.
+pub(super) fn infer(
+    (reading, versions): (&Reading<'_, '_>, &Versions),
+    members: &[u32],
+    wanted: Strength,
+    is_open: impl Fn(Strength) -> bool,
+    budget: &Budget,
+) -> Inferred {
+    let history = std::cell::LazyCell::new(|| Subhistory::new(reading, versions, members));
+    let brief =
+        |members: usize| Budget { steps: budget.steps.min(STEPS.1.max(STEPS.0 * members as u64)), ..*budget };
+    let (mut inferred, mut satisfied) = (Inferred::default(), Vec::<Strength>::new());
+    for strength in LADDER.into_iter().filter(|&strength| is_open(strength)) {
+        if satisfied.iter().any(|stronger| stronger.includes(strength)) {
+            continue;
+        }
+        let is_shortcut =
+            wanted.0 >= Phenomenon::Nonadjacent && strength.includes(wanted) && strength.1 != Within::Items;
+        let decision = match strength {
+            _ if strength == wanted => decide(&history, strength, budget),
+            _ if is_shortcut || wanted.includes(strength) => {
+                decide(&history, strength, &brief(members.len()))
+            }
+            _ => Decision::Unknown,
+        };
+        match decision {
+            Decision::Satisfied => satisfied.push(strength),
+            Decision::Unknown => inferred.undecided.push(strength),
+            Decision::Refuted(cases) => {
+                inferred.refutations.retain(|stronger| !stronger.strength.includes(strength));
+                inferred.undecided.retain(|stronger| !stronger.includes(strength));
+                inferred.refutations.push(Refutation { strength, cases, is_minimal: false });
+            }
+        }
+    }
+    for refutation in inferred.refutations.iter_mut().filter(|found| wanted.includes(found.strength)) {
+        refutation.minimize(reading, versions, &brief(0));
+        // Writes are numbered in order of invocation.
+        let inversions =
+            |case: &Case| case.assumptions.iter().filter(|(earlier, later)| earlier > later).count();
+        refutation
+            .cases
+            .sort_by_key(|case| (anti_dependencies(case) == 0, inversions(case), case.steps.len()));
+    }
+    inferred
+}
+
+fn decide(
+    history: &Subhistory<'_, '_, '_>,
+    Strength(forbids, within): Strength,
+    budget: &Budget,
+) -> Decision {
+    if forbids < Phenomenon::Nonadjacent {
+        visibility::decide(history, forbids == Phenomenon::MissedCause, budget)
+    } else {
+        solver::decide(history, forbids == Phenomenon::Nonadjacent, within, budget)
+    }
+}
+
+fn anti_dependencies(case: &Case) -> usize {
+    case.steps.iter().filter(|step| step.label.relation() == Relation::Anti).count()
+}
+
+impl Refutation {
+    /// The phenomenon that every version order exhibits, or a worse one.
+    pub(super) fn phenomenon(&self) -> Phenomenon {
+        let is_single = self.cases.iter().all(|case| anti_dependencies(case) <= 1);
+        if is_single { self.strength.0.min(Phenomenon::Single) } else { self.strength.0 }
+    }
+
+    /// The transactions involved, sorted.
+    fn members(&self, reading: &Reading<'_, '_>) -> Vec<u32> {
+        let mut members = Vec::new();
+        for case in &self.cases {
+            members.extend(case.steps.iter().map(|step| step.from).chain(case.writers(reading)));
+        }
+        members.sort_unstable();
+        members.dedup();
+        members
+    }
+
+    /// Removes each transaction without which the level still fails.
+    fn minimize(&mut self, reading: &Reading<'_, '_>, versions: &Versions, budget: &Budget) {
+        let candidates = self.members(reading);
+        self.is_minimal = candidates.len() <= MINIMIZED;
+        for candidate in candidates {
+            let mut rest = self.members(reading);
+            let Ok(at) = rest.binary_search(&candidate) else { continue };
+            if !self.is_minimal {
+                return;
+            }
+            rest.remove(at);
+            match decide(&Subhistory::new(reading, versions, &rest), self.strength, budget) {
+                Decision::Refuted(cases) => self.cases = cases,
+                Decision::Unknown => self.is_minimal = false,
+                Decision::Satisfied => {}
+            }
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! Some committed transactions, with the versions that they wrote and their reads of those versions.
+//!
+//! Reads of other transactions' writes are left out, and so are reads that are ambiguous or anomalies on their own. That only
+//! removes constraints, so a level that a subhistory violates is violated by the whole history.
+
+use super::graph::{Edge, Relation};
+use super::reading::{NONE, Read, Reading};
+use super::search::Step;
+use super::time::Span;
+use super::versions::Versions;
+
+/// A write that other transactions may observe.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Version {
+    pub(super) key: u32,
+    /// Its position in a list, or [`NONE`] if no read reveals its order.
+    pub(super) place: u32,
+    /// An index into [`Reading::writes`].
+    pub(super) write: u32,
+    pub(super) writer: u32,
+}
+
+/// A read.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Observation {
+    pub(super) reader: u32,
+    pub(super) key: u32,
+    /// An index into [`Subhistory::versions`], or [`NONE`] for the initial state.
+    pub(super) version: u32,
+}
+
+/// A cycle that exists if some writes are in a certain order.
+#[derive(Debug, Clone)]
+pub(super) struct Case {
+    /// Pairs of an earlier and a later write to one key, as indexes into [`Reading::writes`].
+    pub(super) assumptions: Vec<(u32, u32)>,
+    pub(super) steps: Vec<Step>,
+}
+
+impl Case {
+    /// The transactions whose writes the assumptions order.
+    pub(super) fn writers(&self, reading: &Reading<'_, '_>) -> impl Iterator<Item = u32> {
+        let writes = self.assumptions.iter().flat_map(|&(earlier, later)| [earlier, later]);
+        writes.map(|write| reading.writes[write as usize].by)
+    }
+}
+
+/// Whether some version order satisfies an isolation level.
+#[derive(Debug)]
+pub(super) enum Decision {
+    Satisfied,
+    /// Every version order meets the assumptions of one of these cases.
+    Refuted(Vec<Case>),
+    /// The budget ran out.
+    Unknown,
+}
+
+/// Writers and readers are numbered by their index in `members`.
+pub(super) struct Subhistory<'s, 'a, 'h> {
+    pub(super) reading: &'s Reading<'a, 'h>,
+    /// Sorted indexes into [`Reading::operations`].
+    pub(super) members: &'s [u32],
+    pub(super) spans: Vec<Span>,
+    /// Sorted.
+    pub(super) versions: Vec<Version>,
+    /// Sorted by reader.
+    pub(super) reads: Vec<Observation>,
+}
+
+impl<'s, 'a, 'h> Subhistory<'s, 'a, 'h> {
+    pub(super) fn new(reading: &'s Reading<'a, 'h>, known: &Versions, members: &'s [u32]) -> Self {
+        let mut history =
+            Self { reading, members, spans: Vec::new(), versions: Vec::new(), reads: Vec::new() };
+        for (&member, writer) in members.iter().zip(0..) {
+            history.spans.push(Span::of(reading.operation(member), writer));
+            for (write, at) in reading.writes_of(member).filter(|(write, _)| known.is_clear(write.key)) {
+                let place = match known {
+                    Versions::Lists(lists) if lists.may_be_unseen(write.key, at) => continue,
+                    Versions::Lists(lists) => lists.place(at),
+                    Versions::Registers(_) => NONE,
+                };
+                if write.is_last || place != NONE {
+                    history.versions.push(Version { key: write.key, place, write: at, writer });
+                }
+            }
+        }
+        history.versions.sort_unstable();
+        for (&member, reader) in members.iter().zip(0..) {
+            for read in reading.reads_of(member).iter().filter(|read| known.is_clear(read.key)) {
+                let version =
+                    history.observed(known, read).filter(|&version| history.writer(version) != reader);
+                history.reads.extend(version.map(|version| Observation { reader, key: read.key, version }));
+            }
+        }
+        history
+    }
+
+    /// The version that a read returned. None if the read is left out.
+    fn observed(&self, known: &Versions, read: &Read) -> Option<u32> {
+        match known {
+            Versions::Lists(_) => {
+                let end = (read.key, read.length() as u32);
+                let last = self
+                    .versions
+                    .partition_point(|version| (version.key, version.place) < end)
+                    .checked_sub(1);
+                Some(last.filter(|&at| self.versions[at].key == read.key).map_or(NONE, |at| at as u32))
+            }
+            Versions::Registers(registers) if read.seen.is_null() => {
+                registers.begins_empty(read.key).then_some(NONE)
+            }
+            Versions::Registers(_) => {
+                let write = (read.key, self.reading.writer(read.key, read.seen)?);
+                let found =
+                    self.versions.binary_search_by_key(&write, |version| (version.key, version.write));
+                found.ok().map(|at| at as u32)
+            }
+        }
+    }
+
+    /// The writer of a version, or [`NONE`] for the initial state.
+    pub(super) fn writer(&self, version: u32) -> u32 {
+        self.versions.get(version as usize).map_or(NONE, |version| version.writer)
+    }
+
+    /// When each member completed, or [`NONE`] if it is indeterminate.
+    pub(super) fn completions(&self) -> Vec<u32> {
+        self.spans.iter().map(|span| span.end.unwrap_or(NONE)).collect()
+    }
+
+    /// The case that a cycle of edges stands for, given pairs of an earlier and a later version. Node `n` and node
+    /// `n + members.len()` both belong to member `n`.
+    pub(super) fn case(&self, cycle: &[Edge], order: impl IntoIterator<Item = (u32, u32)>) -> Case {
+        let edges = cycle.iter().filter(|edge| edge.label.relation() != Relation::On);
+        let source = |edge: &Edge| self.members[edge.from as usize % self.members.len()];
+        let step = |(edge, next)| Step { from: source(edge), to: source(next), label: edge.label };
+        let write = |version: u32| self.versions[version as usize].write;
+        Case {
+            assumptions: order.into_iter().map(|(earlier, later)| (write(earlier), write(later))).collect(),
+            steps: edges.clone().zip(edges.cycle().skip(1)).map(step).collect(),
+        }
+    }
+}
