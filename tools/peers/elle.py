@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
-"""Runs growler and Elle on the same simulated transactions, one after the other.
+"""Runs growler and Elle on the same simulated transactions, and compares their verdicts and whole-process CPU time.
 
     elle.py --peer /path/to/driver [--write]
 
-Every history is written once, as Jepsen's operations, and both read that file. README.md says what the driver is.
-What is printed, and with --write put into docs/benchmarks.md: processor time, wall-clock time, the peak of the
-process's memory, and the verdict.
+Both read one EDN file. README.md describes the driver. Exits with 1 if Elle finds an anomaly that growler misses, or if
+growler's verdict is wrong.
 """
+
+from __future__ import annotations
 
 import argparse
 import json
@@ -15,63 +16,51 @@ import sys
 import tempfile
 from pathlib import Path
 
-from compare import build, duration, write
-from programs import run
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "bench"))
+import simulator  # noqa: E402
+from programs import build, run, write  # noqa: E402
 
-NAME = "elle"
-MODEL = "strict-serializable"
+LEVEL = "strict-serializable"
 VERDICTS = {0: "valid", 1: "invalid", 2: "unknown"}
-# Name, kind, and arguments of `histories`.
-CASES = [
-    ("10 k transactions on lists", "list-append", "--transactions lists --operations 10000 --unanswered 0"),
-    ("100 k", "list-append", "--transactions lists --operations 100000 --unanswered 0"),
-    ("100 k, 10 % indeterminate", "list-append", "--transactions lists --operations 100000"),
-    ("100 k, 1 % stale reads", "list-append", "--transactions lists --operations 100000 --unanswered 0 --stale"),
-    ("1 M", "list-append", "--transactions lists --operations 1000000 --unanswered 0"),
-    ("100 k on registers, read before write", "rw-register", "--transactions replaced --operations 100000 --unanswered 0"),
-]
+MODELS = {"list-append": simulator.Lists, "rw-register": simulator.Registers}
 
 
-def arguments():
+def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--peer", required=True, metavar="PROGRAM", help="Elle's driver")
     parser.add_argument("--growler", type=Path, help="the binary (default: a release build of this checkout)")
-    parser.add_argument("--histories", type=Path, help="the program; it is built if not given")
+    parser.add_argument("--transactions", type=int, default=100_000)
+    parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--write", action="store_true", help="rewrite the section of docs/benchmarks.md")
     return parser.parse_args()
 
 
-def cell(cpu_s, wall_s, peak, verdict):
-    return f"{duration(cpu_s)} (wall {duration(wall_s)}) / {peak / 1e6:.0f} MB / {verdict}"
+def compare(model: str, is_faulty: bool, directory: Path, options: argparse.Namespace) -> str:
+    """One row of the table."""
+    lines, history = directory / "history.jsonl", directory / "history.edn"
+    simulator.record(MODELS[model](options.transactions, options.seed), is_faulty, lines)
+    subprocess.run([options.growler, "export", lines, "--format", "jepsen-edn", "--out", history], check=True)
+    ours = run([options.growler, "check", history, "--model", model, "--promise", LEVEL])
+    theirs = run([options.peer, model, LEVEL, history])
+    if theirs.code != 0:
+        sys.exit(f"{options.peer} exited with {theirs.code}:\n{theirs.errors}")
+    verdicts = [VERDICTS.get(ours.code), json.loads(theirs.out.splitlines()[-1])["verdict"]]
+    cells = [f"{verdict}, {ended.cpu_s:.2f} s, {ended.peak / 1e6:.0f} MB" for verdict, ended in zip(verdicts, (ours, theirs), strict=True)]
+    row = f"| `{model}`{', one stale read' * is_faulty} | {' | '.join(cells)} | 1/{theirs.cpu_s / ours.cpu_s:.0f} |"
+    print(row, file=sys.stderr, flush=True)
+    if ours.code != is_faulty or (verdicts[1] == "invalid" and not is_faulty):
+        sys.exit(f"wrong verdict:\n{ours.out}{ours.errors}")
+    return row
 
 
-def compare(options):
-    growler = options.growler or build("growler") / "growler"
-    histories = options.histories or build() / "histories"
-    rows = [["history", "growler", "Elle"], ["---"] * 3]
-    with tempfile.TemporaryDirectory() as folder:
-        lines, history = Path(folder) / "history.jsonl", Path(folder) / "history.edn"
-        for name, kind, wanted in CASES:
-            subprocess.run([histories, *wanted.split(), lines], check=True)
-            subprocess.run([growler, "export", lines, "--format", "jepsen-edn", "--out", history], check=True)
-            ours = run([growler, "check", history, "--model", kind, "--promise", MODEL])
-            if ours.code not in VERDICTS:
-                sys.exit(f"growler check ended with {ours.code} on {name}:\n{ours.errors}")
-            theirs = run([options.peer, kind, MODEL, history])
-            if theirs.code != 0:
-                sys.exit(f"{options.peer} ended with {theirs.code} on {name}:\n{theirs.errors}")
-            verdict, told = VERDICTS[ours.code], json.loads(theirs.out.splitlines()[-1])
-            growlers = cell(ours.cpu_s, ours.wall_s, ours.peak, verdict)
-            rows.append([name, growlers, cell(told["cpu_s"], told["wall_s"], theirs.peak, told["verdict"])])
-            print("  ".join(rows[-1]), file=sys.stderr, flush=True)
-            if len({verdict, told["verdict"]} - {"unknown"}) > 1:
-                sys.exit(f"{name}: the two disagree")
-    return "\n".join(f"| {' | '.join(row)} |" for row in rows)
+def main() -> None:
+    options = arguments()
+    options.growler = options.growler or build("growler") / "growler"
+    with tempfile.TemporaryDirectory() as directory:
+        rows = [compare(model, is_faulty, Path(directory), options) for model in MODELS for is_faulty in (False, True)]
+    if options.write:
+        write("elle", "\n".join(["| history | growler | Elle | CPU ratio |", "|---|---|---|---|", *rows]))
 
 
 if __name__ == "__main__":
-    OPTIONS = arguments()
-    TABLE = compare(OPTIONS)
-    print(TABLE)
-    if OPTIONS.write:
-        write(NAME, TABLE)
+    main()
