@@ -7,6 +7,7 @@
 
 pub(crate) mod book;
 mod builder;
+mod completions;
 mod context;
 mod event;
 mod key;
@@ -29,6 +30,7 @@ mod whole;
 
 pub use book::{Order, Rules};
 pub use builder::HistoryBuilder;
+pub use completions::{has_only_completions, with_invocations};
 pub use context::CausalContext;
 pub use event::{Consistency, Event, EventType, Extra, Process};
 pub use key::Key;
@@ -46,7 +48,8 @@ pub use pairing::{PairError, pair};
 pub(crate) use place::{KeyId, Place};
 pub use room::{Full, Room};
 pub use said::{TRANSACTION, contradicts, is_transaction, objects_of};
-pub(crate) use steps::elements as elements_of;
+pub(crate) use steps::Packed;
+pub use steps::{Scalar, StepPacker};
 pub use timestamp::Timestamp;
 pub use version::Version;
 pub use whole::History;

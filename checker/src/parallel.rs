@@ -33,7 +33,10 @@ pub(crate) fn in_parallel<T, R: Send>(
 fn until_done(most: usize, step: &(dyn Fn() -> bool + Sync)) {
     let threads = thread::available_parallelism().map_or(1, usize::from).min(most);
     thread::scope(|scope| {
-        let workers: Vec<_> = (0..threads).map(|_| scope.spawn(|| while step() {})).collect();
+        // This thread works too, so the work gets done where a limit allows no other.
+        let start = |_| thread::Builder::new().spawn_scoped(scope, || while step() {}).ok();
+        let workers: Vec<_> = (1..threads).filter_map(start).collect();
+        while step() {}
         for worker in workers {
             worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         }

@@ -178,11 +178,12 @@ pub fn read(path: &Path, format: Option<Format>) -> Result<(Format, ReadHistory)
 /// [`ReadError`] when something in them is no event.
 pub fn read_from(mut input: impl BufRead, file: &Path, format: Format) -> Result<ReadHistory, ReadError> {
     skip_mark(&mut input);
+    let size = || file.metadata().map_or(0, |file| file.len());
     match format {
         Format::Jsonl | Format::JsonlZst => read_lines(file, input),
         Format::JsonArray => json_array::read(input, file),
-        Format::JepsenEdn => named(file, jepsen_edn::read(input, Dialect::Jepsen)),
-        Format::PorcupineKv => named(file, jepsen_edn::read(input, Dialect::KeyValue)),
+        Format::JepsenEdn => named(file, jepsen_edn::read(input, size(), Dialect::Jepsen)),
+        Format::PorcupineKv => named(file, jepsen_edn::read(input, size(), Dialect::KeyValue)),
         Format::JepsenTxt => named(file, porcupine::read(input, Beside::Nothing)),
         Format::PorcupineEtcd => named(file, porcupine::read(input, Beside::ALog)),
     }

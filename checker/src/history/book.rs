@@ -153,7 +153,7 @@ impl Entry<'_> {
 #[derive(Debug)]
 pub(crate) struct Book<'h> {
     /// In order of invocation.
-    pub(crate) operations: Arc<[Operation<'h>]>,
+    pub(crate) operations: Arc<Vec<Operation<'h>>>,
     /// One for each operation.
     pub(crate) entries: IdVec<Place, Entry<'h>>,
     /// The keys, in the order of their first operations.
@@ -178,7 +178,7 @@ pub(crate) struct Book<'h> {
 
 impl<'h> Book<'h> {
     /// Reads the operations of a history. Linear, but for the deletes.
-    pub(crate) fn new(operations: &Arc<[Operation<'h>]>, rules: Rules) -> Self {
+    pub(crate) fn new(operations: &Arc<Vec<Operation<'h>>>, rules: Rules) -> Self {
         let mut book = Self {
             entries: Vec::with_capacity(operations.len()).into(),
             operations: Arc::clone(operations),

@@ -1,7 +1,7 @@
-//! A JSON value that may still be text.
+//! A JSON value that may still be packed.
 //!
-//! What a transaction read and wrote is kept as the line had it ([`Steps`]) until somebody asks for the JSON value. The check
-//! of isolation never does: it reads the text. To everybody else a [`LazyValue`] is a [`Value`].
+//! What a transaction read and wrote stays packed ([`Steps`]) until somebody asks for the JSON value. The check of isolation
+//! never does. To everybody else a [`LazyValue`] is a [`Value`].
 
 use std::fmt;
 use std::ops::{Deref, DerefMut};
@@ -10,8 +10,11 @@ use once_cell::race::OnceBox;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
-use super::Observation;
-use super::steps::Steps;
+use super::steps::{StepPacker, Steps};
+use super::{Observation, Room, is_transaction};
+
+/// So many bytes of steps fit into the value itself, as those of most invocations do.
+const INLINE: usize = 15;
 
 /// A JSON value, parsed when it is first looked at. It behaves like the value, and is as large.
 #[derive(Clone)]
@@ -20,18 +23,28 @@ pub struct LazyValue(State);
 #[derive(Clone)]
 enum State {
     Parsed(Value),
-    /// Steps that [`Steps::first`] found, and their value once it was asked for.
-    Text(Box<str>, OnceBox<Value>),
+    /// Packed steps and their length, and their value once it was asked for.
+    Short([u8; INLINE], u8, OnceBox<Value>),
+    /// The same for longer ones.
+    Long(Box<[u8]>, OnceBox<Value>),
     /// A value, and the API calls that it was derived from.
     Observed(Box<(LazyValue, Observation)>),
 }
 
 impl LazyValue {
-    /// The plain steps that a text begins with, how many JSON values they are, and what comes after them.
-    pub(super) fn steps_of(text: &str) -> Option<(Self, usize, &str)> {
-        let (length, values) = Steps::first(text)?;
-        let (steps, after) = text.split_at(length);
-        Some((Self(State::Text(steps.into(), OnceBox::new())), values, after))
+    /// The steps in the packer; none if it is empty, or there is no room for their JSON values.
+    #[must_use]
+    pub fn packed(packer: &StepPacker, room: &mut Room) -> Option<Self> {
+        let bytes = packer.bytes.as_slice();
+        if bytes.is_empty() || !room.take(packer.values) {
+            return None;
+        }
+        let mut inline = [0; INLINE];
+        let Some(start) = inline.get_mut(..bytes.len()) else {
+            return Some(Self(State::Long(bytes.into(), OnceBox::new())));
+        };
+        start.copy_from_slice(bytes);
+        Some(Self(State::Short(inline, u8::try_from(bytes.len()).ok()?, OnceBox::new())))
     }
 
     /// The same value, with the API calls that it was derived from.
@@ -47,21 +60,28 @@ impl LazyValue {
         if let State::Observed(observed) = &self.0 { Some(&observed.1) } else { None }
     }
 
-    /// The steps of a transaction, if they are still text.
+    /// The steps of a transaction, if they are packed.
     pub(crate) fn steps(&self) -> Option<Steps<'_>> {
         match &self.0 {
             State::Parsed(_) => None,
-            State::Text(text, _) => Some(Steps::known(text)),
+            State::Short(bytes, length, _) => Some(Steps(&bytes[..usize::from(*length)])),
+            State::Long(bytes, _) => Some(Steps(bytes)),
             State::Observed(observed) => observed.0.steps(),
         }
     }
 
-    /// Whether it is null. Parses nothing.
+    /// Whether it is a list of steps ([`is_transaction`]). Unpacks nothing.
+    #[must_use]
+    pub fn is_transaction(&self) -> bool {
+        self.steps().is_some() || is_transaction(self)
+    }
+
+    /// Whether it is null. Unpacks nothing.
     #[must_use]
     pub fn is_null(&self) -> bool {
         match &self.0 {
             State::Parsed(value) => value.is_null(),
-            State::Text(..) => false,
+            State::Short(..) | State::Long(..) => false,
             State::Observed(observed) => observed.0.is_null(),
         }
     }
@@ -69,11 +89,7 @@ impl LazyValue {
     /// A copy of the value.
     #[must_use]
     pub fn to_value(&self) -> Value {
-        match &self.0 {
-            State::Parsed(value) => value.clone(),
-            State::Text(text, _) => parsed(text),
-            State::Observed(observed) => observed.0.to_value(),
-        }
+        self.steps().map_or_else(|| (**self).clone(), Steps::to_value)
     }
 
     /// The value.
@@ -81,15 +97,20 @@ impl LazyValue {
     pub fn into_value(self) -> Value {
         match self.0 {
             State::Parsed(value) => value,
-            State::Text(text, _) => parsed(&text),
+            State::Short(..) | State::Long(..) => self.to_value(),
             State::Observed(observed) => observed.0.into_value(),
         }
     }
-}
 
-/// What the parser makes of plain steps. It accepts them all.
-fn parsed(text: &str) -> Value {
-    serde_json::from_str(text).unwrap_or_default()
+    /// The value of one that is not simply a value. Apart, so that the usual case is inlined.
+    #[inline(never)]
+    fn unpacked(&self) -> &Value {
+        match &self.0 {
+            State::Parsed(value) => value,
+            State::Short(.., value) | State::Long(_, value) => value.get_or_init(|| self.to_value().into()),
+            State::Observed(observed) => &observed.0,
+        }
+    }
 }
 
 impl Default for LazyValue {
@@ -106,32 +127,29 @@ impl<T: Into<Value>> From<T> for LazyValue {
 
 impl Deref for LazyValue {
     type Target = Value;
+    #[inline]
     fn deref(&self) -> &Value {
-        match &self.0 {
-            State::Parsed(value) => value,
-            State::Text(text, value) => value.get_or_init(|| parsed(text).into()),
-            State::Observed(observed) => &observed.0,
-        }
+        if let State::Parsed(value) = &self.0 { value } else { self.unpacked() }
     }
 }
 
 impl DerefMut for LazyValue {
     fn deref_mut(&mut self) -> &mut Value {
-        if let State::Text(text, _) = &self.0 {
-            self.0 = State::Parsed(parsed(text));
+        if let State::Short(..) | State::Long(..) = &self.0 {
+            self.0 = State::Parsed(self.to_value());
         }
         match &mut self.0 {
             State::Parsed(value) => value,
             State::Observed(observed) => &mut observed.0,
-            State::Text(..) => unreachable!("it was parsed above"),
+            State::Short(..) | State::Long(..) => unreachable!("it was unpacked above"),
         }
     }
 }
 
 impl PartialEq for LazyValue {
     fn eq(&self, other: &Self) -> bool {
-        match (&self.0, &other.0) {
-            (State::Text(one, _), State::Text(other, _)) => one == other,
+        match (self.steps(), other.steps()) {
+            (Some(one), Some(other)) => one == other,
             _ => **self == **other,
         }
     }
@@ -160,7 +178,7 @@ impl Serialize for LazyValue {
         match &self.0 {
             State::Parsed(value) => value.serialize(s),
             // Whoever writes a history down should not hold it twice.
-            State::Text(text, _) => parsed(text).serialize(s),
+            State::Short(..) | State::Long(..) => self.to_value().serialize(s),
             State::Observed(observed) => observed.0.serialize(s),
         }
     }

@@ -7,6 +7,7 @@
 
 mod numbers;
 mod parts;
+mod scanner;
 
 use parts::{Json, Maybe, Text};
 use serde::de::{Error, IgnoredAny, MapAccess};
@@ -16,7 +17,7 @@ use serde_json::value::RawValue;
 
 use super::{
     CausalContext, Consistency, Event, EventType, Extra, Key, LazyValue, Name, Names, Number, Observation,
-    Process, Reason, TRANSACTION, Timestamp, Version, key,
+    Process, Reason, Timestamp, Version, key,
 };
 
 /// An event's fields in the order in which they are written.
@@ -118,31 +119,32 @@ impl Names {
     /// When the line is not JSON, or not an event, or there is no [`Room`](super::Room) for its values.
     pub fn event(&mut self, line: &[u8]) -> Result<Event, serde_json::Error> {
         self.room.read(line.len());
-        let exact = numbers::exact(line);
-        let line = exact.as_deref().unwrap_or(line);
-        // To look at the whole line once is cheaper than to look at every string in it.
-        match str::from_utf8(line) {
-            Ok(text) => match self.transaction(text) {
-                Some(event) => Ok(event),
-                None => self.whole(serde_json::Deserializer::from_str(text)),
-            },
-            Err(_) => self.whole(serde_json::Deserializer::from_slice(line)),
+        if let Some(event) = self.scanned(line) {
+            return Ok(event);
+        }
+        match numbers::exact(line) {
+            Some(exact) => self.scanned(&exact).map_or_else(|| self.general(&exact), Ok),
+            None => self.general(line),
         }
     }
 
-    /// Reads a line whose value are the plain steps of a transaction: these stay text. None if it is any other line, or none at all.
-    fn transaction(&mut self, line: &str) -> Option<Event> {
-        let (before, value) = line.split_at(line.find('[')?);
-        // Of an object within the event it would be another value.
-        if !before.ends_with("\"value\":") || before.get(1..)?.contains('{') {
-            return None;
+    /// The event, if the [`scanner`] can read it.
+    #[inline]
+    fn scanned(&mut self, line: &[u8]) -> Option<Event> {
+        let room = self.room;
+        let event = scanner::event(str::from_utf8(line).ok()?, self);
+        if event.is_none() {
+            self.room = room;
         }
-        let (steps, values, after) = LazyValue::steps_of(value)?;
-        let rest = [before, "null", after].concat();
-        let event = self.whole(serde_json::Deserializer::from_str(&rest)).ok()?;
-        self.room.more(values as u64).ok()?;
-        let value = steps.derived_from(event.value.observation().cloned());
-        (event.f == TRANSACTION).then_some(Event { value, ..event })
+        event
+    }
+
+    /// Reads any line, or says what is wrong with it.
+    fn general(&mut self, line: &[u8]) -> Result<Event, serde_json::Error> {
+        match str::from_utf8(line) {
+            Ok(text) => self.whole(serde_json::Deserializer::from_str(text)),
+            Err(_) => self.whole(serde_json::Deserializer::from_slice(line)),
+        }
     }
 
     fn whole<'de, R: serde_json::de::Read<'de>>(
@@ -278,6 +280,7 @@ impl Draft {
     }
 
     /// The event, if nothing is missing that it must have.
+    #[inline]
     fn finish<E: Error>(self) -> Result<Event, E> {
         Ok(Event {
             index: self.index,
@@ -287,7 +290,7 @@ impl Draft {
             kind: self.kind.ok_or_else(|| E::missing_field("type"))?,
             f: match self.f {
                 Some(f) => f,
-                None if super::is_transaction(&self.value) => "txn".into(),
+                None if self.value.is_transaction() => "txn".into(),
                 None => return Err(E::missing_field("f")),
             },
             key: self.key,
@@ -463,6 +466,6 @@ mod tests {
 
     #[test]
     fn an_event_stays_small() {
-        assert!(size_of::<Event>() <= 200, "{} bytes", size_of::<Event>());
+        assert!(size_of::<Event>() <= 160, "{} bytes", size_of::<Event>());
     }
 }

@@ -20,7 +20,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
-use super::Room;
+use super::{Room, StepPacker};
 
 /// A short text that many events share. It behaves like the text, and as JSON it is a string.
 #[derive(Clone)]
@@ -205,13 +205,16 @@ const REASONS_MAX: usize = 1 << 12;
 pub(crate) type Letters = (u64, u64);
 
 /// The letters of a text, if it is short enough.
+#[inline]
 pub(crate) fn letters(text: &str) -> Option<Letters> {
     let bytes = text.as_bytes();
-    let mut letters = [0; 16];
-    letters[..15].get_mut(..bytes.len())?.copy_from_slice(bytes);
-    letters[15] = u8::try_from(bytes.len()).ok()?;
-    let (halves, _) = letters.as_chunks::<8>();
-    Some((u64::from_le_bytes(halves[0]), u64::from_le_bytes(halves[1])))
+    if bytes.len() > 15 {
+        return None;
+    }
+    // Shifts are faster than a copy of unknown length that is read back at once.
+    let word = |bytes: &[u8]| bytes.iter().rev().fold(0, |word, &byte| word << 8 | u64::from(byte));
+    let (low, high) = bytes.split_at(bytes.len().min(8));
+    Some((word(low), word(high) | (bytes.len() as u64) << 56))
 }
 
 /// Gives out one [`Name`] for all equal texts, and one [`Reason`] for all equal errors.
@@ -223,13 +226,23 @@ pub struct Names {
     long: FxHashSet<Name>,
     words: FxHashMap<Name, Reason>,
     reasons: FxHashSet<Reason>,
+    pub(super) packer: StepPacker,
     /// What the values beside the names may take.
     pub room: Room,
 }
 
 impl Names {
     /// The name of this text.
+    #[inline]
     pub fn name(&mut self, text: &str) -> Name {
+        match letters(text).and_then(|letters| self.short.get(&letters)) {
+            Some(known) => known.clone(),
+            None => self.new_or_long(text),
+        }
+    }
+
+    #[inline(never)]
+    fn new_or_long(&mut self, text: &str) -> Name {
         if let Some(letters) = letters(text) {
             return self.short.entry(letters).or_insert_with(|| text.into()).clone();
         }

@@ -7,7 +7,7 @@ use std::collections::HashMap;
 
 use rustc_hash::FxHashMap;
 
-use super::said::contradicts;
+use super::said::{TRANSACTION, contradicts};
 use super::{Event, EventType, Key, Operation, Outcome, Process};
 
 /// Why a sequence of events is not a history. Every message names the event by its `index`.
@@ -149,11 +149,18 @@ pub fn pair(events: &[Event]) -> Result<Vec<Operation<'_>>, PairError> {
     if let (Ok(operations), true) = pair_by(events, |_, event| event.index) {
         return Ok(operations);
     }
-    if events.is_sorted_by(|one, next| one.index < next.index) {
+    if events.is_sorted_by(is_numbered_before) {
         pair_by(events, |_, event| event.index).0
     } else {
         pair_by(events, |position, _| position as u64).0
     }
+}
+
+/// Whether the indexes of two adjacent events are in order. A completion may share that of its invocation, as it does after
+/// [`with_invocations`](super::with_invocations).
+fn is_numbered_before(one: &Event, next: &Event) -> bool {
+    let is_pair = || one.kind == EventType::Invoke && next.kind != one.kind && one.process == next.process;
+    one.index < next.index || one.index == next.index && is_pair()
 }
 
 /// Pairs events whose indexes are what `index` says, and tells whether these increased all along.
@@ -248,12 +255,16 @@ fn same_call(open: &Operation<'_>, event: &Event, index: u64, process: u64) -> R
 
 /// Refuses an `ok` that contradicts what was invoked.
 fn same_value(open: &Operation<'_>, event: &Event, index: u64, process: u64) -> Result<(), PairError> {
+    if event.kind != EventType::Ok {
+        return Ok(());
+    }
     let invoked = &open.invocation.value;
     let contradicts = match (invoked.steps(), event.value.steps()) {
-        (Some(invoked), Some(completed)) => invoked.contradict(completed),
+        (Some(invoked), Some(completed)) if event.f == TRANSACTION => invoked.contradict(completed),
+        _ if invoked.is_null() || event.value.is_null() => false,
         _ => contradicts(&event.f, invoked, &event.value),
     };
-    if event.kind != EventType::Ok || !contradicts {
+    if !contradicts {
         return Ok(());
     }
     Err(PairError::Contradiction {

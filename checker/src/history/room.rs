@@ -54,8 +54,17 @@ impl Room {
         self.more(1)
     }
 
+    /// Counts so many more elements if there is room for them, and says whether there was.
+    pub(super) fn take(&mut self, elements: u64) -> bool {
+        let fits = self.more(elements).is_ok();
+        if !fits {
+            self.elements -= elements;
+        }
+        fits
+    }
+
     /// There are so many more.
-    pub(super) fn more(&mut self, elements: u64) -> Result<(), Full> {
+    fn more(&mut self, elements: u64) -> Result<(), Full> {
         self.elements += elements;
         let of_one = self.elements - self.before;
         self.unless(of_one > ELEMENTS_OF_ONE || self.elements > ELEMENTS + self.bytes / BYTES_PER_ELEMENT)

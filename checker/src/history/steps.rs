@@ -1,52 +1,215 @@
-//! The steps of a transaction, taken apart from their JSON text.
+//! The steps of a transaction, packed into bytes.
 //!
 //! A history of ten million transactions has a hundred million numbers in its lists, and as JSON values in memory they take
-//! fifteen times their text. Nearly all transactions are written plainly: `[["r",5,[1,2]],["append",5,3]]`, without white space,
-//! and with numbers and texts that have nothing in them that would have to be undone. [`Steps::first`] knows these. Everything else is
-//! left to the JSON parser.
+//! 32 bytes each. Nearly all transactions are plain: `[["r", 5, [1, 2]], ["append", 5, 3]]`, with only integers, strings and
+//! null in them. Readers hand these to a [`StepPacker`], and leave everything else to their general parser.
 //!
-//! What is plain has only one spelling, so that equal values are equal texts, and the parser accepts all of it.
+//! A step is a byte for its function, then its key, then its value. Each value starts with a varint whose low two bits give
+//! its type. An integer in a list is stored as the difference from the one before, which mostly takes one byte. Equal values
+//! have equal bytes.
+
+use serde_json::Value;
 
 /// What the steps of a transaction are called.
 pub(super) const ACTS: [&str; 5] = ["r", "w", "append", "read", "write"];
 
-/// More digits may be more than 63 bits.
-const DIGITS: usize = 18;
+/// Integers lie strictly between this and its negative, so that a difference of two fits beside the type.
+const BOUND: u64 = 1 << 60;
 
-/// The steps that are still to come, as text.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Steps<'t>(&'t str);
+const INTEGER: u64 = 0;
+const TEXT: u64 = 1;
+const NULL: u64 = 2;
+const LIST: u64 = 3;
 
-/// One step: a plain value each, and of a list its text.
+/// A key, a value or a list element in a plain step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Step<'t> {
-    pub(crate) act: &'t str,
-    pub(crate) key: &'t str,
-    pub(crate) value: &'t str,
+#[non_exhaustive]
+pub enum Scalar<'t> {
+    /// JSON's null.
+    Null,
+    /// An integer.
+    Integer(i64),
+    /// A string.
+    Text(&'t str),
 }
 
-impl<'t> Steps<'t> {
-    /// The length of the steps that a text begins with, and how many JSON values they are; none if they are not plain. Linear.
-    pub(super) fn first(text: &'t str) -> Option<(usize, usize)> {
-        let (mut rest, mut values) = (text.strip_prefix('[')?, 0);
-        loop {
-            let (step, after) = Step::first(rest)?;
-            values += step.values()?;
-            match after.as_bytes() {
-                [b']', ..] => return Some((text.len() - after.len() + 1, values)),
-                [b',', ..] => rest = &after[1..],
-                _ => return None,
-            }
+impl From<Scalar<'_>> for Value {
+    #[inline]
+    fn from(scalar: Scalar<'_>) -> Self {
+        match scalar {
+            Scalar::Null => Self::Null,
+            Scalar::Integer(number) => number.into(),
+            Scalar::Text(text) => text.into(),
         }
     }
+}
 
-    /// Steps that [`Steps::first`] found before.
-    pub(super) fn known(text: &'t str) -> Self {
-        Self(&text[1..])
+/// Packs the steps of one transaction after another; see [`LazyValue::packed`](super::LazyValue::packed).
+///
+/// Each step is a call of `step`, then one of `value`, or any number of `element` and one of `end_list`. A method returns
+/// none for what cannot be packed.
+#[derive(Debug, Default)]
+pub struct StepPacker {
+    pub(super) bytes: Vec<u8>,
+    /// The number of JSON values that the steps are made of.
+    pub(super) values: u64,
+    list: Vec<u8>,
+    /// The last integer in `list`.
+    last: i64,
+}
+
+impl StepPacker {
+    /// Begins a transaction.
+    #[inline]
+    pub fn clear(&mut self) {
+        self.bytes.clear();
+        self.list.clear();
+        (self.values, self.last) = (0, 0);
     }
 
+    /// Begins a step.
+    pub fn step(&mut self, act: &str, key: Scalar<'_>) -> Option<()> {
+        self.bytes.push(u8::try_from(ACTS.iter().position(|known| *known == act)?).ok()?);
+        self.values += 4;
+        self.value(key)
+    }
+
+    /// Ends a step whose value is no list.
+    pub fn value(&mut self, value: Scalar<'_>) -> Option<()> {
+        put(&mut self.bytes, value, &mut 0)
+    }
+
+    /// Adds an element to the step's list. Null is refused, since in an invocation it stands for any element.
+    #[inline]
+    pub fn element(&mut self, element: Scalar<'_>) -> Option<()> {
+        self.values += 1;
+        if matches!(element, Scalar::Null) { None } else { put(&mut self.list, element, &mut self.last) }
+    }
+
+    /// Ends a step whose value is a list.
+    pub fn end_list(&mut self) {
+        put_varint(&mut self.bytes, (self.list.len() as u64) << 2 | LIST);
+        self.bytes.append(&mut self.list);
+        self.last = 0;
+    }
+}
+
+#[inline]
+fn put(bytes: &mut Vec<u8>, scalar: Scalar<'_>, last: &mut i64) -> Option<()> {
+    match scalar {
+        Scalar::Null => put_varint(bytes, NULL),
+        Scalar::Integer(number) if number.unsigned_abs() < BOUND => {
+            let difference = number - std::mem::replace(last, number);
+            let zigzag = ((difference << 1) ^ (difference >> 63)).cast_unsigned();
+            put_varint(bytes, zigzag << 2 | INTEGER);
+        }
+        Scalar::Integer(_) => return None,
+        Scalar::Text(text) => {
+            put_varint(bytes, (text.len() as u64) << 2 | TEXT);
+            bytes.extend_from_slice(text.as_bytes());
+        }
+    }
+    Some(())
+}
+
+#[inline]
+fn put_varint(bytes: &mut Vec<u8>, mut number: u64) {
+    while number >= 0x80 {
+        bytes.push(number.to_le_bytes()[0] | 0x80);
+        number >>= 7;
+    }
+    bytes.push(number.to_le_bytes()[0]);
+}
+
+/// A key or value of a step.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Packed<'t> {
+    Scalar(Scalar<'t>),
+    List(Elements<'t>),
+}
+
+impl Packed<'_> {
+    pub(crate) fn is_null(self) -> bool {
+        matches!(self, Self::Scalar(Scalar::Null))
+    }
+
+    pub(crate) fn to_value(self) -> Value {
+        match self {
+            Self::Scalar(scalar) => scalar.into(),
+            Self::List(elements) => elements.map(Value::from).collect(),
+        }
+    }
+}
+
+/// Takes a value from the front of the bytes. An integer is relative to `last`, and replaces it.
+#[inline]
+fn take<'t>(bytes: &mut &'t [u8], last: &mut i64) -> Option<Packed<'t>> {
+    let mut header = u64::from(*bytes.split_off_first()?);
+    let mut shift = 7;
+    while shift < 64 && header >> shift != 0 {
+        header = header ^ (1 << shift) | u64::from(*bytes.split_off_first()?) << shift;
+        shift += 7;
+    }
+    let number = header >> 2;
+    let mut body = || bytes.split_off(..usize::try_from(number).ok()?);
+    Some(match header & 3 {
+        INTEGER => {
+            *last = last.wrapping_add((number >> 1).cast_signed() ^ -(number & 1).cast_signed());
+            Packed::Scalar(Scalar::Integer(*last))
+        }
+        TEXT => Packed::Scalar(Scalar::Text(str::from_utf8(body()?).ok()?)),
+        NULL => Packed::Scalar(Scalar::Null),
+        _ => Packed::List(Elements { bytes: body()?, last: 0 }),
+    })
+}
+
+/// The elements of a list that are still to come.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Elements<'t> {
+    bytes: &'t [u8],
+    last: i64,
+}
+
+impl<'t> Iterator for Elements<'t> {
+    type Item = Scalar<'t>;
+
+    #[inline]
+    fn next(&mut self) -> Option<Scalar<'t>> {
+        match take(&mut self.bytes, &mut self.last)? {
+            Packed::Scalar(scalar) => Some(scalar),
+            Packed::List(_) => None,
+        }
+    }
+}
+
+/// One step.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Step<'t> {
+    pub(crate) act: &'static str,
+    pub(crate) key: Packed<'t>,
+    pub(crate) value: Packed<'t>,
+}
+
+impl Step<'_> {
+    fn may_follow(self, invoked: Self) -> bool {
+        let is_read = matches!(invoked.act, "r" | "read");
+        let fits = |before: Packed<'_>, after: Packed<'_>| {
+            is_read && (before.is_null() || after.is_null()) || before == after
+        };
+        self.act == invoked.act && fits(invoked.key, self.key) && fits(invoked.value, self.value)
+    }
+}
+
+/// The steps that are still to come.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Steps<'t>(pub(super) &'t [u8]);
+
+impl Steps<'_> {
     /// Whether other steps cannot be what came of these: see [`contradicts`](super::contradicts).
     pub(super) fn contradict(mut self, mut completed: Self) -> bool {
+        if self == completed {
+            return false;
+        }
         loop {
             match (self.next(), completed.next()) {
                 (None, None) => return false,
@@ -55,107 +218,29 @@ impl<'t> Steps<'t> {
             }
         }
     }
+
+    pub(super) fn to_value(self) -> Value {
+        self.map(|step| Value::Array(vec![step.act.into(), step.key.to_value(), step.value.to_value()]))
+            .collect()
+    }
 }
 
 impl<'t> Iterator for Steps<'t> {
     type Item = Step<'t>;
+
+    #[inline]
     fn next(&mut self) -> Option<Step<'t>> {
-        let (step, after) = Step::first(self.0)?;
-        self.0 = after.get(1..).unwrap_or_default();
-        Some(step)
-    }
-}
-
-impl<'t> Step<'t> {
-    /// The step that a text begins with, and what comes after it. None if that is not plain.
-    fn first(text: &'t str) -> Option<(Self, &'t str)> {
-        let text = text.strip_prefix("[\"")?;
-        let act = text.bytes().position(|byte| byte == b'"')?;
-        let key = act + 2;
-        let key_end = key + plain(text.get(key..)?)?;
-        let value = key_end + 1;
-        let value_end = value + plain_or_list(text.get(value..)?)?;
-        let step = Self { act: &text[..act], key: &text[key..key_end], value: &text[value..value_end] };
-        let bytes = text.as_bytes();
-        let is_right =
-            bytes[act + 1] == b',' && bytes[key_end] == b',' && bytes.get(value_end) == Some(&b']');
-        is_right.then(|| (step, &text[value_end + 1..]))
-    }
-
-    /// How many JSON values it is made of; none if no step is called like this.
-    fn values(self) -> Option<usize> {
-        ACTS.contains(&self.act).then(|| 4 + elements(self.value).map_or(0, Iterator::count))
-    }
-
-    fn may_follow(self, invoked: Self) -> bool {
-        let fills_in = |before, after| before == "null" || after == "null" || before == after;
-        let is_read = matches!(invoked.act, "r" | "read");
-        self == invoked
-            || is_read
-                && self.act == invoked.act
-                && fills_in(invoked.key, self.key)
-                && fills_in(invoked.value, self.value)
-    }
-}
-
-/// The elements of a list in its plain text; none if it is no list.
-pub(crate) fn elements(text: &str) -> Option<impl Iterator<Item = &str>> {
-    let mut rest = text.strip_prefix('[')?;
-    Some(std::iter::from_fn(move || {
-        let (element, after) = rest.split_at_checked(plain(rest)?)?;
-        rest = after.get(1..)?;
-        Some(element)
-    }))
-}
-
-/// Where a plain value ends that a text begins with, or a list of such.
-fn plain_or_list(text: &str) -> Option<usize> {
-    if !text.starts_with('[') {
-        return plain(text);
-    }
-    if text.starts_with("[]") {
-        return Some(2);
-    }
-    let mut end = 0;
-    loop {
-        // In a list null may stand for anything, and that is not looked at here.
-        let element = text.get(end + 1..).filter(|element| !element.starts_with('n'))?;
-        end += 1 + plain(element)?;
-        match text.as_bytes().get(end)? {
-            b',' => {}
-            b']' => return Some(end + 1),
-            _ => return None,
-        }
-    }
-}
-
-/// Where a value ends that a text begins with, if it is null, a number of at most 63 bits or a text, each in the only way to write
-/// it.
-fn plain(text: &str) -> Option<usize> {
-    let text = text.as_bytes();
-    match text.first()? {
-        b'n' => text.starts_with(b"null").then_some(4),
-        b'0' => Some(1),
-        b'"' => {
-            let end = 1 + text[1..].iter().position(|byte| matches!(byte, b'"' | b'\\' | 0..32))?;
-            (text[end] == b'"').then_some(end + 1)
-        }
-        first => {
-            let start = usize::from(*first == b'-');
-            let digits = text[start..].iter().take_while(|byte| byte.is_ascii_digit()).count();
-            ((1..=DIGITS).contains(&digits) && text[start] != b'0').then_some(start + digits)
-        }
+        let act = ACTS.get(usize::from(*self.0.split_off_first()?))?;
+        Some(Step { act, key: take(&mut self.0, &mut 0)?, value: take(&mut self.0, &mut 0)? })
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::Value;
-
     use super::*;
     use crate::history::{TRANSACTION, contradicts};
 
-    const PLAIN: [&str; 14] = [
+    const PLAIN: [&str; 16] = [
         r#"[["r",5,null]]"#,
         r#"[["r",5,[]]]"#,
         r#"[["r",5,[1]]]"#,
@@ -170,68 +255,52 @@ mod tests {
         r#"[["r",null,"[1"]]"#,
         r#"[["r","a,]","a]"],["append",5,4]]"#,
         r#"[["r","a,]",["a]",",",3]],["append",5,4]]"#,
+        r#"[["r",5,[1152921504606846975,-1152921504606846975,1152921504606846975,"a",7]]]"#,
+        r#"[["r",5,[15,31,-1,4096,0]],["r",5,[16]]]"#,
     ];
 
+    fn packed(steps: &Value) -> Option<Vec<u8>> {
+        fn scalar(value: &Value) -> Scalar<'_> {
+            let text = || value.as_str().map(Scalar::Text);
+            value.as_i64().map(Scalar::Integer).or_else(text).unwrap_or(Scalar::Null)
+        }
+        let mut packer = StepPacker::default();
+        for step in steps.as_array()? {
+            packer.step(step[0].as_str()?, scalar(&step[1]))?;
+            if let Some(list) = step[2].as_array() {
+                list.iter().try_for_each(|element| packer.element(scalar(element)))?;
+                packer.end_list();
+            } else {
+                packer.value(scalar(&step[2]))?;
+            }
+        }
+        Some(packer.bytes)
+    }
+
+    fn value(text: &str) -> Value {
+        serde_json::from_str(text).unwrap()
+    }
+
     #[test]
-    fn plain_steps_are_what_the_json_says() {
-        for text in PLAIN {
-            let value: Value = serde_json::from_str(text).unwrap();
-            let more = format!("{text},1]");
-            let Some((length, values)) = Steps::first(&more) else { panic!("{text}") };
-            assert_eq!(&more[..length], text);
-            let parsed = |text: &str| serde_json::from_str::<Value>(text).unwrap();
-            let told: Vec<Value> = Steps::known(text)
-                .map(|step| vec![step.act.into(), parsed(step.key), parsed(step.value)].into())
-                .collect();
-            let lists = value.as_array().unwrap().iter().map(|step| step[2].as_array().map_or(0, Vec::len));
-            assert_eq!(values, lists.map(|length| 4 + length).sum::<usize>(), "{text}");
-            assert_eq!(Value::from(told), value);
+    fn packed_steps_come_back() {
+        for steps in PLAIN.map(value) {
+            assert_eq!(Steps(&packed(&steps).unwrap()).to_value(), steps);
         }
     }
 
     #[test]
-    fn everything_else_is_left_to_the_parser() {
-        let others = [
-            "[]",
-            "[[]]",
-            r#"[["r",5]]"#,
-            r#"[["r",5],["r",6,1]]"#,
-            r#"[["r", 5,null]]"#,
-            r#"[["r",5,null] ]"#,
-            r#"[["r",5,[1,2 ]]]"#,
-            r#"[["r",5,[1,null]]]"#,
-            r#"[["r",5,[1,[2]]]]"#,
-            r#"[["r",5,[1,]]]"#,
-            r#"[["r",5,[,1]]]"#,
-            r#"[["r",5,[1"a"]]]"#,
-            r#"[["r",5,01]]"#,
-            r#"[["r"5,1]]"#,
-            r#"[["r",5"a"]]"#,
-            r#"[["r",5,1],]"#,
-            r#"[["r",5,1"#,
-            r#"[["r",5,1]"#,
-            r#"[["r",5"#,
-            r#"[["r"#,
-            r#"[["r","\n",1]]"#,
-            r#"[["r",5,-0]]"#,
-            r#"[["r",5,1.5]]"#,
-            r#"[["r",5,true]]"#,
-            r#"[["r",5,1000000000000000000]]"#,
-            r#"[["r",5,{"length":3,"last":[4]}]]"#,
-            r#"[["x",5,1]]"#,
-            r#"["r",5,1]"#,
-            r#"{"a":1}"#,
-            "7",
-        ];
-        others.iter().for_each(|text| assert!(Steps::first(text).is_none(), "{text}"));
+    fn what_cannot_be_packed_is_refused() {
+        for text in [r#"[["x",5,1]]"#, r#"[["r",5,[1,null]]]"#, r#"[["w",5,1152921504606846976]]"#] {
+            assert_eq!(packed(&value(text)), None, "{text}");
+        }
     }
 
     #[test]
     fn steps_contradict_each_other_as_their_values_do() {
-        let value = |text| serde_json::from_str::<Value>(text).unwrap();
-        for (one, other) in PLAIN.iter().flat_map(|one| PLAIN.iter().map(move |other| (one, other))) {
-            let expected = contradicts(TRANSACTION, &value(one), &value(other));
-            assert_eq!(Steps::known(one).contradict(Steps::known(other)), expected, "{one} {other}");
+        let all = PLAIN.map(value);
+        for (one, other) in all.iter().flat_map(|one| all.iter().map(move |other| (one, other))) {
+            let found = Steps(&packed(one).unwrap()).contradict(Steps(&packed(other).unwrap()));
+            assert_eq!(found, contradicts(TRANSACTION, one, other), "{one} {other}");
         }
     }
 }

@@ -14,7 +14,7 @@ use super::{Event, Key, Operation, PairError, by_key, pair};
 #[derive(Debug, Default)]
 pub struct History<'h> {
     events: &'h [Event],
-    operations: Arc<[Operation<'h>]>,
+    operations: Arc<Vec<Operation<'h>>>,
     /// One for each way to compare versions ([`Rules`]).
     books: [OnceLock<Book<'h>>; 4],
 }

@@ -5,14 +5,13 @@
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
+use crate::history::Scalar;
+
 /// A value. The first bit tells what is kept from what stands for itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Atom(u32);
 
 const KEPT: u32 = 1 << 31;
-
-/// So many digits may be more than that.
-const DIGITS: usize = 10;
 
 /// The values that are no small integers.
 #[derive(Debug, Default)]
@@ -56,15 +55,14 @@ impl Atoms {
         }
     }
 
-    /// The atom of a value that is still the plain JSON of a step.
-    pub(super) fn of_json(&mut self, json: &str) -> Atom {
-        match json.as_bytes() {
-            b"null" => Atom::NULL,
-            [b'"', ..] => self.of_text(&json[1..json.len() - 1]),
-            digits if digits.len() < DIGITS && digits[0].is_ascii_digit() => {
-                Atom(digits.iter().fold(0, |number, digit| number * 10 + u32::from(digit - b'0')))
-            }
-            _ => self.of(&serde_json::from_str(json).unwrap_or_default()),
+    /// The atom of a value in a packed step.
+    #[inline]
+    pub(super) fn of_scalar(&mut self, scalar: Scalar<'_>) -> Atom {
+        match scalar {
+            Scalar::Integer(number) if (0..KEPT.into()).contains(&number) => Atom(number as u32),
+            Scalar::Integer(number) => self.of(&number.into()),
+            Scalar::Null => Atom::NULL,
+            Scalar::Text(text) => self.of_text(text),
         }
     }
 
@@ -131,10 +129,9 @@ mod tests {
             let equal = (0..values.len()).filter(|&other| atoms.of(&values[other]) == atom);
             assert_eq!(equal.collect::<Vec<_>>(), [at], "{value}");
         }
-        for json in
-            ["null", "0", "-1", "999999999", "9999999999", "999999999999999999", "\"1\"", "\"\"", "[]", "[1]"]
-        {
-            assert_eq!(atoms.of_json(json), atoms.of(&serde_json::from_str(json).unwrap()), "{json}");
+        let numbers = [0, -1, (1 << 31) - 1, 1 << 31, i64::MAX].map(Scalar::Integer);
+        for scalar in [Scalar::Null, Scalar::Text("1"), Scalar::Text("")].into_iter().chain(numbers) {
+            assert_eq!(atoms.of_scalar(scalar), atoms.of(&scalar.into()), "{scalar:?}");
         }
     }
 }

@@ -1,12 +1,12 @@
 //! One step of a transaction: what it does, to which object, with which value.
 //!
-//! A step comes from JSON, or from the text of a line that nobody had to parse (see `history::steps`): what a million
+//! A step comes from JSON, or packed by the reader (see `history::steps`): what a million
 //! reads of lists show never becomes a JSON value.
 
 use serde_json::Value;
 
 use super::atom::{Atom, Atoms};
-use crate::history::{LazyValue, elements_of};
+use crate::history::{LazyValue, Packed};
 
 /// What a read says of a list that is too long to be shown: its length.
 pub(super) const LENGTH: &str = "length";
@@ -42,8 +42,7 @@ pub(super) struct Step<'h> {
 /// A value, as a history tells it.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Told<'h> {
-    /// As the plain text of a line.
-    Text(&'h str),
+    Packed(Packed<'h>),
     Json(&'h Value),
 }
 
@@ -76,7 +75,7 @@ impl Objects {
     ) -> Option<()> {
         if let Some(mut steps) = steps.steps() {
             return steps.try_for_each(|step| {
-                take(self.step(step.act, Told::Text(step.key), Told::Text(step.value))?)
+                take(self.step(step.act, Told::Packed(step.key), Told::Packed(step.value))?)
             });
         }
         steps.as_array()?.iter().try_for_each(|step| {
@@ -103,7 +102,7 @@ impl Objects {
 impl Told<'_> {
     pub(super) fn is_null(self) -> bool {
         match self {
-            Self::Text(text) => text == "null",
+            Self::Packed(packed) => packed.is_null(),
             Self::Json(value) => value.is_null(),
         }
     }
@@ -111,7 +110,7 @@ impl Told<'_> {
     /// Whether it is a list, or the end of one.
     fn is_list(self) -> bool {
         match self {
-            Self::Text(text) => text.starts_with('['),
+            Self::Packed(packed) => matches!(packed, Packed::List(_)),
             Self::Json(value) => value.is_array() || skipped(value).is_some(),
         }
     }
@@ -119,7 +118,8 @@ impl Told<'_> {
     /// The value, as a number.
     pub(super) fn atom(self, atoms: &mut Atoms) -> Atom {
         match self {
-            Self::Text(text) => atoms.of_json(text),
+            Self::Packed(Packed::Scalar(scalar)) => atoms.of_scalar(scalar),
+            Self::Packed(list) => atoms.of(&list.to_value()),
             Self::Json(value) => atoms.of(value),
         }
     }
@@ -128,10 +128,11 @@ impl Told<'_> {
     pub(super) fn list(self, atoms: &mut Atoms, list: &mut Vec<Atom>) -> u32 {
         list.clear();
         match self {
-            Self::Text(text) => {
-                list.extend(elements_of(text).into_iter().flatten().map(|element| atoms.of_json(element)));
+            Self::Packed(Packed::List(elements)) => {
+                list.extend(elements.map(|element| atoms.of_scalar(element)));
                 0
             }
+            Self::Packed(Packed::Scalar(_)) => 0,
             Self::Json(value) => {
                 list.extend(elements(value).iter().map(|element| atoms.of(element)));
                 skipped(value).unwrap_or(0)

@@ -6,7 +6,9 @@
 
 use std::collections::HashMap;
 
-use growler_checker::history::{Event, EventType, PairError, Process, contradicts, is_transaction, pair};
+use growler_checker::history::{
+    Event, EventType, PairError, Process, contradicts, has_only_completions, pair,
+};
 
 use super::edn::{Flaw, Position};
 use super::independent;
@@ -51,7 +53,7 @@ enum Numbering {
 }
 
 /// What an event may leave out.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Said {
     pub(super) index: Option<u64>,
     pub(super) time: Option<u64>,
@@ -119,6 +121,11 @@ impl Collector {
         place
     }
 
+    /// Makes room for about so many events in all, since a list that grows is there twice while it moves.
+    pub(super) fn reserve(&mut self, events: usize) {
+        let _ = self.history.events.try_reserve_exact(events);
+    }
+
     /// Whether there is no event yet.
     pub(super) fn is_empty(&self) -> bool {
         self.history.events.is_empty()
@@ -131,13 +138,19 @@ impl Collector {
 
     /// The whole history.
     pub(super) fn finish(mut self) -> Result<ReadHistory, Flaw> {
-        if self.unnamed.is_some() {
+        self.number_the_named();
+        let only_completions = has_only_completions(&self.history.events);
+        if self.unnamed.is_some() && only_completions {
+            self.warn("no operation has a :process; each is a session of its own".to_owned());
+        } else if self.unnamed.is_some() {
             self.warn(
                 "no operation has a :process; completions were matched with invocations by function and value"
                     .to_owned(),
             );
         }
-        self.number_the_named();
+        if only_completions {
+            return Ok(self.history);
+        }
         if call_transactions_by_their_name(&mut self.history.events) {
             self.warn("every value is a list of steps: all functions are treated as `txn`".to_owned());
         }
@@ -160,15 +173,20 @@ impl Collector {
     }
 
     /// Gives the named clients the numbers after the last one that is taken. A name under which nothing but
-    /// `:info` is told invokes nothing: it is a nemesis' by another name.
+    /// `:info` is told invokes nothing: it is a nemesis' by another name, unless it completes transactions.
     fn number_the_named(&mut self) {
+        if self.names.is_empty() {
+            return;
+        }
         let events = &mut self.history.events;
         let number = |event: &Event| if let Process::Client(number) = event.process { number } else { 0 };
         let mut next =
             events.iter().map(number).filter(|number| *number < NAMED).max().map_or(0, |last| last + 1);
         let mut given: Vec<Option<u64>> = vec![None; self.names.len()];
         let place = |event: &Event| usize::try_from(number(event).checked_sub(NAMED)?).ok();
-        for event in events.iter().filter(|event| event.kind != EventType::Info) {
+        for event in
+            events.iter().filter(|event| event.kind != EventType::Info || event.value.is_transaction())
+        {
             if let Some(slot) =
                 place(event).and_then(|place| given.get_mut(place)).filter(|slot| slot.is_none())
             {
@@ -205,7 +223,7 @@ fn call_transactions_by_their_name(events: &mut [Event]) -> bool {
     let mut otherwise = false;
     let all = calls.all(|event| {
         otherwise |= event.f != "txn";
-        is_transaction(&event.value)
+        event.value.is_transaction()
     });
     if all && otherwise {
         events.iter_mut().filter(is_client).for_each(|event| event.f = "txn".into());
@@ -233,6 +251,7 @@ const OPEN_MAX: usize = 1_000;
 struct Unnamed {
     next: u64,
     open: Vec<(u64, Event)>,
+    has_invocations: bool,
 }
 
 impl Unnamed {
@@ -245,10 +264,15 @@ impl Unnamed {
                     "{OPEN_MAX} operations are open at once; give every operation a :process"
                 ));
             }
+            self.has_invocations = true;
             let process = self.next;
             self.next += 1;
             self.open.push((process, event.clone()));
             return Ok(process);
+        }
+        if !self.has_invocations && (event.f == "txn" || event.value.is_transaction()) {
+            self.next += 1;
+            return Ok(self.next - 1);
         }
         let fits =
             |invoked: &Event| invoked.f == event.f && !contradicts(&event.f, &invoked.value, &event.value);

@@ -14,13 +14,17 @@
 //!   not even that it was evaluated. So nothing that such a history says becomes `observed`, and an error
 //!   that is spelled like growler's `condition-failed` is put into an array, where it means nothing.
 //! - Keys may be inside the values ([`super::independent`]).
-//! - Transactions may leave out their `:f`, as in Elle's examples; events may leave out the `:process`.
+//! - Transactions may leave out their `:f`, or all their invocations, as in Elle's examples; events may leave out the `:process`.
 //!
 //! Porcupine's key-value histories are the same with `:key`, and only `get`, `put` and `append`.
 
+mod scanner;
+
 use std::io::Read;
 
-use growler_checker::history::{Consistency, Event, EventType, Key, Number, Process, is_transaction};
+use growler_checker::history::{
+    Consistency, Event, EventType, Key, Number, Process, StepPacker, is_transaction,
+};
 use serde_json::Value;
 
 use super::collect::{Collector, Said, Who};
@@ -36,12 +40,41 @@ pub(super) enum Dialect {
     KeyValue,
 }
 
-/// Reads a history to its end.
-pub(super) fn read(input: impl Read, dialect: Dialect) -> Result<ReadHistory, Flaw> {
+impl Dialect {
+    fn admit(self, event: &Event, said: &Said, at: Position) -> Result<(), Flaw> {
+        if self == Self::KeyValue { refuse_other_objects(event, said, at) } else { Ok(()) }
+    }
+}
+
+/// After so many events, the number of all is estimated.
+const SAMPLE: usize = 4_096;
+
+/// Reads a history to its end. `size` is the number of bytes expected, or 0.
+pub(super) fn read(input: impl Read, size: u64, dialect: Dialect) -> Result<ReadHistory, Flaw> {
     let mut forms = Reader::new(input);
     let mut collector = Collector::default();
-    let mut words = Words::default();
-    loop {
+    let (mut words, mut packer) = (Words::default(), StepPacker::default());
+    let mut bytes = 0;
+    let mut count = |forms: &mut Reader<_>, words: &mut Words| {
+        let more = forms.take_bytes();
+        words.names.room.read(more);
+        bytes += more;
+        bytes - forms.rest().len()
+    };
+    for events in 0.. {
+        let taken = count(&mut forms, &mut words);
+        if events == SAMPLE {
+            collector.reserve(usize::try_from(size).unwrap_or(0) / (taken / SAMPLE).max(1));
+        }
+        let room = words.names.room;
+        if let Some((event, said, length)) = scanner::event(forms.ahead(), &mut words, &mut packer) {
+            let at = forms.position();
+            forms.pass(length);
+            dialect.admit(&event, &said, at)?;
+            collector.push(event, said, at)?;
+            continue;
+        }
+        words.names.room = room;
         let form = match forms.next() {
             Ok(Some(form)) => form,
             Ok(None) => break,
@@ -57,11 +90,9 @@ pub(super) fn read(input: impl Read, dialect: Dialect) -> Result<ReadHistory, Fl
             Err(flaw) => return Err(flaw),
         };
         let at = form.at;
-        words.names.room.read(forms.take_bytes());
+        count(&mut forms, &mut words);
         let (event, said) = event_of(form, &mut words)?;
-        if dialect == Dialect::KeyValue {
-            refuse_other_objects(&event, &said, at)?;
-        }
+        dialect.admit(&event, &said, at)?;
         collector.push(event, said, at)?;
     }
     collector.finish()

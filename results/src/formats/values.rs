@@ -16,7 +16,7 @@ use super::edn::{Flaw, Form, Node, Position};
 
 /// What a word was where it was read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum WordKind {
+pub(super) enum WordKind {
     Text,
     Char,
     Keyword,
@@ -39,7 +39,7 @@ impl WordKind {
 /// Turns forms into JSON values, and remembers what each word was.
 #[derive(Debug, Default)]
 pub(super) struct Words {
-    seen: HashMap<Box<str>, WordKind>,
+    pub(super) seen: HashMap<Box<str>, WordKind>,
     /// Functions, keys and nodes, which come again and again.
     pub(super) names: Names,
 }
@@ -141,24 +141,27 @@ impl Words {
         counted.map_err(|full| Flaw::new(first.at, full.to_string()))
     }
 
+    /// What a word was where it first came.
+    pub(super) fn first_kind(&mut self, word: &str, sort: WordKind) -> WordKind {
+        self.seen.get(word).copied().unwrap_or_else(|| {
+            self.seen.insert(word.into(), sort);
+            sort
+        })
+    }
+
     fn word(&mut self, word: String, sort: WordKind, at: Position) -> Result<Value, Flaw> {
-        match self.seen.get(word.as_str()) {
-            Some(&before) if before != sort => {
-                let (before, now) = (before.name(), sort.name());
-                return Err(Flaw::new(
-                    at,
-                    format!(
-                        "`{word}` is {now} here and was {before} before; the two would be treated as one \
-                         value, so rename one"
-                    ),
-                ));
-            }
-            Some(_) => {}
-            None => {
-                self.seen.insert(word.clone().into_boxed_str(), sort);
-            }
+        let before = self.first_kind(&word, sort);
+        if before == sort {
+            return Ok(Value::String(word));
         }
-        Ok(Value::String(word))
+        let (before, now) = (before.name(), sort.name());
+        Err(Flaw::new(
+            at,
+            format!(
+                "`{word}` is {now} here and was {before} before; the two would be treated as one value, so \
+                 rename one"
+            ),
+        ))
     }
 }
 

@@ -355,8 +355,14 @@ impl<R: Read> Reader<R> {
         Ok(())
     }
 
-    /// Takes so many letters of ASCII that are there, none of them blank.
-    pub(super) fn pass(&mut self, letters: usize) {
+    /// Skips line ends and spaces that were read already. Returns the bytes after them, unless no form may come any more.
+    pub(in crate::formats) fn ahead(&mut self) -> &[u8] {
+        while matches!(self.rest().first(), Some(b' ' | b'\n' | b'\r' | b',')) && self.bump().is_ok() {}
+        if self.around_closed { &[] } else { self.rest() }
+    }
+
+    /// Takes so many letters of ASCII that are there, within one line, the last of them not blank.
+    pub(in crate::formats) fn pass(&mut self, letters: usize) {
         self.taken += letters;
         self.at.column += letters as u64;
         self.last_ink = self.at.line;

@@ -89,10 +89,11 @@ struct Worker {
 }
 
 impl Worker {
-    fn start<'scope>(scope: &'scope Scope<'scope, '_>) -> Self {
+    /// None where a limit allows no more threads.
+    fn start<'scope>(scope: &'scope Scope<'scope, '_>) -> Option<Self> {
         let (blocks, inbox) = sync_channel::<Parsed>(AHEAD);
         let (outbox, results) = sync_channel(AHEAD);
-        scope.spawn(move || {
+        let work = move || {
             let mut names = Names::default();
             for mut block in inbox {
                 block.parse(&mut names);
@@ -100,8 +101,9 @@ impl Worker {
                     return;
                 }
             }
-        });
-        Self { blocks, results }
+        };
+        thread::Builder::new().spawn_scoped(scope, work).ok()?;
+        Some(Self { blocks, results })
     }
 }
 
@@ -110,8 +112,9 @@ pub(super) struct Pipeline<'scope, 'env, R> {
     scope: &'scope Scope<'scope, 'env>,
     blocks: Blocks<R>,
     workers: Vec<Worker>,
-    /// As many as there are processors; each is started when there is a block for it.
+    /// As many as there are processors; each is started when there is a block for it. With 0, this thread parses.
     workers_max: usize,
+    names: Names,
     sent: usize,
     taken: usize,
     /// Blocks to be filled again.
@@ -120,27 +123,34 @@ pub(super) struct Pipeline<'scope, 'env, R> {
 
 impl<'scope, 'env, R: Read> Pipeline<'scope, 'env, R> {
     pub(super) fn new(scope: &'scope Scope<'scope, 'env>, input: R) -> Self {
-        let workers_max = thread::available_parallelism().map_or(1, usize::from);
-        let blocks = Blocks::new(input);
-        Self { scope, blocks, workers: Vec::new(), workers_max, sent: 0, taken: 0, spare: Vec::new() }
+        let workers_max =
+            thread::available_parallelism().map(usize::from).ok().filter(|&n| n > 1).unwrap_or(0);
+        let (blocks, names) = (Blocks::new(input), Names::default());
+        Self { scope, blocks, workers: Vec::new(), workers_max, names, sent: 0, taken: 0, spare: Vec::new() }
     }
 
     /// The next block; none at the end.
     pub(super) fn next(&mut self) -> Option<Parsed> {
-        while self.sent - self.taken < AHEAD * self.workers_max {
+        while self.sent - self.taken < (AHEAD * self.workers_max).max(1) {
             let mut block = self.spare.pop().unwrap_or_default();
             if !self.blocks.fill(&mut block.text) {
                 break;
             }
-            let turn = self.sent % self.workers_max;
-            if turn == self.workers.len() {
-                self.workers.push(Worker::start(self.scope));
+            if self.workers.len() < self.workers_max {
+                match Worker::start(self.scope) {
+                    Some(worker) => self.workers.push(worker),
+                    None => self.workers_max = self.workers.len(),
+                }
             }
+            let Some(turn) = self.sent.checked_rem(self.workers_max) else {
+                block.parse(&mut self.names);
+                return Some(block);
+            };
             self.workers[turn].blocks.send(block).ok()?;
             self.sent += 1;
         }
         // Nothing comes from a worker that panicked: the scope passes its panic on.
-        let turn = self.taken % self.workers_max;
+        let turn = self.taken.checked_rem(self.workers_max)?;
         let block = if self.taken < self.sent { self.workers[turn].results.recv().ok() } else { None };
         self.taken += usize::from(block.is_some());
         block

@@ -1,0 +1,50 @@
+//! Histories of completed transactions without their invocations, which Elle accepts.
+//!
+//! Their lines give each process's order, and no real time.
+
+use serde_json::Value;
+
+use super::{Event, EventType, Process, TRANSACTION};
+
+/// Whether the clients' events are all completions of transactions, and there is one.
+#[must_use]
+pub fn has_only_completions(events: &[Event]) -> bool {
+    let mut of_clients = events.iter().filter(|event| event.process != Process::Nemesis).peekable();
+    let is_one = |event: &Event| {
+        event.kind != EventType::Invoke && (event.f == TRANSACTION || event.value.is_transaction())
+    };
+    of_clients.peek().is_some() && of_clients.all(is_one)
+}
+
+/// Puts an invocation with the same index before each completion.
+///
+/// The result claims that the transactions ran one after the other. Only check it against models that ignore real time.
+#[must_use]
+pub fn with_invocations(completions: Vec<Event>) -> Vec<Event> {
+    let mut events = Vec::with_capacity(2 * completions.len());
+    for mut completion in completions {
+        if completion.process != Process::Nemesis {
+            if completion.f != TRANSACTION {
+                completion.f = TRANSACTION.into();
+            }
+            let mut invocation = Event { kind: EventType::Invoke, error: None, ..completion.clone() };
+            if completion.kind != EventType::Ok {
+                forget_reads(&mut invocation.value);
+            }
+            events.push(invocation);
+        }
+        events.push(completion);
+    }
+    events
+}
+
+/// Only an `ok` vouches for its reads. In an invocation, a value would be a condition that the transaction had to meet.
+fn forget_reads(steps: &mut Value) {
+    for step in steps.as_array_mut().into_iter().flatten().filter_map(Value::as_array_mut) {
+        if let [act, _, value] = step.as_mut_slice()
+            && matches!(act.as_str(), Some("r" | "read"))
+        {
+            *value = Value::Null;
+        }
+    }
+}
