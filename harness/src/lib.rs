@@ -13,6 +13,7 @@ mod clock;
 mod error;
 mod interrupt;
 mod judge;
+mod memory;
 mod offer;
 mod panics;
 mod run;
@@ -27,6 +28,7 @@ use clap::Parser;
 use growler_results::verdict::Verdict;
 
 pub use clock::RunClock;
+pub use memory::Allocator;
 pub use run::{Counters, Load, Mode};
 pub use suite::rows_of_suite;
 

@@ -4,6 +4,9 @@
 //! of the run anew: the checks answer again, and what else befell the run comes from its own files
 //! ([`RecordedRun`]). Model and promise, where they are named, change the checks only.
 
+mod completions;
+mod limited;
+
 use std::convert::Infallible;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -11,10 +14,11 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use clap::Args;
 use growler_checker::dynamodb;
-use growler_checker::history::{Event, History, Operation};
+use growler_checker::history::{Event, History, Operation, has_only_completions, with_invocations};
 use growler_checker::initial::{Begun, held_at_first};
 use growler_checker::model::InferError;
-use growler_checker::verdict::Validity;
+use growler_checker::transactions::Isolation;
+use growler_checker::verdict::{CheckResult, Validity};
 use growler_results::formats::{self, Format};
 use growler_results::history::Order;
 use growler_results::schema::Versioned;
@@ -26,8 +30,9 @@ use tracing::info;
 
 use crate::error::{Blame, CommandError};
 use crate::judge::{Checked, Checks, recorded_terms};
+use crate::memory::MemoryLimit;
 use crate::spec::{Bounds, What, check_anomalies};
-use crate::terminal::{say, warn};
+use crate::terminal::warn;
 
 /// Options of `growler check`.
 #[derive(Debug, Args)]
@@ -75,6 +80,10 @@ pub(crate) struct CheckCommand {
     #[arg(long, value_parser = crate::spec::duration, value_name = "TIME")]
     time_limit: Option<Duration>,
 
+    /// End as unknown (2) rather than use more memory, e.g. `4GB` [default: 90 % of what is available]
+    #[arg(long, value_parser = crate::memory::size, value_name = "SIZE")]
+    memory_limit: Option<u64>,
+
     /// Also write an HTML report to this file (for a run, use `growler report RUN`)
     #[arg(long, value_name = "FILE")]
     page: Option<PathBuf>,
@@ -87,6 +96,17 @@ pub(crate) struct CheckCommand {
     json: bool,
 }
 
+/// A history that was read, and what to check it with.
+struct Prepared {
+    /// As it is in the file.
+    history: &'static History<'static>,
+    checks: Checks,
+    begun: Option<Begun>,
+    /// What was asked of a history without invocations.
+    untimed_promise: Option<String>,
+    judgement: Judgement,
+}
+
 impl CheckCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
         check_anomalies(&self.allow, &self.expect).usage()?;
@@ -94,40 +114,93 @@ impl CheckCommand {
         self.promise.iter().try_for_each(|name| What::Promises.check(name)).usage()?;
         // First, so that what only a newer growler can read is told as that.
         let run = RecordedRun::of(&self.history).usage()?;
-        let began = Instant::now();
-        let (format, mut read) = formats::read(&self.history, self.format).usage()?;
-        read = read.ordered(self.order).with_context(|| self.history.display().to_string()).usage()?;
-        info!("{} events read in {:.1?}", read.events.len(), began.elapsed());
-        if self.all_reads {
-            read.events.iter_mut().for_each(|event| event.consistency = None);
-        }
-        for warning in &read.warnings {
-            warn(&format!("growler: warning: {warning}"));
-        }
-        let test = run.as_ref().map(|run| &run.test);
-        let mut judgement = Judgement {
-            stats: OpCounts::of(&read.events),
-            failures: FailureReason::table(&read.events, is_refusal),
-            expectations: self.expectations(test),
-            run: run.as_ref().map(|run| run.end.clone()),
-            ..Judgement::default()
+        // Work that exceeds a limit goes on until the process ends.
+        let (command, run): &'static (Self, Option<RecordedRun>) = Box::leak(Box::new((self, run)));
+        let run = run.as_ref();
+        let memory = MemoryLimit::watch(command.memory_limit);
+        let (history, mut judgement) = match memory.run(move || command.prepare(run)) {
+            Ok(prepared) => {
+                let prepared = prepared?;
+                (Some(prepared.history), command.check(prepared, run.is_some(), memory)?)
+            }
+            Err(why) => (None, unread(run, &why)),
         };
-        let model = self.model(&read.events, format, test)?;
-        let history = self.whole(read.events, &model)?;
-        self.check(history, &model, test, &mut judgement)?;
+        judgement.expectations = command.expectations(run.map(|run| &run.test));
+        let is_undecided = judgement.checks.values().any(|check| check.valid == Validity::Unknown);
+        if is_undecided && (history.is_none() || memory.reason().is_some()) {
+            // An expected anomaly may be in what was not checked.
+            let Expectations { allow, expect } = &mut judgement.expectations;
+            allow.append(expect);
+        }
         let mut results = Results::new(&judgement, &growler_checker::anomaly::admits);
-        if let Some(run) = &run {
+        if history.is_none() {
+            results.valid = results.valid.max(Validity::Unknown);
+        }
+        if let Some(run) = run {
             results = results.of_run(run.folder.path().display().to_string(), run.test.seed);
         }
-        if let Some(page) = &self.page {
-            growler_results::report::page_of(&self.history, history, &results, page).environment()?;
-        }
-        if self.json {
+        command.write_page(history, &mut results, memory)?;
+        if command.json {
             super::print_json(&Versioned::new(&results)).internal()?;
         } else {
             super::test::print_results(&results);
         }
         Ok(results.verdict)
+    }
+
+    /// Reads the history, and chooses its checks.
+    fn prepare(&self, run: Option<&RecordedRun>) -> Result<Prepared, CommandError> {
+        let began = Instant::now();
+        let (format, mut read) = formats::read(&self.history, self.format).usage()?;
+        let is_untimed = has_only_completions(&read.events);
+        let order = self.order.or(is_untimed.then_some(Order::Lines));
+        read = read.ordered(order).with_context(|| self.history.display().to_string()).usage()?;
+        info!("{} events read in {:.1?}", read.events.len(), began.elapsed());
+        let mut events = if is_untimed { with_invocations(read.events) } else { read.events };
+        if self.all_reads {
+            events.iter_mut().for_each(|event| event.consistency = None);
+        }
+        for warning in &read.warnings {
+            warn(&format!("growler: warning: {warning}"));
+        }
+        let test = run.map(|run| &run.test);
+        let mut judgement = Judgement {
+            stats: OpCounts::of(&events),
+            failures: FailureReason::table(&events, is_refusal),
+            run: run.map(|run| run.end.clone()),
+            ..Judgement::default()
+        };
+        let model = self.model(&events, format, test)?;
+        let history = self.whole(events, &model)?;
+        let recorded = test.map(|test| &test.promise).filter(|name| !name.is_empty());
+        let promise = self.promise.as_ref().or(recorded).map(String::as_str);
+        let promise = promise.unwrap_or_else(|| growler_checker::default_promise(&model));
+        let lags =
+            self.bounds.max_staleness.is_some() && history.operations().iter().any(Operation::is_eventual);
+        self.bounds.check(&model, promise, lags).usage()?;
+        if is_untimed && Isolation::of(&model, "serializable").is_none() {
+            let why = anyhow::anyhow!(
+                "it has no invocations, which only list-append and rw-register can do without"
+            );
+            return Err(why.context(self.no_history(&model))).usage();
+        }
+        let checked = if is_untimed { completions::without_real_time(promise) } else { promise };
+        let terms = recorded_terms(test, self.bounds);
+        let mut checks = growler_checker::promise::checks_on_terms(&model, checked, &terms).usage()?;
+        let bounds = test.map_or(self.bounds, |test| self.bounds.or_recorded(test));
+        dynamodb::add_checks(&mut checks, history, bounds.strict_indexes);
+        if test.is_some() && judgement.stats.ok > 0 && !dynamodb::has_calls(history) {
+            judgement.notes.push(dynamodb::NOT_APPLICABLE.to_owned());
+        }
+        let begun = self.initial.as_ref().map(|initial| Begun::new(&model, initial, history.events()));
+        let mut begun = begun.transpose().usage()?;
+        let with_initial = match &mut begun {
+            Some(begun) => self.whole(std::mem::take(&mut begun.events), &model)?,
+            None => history,
+        };
+        let untimed_promise = is_untimed.then(|| promise.to_owned());
+        let checks = Checks { checks, model, history: with_initial, file: self.history.clone() };
+        Ok(Prepared { history, checks, begun, untimed_promise, judgement })
     }
 
     /// Those of the command line, and where it has none, those of the run.
@@ -172,43 +245,25 @@ impl CheckCommand {
         result.with_context(|| self.history.display().to_string()).usage()
     }
 
-    /// Runs the checks, and hands their answers over.
+    /// Runs the checks, and adds their answers to the judgement.
     fn check(
         &self,
-        history: &'static History<'static>,
-        model: &str,
-        test: Option<&TestFile>,
-        judgement: &mut Judgement,
-    ) -> Result<(), CommandError> {
-        let recorded = |of: fn(&TestFile) -> &String| test.map(of).filter(|name| !name.is_empty()).cloned();
-        let promise = self.promise.clone().or_else(|| recorded(|test| &test.promise));
-        let promise = promise.unwrap_or_else(|| growler_checker::default_promise(model).to_owned());
-        let lags = history.operations().iter().any(Operation::is_eventual);
-        self.bounds.check(model, &promise, lags).usage()?;
-        let terms = recorded_terms(test, self.bounds);
-        let mut checks = growler_checker::promise::checks_on_terms(model, &promise, &terms).usage()?;
-        let bounds = test.map_or(self.bounds, |test| self.bounds.or_recorded(test));
-        dynamodb::add_checks(&mut checks, history, bounds.strict_indexes);
-        if test.is_some() && judgement.stats.ok > 0 && !dynamodb::has_calls(history) {
-            judgement.notes.push(dynamodb::NOT_APPLICABLE.to_owned());
-        }
-        let begun = self.initial.as_ref().map(|initial| Begun::new(model, initial, history.events()));
-        let mut begun = begun.transpose().usage()?;
-        let history = match &mut begun {
-            Some(begun) => self.whole(std::mem::take(&mut begun.events), model)?,
-            None => history,
-        };
-        let checks = Checks { checks, model: model.to_owned(), history, file: self.history.clone() };
-        let mut checked = within(self.time_limit, checks)?;
+        Prepared { checks, begun, untimed_promise, mut judgement, .. }: Prepared,
+        is_run: bool,
+        memory: &'static MemoryLimit,
+    ) -> Result<Judgement, CommandError> {
+        let (history, model): (_, &'static str) = (checks.history, checks.model.clone().leak());
+        let mut checked = limited::run(checks, self.time_limit, memory)?;
+        let any = |checked: &Checked, valid| checked.checks.values().any(|check| check.valid == valid);
         // A check answers unknown where the events are no history; in a file that is a mistake of the file.
-        if checked.checks.values().any(|check| check.valid == Validity::Unknown) {
-            growler_checker::validate(model, history).with_context(|| self.no_history(model)).usage()?;
-        }
-        if self.initial.is_none()
-            && test.is_none()
-            && checked.checks.values().any(|check| check.valid == Validity::Invalid)
+        if any(&checked, Validity::Unknown)
+            && let Ok(valid) = memory.run(move || growler_checker::validate(model, history))
         {
-            checked.warnings.extend(held_at_first(model, history.events()).as_ref().map(said_at_first));
+            valid.with_context(|| self.no_history(model)).usage()?;
+        }
+        if self.initial.is_none() && !is_run && any(&checked, Validity::Invalid) {
+            let held = memory.run(move || held_at_first(model, history.events()));
+            checked.warnings.extend(held.ok().flatten().as_ref().map(said_at_first));
         }
         if let Some(begun) = begun {
             checked.checks.values_mut().for_each(|check| begun.restore(&mut check.anomalies));
@@ -216,28 +271,43 @@ impl CheckCommand {
             let note = || format!("process {process} represents the initial state (--initial)");
             checked.warnings.extend(begun.has_process().then(note));
         }
-        checked.hand_over(judgement);
+        if let Some((promise, isolation)) = untimed_promise.zip(checked.checks.get_mut("isolation")) {
+            completions::restate(isolation, &promise);
+            checked.warnings.push(completions::NOTE.to_owned());
+        }
+        checked.hand_over(&mut judgement);
+        Ok(judgement)
+    }
+
+    /// Writes the page, if one is wanted. Without the memory for it, the verdict says so.
+    fn write_page(
+        &'static self,
+        history: Option<&'static History<'static>>,
+        results: &mut Results,
+        memory: &MemoryLimit,
+    ) -> Result<(), CommandError> {
+        let Some(page) = &self.page else { return Ok(()) };
+        let written = history.ok_or_else(|| "the history was not read".to_owned()).and_then(|history| {
+            let results = results.clone();
+            memory.run(move || growler_results::report::page_of(&self.history, history, &results, page))
+        });
+        match written {
+            Ok(written) => written.environment()?,
+            Err(why) => results.add(Verdict::Unknown, format!("{} was not written: {why}", page.display())),
+        }
         Ok(())
     }
 }
 
-/// Why a check is unknown that ran out of time.
-const LATE: &str = "the check ran out of time; raise --time-limit";
-
-/// Runs the checks, and tells of each that takes long. Those that have not answered within `limit`, all of them together,
-/// are unknown.
-fn within(limit: Option<Duration>, checks: Checks) -> Result<Checked, CommandError> {
-    let over = async {
-        match limit {
-            Some(limit) => tokio::time::sleep(limit).await,
-            None => std::future::pending().await,
-        }
-        LATE.to_owned()
-    };
-    let told =
-        |name: &str, waited: Duration| say(&format!("{name}: checking for {:.0} s", waited.as_secs_f64()));
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().environment()?;
-    Ok(runtime.block_on(checks.run(over, told)))
+/// What is known of a history that could not be read to its end.
+fn unread(run: Option<&RecordedRun>, why: &str) -> Judgement {
+    let mut run = run.map(|run| run.end.clone());
+    // The verdict of a run without operations shows no checks.
+    if let Some(end) = &mut run {
+        end.told.push((Verdict::Unknown, format!("the history was not read to its end: {why}")));
+    }
+    let checks = [("reading".to_owned(), CheckResult::undecided(why))].into();
+    Judgement { checks, run, ..Judgement::default() }
 }
 
 /// Reads `--order`.

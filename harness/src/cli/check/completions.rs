@@ -1,0 +1,50 @@
+//! Checks of histories without invocations, which give each process's order and no real time.
+//!
+//! A model that needs real time is checked without it. That can refute the model, and never prove it.
+
+use growler_checker::transactions::{LEVELS, Level, Within, find};
+use growler_checker::verdict::{CheckResult, Validity};
+use serde_json::Value;
+
+/// What every verdict on such a history says.
+pub(super) const NOTE: &str =
+    "the history has no invocations: each process's order was used, and no real-time order";
+
+/// The strongest model that this one implies and that needs no real time.
+pub(super) fn without_real_time(promise: &str) -> &str {
+    let Some(level) = find(promise) else { return promise };
+    let within = match level.within {
+        Within::RealTime => Within::Sessions,
+        Within::Items => Within::Nothing,
+        Within::Sessions | Within::Nothing => return promise,
+    };
+    let is_it = |other: &&Level| (other.forbids, other.within) == (level.forbids, within);
+    LEVELS.iter().find(is_it).map_or("read-uncommitted", |level| level.name)
+}
+
+/// Turns the result for [`without_real_time`] into that for `promise`.
+pub(super) fn restate(result: &mut CheckResult, promise: &str) {
+    let checked = without_real_time(promise);
+    if checked != promise {
+        result.valid = result.valid.max(Validity::Unknown);
+        result.unknown.push(format!(
+            "`{promise}` needs real time, which a history without invocations lacks, so only `{checked}` \
+             was checked; record invocations, or pass --promise {checked}"
+        ));
+    }
+    // The lists of models took the order of lines for real time.
+    let Some(allowed) = result.stats.remove("allowed") else { return };
+    let refuted = result.stats.remove("refuted").unwrap_or_default();
+    let has =
+        |names: &Value, name: &str| names.as_array().is_some_and(|all| all.iter().any(|one| one == name));
+    let mut lists = [("refuted", Vec::new()), ("allowed", Vec::new()), ("undecided", Vec::new())];
+    for &Level { name, .. } in LEVELS {
+        let list = match without_real_time(name) {
+            weaker if has(&refuted, weaker) => 0,
+            weaker if weaker == name && has(&allowed, name) => 1,
+            _ => 2,
+        };
+        lists[list].1.push(name);
+    }
+    result.stats.extend(lists.map(|(list, names)| (list.to_owned(), names.into())));
+}

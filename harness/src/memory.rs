@@ -1,0 +1,160 @@
+//! The memory limit of `growler check`.
+//!
+//! Work runs in other threads while the main one watches the resident size, so it can report a verdict before the kernel
+//! kills the process. Under an rlimit the kernel refuses memory instead: then the [`allocator`] stops the thread that asked.
+
+mod allocator;
+mod available;
+
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::sync::OnceLock;
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::time::Duration;
+
+pub use allocator::Allocator;
+use parking_lot::Mutex;
+
+/// Between two looks at the resident size. A process grows by some tens of megabytes in that time.
+const POLL: Duration = Duration::from_millis(10);
+
+/// Address space that is set aside for reporting the verdict.
+const RESERVE: usize = 4 << 20;
+
+/// A limit on this process's memory.
+pub(crate) struct MemoryLimit {
+    bytes: u64,
+    /// Whether the user chose it.
+    is_given: bool,
+    /// Stays open, so that a look needs no memory.
+    status: Option<File>,
+    reserve: Mutex<Vec<u8>>,
+    reason: OnceLock<String>,
+}
+
+impl MemoryLimit {
+    /// Makes the calling thread the watcher. Without a number, the limit is nine tenths of what is available.
+    pub(crate) fn watch(bytes: Option<u64>) -> &'static Self {
+        let mut limit = Self {
+            bytes: u64::MAX,
+            is_given: bytes.is_some(),
+            status: File::open("/proc/self/status").ok(),
+            reserve: Mutex::new(Vec::with_capacity(RESERVE)),
+            reason: OnceLock::new(),
+        };
+        let default = || Some(available::bytes()?.saturating_add(limit.resident()) / 10 * 9);
+        limit.bytes = bytes.or_else(default).unwrap_or(u64::MAX);
+        allocator::watch();
+        Box::leak(Box::new(limit))
+    }
+
+    /// 0 where the kernel does not say.
+    fn resident(&self) -> u64 {
+        let mut text = [0; 16 << 10];
+        let length = self.status.as_ref().and_then(|file| file.read_at(&mut text, 0).ok()).unwrap_or(0);
+        let mut lines = text[..length].split(|&byte| byte == b'\n');
+        lines.find_map(|line| available::field(str::from_utf8(line).ok()?, "VmRSS:")).unwrap_or(0)
+    }
+
+    /// How much more the process may use.
+    pub(crate) fn left(&self) -> u64 {
+        self.bytes.saturating_sub(self.resident())
+    }
+
+    /// Why work was given up, if it was.
+    pub(crate) fn reason(&self) -> Option<&str> {
+        self.reason.get().map(String::as_str)
+    }
+
+    /// Looks whether memory has run out, now or before.
+    fn poll(&self) -> Option<&str> {
+        let was_refused = allocator::was_refused();
+        if was_refused || self.left() == 0 {
+            drop(std::mem::take(&mut *self.reserve.lock()));
+            self.reason.get_or_init(|| {
+                if was_refused {
+                    "out of memory: the system refused an allocation; raise `ulimit -v` or `ulimit -d`, or \
+                     split the history"
+                        .to_owned()
+                } else {
+                    format!("out of memory: {}", self.advice())
+                }
+            });
+        }
+        self.reason()
+    }
+
+    /// The limit, and what to do about it.
+    pub(crate) fn advice(&self) -> String {
+        let megabytes = self.bytes.div_ceil(1_000_000);
+        let origin = if self.is_given { "" } else { " (90 % of the available memory)" };
+        format!("the limit is {megabytes} MB{origin}; raise --memory-limit, or split the history")
+    }
+
+    /// Ends, with the reason, once memory has run out.
+    pub(crate) async fn reached(&self) -> String {
+        loop {
+            if let Some(reason) = self.poll() {
+                return reason.to_owned();
+            }
+            tokio::time::sleep(POLL).await;
+        }
+    }
+
+    /// Does work in another thread. If memory runs out first, returns the reason; that thread then ends with the process.
+    pub(crate) fn run<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, String> {
+        if let Some(reason) = self.poll() {
+            return Err(reason.to_owned());
+        }
+        let (running, ended) = channel::<()>();
+        let work = move || {
+            let _running = running;
+            work()
+        };
+        let thread = std::thread::Builder::new().spawn(work);
+        let thread = thread.map_err(|e| format!("no thread could be started: {e}"))?;
+        while ended.recv_timeout(POLL) == Err(RecvTimeoutError::Timeout) {
+            if let Some(reason) = self.poll() {
+                return Err(reason.to_owned());
+            }
+        }
+        Ok(thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    }
+}
+
+/// Reads `500MB`, `1.5GiB` or `2g`. A single letter is a power of 1024, as in Docker and Java.
+pub(crate) fn size(text: &str) -> Result<u64, String> {
+    let bytes = || {
+        let (number, unit) = text.split_at(text.find(char::is_alphabetic)?);
+        let unit = unit.to_ascii_lowercase();
+        let (prefix, suffix) = unit.split_at_checked(1)?;
+        let power = i32::try_from("kmgt".find(prefix)?).ok()? + 1;
+        let base: f64 = match suffix {
+            "b" => 1000.0,
+            "" | "i" | "ib" => 1024.0,
+            _ => return None,
+        };
+        Some((number.trim().parse::<f64>().ok()? * base.powi(power)) as u64)
+    };
+    bytes().filter(|&bytes| bytes > 0).ok_or_else(|| "expected a size such as 500MB or 4GiB".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_size_needs_a_unit() {
+        for (text, bytes) in
+            [("500MB", 500_000_000), ("1.5 GiB", 3 << 29), ("2g", 2 << 30), ("64Mi", 64 << 20)]
+        {
+            assert_eq!(size(text), Ok(bytes), "{text}");
+        }
+        for text in ["", "500", "MB", "0MB", "-1GB", "1XB", "1MBs", "1ü", "nanMB"] {
+            assert!(size(text).is_err(), "{text}");
+        }
+    }
+}

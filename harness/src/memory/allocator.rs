@@ -1,0 +1,85 @@
+//! The program's allocator: mimalloc, and what happens when the kernel refuses it memory.
+//!
+//! Rust aborts the process then, and stable Rust has no hook for it. So while a thread watches, any other thread that is
+//! refused stops for good, and the watcher reports it.
+#![allow(unsafe_code)]
+
+use std::alloc::{GlobalAlloc, Layout};
+use std::cell::Cell;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use mimalloc::MiMalloc;
+
+static IS_WATCHED: AtomicBool = AtomicBool::new(false);
+static WAS_REFUSED: AtomicBool = AtomicBool::new(false);
+
+thread_local! {
+    static IS_WATCHER: Cell<bool> = const { Cell::new(false) };
+}
+
+/// The global allocator of the `growler` binary.
+#[derive(Debug)]
+pub struct Allocator;
+
+// SAFETY: each method passes its arguments to mimalloc, and returns what that returned or never. None unwinds.
+unsafe impl GlobalAlloc for Allocator {
+    #[inline]
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: the caller keeps the same contract.
+        granted(unsafe { MiMalloc.alloc(layout) })
+    }
+
+    #[inline]
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: the caller keeps the same contract.
+        granted(unsafe { MiMalloc.alloc_zeroed(layout) })
+    }
+
+    #[inline]
+    unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        // SAFETY: the caller keeps the same contract, and every block is mimalloc's.
+        granted(unsafe { MiMalloc.realloc(block, layout, size) })
+    }
+
+    #[inline]
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        // SAFETY: the caller keeps the same contract, and every block is mimalloc's.
+        unsafe { MiMalloc.dealloc(block, layout) }
+    }
+}
+
+#[inline]
+fn granted(block: *mut u8) -> *mut u8 {
+    if block.is_null() {
+        refused();
+    }
+    block
+}
+
+#[cold]
+fn refused() {
+    if IS_WATCHED.load(Ordering::Relaxed) && !IS_WATCHER.get() {
+        WAS_REFUSED.store(true, Ordering::Relaxed);
+        loop {
+            std::thread::sleep(Duration::from_secs(3_600));
+        }
+    }
+}
+
+/// From now on the calling thread must poll [`was_refused`] whenever it waits for another.
+pub(super) fn watch() {
+    // The C library would otherwise reserve 64 MiB of address space for each thread, which counts towards `ulimit -v`.
+    #[cfg(target_env = "gnu")]
+    // SAFETY: it only sets a number, under the library's own lock.
+    unsafe {
+        nix::libc::mallopt(nix::libc::M_ARENA_MAX, 1);
+    }
+    IS_WATCHER.set(true);
+    IS_WATCHED.store(true, Ordering::Relaxed);
+}
+
+/// Whether a thread has stopped because it got no memory.
+pub(super) fn was_refused() -> bool {
+    WAS_REFUSED.load(Ordering::Relaxed)
+}
