@@ -2,7 +2,8 @@
 //!
 //! That is how programs print a history that do not write it line by line. The array is read element by element,
 //! and each element as if it were a line of its own (`Names::event`), so that the same is accepted, and the same
-//! refused, as in a file of lines.
+//! refused, as in a file of lines. `serde_json` reads a stream byte by byte, so it gets only what is left when the
+//! [`Splitter`] stops: the last element, or one that something is wrong with.
 
 use std::cell::Cell;
 use std::io::{self, BufRead, Read};
@@ -15,14 +16,20 @@ use serde_json::value::RawValue;
 use crate::history::{EVENT_BYTES_MAX, ReadError, ReadHistory, TOO_LONG, place, reason};
 
 /// Reads a history to its end.
-pub(super) fn read(input: impl BufRead, file: &Path) -> Result<ReadHistory, ReadError> {
-    let place = Place::default();
-    let mut history = ReadHistory::default();
+pub(super) fn read(mut input: impl BufRead, file: &Path) -> Result<ReadHistory, ReadError> {
+    let refuse = |line: u64, reason| ReadError { file: file.to_owned(), line: Some(line), reason };
+    let (mut history, mut names) = (ReadHistory::default(), Names::default());
+    let mut splitter = Splitter::default();
+    let size = file.metadata().map_or(0, |file| file.len());
+    splitter
+        .read(&mut input, size, &mut names, &mut history.events)
+        .map_err(|e| refuse(splitter.line + 1, format!("read error: {e}")))?;
+    let place = Place { line: splitter.line.into(), ..Place::default() };
     let mut flaw = None;
-    let elements = Elements { place: &place, events: &mut history.events, flaw: &mut flaw };
+    let elements = Elements { place: &place, names, events: &mut history.events, flaw: &mut flaw };
+    let input = splitter.text.as_slice().chain(input);
     let mut json = serde_json::Deserializer::from_reader(Watched { input, place: &place });
     let read = elements.deserialize(&mut json).and_then(|()| json.end());
-    let refuse = |line: u64, reason| ReadError { file: file.to_owned(), line: Some(line), reason };
     match (flaw, read) {
         (Some((line, what)), _) => Err(refuse(line, what)),
         (None, Err(e)) if e.is_eof() && !history.events.is_empty() => {
@@ -32,9 +39,88 @@ pub(super) fn read(input: impl BufRead, file: &Path) -> Result<ReadHistory, Read
                 .push(format!("the array is truncated at line {line}: only complete events were read"));
             Ok(history)
         }
-        (None, Err(e)) => Err(refuse(place.line.get() + 1, reason(&e))),
+        (None, Err(e)) => {
+            let before = if e.line() == 1 { splitter.column } else { 0 };
+            let [within, whole] = [0, before].map(|before| format!("(column {})", before + e.column()));
+            Err(refuse(place.line.get() + 1, reason(&e).replace(&within, &whole)))
+        }
         (None, Ok(())) => Ok(history),
     }
+}
+
+/// Bytes that the [`Splitter`] reads at once.
+const CHUNK_BYTES: u64 = 256 << 10;
+
+/// Takes events off the front of the array.
+#[derive(Default)]
+struct Splitter {
+    /// What was read and not taken. The comma after the last event taken has become the opening bracket.
+    text: Vec<u8>,
+    /// The line ends before it.
+    line: u64,
+    /// The bytes before it in its line.
+    column: usize,
+}
+
+impl Splitter {
+    /// Reads until a chunk gives no event. `size` is the number of bytes expected, or 0.
+    fn read(
+        &mut self,
+        input: &mut impl Read,
+        size: u64,
+        names: &mut Names,
+        events: &mut Vec<Event>,
+    ) -> io::Result<()> {
+        loop {
+            input.take(CHUNK_BYTES).read_to_end(&mut self.text)?;
+            let (mut taken, is_first) = (0, events.is_empty());
+            while let Some((element, comma)) = first_element(&self.text[taken..]) {
+                let room = names.room;
+                let event = names.event(element).ok();
+                let Some(event) = event.and_then(|event| placed(event, events).ok()) else {
+                    names.room = room;
+                    break;
+                };
+                events.push(event);
+                taken += comma;
+                self.text[taken] = b'[';
+            }
+            if taken == 0 {
+                return Ok(());
+            }
+            if is_first {
+                // A list that grows is there twice while it moves.
+                let _ = events.try_reserve_exact(usize::try_from(size).unwrap_or(0) / (taken / events.len()));
+            }
+            let text = &self.text[..taken];
+            self.line += memchr::memchr_iter(b'\n', text).count() as u64;
+            self.column = memchr::memrchr(b'\n', text).map_or(self.column + taken, |end| taken - end - 1);
+            self.text.drain(..taken);
+        }
+    }
+}
+
+/// The object that an array begins with and the place of the comma after it, if another object follows.
+fn first_element(array: &[u8]) -> Option<(&[u8], usize)> {
+    fn skip_blank(text: &[u8]) -> &[u8] {
+        &text[text.iter().take_while(|byte| matches!(byte, b' ' | b'\n' | b'\r' | b'\t')).count()..]
+    }
+    let text = skip_blank(skip_blank(array).strip_prefix(b"[")?);
+    // A brace within a string may end it too early. Then it is no JSON, and the parser decides.
+    let mut depth = 0_i64;
+    let last = memchr::memchr2_iter(b'{', b'}', text).find(|&at| {
+        depth += if text[at] == b'{' { 1 } else { -1 };
+        depth <= 0
+    })?;
+    let (element, after) = text.split_at(last + 1);
+    let after = skip_blank(after);
+    skip_blank(after.strip_prefix(b",")?).starts_with(b"{").then_some((element, array.len() - after.len()))
+}
+
+/// The event, with the index and time that it has after these.
+fn placed(mut event: Event, before: &[Event]) -> Result<Event, String> {
+    place(std::slice::from_mut(&mut event), before.last()).map_err(|(_, reason)| reason)?;
+    Ok(event)
 }
 
 /// Where the parser is.
@@ -68,6 +154,7 @@ impl<R: BufRead> Read for Watched<'_, R> {
 /// The elements of the array, to be read into `events`.
 struct Elements<'e> {
     place: &'e Place,
+    names: Names,
     events: &'e mut Vec<Event>,
     /// The first element that is no event: its line, and why.
     flaw: &'e mut Option<(u64, String)>,
@@ -87,16 +174,13 @@ impl<'de> Visitor<'de> for Elements<'_> {
         f.write_str("an array of events")
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut array: A) -> Result<(), A::Error> {
-        let mut names = Names::default();
+    fn visit_seq<A: SeqAccess<'de>>(mut self, mut array: A) -> Result<(), A::Error> {
         while let Some(element) = array.next_element::<Box<RawValue>>()? {
             let text = element.get();
             let line_ends = text.bytes().filter(|&byte| byte == b'\n').count() as u64;
             let line = self.place.line.get() - line_ends + 1;
-            let event = names.event(text.as_bytes()).map_err(|e| reason(&e)).and_then(|mut event| {
-                place(std::slice::from_mut(&mut event), self.events.last()).map_err(|(_, reason)| reason)?;
-                Ok(event)
-            });
+            let event = self.names.event(text.as_bytes()).map_err(|e| reason(&e));
+            let event = event.and_then(|event| placed(event, self.events));
             match event {
                 Ok(event) => self.events.push(event),
                 Err(why) => {
@@ -108,5 +192,39 @@ impl<'de> Visitor<'de> for Elements<'_> {
             self.place.bytes.set(0);
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::history::read_lines;
+
+    /// More events than one chunk holds, with this in the middle.
+    fn elements(middle: &str) -> Vec<&str> {
+        let usual = r#"{"process": 0, "type": "invoke", "f": "write", "value": {"a": "{}"}}"#;
+        [vec![usual; 5_000], vec![middle], vec![usual; 10]].concat()
+    }
+
+    #[test]
+    fn an_array_holds_the_events_of_its_lines() {
+        let file = Path::new("history");
+        for middle in [r#""}, {""#, r#""{""#, "1"] {
+            let middle = format!(r#"{{"process":1,"type":"invoke","f":"write","value":{middle}}}"#);
+            let elements = elements(&middle);
+            let array = format!(" [{}]", elements.join(" ,\n"));
+            let lines = read_lines(file, elements.join("\n").as_bytes()).unwrap();
+            assert!(read(array.as_bytes(), file).unwrap() == lines, "{middle}");
+        }
+    }
+
+    #[test]
+    fn a_mistake_keeps_its_line_and_column() {
+        for comma in [", ", ",\n  "] {
+            let array = format!("[{}]", elements(r#"{"process" 1}"#).join(comma));
+            let expected = serde_json::from_str::<serde_json::Value>(&array).unwrap_err();
+            let error = read(array.as_bytes(), Path::new("history")).unwrap_err();
+            assert_eq!((error.line, error.reason), (Some(expected.line() as u64), reason(&expected)));
+        }
     }
 }
