@@ -5,9 +5,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::history::{
-    Event, EventType, INDEX_READ, INDEX_STATUS, POLL, Process, REPLICA_READ, is_transaction,
-};
+use crate::history::{Event, EventType, INDEX_READ, INDEX_STATUS, POLL, Process, REPLICA_READ};
 use crate::wording::clipped;
 
 /// One model, as `growler list models` shows it.
@@ -170,11 +168,13 @@ pub fn infer_model(events: &[Event]) -> Result<&'static str, InferError> {
             .filter(is_call)
             .filter(|event| ![REPLICA_READ, INDEX_READ, INDEX_STATUS].contains(&event.f.as_str()))
     };
-    let functions: BTreeSet<&str> = calls().map(|event| event.f.as_str()).collect();
+    // `collect` would sort a million names first.
+    let mut functions = BTreeSet::new();
+    functions.extend(calls().map(|event| event.f.as_str()));
     if functions.is_empty() {
         return Err(InferError::Empty);
     }
-    let is_txn = |event: &Event| event.f == "txn" || is_transaction(&event.value);
+    let is_txn = |event: &Event| event.f == "txn" || event.value.is_transaction();
     let mut fitting: Vec<&'static str> = if calls().all(is_txn) {
         transactional(calls())
     } else {
@@ -247,11 +247,16 @@ fn quoted<'n>(names: impl Iterator<Item = &'n str>) -> String {
 
 /// Appends tell list-append, writes tell rw-register; reads alone have to do for registers.
 fn transactional<'e>(calls: impl Iterator<Item = &'e Event>) -> Vec<&'static str> {
-    let steps: BTreeSet<&str> = calls
-        .filter_map(|event| event.value.as_array())
-        .flatten()
-        .filter_map(|step| step.get(0).and_then(Value::as_str))
-        .collect();
+    let mut steps = BTreeSet::new();
+    for event in calls {
+        match event.value.steps() {
+            Some(packed) => steps.extend(packed.map(|step| step.act)),
+            None => {
+                let all = event.value.as_array().into_iter().flatten();
+                steps.extend(all.filter_map(|step| step.get(0).and_then(Value::as_str)));
+            }
+        }
+    }
     match (steps.contains("append"), steps.contains("w") || steps.contains("write")) {
         (true, false) => vec!["list-append"],
         (false, _) => vec!["rw-register"],
