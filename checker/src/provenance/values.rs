@@ -41,7 +41,7 @@ pub(super) fn judge(kind: ObjectKind, report: &mut Report<'_, '_>) {
         keys.extend(block.iter().map(Operation::key));
         for (&key, (place, operation)) in keys.iter().zip(&mut places) {
             let key = objects.number(key);
-            notes.take(key, operation, place);
+            notes.take(report, key, operation, place);
             match listed(kind, operation) {
                 None => {}
                 Some(Ok(elements)) => notes.claims.push(Claim::List(key, place, elements)),
@@ -83,12 +83,12 @@ struct Notes<'h> {
 
 impl<'h> Notes<'h> {
     fn new(kind: ObjectKind, operations: usize) -> Self {
-        let (sources, claims) = (Sources::new(operations), Vec::with_capacity(operations));
+        let (sources, claims) = (Sources::new(operations), Vec::new());
         Self { kind, sources, parts: HashMap::default(), claims, versions: Versions::new(operations) }
     }
 
     /// Takes in the next operation, of the object with this number.
-    fn take(&mut self, key: KeyId, operation: &Operation<'h>, place: Place) {
+    fn take(&mut self, report: &mut Report<'_, 'h>, key: KeyId, operation: &Operation<'h>, place: Place) {
         let Self { kind, sources, parts, claims, versions } = self;
         let mut item = |(part, value): Said<'h>| {
             let next = ObjectId::new(parts.len());
@@ -98,7 +98,17 @@ impl<'h> Notes<'h> {
         let has_failed = operation.outcome() == Outcome::Fail;
         brought(*kind, operation, |said| sources.add(item(said), place, has_failed));
         shown(*kind, operation, |facet, (part, value)| {
-            claims.push(Claim::Value(item((part, value)), Shown { place, facet, part, value }));
+            let item = item((part, value));
+            // Nearly every value comes from an earlier invocation, and need not be kept for later.
+            match sources.of(item).filter(|&source| source < place) {
+                None => claims.push(Claim::Value(item, Shown { place, facet, part, value })),
+                source => {
+                    report.count();
+                    if *kind == ObjectKind::Register && facet == Facet::Read {
+                        versions.look(item, place, source);
+                    }
+                }
+            }
         });
         if *kind == ObjectKind::Register {
             versions.take_write(whole(key), operation, place);
