@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use crate::history::Key;
-use crate::verdict::{Anomaly, CheckResult, Validity, WARNINGS};
+use crate::verdict::{Anomaly, BLIND_SPOT, CheckResult, Validity, WARNINGS};
 
 /// Anomalies of one kind that a verdict shows. More would not be read.
 const SHOWN: u64 = 10;
@@ -85,6 +85,11 @@ impl Findings {
         if let Value::Array(warnings) = self.stats.entry(WARNINGS.to_owned()).or_insert_with(|| json!([])) {
             warnings.push(sentence.into());
         }
+    }
+
+    /// Something that the check could not see.
+    pub(crate) fn blind_spot(&mut self, sentence: &str) {
+        self.warning(format!("{BLIND_SPOT}{sentence}"));
     }
 
     /// Something that could not be decided.

@@ -5,6 +5,7 @@
 //! front, and judged like any other: no model, no check and no verifier has to know of it ([`Begun`]). Findings name the
 //! operations of the history as it was, so what stands in front is taken out of them again ([`Begun::restore`]).
 
+mod bank;
 mod registers;
 mod shown;
 
@@ -12,8 +13,16 @@ use serde_json::{Value, json};
 pub use shown::held_at_first;
 
 use crate::anomaly::Anomaly;
-use crate::history::{Event, EventType, Key, Objects, Process};
+use crate::history::{Event, EventType, Key, Objects, Operation, Process};
 use crate::ids::Id;
+
+/// The `node` of the read that states a bank's initial balances.
+const INITIAL: &str = "(initial state)";
+
+/// Whether this read only states initial balances, and so is no response of the system.
+pub(crate) fn is_initial(read: &Operation<'_>) -> bool {
+    read.invocation.node.as_deref() == Some(INITIAL)
+}
 
 /// A history with what was there at first.
 #[derive(Debug, Clone)]
@@ -66,6 +75,15 @@ impl Begun {
         }
         let mut calls = Vec::new();
         for (&key, of_key) in objects.into_keys().iter().zip(of_objects) {
+            if model == "bank" {
+                let refused = |wanted| InitialError::Value {
+                    model: model.to_owned(),
+                    value: initial.to_string(),
+                    wanted,
+                };
+                calls.push((key.cloned(), "read", bank::balances(initial, events).map_err(refused)?));
+                continue;
+            }
             for (f, value) in puts(model, &named(initial, key), of_key.into_iter())? {
                 calls.push((key.cloned(), f, value));
             }
@@ -87,6 +105,7 @@ impl Begun {
             for kind in [EventType::Invoke, EventType::Ok] {
                 let mut event = Event::new(Process::Client(process), kind, f, value.clone());
                 (event.index, event.time, event.key) = (first + begun.events.len() as u64, time, key.clone());
+                event.node = (f == "read").then(|| INITIAL.into());
                 begun.events.push(event);
             }
         }
@@ -177,7 +196,7 @@ fn puts<'h>(
         _ => refused("a list of its elements, such as [1, 2]"),
     };
     match (model, value) {
-        ("mutex" | "bank" | "list-append", _) => Err(InitialError::Model { model: model.to_owned() }),
+        ("mutex" | "list-append", _) => Err(InitialError::Model { model: model.to_owned() }),
         ("rw-register", _) | (_, Value::Null) => Ok(Vec::new()),
         ("register" | "cas-register", value) => Ok(vec![("write", value.clone())]),
         ("counter", Value::Number(number)) if !number.is_f64() => Ok(vec![("add", value.clone())]),

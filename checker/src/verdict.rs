@@ -11,7 +11,7 @@ mod reach;
 use std::collections::BTreeMap;
 
 pub use annotations::NOT_TESTED;
-pub(crate) use annotations::WARNINGS;
+pub(crate) use annotations::{BLIND_SPOT, WARNINGS};
 pub use facets::{Facets, Share};
 pub use reach::Reach;
 use serde::{Deserialize, Serialize};

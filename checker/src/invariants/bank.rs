@@ -72,7 +72,11 @@ impl Bank {
         let first = snapshots.into_iter().find_map(|read| Some((read, whole(read)?)));
         let (mut books, source) = match first {
             Some((read, balances)) => (Books::of(&balances), Some(*read)),
-            None => (Books::default(), None),
+            None => {
+                // Without a snapshot the total is unknown, but any read names the accounts.
+                let accounts = reads(operations).find_map(whole).unwrap_or_default().into_keys().collect();
+                (Books { accounts, total: None }, None)
+            }
         };
         books.accounts.extend(operations.iter().filter_map(Transfer::of).flat_map(|t| [t.from, t.to]));
         (books, source)

@@ -9,22 +9,34 @@
 //! - **`lost-write`**: no later read is right again, and there are at least two such reads;
 //! - **`stale-read`**: a later one is right, or this one look was the last.
 //!
-//! **How.** Each read says within which bounds lies what was there at first, and there must be an amount that all of them
+//! **Bounds.** Each read says within which bounds lies what was there at first, and there must be an amount that all of them
 //! allow. So the check needs no first balances, though it sees more with them. The bounds are those of all sums that the
-//! open transfers can come to; a transfer that is smaller than what they leave open may be missing unseen. What a read proves of
-//! indeterminate transfers holds for all later reads, so only those never seen leave room. O(n log n).
+//! open transfers can come to. What a read proves of indeterminate transfers holds for all later reads. O(n log n).
+//!
+//! **Search.** If the bounds hold, [`orders`] decides exactly (**`nonlinearizable`**): the snapshots and the transfers need one order
+//! that follows real time wherever two of them share an account, and each account by itself must be linearizable.
 //!
 //! Eventual reads promise none of this, and reads of an index neither.
 
+mod orders;
+mod problem;
+mod search;
+mod subsets;
+
 use std::collections::BTreeMap;
 
+use orders::Orders;
 use serde_json::Value;
 
 use super::bank::{Balances, Transfer, reads};
 use crate::anomaly;
+use crate::findings::Findings;
 use crate::history::{History, Operation};
-use crate::verdict::{Anomaly, Budget, Check, CheckResult, Validity, WARNINGS};
+use crate::verdict::{Anomaly, Budget, Check, CheckResult, Validity};
 use crate::wording::{capitalised, when, who};
+
+/// The bounds of an initial balance that nothing has shown.
+const UNKNOWN: (i128, i128) = (i128::MIN, i128::MAX);
 
 /// The check that no acknowledged transfer is missing. Its name in verdicts is `transfers`.
 #[derive(Debug, Clone, Default)]
@@ -45,43 +57,50 @@ impl Check for Transfers {
         "transfers"
     }
 
-    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
         let operations = history.operations();
         let timed = operations.iter().any(|operation| operation.invocation.time > 0);
-        let mut accounts = self.accounts(operations);
-        let mut in_order: Vec<&Operation<'_>> = reads(operations).filter(|read| is_strong(read)).collect();
+        let transfers: Vec<Transfer<'_>> = operations.iter().filter_map(Transfer::of).collect();
+        let mut accounts = self.accounts(&transfers);
+        let strong: Vec<&Operation<'_>> = reads(operations).filter(|read| is_strong(read)).collect();
+        let mut in_order = strong.clone();
         in_order.sort_by_key(|read| read.ret);
-        let mut looks = 0_u64;
+        let (mut looks, mut compared) = (0_u64, 0_u64);
         for read in in_order {
             for (name, balance) in read.result().and_then(Value::as_object).into_iter().flatten() {
                 let Some(balance) = balance.as_i64() else { continue };
+                let account = accounts.entry(name.clone()).or_insert_with(|| self.account(name));
                 looks += 1;
-                accounts.entry(name.clone()).or_insert_with(|| self.account(name)).look(read, balance.into());
+                compared += u64::from(account.first != UNKNOWN);
+                account.look(read, balance.into());
             }
         }
-        let mut result = CheckResult::valid();
-        result.stats.insert("balances".to_owned(), looks.into());
-        if let Some(room) = accounts.values().map(Account::unresolved).max().filter(|room| *room > 0) {
-            let warning = format!(
-                "blind spot: by the end, indeterminate transfers that no read showed could hide lost transfers of up to \
-                 {room} in one account"
-            );
-            result.stats.insert(WARNINGS.to_owned(), vec![warning].into());
-        }
-        result.anomalies =
+        let mut findings = Findings::new();
+        findings.stat("balances", looks);
+        findings.stat("balances_compared", compared);
+        let anomalies: Vec<_> =
             accounts.iter().filter_map(|(name, account)| account.anomaly(name, timed)).collect();
-        if !result.anomalies.is_empty() {
-            result.valid = Validity::Invalid;
+        if !anomalies.is_empty() {
+            return CheckResult { valid: Validity::Invalid, anomalies, ..findings.answer() };
         }
-        result
+        Orders { initial: &self.initial, transfers: &transfers, reads: &strong, timed }
+            .check(budget, &mut findings);
+        let last = strong.iter().map(|read| read.call).max();
+        let unread =
+            transfers.iter().filter(|transfer| transfer.ended().is_some_and(|end| Some(end) > last)).count();
+        if unread > 0 && compared > 0 {
+            findings
+                .blind_spot(&format!("acknowledged transfers that no read follows could be lost: {unread}"));
+        }
+        findings.answer()
     }
 }
 
 impl Transfers {
     /// The accounts between which money was moved, with all that was.
-    fn accounts<'h>(&self, operations: &[Operation<'h>]) -> BTreeMap<String, Account<'h>> {
+    fn accounts<'h>(&self, transfers: &[Transfer<'h>]) -> BTreeMap<String, Account<'h>> {
         let mut accounts: BTreeMap<String, Account<'h>> = BTreeMap::new();
-        let mut transfers: Vec<Transfer<'h>> = operations.iter().filter_map(Transfer::of).collect();
+        let mut transfers: Vec<&Transfer<'h>> = transfers.iter().collect();
         for transfer in &transfers {
             for (name, by) in transfer.sides() {
                 let account = accounts.entry(name.clone()).or_insert_with(|| self.account(name));
@@ -90,7 +109,7 @@ impl Transfers {
                 moved.add(transfer.operation.call, by);
             }
         }
-        transfers.sort_by_key(Transfer::ended);
+        transfers.sort_by_key(|transfer| transfer.ended());
         for transfer in &transfers {
             let Some(end) = transfer.ended() else { continue };
             for (name, by) in transfer.sides() {
@@ -102,7 +121,7 @@ impl Transfers {
 
     fn account<'h>(&self, name: &str) -> Account<'h> {
         let first = self.initial.get(name).map(|&balance| i128::from(balance));
-        Account { first: first.map_or((i128::MIN, i128::MAX), |first| (first, first)), ..Account::default() }
+        Account { first: first.map_or(UNKNOWN, |first| (first, first)), ..Account::default() }
     }
 }
 
@@ -196,12 +215,6 @@ impl<'h> Account<'h> {
         }
         let bounds = (low.saturating_add(least), high.saturating_add(most));
         self.wrong.get_or_insert((Wrong { read: *read, balance, bounds }, 0)).1 += 1;
-    }
-
-    /// By how much indeterminate transfers may still change the balance.
-    fn unresolved(&self) -> i128 {
-        let (all, applied) = (self.indeterminate.before(usize::MAX), self.applied.before(usize::MAX));
-        (all.0 - applied.0).max(applied.1 - all.1)
     }
 
     /// The worst of what was found.

@@ -1,6 +1,6 @@
-//! What a check's result says beside its findings: warnings, and the general names of renamed findings.
+//! What a check's result says beside its findings: warnings, that it examined nothing, and the general names of renamed findings.
 //!
-//! Both live in `stats`, since callers construct [`CheckResult`] and [`Anomaly`] and so neither can gain a field.
+//! All live in `stats`, since callers construct [`CheckResult`] and [`Anomaly`] and so neither can gain a field.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,11 @@ use super::{Anomaly, CheckResult};
 /// How a note begins that names something a run left out.
 pub const NOT_TESTED: &str = "not tested: ";
 
+pub(crate) const BLIND_SPOT: &str = "blind spot: ";
+
 pub(crate) const WARNINGS: &str = "warnings";
+
+const UNCHECKED: &str = "not_checked";
 
 const GENERAL_NAMES: &str = "general_names";
 
@@ -34,9 +38,29 @@ impl CheckResult {
         self.stats.get(WARNINGS).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str)
     }
 
+    /// Why the check could not have failed on this history. Such a result is shown as "not checked", never as valid.
+    #[must_use]
+    pub fn unchecked(&self) -> Option<&str> {
+        self.stats.get(UNCHECKED)?.as_str()
+    }
+
+    /// Records why the check could not have failed.
+    pub fn set_unchecked(&mut self, why: &str) {
+        self.stats.insert(UNCHECKED.to_owned(), why.into());
+    }
+
+    /// Adds a warning about something that the check could not see.
+    pub(crate) fn add_blind_spot(&mut self, sentence: &str) {
+        if let Value::Array(warnings) =
+            self.stats.entry(WARNINGS.to_owned()).or_insert(Value::Array(Vec::new()))
+        {
+            warnings.push(format!("{BLIND_SPOT}{sentence}").into());
+        }
+    }
+
     /// The entries of `stats` that are measurements.
     pub fn measurements(&self) -> impl Iterator<Item = (&String, &Value)> {
-        self.stats.iter().filter(|(name, _)| ![WARNINGS, GENERAL_NAMES].contains(&name.as_str()))
+        self.stats.iter().filter(|(name, _)| ![WARNINGS, GENERAL_NAMES, UNCHECKED].contains(&name.as_str()))
     }
 
     /// Gives the anomalies at these places more specific names.

@@ -1,0 +1,218 @@
+//! The exact search for an order of a bank's transfers and reads.
+//!
+//! Transfers commute, so only the reads are ordered, and [`Subsets`] finds the transfers between two of them. An indeterminate
+//! transfer that no read has shown stays available for good, and a pool of such *late* transfers explains almost any wrong
+//! turn. So the search is best-first: a state is first expanded with little effort and no indeterminate transfer, and again with more
+//! once the search is stuck nearby. It fails only after every state was expanded without hitting a limit.
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+use std::rc::Rc;
+
+use rustc_hash::FxHashMap;
+
+use super::problem::Problem;
+use super::subsets::{Step, Subsets};
+use crate::history::Operation;
+use crate::verdict::Budget;
+
+/// The search backtracks over this many reads before it spends more effort on a state.
+const PATIENCE: usize = 16;
+
+/// Nodes per read at the least effort. Each further effort has four times as many.
+const NODES: u64 = 64;
+
+/// The result of a search. The read is the earliest to complete that no order got past.
+#[derive(Debug)]
+pub(super) enum Order<'h> {
+    /// There is one. It applies `late` indeterminate transfers only after a later read, and `unseen` ones never.
+    Found {
+        late: usize,
+        unseen: usize,
+    },
+    Impossible(Operation<'h>),
+    GaveUp(Operation<'h>),
+}
+
+/// What is left to do, apart from indeterminate transfers.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+struct Position {
+    next_read: usize,
+    /// The reads that may come next.
+    reads: Vec<usize>,
+    /// The acknowledged transfers that may come next.
+    open: Vec<usize>,
+    balances: Option<usize>,
+}
+
+#[derive(Debug, Clone, Default)]
+struct State {
+    position: Rc<Position>,
+    next_move: usize,
+    /// Available indeterminate transfers that had not completed when the last ordered read began.
+    recent: Vec<usize>,
+    /// A bit for each indeterminate transfer that is applied.
+    used: Rc<Vec<u64>>,
+    /// How many are available, recent or late.
+    available: usize,
+    applied_late: usize,
+}
+
+struct Search<'p, 'h> {
+    problem: &'p Problem<'h>,
+    states: Vec<State>,
+    seen: FxHashMap<Rc<Position>, Vec<Rc<Vec<u64>>>>,
+    /// Priority, the number of ordered reads, the number of transfers in the last step, the state, and the effort.
+    queue: BinaryHeap<(usize, usize, Reverse<usize>, usize, usize)>,
+    spent: Budget,
+}
+
+/// Searches until the budget is spent, and deducts the steps from it.
+pub(super) fn search<'h>(problem: &Problem<'h>, budget: &mut Budget) -> Order<'h> {
+    let (states, seen, queue) = Default::default();
+    let mut search = Search { problem, states, seen, queue, spent: Budget { steps: 0, bytes: 0 } };
+    let order = search.run(budget);
+    budget.steps = budget.steps.saturating_sub(search.spent.steps);
+    order
+}
+
+impl<'h> Search<'_, 'h> {
+    fn run(&mut self, budget: &Budget) -> Order<'h> {
+        let problem = self.problem;
+        let position = Rc::new(Position { balances: problem.initial, ..Position::default() });
+        let used = Rc::new(vec![0; problem.doubtful.len().div_ceil(64)]);
+        self.add(State { position, used, ..State::default() }, 0, 0);
+        let mut furthest: Option<Operation<'h>> = None;
+        while let Some((.., at, effort)) = self.queue.pop() {
+            let state = &self.states[at];
+            let reads = state.position.reads.iter().map(|&read| problem.reads[read].operation);
+            let Some(due) = reads.min_by_key(|read| read.ret) else {
+                let used: usize = state.used.iter().map(|bits| bits.count_ones() as usize).sum();
+                return Order::Found { late: state.applied_late, unseen: problem.doubtful.len() - used };
+            };
+            let stuck = *furthest.insert(furthest.filter(|read| read.ret > due.ret).unwrap_or(due));
+            if self.spent.steps >= budget.steps || self.spent.bytes >= budget.bytes {
+                return Order::GaveUp(stuck);
+            }
+            if self.expand(at, effort, budget.steps - self.spent.steps) {
+                self.enqueue(at, effort + 1, 0);
+            }
+        }
+        furthest.map_or(Order::Found { late: 0, unseen: 0 }, Order::Impossible)
+    }
+
+    fn enqueue(&mut self, at: usize, effort: usize, transfers: usize) {
+        let position = &self.states[at].position;
+        let ordered = position.next_read - position.reads.len();
+        // An order that wrongly skips a slow read goes on until that read completes. It must not look like progress.
+        let oldest = position.reads.first().copied().unwrap_or(position.next_read);
+        self.queue.push((
+            usize::MAX / 2 + oldest - PATIENCE * effort,
+            ordered,
+            Reverse(transfers),
+            at,
+            effort,
+        ));
+    }
+
+    /// Admits the operations that may come next, and queues the state unless an equal one used no other indeterminate
+    /// transfers. `since` is the invocation of the read that led here.
+    fn add(&mut self, mut state: State, since: usize, transfers: usize) {
+        let Problem { reads, moves, .. } = self.problem;
+        let position = Rc::make_mut(&mut state.position);
+        let mut due = position.reads.iter().map(|&read| reads[read].ret).min().unwrap_or(usize::MAX);
+        while let Some(read) = reads.get(position.next_read).filter(|read| read.operation.call < due) {
+            due = due.min(read.ret);
+            position.reads.push(position.next_read);
+            position.next_read += 1;
+        }
+        while let Some(next) = moves.get(state.next_move).filter(|next| next.call < due) {
+            if next.doubt.is_some() { &mut state.recent } else { &mut position.open }.push(state.next_move);
+            state.available += usize::from(next.doubt.is_some());
+            state.next_move += 1;
+        }
+        state.recent.retain(|&at| moves[at].ret > since);
+        let words = position.reads.len() + position.open.len() + state.recent.len();
+        let others = self.seen.entry(Rc::clone(&state.position)).or_default();
+        self.spent.steps += 8 + (words + others.len() * (1 + state.used.len())) as u64 / 8;
+        let is_within =
+            |other: &Rc<Vec<u64>>| other.iter().zip(&*state.used).all(|(other, own)| other & !own == 0);
+        if others.iter().any(is_within) {
+            return;
+        }
+        let own = if Rc::strong_count(&state.used) == 1 { state.used.len() } else { 0 };
+        others.push(Rc::clone(&state.used));
+        self.spent.bytes += 512 + 16 * (words + own) as u64;
+        self.states.push(state);
+        self.enqueue(self.states.len() - 1, 0, transfers);
+    }
+
+    /// The available late transfers, sorted by their sides and then by age; of equal ones at most `most`.
+    fn late(&mut self, state: &State, most: usize) -> Vec<usize> {
+        if most == 0 {
+            return Vec::new();
+        }
+        let Problem { moves, doubtful, .. } = self.problem;
+        let invoked = doubtful.iter().copied().take_while(|&at| at < state.next_move).enumerate();
+        let unused = invoked.filter(|(bit, _)| state.used[bit / 64] >> (bit % 64) & 1 == 0).map(|(_, at)| at);
+        let mut late: Vec<usize> = unused.filter(|at| state.recent.binary_search(at).is_err()).collect();
+        self.spent.steps += (late.len() + doubtful.len() / 16) as u64;
+        late.sort_by_key(|&at| moves[at].sides);
+        let equal = late.chunk_by(|&one, &other| moves[one].sides == moves[other].sides);
+        equal.flat_map(|equal| equal.iter().take(most)).copied().collect()
+    }
+
+    /// Adds the states that follow. Returns whether more effort may find others.
+    fn expand(&mut self, at: usize, effort: usize, steps_left: u64) -> bool {
+        let (problem, state) = (self.problem, self.states[at].clone());
+        let Position { reads, open, balances, .. } = &*state.position;
+        // Applying an indeterminate transfer cannot be made up for later, so that is tried last: first recent ones, then late ones.
+        let recent = if effort == 0 { &[] } else { &state.recent[..] };
+        let optional = if balances.is_some() { effort.saturating_sub(1) } else { effort };
+        let candidates = [&open[..], recent, &self.late(&state, optional)].concat();
+        let first_late = open.len() + recent.len();
+        let moves = candidates.iter().map(|&at| &problem.moves[at]).collect();
+        let mut subsets = Subsets::new(moves, open.len(), first_late);
+        let from = balances.map(|balances| &problem.balances[balances][..]);
+        let to = |read: usize| &problem.balances[problem.reads[read].balances][..];
+        // The nearest read first: its step prunes those of the others.
+        let mut nearest = reads.clone();
+        nearest.sort_by_cached_key(|&read| {
+            from.into_iter().flatten().zip(to(read)).map(|(from, to)| from.abs_diff(*to)).sum::<u128>()
+        });
+        // Without balances to start from, every node is a step that takes memory.
+        let most = if from.is_some() { steps_left } else { steps_left / 256 };
+        let nodes = (NODES << (2 * optional).min(40))
+            .min(1 + most / (reads.len() * (1 + candidates.len() / 8)) as u64);
+        for read in nearest {
+            subsets.reach((read, problem.reads[read].operation.call), (from, to(read)), optional, nodes);
+        }
+        self.spent.steps += subsets.work;
+        let is_free = subsets.steps.iter().any(|step| step.applied.is_empty());
+        let omits_some = candidates.len() - open.len() < state.available;
+        let is_cut = if from.is_some() { !is_free && (subsets.is_cut || omits_some) } else { subsets.is_cut };
+        for step in subsets.steps {
+            self.follow(&state, &step, &candidates, first_late);
+        }
+        is_cut
+    }
+
+    fn follow(&mut self, state: &State, step: &Step, candidates: &[usize], first_late: usize) {
+        let read = self.problem.reads[step.read];
+        let mut next = state.clone();
+        let position = Rc::make_mut(&mut next.position);
+        position.balances = Some(read.balances);
+        position.reads.retain(|&other| other != step.read);
+        // The open and the recent transfers are the first candidates, in this order.
+        let mut stays = (0..).map(|at| step.applied.binary_search(&at).is_err());
+        position.open.retain(|_| stays.next() == Some(true));
+        next.recent.retain(|_| stays.next() == Some(true));
+        for &at in &step.applied {
+            let Some(bit) = self.problem.moves[candidates[at]].doubt else { continue };
+            Rc::make_mut(&mut next.used)[bit / 64] |= 1 << (bit % 64);
+            next.available -= 1;
+            next.applied_late += usize::from(at >= first_late);
+        }
+        self.add(next, read.operation.call, step.applied.len());
+    }
+}

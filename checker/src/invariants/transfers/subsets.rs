@@ -1,0 +1,217 @@
+//! One step of the search: which of the open transfers lead from the current balances to those of a read?
+//!
+//! Only minimal sets count, over all reads together. If one read needs a subset of the transfers that another needs, it can
+//! come first at no cost, and transfers that cancel out can wait.
+
+use super::problem::Move;
+
+/// Bounds the recursion.
+const DEPTH_MAX: usize = 2_000;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Mark {
+    Free,
+    Chosen,
+    /// An earlier branch covered all sets with it.
+    Excluded,
+}
+
+/// A read that can come next, and the sorted positions of the candidates to apply before it.
+pub(super) struct Step {
+    pub(super) read: usize,
+    pub(super) applied: Vec<usize>,
+}
+
+/// The enumeration of the steps from one state.
+pub(super) struct Subsets<'p> {
+    /// First the acknowledged transfers by invocation, then the recent indeterminate ones, then the late ones by their sides.
+    candidates: Vec<&'p Move>,
+    acknowledged: usize,
+    first_late: usize,
+    marks: Vec<Mark>,
+    chosen: Vec<usize>,
+    /// What each account still has to gain.
+    residual: Vec<i128>,
+    /// Scratch: for each account, how many candidates help, and by how much.
+    supply: Vec<(usize, i128)>,
+    read: usize,
+    nodes_left: u64,
+    pub(super) steps: Vec<Step>,
+    /// Whether a limit kept any set from being tried.
+    pub(super) is_cut: bool,
+    pub(super) work: u64,
+}
+
+impl<'p> Subsets<'p> {
+    pub(super) fn new(candidates: Vec<&'p Move>, acknowledged: usize, first_late: usize) -> Self {
+        let marks = vec![Mark::Free; candidates.len()];
+        let (chosen, residual, supply, steps, read, nodes_left, is_cut, work) = Default::default();
+        Self {
+            candidates,
+            acknowledged,
+            first_late,
+            marks,
+            chosen,
+            residual,
+            supply,
+            read,
+            nodes_left,
+            steps,
+            is_cut,
+            work,
+        }
+    }
+
+    /// Adds the steps to a read that was invoked at `call`, with at most `optional` late transfers. `from` is none if the
+    /// initial balances are unknown: then any set will do, and `optional` limits its size.
+    pub(super) fn reach(
+        &mut self,
+        (read, call): (usize, usize),
+        (from, to): (Option<&[i128]>, &[i128]),
+        optional: usize,
+        nodes: u64,
+    ) {
+        (self.read, self.nodes_left) = (read, nodes);
+        self.residual.clear();
+        self.residual.extend(to.iter().zip(from.unwrap_or(to)).map(|(to, from)| to - from));
+        for at in 0..self.acknowledged {
+            if self.candidates[at].ret < call {
+                self.take(at);
+            }
+        }
+        if from.is_some() {
+            self.solve(optional, 0);
+        } else {
+            self.list(0, optional);
+        }
+        self.undo(0);
+    }
+
+    fn take(&mut self, at: usize) {
+        self.marks[at] = Mark::Chosen;
+        self.chosen.push(at);
+        self.candidates[at].sides.iter().for_each(|&(account, gain)| self.residual[account] -= gain);
+    }
+
+    fn undo(&mut self, length: usize) {
+        for at in self.chosen.drain(length..) {
+            self.marks[at] = Mark::Free;
+            self.candidates[at].sides.iter().for_each(|&(account, gain)| self.residual[account] += gain);
+        }
+    }
+
+    /// Takes a transfer and all that must precede it. False if one of those is excluded.
+    fn choose(&mut self, at: usize) -> bool {
+        let mut next = self.chosen.len();
+        self.take(at);
+        while let Some(&later) = self.chosen.get(next) {
+            next += 1;
+            self.work += self.acknowledged as u64 / 16;
+            for earlier in 0..self.acknowledged.min(later) {
+                match self.marks[earlier] {
+                    Mark::Chosen => {}
+                    _ if !self.candidates[earlier].precedes(self.candidates[later]) => {}
+                    Mark::Excluded => return false,
+                    Mark::Free => self.take(earlier),
+                }
+            }
+        }
+        true
+    }
+
+    /// Accounts for one node. False if none is left.
+    fn enter(&mut self, depth: usize) -> bool {
+        self.work += 1 + (self.candidates.len() + self.residual.len() + self.steps.len()) as u64 / 8;
+        let may_enter = self.nodes_left > 0 && depth < DEPTH_MAX;
+        self.nodes_left = self.nodes_left.saturating_sub(1);
+        self.is_cut |= !may_enter;
+        may_enter
+    }
+
+    fn step(&self) -> Step {
+        let mut applied = self.chosen.clone();
+        applied.sort_unstable();
+        Step { read: self.read, applied }
+    }
+
+    /// Lists all sets of up to `more` further acknowledged transfers. An indeterminate one that precedes the first read
+    /// cannot be told from a different initial balance.
+    fn list(&mut self, from: usize, more: usize) {
+        self.steps.push(self.step());
+        for at in from..self.acknowledged {
+            if self.marks[at] != Mark::Free {
+                continue;
+            }
+            if more == 0 || !self.enter(0) {
+                self.is_cut = true;
+                return;
+            }
+            let length = self.chosen.len();
+            self.choose(at);
+            self.list(at + 1, more - 1);
+            self.undo(length);
+        }
+    }
+
+    /// Extends the chosen set until the residual is zero, with up to `late` more late transfers.
+    fn solve(&mut self, late: usize, depth: usize) {
+        let is_within = |step: &Step| step.applied.iter().all(|&at| self.marks[at] == Mark::Chosen);
+        if self.steps.iter().any(is_within) || !self.enter(depth) {
+            return;
+        }
+        if self.residual.iter().all(|&gain| gain == 0) {
+            let new = self.step();
+            self.steps.retain(|old| !new.applied.iter().all(|at| old.applied.binary_search(at).is_ok()));
+            self.steps.push(new);
+            return;
+        }
+        let end = if late == 0 { self.first_late } else { self.candidates.len() };
+        self.is_cut |= self.marks[end..].contains(&Mark::Free);
+        let Some(account) = self.tightest(end) else { return };
+        let sign = self.residual[account].signum();
+        let mut excluded = Vec::new();
+        for at in 0..end {
+            let sides = self.candidates[at].sides;
+            let helps = sides.iter().any(|&(to, gain)| to == account && gain.signum() == sign);
+            if !helps || self.marks[at] != Mark::Free {
+                continue;
+            }
+            let is_late = at >= self.first_late;
+            // Of equal late transfers the oldest is as good as any.
+            let is_repeat = at > self.first_late
+                && self.marks[at - 1] == Mark::Excluded
+                && self.candidates[at - 1].sides == sides;
+            let length = self.chosen.len();
+            if !is_repeat && self.choose(at) {
+                self.solve(late - usize::from(is_late), depth + 1);
+            }
+            self.undo(length);
+            if self.nodes_left == 0 {
+                self.is_cut = true;
+                break;
+            }
+            self.marks[at] = Mark::Excluded;
+            excluded.push(at);
+        }
+        excluded.into_iter().for_each(|at| self.marks[at] = Mark::Free);
+    }
+
+    /// The unsettled account that the fewest of the first `end` candidates help. None if they cannot settle some account.
+    fn tightest(&mut self, end: usize) -> Option<usize> {
+        self.supply.clear();
+        self.supply.resize(self.residual.len(), (0, 0));
+        for (candidate, _) in
+            self.candidates[..end].iter().zip(&self.marks).filter(|(_, mark)| **mark == Mark::Free)
+        {
+            for &(account, gain) in &candidate.sides {
+                if gain != 0 && (gain < 0) == (self.residual[account] < 0) {
+                    let (count, sum) = &mut self.supply[account];
+                    (*count, *sum) = (*count + 1, *sum + gain.abs());
+                }
+            }
+        }
+        let unsettled = || (0..self.residual.len()).filter(|&account| self.residual[account] != 0);
+        let is_possible = unsettled().all(|account| self.supply[account].1 >= self.residual[account].abs());
+        unsettled().min_by_key(|&account| self.supply[account].0).filter(|_| is_possible)
+    }
+}
