@@ -272,6 +272,9 @@ impl<'e> Count<'e> {
         );
         findings.stat("sides", sides.collect::<Vec<_>>());
         findings.stat("judged_sides", judged_sides);
+        if let Some(floor) = floor.filter(|floor| floor.share > 0.0) {
+            findings.stat("floor", floor.share);
+        }
         let sum = |share: Share| json!({"operations": share.operations, "served": share.served});
         findings.stat("settled", json!({"majority": sum(self.majority), "minority": sum(self.minority)}));
         findings.answer()

@@ -112,6 +112,7 @@ struct Counts {
     by_replicas: u64,
     unread: u64,
     undecided: u64,
+    unversioned: u64,
     uncovered: BTreeMap<String, u64>,
     unhealed: BTreeMap<u64, u64>,
 }
@@ -196,7 +197,10 @@ impl Audit<'_, '_> {
         let victims = places.iter().filter(is_victim).copied();
         let lost: Vec<Place> = match Remains::new(self.book, places, end, self.rules) {
             Some(remains) => victims.filter(|&place| remains.lack(self.book, place)).collect(),
-            None => return,
+            None => {
+                self.counts.unversioned += 1;
+                return;
+            }
         };
         for place in lost {
             self.lost(end, place);
@@ -255,6 +259,7 @@ impl Audit<'_, '_> {
             ("keys_judged", counts.judged),
             ("keys_unread", counts.unread),
             ("keys_undecided", counts.undecided),
+            ("keys_unversioned", counts.unversioned),
         ];
         for (name, number) in numbers {
             self.findings.stat(name, number);

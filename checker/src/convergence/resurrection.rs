@@ -29,6 +29,7 @@ mod elements;
 
 use std::collections::HashMap;
 
+use elements::Sets;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
@@ -87,13 +88,13 @@ impl Check for Resurrection {
         let mut audit =
             Audit { book, rules: self.rules, findings: Findings::new(), counts: Counts::default() };
         let is_skewed = faults(history.events()).iter().any(|fault| fault.kind == "clock");
-        let mut explained = 0;
+        let mut sets = Sets::new(book, self.rules, is_skewed);
         for places in causes::by_key(book).iter() {
             if self.is_set
                 && places.iter().any(|&place| book.operation(place).f() == "remove")
                 && let Some(end) = quiet.ending(book, places).seen()
             {
-                explained += elements::check(book, places, &end, self.rules, is_skewed, &mut audit.findings);
+                sets.check(places, &end, &mut audit.findings);
             }
             let deletes: Vec<Place> =
                 places.iter().copied().filter(|&place| audit.is_delete(place)).collect();
@@ -107,13 +108,7 @@ impl Check for Resurrection {
                 audit.in_the_end(places, &deletes, &end);
             }
         }
-        if explained > 0 {
-            audit.findings.stat("elements_back", explained);
-            audit.findings.warning(format!(
-                "removed elements that are back in their sets: {explained}. Concurrent or indeterminate adds, or \
-                 last-writer-wins under clock skew, explain that"
-            ));
-        }
+        sets.summarize(&mut audit.findings);
         audit.answer()
     }
 

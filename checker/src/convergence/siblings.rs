@@ -16,13 +16,16 @@
 //! For a **cart** (lists of elements that are added and removed one by one, siblings being merged by the
 //! reader) moreover: an answered `read` whose clock covers the dot of an acknowledged `add` shows the element,
 //! unless somebody may have removed it (`sibling-lost`). An element that was removed may come back when a
-//! sibling still has it; that is the paper's own example, counted as `returned`.
+//! sibling still has it; that is the paper's own example, counted as `returned`. Without versions, an element that
+//! was added and never removed must be in the final state (`lost-element`).
 //!
 //! **What is sound.** A version whose write was never answered may have replaced anything, so an answer that
 //! shows one proves no loss; where a delete was never answered and did not say what it was sent with, no answer
 //! of the key does from its invocation on. Tombstones are not missed: they may be collected. Only what an
 //! operation was certainly sent with makes a conflict false. An element counts as removed from the invocation
 //! of a `remove` that did not fail for certain.
+
+mod unversioned;
 
 use std::collections::{HashMap, HashSet};
 
@@ -49,11 +52,12 @@ use crate::wording::named;
 #[derive(Debug, Clone, Copy)]
 pub struct Siblings {
     settle: std::time::Duration,
+    is_cart: bool,
 }
 
 impl Default for Siblings {
     fn default() -> Self {
-        Self { settle: SETTLE }
+        Self { settle: SETTLE, is_cart: false }
     }
 }
 
@@ -61,7 +65,12 @@ impl Siblings {
     /// The same check, but ordinary reads count as the end only this long after all was quiet.
     #[must_use]
     pub fn settling(self, settle: std::time::Duration) -> Self {
-        Self { settle }
+        Self { settle, ..self }
+    }
+
+    /// The same check, which also looks for lost elements if the objects are carts. For sets, `set-full` does.
+    pub(crate) fn of_model(self, model: &str) -> Self {
+        Self { is_cart: model == "cart", ..self }
     }
 }
 
@@ -74,6 +83,7 @@ impl Check for Siblings {
         let book = history.book(Rules::default());
         let quiet = Quiet::new(history.events(), self.settle);
         let mut audit = Audit { book, findings: Findings::new(), counts: Counts::default() };
+        let mut elements = 0;
         for places in causes::by_key(book).iter() {
             audit.same_dots(places);
             let versions = Versions::new(book, places);
@@ -83,8 +93,14 @@ impl Check for Siblings {
             audit.lost(places, &versions);
             if let Some(end) = quiet.ending(book, places).seen() {
                 audit.in_the_end(places, &end);
+                if self.is_cart {
+                    elements += unversioned::check(book, places, &end, &mut audit.findings);
+                }
             }
             audit.cart(places);
+        }
+        if elements > 0 {
+            audit.findings.stat("unversioned_elements", elements);
         }
         audit.answer()
     }

@@ -1,7 +1,9 @@
 //! Elements that were removed from a set, and that every final read has again.
 //!
-//! That is a violation if every `add` of the element was acknowledged before the `remove` began. An `add` that is concurrent or
-//! indeterminate explains it, and so does last-writer-wins with skewed clocks. Carts merge by union and are not checked.
+//! That is a violation if every `add` of the element was acknowledged before an acknowledged `remove` began, and a later read lacked
+//! the element. Otherwise the element is counted and shown with its explanation. Carts merge by union and are not checked.
+
+use std::collections::BTreeMap;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
@@ -9,7 +11,7 @@ use serde_json::Value;
 use crate::anomaly::RESURRECTED;
 use crate::convergence::final_state::ending::End;
 use crate::findings::Findings;
-use crate::history::book::{Book, Place, Rules};
+use crate::history::book::{Act, Book, Moment, Place, Rules};
 use crate::history::{Operation, Outcome};
 use crate::wording::{call, named, shown};
 
@@ -17,58 +19,142 @@ fn elements<'h>(read: &Operation<'h>) -> &'h [Value] {
     read.result().and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-/// Checks one set. Returns how many removed elements are back with an explanation.
-pub(super) fn check(
-    book: &Book<'_>,
-    places: &[Place],
-    end: &End,
+/// The check of all sets of a history.
+pub(super) struct Sets<'b, 'h> {
+    book: &'b Book<'h>,
     rules: Rules,
     is_skewed: bool,
-    findings: &mut Findings,
-) -> u64 {
-    let mut writes: FxHashMap<&Value, Vec<Place>> = FxHashMap::default();
-    for &place in places
-        .iter()
-        .filter(|&&place| book.entry_at(place).act.writes() && book.entry_at(place).outcome != Outcome::Fail)
-    {
-        writes.entry(book.operation(place).argument()).or_default().push(place);
+    removes: u64,
+    /// For each explanation, how many elements it covers, and the first.
+    explained: BTreeMap<&'static str, (u64, String)>,
+}
+
+impl<'b, 'h> Sets<'b, 'h> {
+    pub(super) fn new(book: &'b Book<'h>, rules: Rules, is_skewed: bool) -> Self {
+        Self { book, rules, is_skewed, removes: 0, explained: BTreeMap::new() }
     }
-    let finals: Vec<FxHashSet<_>> =
-        end.answers.iter().map(|&read| elements(book.operation(read)).iter().collect()).collect();
-    let Some(last) = end.answers.last().map(|&read| book.operation(read)) else { return 0 };
-    let mut explained = 0;
-    for element in elements(last).iter().filter(|element| finals.iter().all(|read| read.contains(element))) {
-        let (adds, removes): (Vec<Place>, Vec<Place>) =
-            writes.get(element).into_iter().flatten().partition(|&&write| book.operation(write).f() == "add");
-        let is_over =
-            |&remove: &Place| book.entry_at(remove).is_ok() && book.entry_at(remove).end < end.since;
-        let (Some(&add), Some(remove)) = (adds.last(), removes.into_iter().rfind(is_over)) else { continue };
-        let (removed, removal) = (book.entry_at(remove), book.operation(remove));
-        let mut added = adds.iter().map(|&add| book.entry_at(add));
-        if added.clone().any(|add| add.is_ok() && add.call > removed.end) {
-            continue;
-        }
-        let may_win = added.any(|add| {
-            let is_newer = add.stamp.zip(removed.stamp).map_or(is_skewed, |(add, remove)| add > remove);
-            !add.is_ok() || add.end > removed.call || (rules.lww && is_newer)
-        });
-        let is_later_read = |op: &&Operation<'_>| {
-            op.f() == "read" && op.outcome() == Outcome::Ok && Some(op.call) > removal.ret
+
+    /// Checks one set.
+    pub(super) fn check(&mut self, places: &[Place], end: &End, findings: &mut Findings) {
+        let book = self.book;
+        let may_write = |&place: &Place| {
+            book.entry_at(place).act.writes() && book.entry_at(place).outcome != Outcome::Fail
         };
-        let mut reads = places.iter().map(|&place| book.operation(place)).filter(is_later_read);
-        let gone = if may_win { None } else { reads.find(|read| !elements(read).contains(element)) };
-        // Without ordered writes, a remove may have missed the add altogether.
-        if may_win || (gone.is_none() && !rules.ordered_writes) {
-            explained += 1;
-            continue;
+        let all: Vec<Place> = places.iter().copied().filter(may_write).collect();
+        let mut writes: FxHashMap<&Value, Vec<Place>> = FxHashMap::default();
+        for &place in &all {
+            writes.entry(book.operation(place).argument()).or_default().push(place);
+            self.removes += u64::from(book.operation(place).f() == "remove");
         }
-        let ops = [book.operation(add), removal, last].into_iter().chain(gone).map(|op| op.index).collect();
-        findings.anomaly(RESURRECTED, last.key(), ops, Vec::new(), || {
-            format!(
-                "Element {} of {} is in every final read, although {} removed it after its last add was acknowledged.",
-                shown(Some(element)), named(last.key()), call(removal)
-            )
-        });
+        // A set with versions is one item, and a write of any element writes all others back.
+        let has_version = |&place: &Place| book.dots(place).is_some() || book.entry_at(place).stamp.is_some();
+        let others = if self.rules.lww || all.iter().any(has_version) { &all[..] } else { &[] };
+        let finals: Vec<FxHashSet<_>> =
+            end.answers.iter().map(|&read| elements(book.operation(read)).iter().collect()).collect();
+        let Some(last) = end.answers.last().map(|&read| book.operation(read)) else { return };
+        for element in
+            elements(last).iter().filter(|element| finals.iter().all(|read| read.contains(element)))
+        {
+            let (adds, mut removes): (Vec<Place>, Vec<Place>) = writes
+                .get(element)
+                .into_iter()
+                .flatten()
+                .partition(|&&write| book.operation(write).f() == "add");
+            let Some(&add) = adds.last() else { continue };
+            let acknowledged = adds.iter().map(|&add| book.entry_at(add)).filter(|add| add.is_ok());
+            let added = acknowledged.map(|add| add.call).max().unwrap_or(Moment::START);
+            // An element that was added again is rightly there.
+            removes.retain(|&remove| {
+                book.entry_at(remove).end > added && book.entry_at(remove).call < end.since
+            });
+            let mut explanation = None;
+            for remove in removes {
+                let (removed, removal) = (book.entry_at(remove), book.operation(remove));
+                let after = if removed.is_ok() { removed.end } else { removed.call.max(added) };
+                let gone = self.read_without(element, places, after);
+                let why = match self.excuse(remove, &adds, others) {
+                    _ if removed.end > end.since => {
+                        gone.map(|_| "the remove was indeterminate or concurrent")
+                    }
+                    Some(why) => Some(why),
+                    None if gone.is_none() && !self.rules.ordered_writes => {
+                        Some("no read saw it gone, so the remove may have missed the add")
+                    }
+                    None => {
+                        let ops =
+                            [book.operation(add), removal, last].into_iter().chain(gone).map(|op| op.index);
+                        findings.anomaly(RESURRECTED, last.key(), ops.collect(), Vec::new(), || {
+                            format!(
+                                "Element {} of {} is in every final read, although {} removed it after its last add was acknowledged.",
+                                shown(Some(element)), named(last.key()), call(removal)
+                            )
+                        });
+                        explanation = None;
+                        break;
+                    }
+                };
+                explanation = why.or(explanation);
+            }
+            if let Some(why) = explanation {
+                let example = || (0, format!("{} of {}", shown(Some(element)), named(last.key())));
+                self.explained.entry(why).or_insert_with(example).0 += 1;
+            }
+        }
     }
-    explained
+
+    /// The first read that began after this moment and lacks the element.
+    fn read_without(&self, element: &Value, places: &[Place], after: Moment) -> Option<&'b Operation<'h>> {
+        let book = self.book;
+        let later = &places[places.partition_point(|&place| book.entry_at(place).call <= after)..];
+        let reads = later.iter().filter(|&&place| {
+            book.entry_at(place).act == Act::Read || book.operation(place).is_replica_read()
+        });
+        reads
+            .map(|&place| book.operation(place))
+            .find(|read| read.outcome() == Outcome::Ok && !elements(read).contains(element))
+    }
+
+    /// Why an element may outlive this remove. `others` are the writes that may write it back without naming it.
+    fn excuse(&self, remove: Place, adds: &[Place], others: &[Place]) -> Option<&'static str> {
+        let book = self.book;
+        let removed = book.entry_at(remove);
+        let adds = || adds.iter().map(|&add| book.entry_at(add));
+        let overlaps = |&other: &Place| {
+            other != remove
+                && book.entry_at(other).call < removed.end
+                && book.entry_at(other).end > removed.call
+        };
+        // Timestamps without version vectors are last-writer-wins, also where nobody said so.
+        let is_by_timestamp = self.rules.lww || book.dots(remove).is_none();
+        let may_be_newer = self.rules.lww && self.is_skewed;
+        if adds().any(|add| !add.is_ok()) {
+            Some("an add was indeterminate")
+        } else if adds().any(|add| add.end > removed.call) {
+            Some("an add was concurrent with the remove")
+        } else if adds().any(|add| {
+            add.stamp.zip(removed.stamp).map_or(may_be_newer, |(add, remove)| is_by_timestamp && add > remove)
+        }) {
+            Some("an add may have won by its timestamp under clock skew")
+        } else {
+            others
+                .iter()
+                .any(overlaps)
+                .then_some("a concurrent or indeterminate write of the set may have written it back")
+        }
+    }
+
+    /// Counts and shows the elements that are back with an explanation.
+    pub(super) fn summarize(self, findings: &mut Findings) {
+        if self.removes > 0 {
+            findings.stat("removes", self.removes);
+        }
+        if !self.explained.is_empty() {
+            findings.stat("elements_back", self.explained.values().map(|(count, _)| count).sum::<u64>());
+        }
+        for (why, (count, example)) in self.explained {
+            findings.warning(format!(
+                "removed elements that are back in their sets: {count}, such as {example}; {why}"
+            ));
+        }
+    }
 }
