@@ -230,7 +230,7 @@ fn weak_checks(model: &str, promise: &str, terms: &Terms) -> Vec<Box<dyn Check>>
     if rules.lww {
         checks.push(Box::new(Lww::default()));
     } else {
-        checks.push(Box::new(Siblings::default()));
+        checks.push(Box::new(Siblings::default().of_model(model)));
     }
     if promise != "eventual" {
         checks.push(Box::new(SessionGuarantees::new(rules)));
