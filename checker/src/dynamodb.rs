@@ -9,7 +9,7 @@ mod description;
 pub mod diagnosis;
 pub mod indexes;
 pub mod item;
-mod pagination;
+pub(crate) mod pagination;
 pub mod projection;
 pub mod recording;
 pub mod redaction;

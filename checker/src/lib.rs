@@ -6,6 +6,7 @@
 // A number that was cut off is a wrong verdict.
 #![warn(clippy::cast_possible_truncation)]
 
+pub mod accounting;
 pub mod anomaly;
 pub mod convergence;
 mod copies;

@@ -88,13 +88,13 @@ fn properties(results: &Results, test: &TestFile) -> Vec<(&'static str, String)>
 }
 
 /// Why a check gave no answer, where it was not carried out.
-fn not_done(name: &str, check: &CheckResult, cut_short: bool) -> Option<&'static str> {
+fn not_done<'c>(name: &str, check: &'c CheckResult, cut_short: bool) -> Option<&'c str> {
     match (name, check.valid) {
         ("recovery", Validity::Valid) if cut_short => {
             Some("the run was cut short before the last heal was measured")
         }
         (_, Validity::Unknown) if cut_short => Some("the run was cut short before it was checked"),
-        _ => None,
+        _ => check.unchecked(),
     }
 }
 

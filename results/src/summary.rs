@@ -140,7 +140,9 @@ fn table(text: &mut String, contents: &Contents<'_>, results: &Results) {
     }
     for (name, check) in &results.checks {
         let answer = match check.valid {
-            Validity::Valid => "held".to_owned(),
+            Validity::Valid => check
+                .unchecked()
+                .map_or_else(|| "held".to_owned(), |why| format!("not checked: {}", escaped(why))),
             Validity::Unknown => "**unknown**".to_owned(),
             Validity::Invalid => format!("**broken**{}, {} anomalies", on_keys(check), check.anomalies.len()),
         };

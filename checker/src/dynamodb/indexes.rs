@@ -33,6 +33,11 @@ pub struct Indexes {
     strict: bool,
 }
 
+/// Whether a successful index read names its index and lists pages of entries.
+pub(crate) fn is_well_formed(read: &Operation<'_>) -> bool {
+    IndexRead::new(read).is_some()
+}
+
 /// The versions of each item.
 struct Table<'h>(BTreeMap<String, Versions<'h>>);
 

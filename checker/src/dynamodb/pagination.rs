@@ -23,7 +23,7 @@ const PAGE_BYTES_MAX: usize = 1 << 20;
 
 pub(super) struct Pagination;
 
-pub(super) fn is_paged(operation: &Operation<'_>) -> bool {
+pub(crate) fn is_paged(operation: &Operation<'_>) -> bool {
     matches!(operation.api(), Some("Query" | "Scan"))
 }
 

@@ -86,6 +86,10 @@ fn lines(results: &Results, verbose: bool) -> Vec<String> {
     lines.extend(results.reasons.iter().filter(|reason| !is_below(reason)).map(|r| format!("  {r}")));
     lines.extend(results.notes.iter().map(|note| format!("  note: {note}")));
     for (name, check) in &results.checks {
+        if let Some(why) = check.unchecked() {
+            lines.push(format!("{name}: not checked ({why})"));
+            continue;
+        }
         let answer = match check.valid {
             growler_checker::verdict::Validity::Valid => "valid",
             growler_checker::verdict::Validity::Invalid => "INVALID",

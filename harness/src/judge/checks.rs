@@ -9,6 +9,7 @@
 //!   the verifier cannot decide, the violation stands, for the verifier is a second opinion; but its sentence says that it
 //!   is not confirmed, and why.
 //! - Only these three checks have a verifier. What another one found is told to be unconfirmed, once a check.
+//! - Every check accounts for every operation ([`growler_checker::accounting`]).
 //! - A check that panics, or a verifier that does, is a defect of growler too. The other checks still run.
 //!
 //! Nothing here decides the verdict: [`growler_results::verdict::judge`] does.
@@ -21,6 +22,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::time::Instant;
 
+use growler_checker::accounting::account;
 use growler_checker::dynamodb::diagnosis::diagnose;
 use growler_checker::evidence::certificate::CertificateFault;
 use growler_checker::evidence::{certificate, dependencies, provenance};
@@ -88,7 +90,11 @@ fn run_check(check: &dyn Check, model: &str, history: &History<'_>, file: &Path)
     let mut checked = Checked::default();
     let name = check.name();
     let began = Instant::now();
-    let answer = catch_unwind(AssertUnwindSafe(|| check.judge(history, &Budget::default())));
+    let answer = catch_unwind(AssertUnwindSafe(|| {
+        let mut result = check.judge(history, &Budget::default());
+        account(name, model, history, &mut result);
+        result
+    }));
     let mut result = answer.unwrap_or_else(|panic| {
         let why = panic_message(&*panic);
         checked.defects.push(defect(&format!("the check {name} panicked ({why})"), file));

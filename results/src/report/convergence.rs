@@ -111,6 +111,7 @@ pub(super) fn section(contents: &Contents<'_>) -> Option<Section> {
         let mut block = tell(&Stats::of(&result.stats));
         block.answer = match answer(result) {
             "held" if block.only_measured => "measured",
+            "held" if result.unchecked().is_some() => "not checked",
             answer => answer,
         };
         block.undecided.clone_from(&result.unknown);

@@ -155,7 +155,9 @@ fn figures(contents: &Contents<'_>, availability: &Availability) -> Vec<Figure> 
         let broken = results.checks.values().filter(|check| check.valid == Validity::Invalid).count();
         let unknown = results.checks.len() - held - broken;
         let unknown = if unknown > 0 { format!(", {unknown} undecided") } else { String::new() };
-        let note = format!("{held} valid, {broken} invalid{unknown}");
+        let unchecked = results.checks.values().filter(|check| check.unchecked().is_some()).count();
+        let rest = if unchecked > 0 { format!(", {unchecked} not checked") } else { String::new() };
+        let note = format!("{} valid, {broken} invalid{unknown}{rest}", held.saturating_sub(unchecked));
         figures.push(Figure { name: "checks", value: count(results.checks.len() as u64), note });
     }
     if let Some(plan) = &contents.plan {

@@ -128,12 +128,13 @@ fn checks(contents: &Contents<'_>) -> Vec<Check> {
         Check {
             name: name.clone(),
             answer: match check.valid {
+                Validity::Valid if check.unchecked().is_some() => "not checked",
                 Validity::Valid => "held",
                 Validity::Invalid => "broken",
                 Validity::Unknown => "unknown",
             },
             anomalies: kinds.into_iter().map(|kind| (kind.clone(), number(kind))).collect(),
-            unknown: check.unknown.clone(),
+            unknown: check.unknown.iter().cloned().chain(check.unchecked().map(str::to_owned)).collect(),
             stats: check
                 .measurements()
                 .filter(|(_, v)| !is_told(v))

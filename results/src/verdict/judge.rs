@@ -10,7 +10,7 @@
 //! - a check that could not decide, be it only what is left beside what it refuted: who allows an anomaly is told
 //!   that nothing else is wrong, or that nobody knows;
 //! - vacuity, and only where nothing was refuted: an expected anomaly that showed proves that the run meant
-//!   something. A bare history is vacuous where nothing in it is `ok`; a run has to cover more. A run that was
+//!   something. A bare history is vacuous where nothing in it is `ok` or no check examined anything; a run has to cover more. A run that was
 //!   interrupted is not held to what the whole would have covered.
 //!
 //! `growler test` and `growler check` judge here and nowhere else. A run in which no operation was invoked did
@@ -95,7 +95,13 @@ impl Judgement {
         let recovery: Vec<_> = late.chain(silent).map(|why| anomaly(NOT_RECOVERED, why)).collect();
         let crashes = run.crashed.iter().map(|c| anomaly(NODE_CRASHED, crash_sentence(c)));
         if happened || !recovery.is_empty() {
-            checks.insert("recovery".to_owned(), accident_check(recovery));
+            let mut check = accident_check(recovery);
+            // On the bundled store, unanswered final reads count as a failed recovery too.
+            let is_foreign = run.coverage.ending.as_ref().is_some_and(|ending| !ending.ours);
+            if check.valid == Validity::Valid && is_foreign && run.coverage.faults.is_empty() {
+                check.set_unchecked("no fault was injected");
+            }
+            checks.insert("recovery".to_owned(), check);
         }
         if happened || !run.crashed.is_empty() {
             checks.insert("crashes".to_owned(), accident_check(crashes.collect()));
@@ -262,6 +268,9 @@ fn gaps(input: &Judgement, admits: &dyn Fn(&str, &str) -> bool) -> Vec<String> {
     let ok = input.stats.ok;
     if ok == 0 {
         gaps.push("no operation was ok: nothing was tested".to_owned());
+    }
+    if ok > 0 && !input.checks.is_empty() && input.checks.values().all(|check| check.unchecked().is_some()) {
+        gaps.push("no check had anything to examine: nothing was tested".to_owned());
     }
     let Some(run) = &input.run else { return gaps };
     if run.interrupted.is_some() {

@@ -1,0 +1,76 @@
+//! No check ignores input silently.
+//!
+//! To a check, each operation is *examined* (its response could fail the check), *context* (it explains responses), *ignored*
+//! by a named rule, or *not understood*. [`understand`] finds the last kind, by the shapes of the model. [`account`] adds the counts
+//! to a check's result, keeps it from being valid beside an operation that is not understood, marks it if it examined nothing, and
+//! notes its blind spots.
+
+mod roles;
+mod shapes;
+mod summary;
+
+use std::collections::BTreeMap;
+
+use roles::Role;
+
+use crate::history::History;
+use crate::linearizability::modelled::VocabularyError;
+use crate::linearizability::{HistoryError, InputError};
+use crate::verdict::{CheckResult, Validity};
+
+/// Whether every operation has a function and values of this model, whatever the promise.
+///
+/// # Errors
+///
+/// The first operation that does not. If its result is at fault, the error names the completion.
+pub fn understand(model: &str, history: &History<'_>) -> Result<(), VocabularyError> {
+    let Some(model) = crate::model::find(model) else { return Ok(()) };
+    let operations = history.operations();
+    operations.iter().try_for_each(|operation| shapes::check(model, operation, &operations[0]))
+}
+
+/// The index of the event that is not understood, if the error is of that kind.
+#[must_use]
+pub fn event_of(error: &HistoryError) -> Option<u64> {
+    match *error {
+        HistoryError::Input(
+            InputError::UnknownFunction { index, .. } | InputError::NotAPair { index, .. },
+        )
+        | HistoryError::Vocabulary(
+            VocabularyError::UnknownFunction { index, .. } | VocabularyError::Shape { index, .. },
+        ) => Some(index),
+        _ => None,
+    }
+}
+
+/// Completes the result of the check with this name.
+pub fn account(check: &str, model: &str, history: &History<'_>, result: &mut CheckResult) {
+    let role = roles::of(check);
+    let (mut examined, mut context, mut ignored) = (0_u64, 0_u64, BTreeMap::<_, u64>::new());
+    for operation in history.operations() {
+        match role(operation) {
+            Role::Examined => examined += 1,
+            Role::Context => context += 1,
+            Role::Ignored(rule) => *ignored.entry(rule).or_default() += 1,
+        }
+    }
+    let ignored = ignored.into_iter().map(|(rule, count)| (format!("ignored_{rule}"), count));
+    let used = [("used_examined".to_owned(), examined), ("used_as_context".to_owned(), context)];
+    result.stats.extend(used.into_iter().chain(ignored).map(|(name, count)| (name, count.into())));
+    if result.unknown.is_empty()
+        && let Err(error) = understand(model, history)
+    {
+        result.valid = result.valid.max(Validity::Unknown);
+        result.unknown.push(error.to_string());
+    }
+    if result.valid != Validity::Valid {
+        return;
+    }
+    let nothing = (examined == 0).then_some("no response in this history could fail it");
+    match summary::why_unchecked(check, history, result).or(nothing) {
+        Some(why) => result.set_unchecked(why),
+        None => {
+            summary::blind_spots(check, model, result).iter().for_each(|spot| result.add_blind_spot(spot))
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! What the counts of a valid result say about its reach: whether the check could have failed at all, and what it could not see.
+
+use serde_json::Value;
+
+use crate::history::{History, Operation, Outcome, TRANSACTION, Version, objects_of};
+use crate::verdict::CheckResult;
+
+fn count(result: &CheckResult, name: &str) -> Option<u64> {
+    result.stats.get(name).and_then(Value::as_u64)
+}
+
+fn version<'h>(operation: &Operation<'h>) -> Option<&'h Version> {
+    operation.completion?.extra().version.as_ref()
+}
+
+/// Why a check had nothing to examine although the history has responses.
+pub(super) fn why_unchecked(
+    check: &str,
+    history: &History<'_>,
+    result: &CheckResult,
+) -> Option<&'static str> {
+    let none = |wanted: fn(&Operation<'_>) -> bool| {
+        !history.operations().iter().any(|operation| operation.outcome() == Outcome::Ok && wanted(operation))
+    };
+    let is_zero = |name| count(result, name) == Some(0);
+    let reads =
+        |op: &Operation<'_>| op.result().is_some_and(|steps| objects_of(steps).any(|(_, writes)| !writes));
+    let is_transactional = || history.operations().first().is_some_and(|first| first.f() == TRANSACTION);
+    Some(match check {
+        "availability" if !result.stats.contains_key("floor") => {
+            "only measured; --min-availability sets a floor"
+        }
+        "staleness" if count(result, "max_ns").is_none() => "only measured; --max-staleness sets a bound",
+        "convergence" if is_zero("keys_judged") => "no key was written",
+        "resurrection" if is_zero("deletes") && count(result, "removes").unwrap_or(0) == 0 => {
+            "no item was deleted, and no element was removed from a set"
+        }
+        "siblings" if count(result, "unversioned_elements").is_some() => return None,
+        "siblings" if none(|op| version(op).is_some_and(|version| version.as_i64().is_none())) => {
+            "the responses carry no version vectors"
+        }
+        "lww" if none(|op| op.completion.is_some_and(|end| end.extra().timestamp.is_some())) => {
+            "the responses carry no timestamps"
+        }
+        "provenance" if is_zero("values") => "no response showed a value",
+        "transfers" if is_zero("balances_compared") => {
+            "no account was read twice, and its initial balance is unknown"
+        }
+        "isolation" | "linearizable" if is_transactional() && none(reads) => {
+            "no committed transaction read anything"
+        }
+        _ => return None,
+    })
+}
+
+/// What a check could not see, as sentences.
+pub(super) fn blind_spots(check: &str, model: &str, result: &CheckResult) -> Vec<String> {
+    let counted =
+        |name, what| count(result, name).filter(|&count| count > 0).map(|count| format!("{what}: {count}"));
+    let spots = match check {
+        "convergence" => vec![
+            counted("keys_unread", "keys without a final read are not checked for convergence"),
+            counted("keys_unversioned", "keys without versions are not checked for lost writes")
+                .filter(|_| model.ends_with("register")),
+            (result.stats.get("replica_coverage").and_then(Value::as_str) == Some("unknown")).then(|| {
+                "the final state comes from ordinary reads; a replica that they did not reach may differ"
+                    .to_owned()
+            }),
+        ],
+        "set-full" => vec![counted("removed", "elements that a `remove` names are not checked for loss")],
+        "bank" if count(result, "snapshots") == Some(0) => {
+            vec![Some("no read was a snapshot, so no total was checked".to_owned())]
+        }
+        _ => Vec::new(),
+    };
+    spots.into_iter().flatten().collect()
+}
