@@ -16,6 +16,7 @@ use clap::Args;
 use growler_checker::dynamodb;
 use growler_checker::history::{Event, History, Operation, has_only_completions, with_invocations};
 use growler_checker::initial::{Begun, held_at_first};
+use growler_checker::linearizability::HistoryError;
 use growler_checker::model::InferError;
 use growler_checker::transactions::Isolation;
 use growler_checker::verdict::{CheckResult, Validity};
@@ -192,6 +193,10 @@ impl CheckCommand {
         if test.is_some() && judgement.stats.ok > 0 && !dynamodb::has_calls(history) {
             judgement.notes.push(dynamodb::NOT_APPLICABLE.to_owned());
         }
+        // What a recorded run's server returned is a finding, not a mistake in the file.
+        if test.is_none() || self.model.is_some() {
+            self.at_line(&model, growler_checker::accounting::understand(&model, history).map_err(Into::into))?;
+        }
         let begun = self.initial.as_ref().map(|initial| Begun::new(&model, initial, history.events()));
         let mut begun = begun.transpose().usage()?;
         let with_initial = match &mut begun {
@@ -237,6 +242,16 @@ impl CheckCommand {
         format!("{} is not a valid {model} history", self.history.display())
     }
 
+    /// Names the file and the line beside an operation that the model does not have.
+    fn at_line(&self, model: &str, result: Result<(), HistoryError>) -> Result<(), CommandError> {
+        let Err(error) = result else { return Ok(()) };
+        let locate = |index| growler_results::locate::event(&self.history, self.format, self.order, index);
+        let place = growler_checker::accounting::event_of(&error).and_then(locate);
+        let context = place
+            .map_or_else(|| self.no_history(model), |place| format!("{place}: not a valid {model} history"));
+        Err(error).context(context).usage()
+    }
+
     /// Names the file beside a mistake in it.
     fn of_file<T, E>(&self, result: Result<T, E>) -> Result<T, CommandError>
     where
@@ -248,7 +263,7 @@ impl CheckCommand {
     /// Runs the checks, and adds their answers to the judgement.
     fn check(
         &self,
-        Prepared { checks, begun, untimed_promise, mut judgement, .. }: Prepared,
+        Prepared { history: original, checks, begun, untimed_promise, mut judgement }: Prepared,
         is_run: bool,
         memory: &'static MemoryLimit,
     ) -> Result<Judgement, CommandError> {
@@ -257,9 +272,9 @@ impl CheckCommand {
         let any = |checked: &Checked, valid| checked.checks.values().any(|check| check.valid == valid);
         // A check answers unknown where the events are no history; in a file that is a mistake of the file.
         if any(&checked, Validity::Unknown)
-            && let Ok(valid) = memory.run(move || growler_checker::validate(model, history))
+            && let Ok(valid) = memory.run(move || growler_checker::validate(model, original))
         {
-            valid.with_context(|| self.no_history(model)).usage()?;
+            self.at_line(model, valid)?;
         }
         if self.initial.is_none() && !is_run && any(&checked, Validity::Invalid) {
             let held = memory.run(move || held_at_first(model, history.events()));
