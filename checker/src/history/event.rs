@@ -2,6 +2,7 @@
 //! looks as JSON is the matter of `line`.
 
 use std::fmt;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -16,6 +17,17 @@ pub enum Process {
     Client(u64),
     /// The fault injector: its events are kept and shown, and checkers ignore them.
     Nemesis,
+}
+
+/// The top four bits of a number that stands for a process's name. The others are a hash of it.
+const NAMED: u64 = 0xA;
+
+impl Process {
+    /// Whether JSON named this client with a string. Readers replace its number with a small one.
+    #[must_use]
+    pub fn is_named(self) -> bool {
+        matches!(self, Self::Client(number) if number >> 60 == NAMED)
+    }
 }
 
 impl fmt::Display for Process {
@@ -42,7 +54,7 @@ impl<'de> Deserialize<'de> for Process {
         impl serde::de::Visitor<'_> for Visitor {
             type Value = Process;
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a process number or \"nemesis\"")
+                f.write_str("a process number or \"nemesis\", or a name")
             }
             fn visit_u64<E: serde::de::Error>(self, n: u64) -> Result<Process, E> {
                 Ok(Process::Client(n))
@@ -51,7 +63,8 @@ impl<'de> Deserialize<'de> for Process {
                 if s == "nemesis" {
                     Ok(Process::Nemesis)
                 } else {
-                    Err(E::invalid_value(serde::de::Unexpected::Str(s), &self))
+                    let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(s);
+                    Ok(Process::Client(NAMED << 60 | hash >> 4))
                 }
             }
         }

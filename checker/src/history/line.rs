@@ -449,7 +449,7 @@ mod tests {
             ),
             (r#"{"process":1,"process":1,"type":"ok","f":"f"}"#, "duplicate field `process`"),
             (r#"{"process":1,"type":"ok","f":"f","observed":1,"observed":1}"#, "duplicate field `observed`"),
-            (r#"{"process":"n1","type":"ok","f":"f"}"#, "a process number or \"nemesis\""),
+            (r#"{"process":1.5,"type":"ok","f":"f"}"#, "a process number or \"nemesis\""),
             (r#"{"process":1,"type":"maybe","f":"f"}"#, "unknown variant `maybe`"),
             (r#"{"process":1,"type":"ok","f":"f","key":1.5}"#, "expected a key"),
             (r#"{"process":1,"type":"ok","f":"f","node":7}"#, "invalid type: integer `7`, expected a string"),
