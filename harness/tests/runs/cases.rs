@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
+use std::process::Output;
 
 use crate::support::{code, run, stderr, stdout};
 use serde_json::Value;
@@ -22,6 +23,8 @@ enum Answer {
     Violation(&'static [&'static str]),
     /// Exit code 0.
     Pass,
+    /// Exit code 0, and the terminal says this.
+    Says(&'static str),
     /// Exit code 2, and the verdict says this.
     Unknown(&'static str),
     /// Exit code 3.
@@ -30,7 +33,7 @@ enum Answer {
     Refused(&'static str),
 }
 
-use Answer::{Pass, Refused, Unknown, Vacuous, Violation};
+use Answer::{Pass, Refused, Says, Unknown, Vacuous, Violation};
 
 const fn case(file: &'static str, options: &'static str, answer: Answer) -> Case {
     Case { file, options, answer }
@@ -39,6 +42,11 @@ const fn case(file: &'static str, options: &'static str, answer: Answer) -> Case
 /// What nobody wrote, by any name.
 const NOBODYS: &[&str] = &["phantom-value", "future-read", "aborted-read", "unexpected-element"];
 
+const EVENTUAL_SET: &str = "--model set --promise eventual";
+
+/// The one file that is no history.
+const PLAN: &str = "plan-no-seed.json";
+
 const CASES: &[Case] = &[
     // No check ignores an operation, or passes what it did not examine.
     case("bank-numeric-accounts.jsonl", "", Violation(&["lost-write"])),
@@ -46,14 +54,44 @@ const CASES: &[Case] = &[
     case("bank-untouched-account.jsonl", "", Violation(&["lost-write"])),
     case("bank-allow-negative.jsonl", "", Violation(&["negative-value"])),
     case("bank-allow-negative.jsonl", "--allow negative-value", Pass),
-    case("bank-amount-as-text.jsonl", "", Refused("event 2: `transfer` of the `bank` model needs")),
+    case("bank-amount-as-text.jsonl", "", Refused("text.jsonl:3: not a valid bank history")),
+    case(
+        "bank-amount-as-text.jsonl",
+        "--initial 5",
+        Refused("event 2: `transfer` of the `bank` model needs"),
+    ),
+    case("bank-two-keys.jsonl", "", Refused("the same `key`")),
+    case("bank-lost-within-bounds.jsonl", "", Violation(&["nonlinearizable"])),
+    case("bank-first-transfer-lost.jsonl", "", Says("transfers: not checked")),
+    case("bank-first-transfer-lost.jsonl", "--initial 50", Violation(&["stale-read"])),
+    case("bank-first-transfer-lost.jsonl", r#"--initial {"a":54,"b":46}"#, Says("transfers: valid")),
+    case("bank-first-transfer-lost.jsonl", r#"--initial {"a":54,"b":47}"#, Violation(&["wrong-total"])),
+    case("bank-first-transfer-lost.jsonl", r#"--initial {"a":54}"#, Refused("a balance for every account")),
+    case("cart-lost-element.jsonl", "--model cart", Violation(&["lost-element"])),
+    case("cart-unknown-function.jsonl", "--model cart", Refused("function.jsonl:3: ")),
     case("mutex-release-ignored.jsonl", "", Violation(&["nonlinearizable"])),
     case("set-resurrected.jsonl", "--model set --promise eventual", Violation(&["resurrected"])),
     case("set-resurrected.jsonl", "--model cart --promise eventual", Pass),
-    case("set-back-after-indeterminate-add.jsonl", "--model set --promise eventual", Pass),
+    case("set-resurrected-and-removed-again.jsonl", EVENTUAL_SET, Violation(&["resurrected"])),
+    case("set-resurrected.jsonl", "--model cart", Says("resurrection: not checked")),
+    case("set-back-after-indeterminate-add.jsonl", EVENTUAL_SET, Says("an add was indeterminate")),
+    case("set-back-after-indeterminate-remove.jsonl", EVENTUAL_SET, Says("the remove was indeterminate")),
+    case(
+        "set-back-after-concurrent-add.jsonl",
+        EVENTUAL_SET,
+        Says("1, such as 1 of the object; an add was concurrent"),
+    ),
+    case("set-back-by-timestamp.jsonl", EVENTUAL_SET, Says("won by its timestamp")),
+    case("set-back-by-timestamp.jsonl", EVENTUAL_SET, Says("availability: not checked (only measured")),
     case("late-failed-invoke.edn", "--promise serializable", Pass),
     case("late-failed-invoke.edn", "--min-availability 0.9", Unknown("has no such period")),
     case("eventual-unread.edn", "--promise eventual", Unknown("or more after its last write")),
+    // Transactions with blind writes get a verdict.
+    case("rw-stale.edn", "--promise strict-serializable", Violation(&[])),
+    case("rw-fractured.edn", "--promise read-atomic", Violation(&[])),
+    case("rw-valid-unknown.edn", "--promise snapshot-isolation", Pass),
+    case("si-list-unknown.edn", "--promise snapshot-isolation", Violation(&[])),
+    case("rw-initial.edn", "--initial 0", Pass),
     // Where did this value come from?
     case("phantom-eventual-read.jsonl", "--model register --promise eventual", Violation(NOBODYS)),
     case("phantom-eventual-read.jsonl", "--model register --promise sessions", Violation(NOBODYS)),
@@ -106,7 +144,7 @@ const CASES: &[Case] = &[
     case("history_with_exceptions.txt", "", Violation(&["stale-read"])),
     case("log_of_todays_jepsen.log", "", Violation(&["stale-read"])),
     case("set_without_a_model.edn", "", Violation(&["nonlinearizable"])),
-    case("counter_without_reads.edn", "", Pass),
+    case("counter_without_reads.edn", "", Vacuous),
     case("transactions_called_read.edn", "", Violation(&["G-single-key-realtime"])),
     case("transactions_called_read.edn", "--promise linearizable", Refused("`strict-serializable`")),
     case("own_appends_reversed.jsonl", "--promise serializable", Violation(&["incompatible-order"])),
@@ -126,12 +164,16 @@ fn folder() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/cases")
 }
 
+fn check_with(case: &Case, options: &[&str]) -> Output {
+    let file = folder().join(case.file);
+    let mut arguments = [&["check", file.to_str().unwrap()], options].concat();
+    arguments.extend(case.options.split_whitespace());
+    run(&arguments)
+}
+
 /// What `growler check --json` says.
 fn check(case: &Case) -> (i32, Value, String) {
-    let file = folder().join(case.file);
-    let mut arguments = vec!["check", file.to_str().unwrap(), "--json"];
-    arguments.extend(case.options.split_whitespace());
-    let output = run(&arguments);
+    let output = check_with(case, &["--json"]);
     (code(output.status), serde_json::from_str(&stdout(&output)).unwrap_or_default(), stderr(&output))
 }
 
@@ -152,6 +194,7 @@ fn every_case_gets_its_answer() {
                 exit == 1 && (expected.is_empty() || found.iter().any(|name| expected.contains(name)))
             }
             Pass => exit == 0,
+            Says(text) => exit == 0 && stdout(&check_with(case, &[])).contains(text),
             Unknown(reason) => exit == 2 && results["reasons"].to_string().contains(reason),
             Vacuous => exit == 3,
             Refused(reason) => exit == 254 && said.contains(reason),
@@ -170,8 +213,15 @@ fn every_case_gets_its_answer() {
 fn every_file_is_a_case() {
     let files = std::fs::read_dir(folder()).unwrap().map(|entry| entry.unwrap().file_name());
     let files: BTreeSet<_> = files.map(|name| name.into_string().unwrap()).collect();
-    let named: BTreeSet<_> = CASES.iter().map(|case| case.file.to_owned()).collect();
+    let named: BTreeSet<_> = CASES.iter().map(|case| case.file).chain([PLAN]).map(str::to_owned).collect();
     assert_eq!(files, named);
+}
+
+#[test]
+fn a_handwritten_plan_needs_no_seed() {
+    let output = run(&["test", "--dry-run", "--plan", folder().join(PLAN).to_str().unwrap()]);
+    assert_eq!(code(output.status), 0, "{}", stderr(&output));
+    assert!(stdout(&output).contains("delay"), "{}", stdout(&output));
 }
 
 #[test]
