@@ -144,7 +144,7 @@ const CASES: &[Case] = &[
     case("history_with_exceptions.txt", "", Violation(&["stale-read"])),
     case("log_of_todays_jepsen.log", "", Violation(&["stale-read"])),
     case("set_without_a_model.edn", "", Violation(&["nonlinearizable"])),
-    case("counter_without_reads.edn", "", Vacuous),
+    case("counter_without_reads.edn", "", Says("no check had anything to examine")),
     case("transactions_called_read.edn", "", Violation(&["G-single-key-realtime"])),
     case("transactions_called_read.edn", "--promise linearizable", Refused("`strict-serializable`")),
     case("own_appends_reversed.jsonl", "--promise serializable", Violation(&["incompatible-order"])),

@@ -10,7 +10,7 @@
 //! - a check that could not decide, be it only what is left beside what it refuted: who allows an anomaly is told
 //!   that nothing else is wrong, or that nobody knows;
 //! - vacuity, and only where nothing was refuted: an expected anomaly that showed proves that the run meant
-//!   something. A bare history is vacuous where nothing in it is `ok` or no check examined anything; a run has to cover more. A run that was
+//!   something. A bare history is vacuous where nothing in it is `ok`; a run has to cover more. A run that was
 //!   interrupted is not held to what the whole would have covered.
 //!
 //! `growler test` and `growler check` judge here and nowhere else. A run in which no operation was invoked did
@@ -120,6 +120,11 @@ impl Judgement {
         let facets = facets.chain(self.checks.values().filter_map(known::ignores_conditions));
         let few = few.and_then(Ending::sentence);
         let warnings = self.checks.values().flat_map(CheckResult::warnings).map(str::to_owned);
+        let is_idle =
+            !self.checks.is_empty() && self.checks.values().all(|check| check.unchecked().is_some());
+        let idle =
+            (is_idle && self.stats.ok > 0).then(|| "blind spot: no check had anything to examine".to_owned());
+        let warnings = warnings.chain(idle);
         of_run.chain(&self.notes).cloned().chain(warnings).chain(cut).chain(few).chain(facets).collect()
     }
 }
@@ -268,9 +273,6 @@ fn gaps(input: &Judgement, admits: &dyn Fn(&str, &str) -> bool) -> Vec<String> {
     let ok = input.stats.ok;
     if ok == 0 {
         gaps.push("no operation was ok: nothing was tested".to_owned());
-    }
-    if ok > 0 && !input.checks.is_empty() && input.checks.values().all(|check| check.unchecked().is_some()) {
-        gaps.push("no check had anything to examine: nothing was tested".to_owned());
     }
     let Some(run) = &input.run else { return gaps };
     if run.interrupted.is_some() {
