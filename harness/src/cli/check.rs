@@ -195,7 +195,10 @@ impl CheckCommand {
         }
         // What a recorded run's server returned is a finding, not a mistake in the file.
         if test.is_none() || self.model.is_some() {
-            self.at_line(&model, growler_checker::accounting::understand(&model, history).map_err(Into::into))?;
+            self.at_line(
+                &model,
+                growler_checker::accounting::understand(&model, history).map_err(Into::into),
+            )?;
         }
         let begun = self.initial.as_ref().map(|initial| Begun::new(&model, initial, history.events()));
         let mut begun = begun.transpose().usage()?;

@@ -130,6 +130,9 @@ fn end(run: &mut Run, history: &History<'_>, checked: &Checked) -> RunEnd {
         let refusals = Refusals::of(history.events());
         run.notes.warnings.extend(refusals.of_load(history.operations().len() as u64));
     }
+    if !run.spec.target.runs_nodes() {
+        run.notes.warnings.push(RunEnd::UNWATCHED.to_owned());
+    }
     RunEnd {
         coverage: coverage(run, history, checked),
         not_recovered,

@@ -59,6 +59,17 @@ pub(crate) struct Endpoints {
 }
 
 impl Target {
+    /// Whether any node is a child process of growler.
+    pub(crate) fn runs_nodes(&self) -> bool {
+        match self {
+            Self::Endpoints(_) => false,
+            Self::Cluster(file) => {
+                file.nodes.values().any(|node| matches!(node.kept, super::Kept::Process(_)))
+            }
+            Self::Bundled(_) => true,
+        }
+    }
+
     /// The nodes' names: `n1`, `n2`, …, unless a file names them.
     pub(crate) fn nodes(&self) -> Vec<String> {
         node_names(match self {

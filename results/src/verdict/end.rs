@@ -40,6 +40,9 @@ pub struct RunEnd {
 }
 
 impl RunEnd {
+    /// The note of a run in which no crash could be seen. It is shown with the check `crashes`.
+    pub const UNWATCHED: &'static str = "growler started no node, so it saw no exit status or log";
+
     /// The end of a run that recorded none.
     #[must_use]
     pub fn unrecorded() -> Self {

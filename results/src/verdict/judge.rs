@@ -104,7 +104,11 @@ impl Judgement {
             checks.insert("recovery".to_owned(), check);
         }
         if happened || !run.crashed.is_empty() {
-            checks.insert("crashes".to_owned(), accident_check(crashes.collect()));
+            let mut check = accident_check(crashes.collect());
+            if run.notes.iter().any(|note| note == RunEnd::UNWATCHED) {
+                check.set_unchecked(RunEnd::UNWATCHED);
+            }
+            checks.insert("crashes".to_owned(), check);
         }
         checks
     }
@@ -113,7 +117,7 @@ impl Judgement {
     #[must_use]
     pub fn all_notes(&self) -> Vec<String> {
         let run = self.run.as_ref();
-        let of_run = run.into_iter().flat_map(|run| &run.notes);
+        let of_run = run.into_iter().flat_map(|run| &run.notes).filter(|note| *note != RunEnd::UNWATCHED);
         let cut = run.and_then(|run| run.coverage.cost_of_cut());
         let few = run.and_then(RunEnd::last_answers).filter(|ending| !ending.is_open());
         let facets = self.checks.values().filter_map(known::facets);

@@ -367,3 +367,11 @@ fn what_an_older_growler_told_counts_on() {
         assert_eq!(verdict(&input), (told, vec!["judged before".to_owned()]));
     }
 }
+
+#[test]
+fn crashes_are_not_checked_where_no_node_was_watched() {
+    let unwatched = of_run(&[], |end| end.notes.push(RunEnd::UNWATCHED.to_owned()));
+    assert_eq!(unwatched.all_checks()["crashes"].unchecked(), Some(RunEnd::UNWATCHED));
+    assert!(unwatched.all_notes().is_empty());
+    assert_eq!(of_run(&[], |_| ()).all_checks()["crashes"].unchecked(), None);
+}
