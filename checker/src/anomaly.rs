@@ -57,6 +57,8 @@ pub const CONDITION_ACCEPTED: &str = "condition-held-though-it-failed";
 pub const DOUBLE_DEQUEUE: &str = "double-dequeue";
 /// An element was put into a queue, nobody took it, and later the queue was empty.
 pub const LOST_ENQUEUE: &str = "lost-enqueue";
+/// An element left a FIFO queue before an earlier one.
+pub const OUT_OF_ORDER_DEQUEUE: &str = "out-of-order-dequeue";
 /// A queue was found empty while something was in it.
 pub const FALSE_EMPTY: &str = "false-empty";
 /// The system did not serve again in time after the faults were healed.
@@ -259,7 +261,12 @@ const CATALOGUE: &[AnomalyKind] = &[
         LOST_ENQUEUE,
         Some(NONLINEARIZABLE),
         "an acknowledged enqueue was lost: the element was never dequeued, and a later dequeue or drain \
-         found the queue empty",
+         found the queue empty, or a FIFO queue returned a later element",
+    ),
+    kind(
+        OUT_OF_ORDER_DEQUEUE,
+        Some(NONLINEARIZABLE),
+        "a FIFO queue returned an element before one that had been enqueued earlier",
     ),
     kind(
         FALSE_EMPTY,

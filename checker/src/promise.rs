@@ -91,6 +91,11 @@ const CATALOGUE: &[Info] = &[
     promise("strict-serializable", true, "serializable in real-time order"),
     promise("conservation", true, "every transactional read returns the same total balance"),
     promise(
+        "bounded",
+        true,
+        "Jepsen's counter check: a read includes every increment acknowledged before it, and none invoked after it",
+    ),
+    promise(
         "eventual",
         true,
         "replicas converge once faults are healed and writes stop; no acknowledged write is missing \
@@ -190,7 +195,7 @@ pub fn checks_on_terms(
     if !judged.promises.contains(&promise) {
         return Err(not_checked(judged, promise));
     }
-    if EVENTUAL.contains(&promise) && !judged.is_transactional() {
+    if EVENTUAL.contains(&promise) && !judged.is_transactional() && model != "counter" {
         return Ok(weak_checks(model, promise, terms));
     }
     let mut checks = (judged.checks)(promise);

@@ -7,7 +7,10 @@
 
 #[path = "models/oracle.rs"]
 mod oracle;
+#[path = "models/unique.rs"]
+mod unique;
 
+use growler_checker::evidence::certificate::verify_all;
 use growler_checker::history::{Event, History, HistoryBuilder, Process};
 use growler_checker::verdict::{Budget, Validity};
 use growler_checker::{checks_for, validate};
@@ -24,13 +27,20 @@ fn histories() -> usize {
 }
 
 fn agrees(model: &'static str, seed: u64) {
+    agrees_on(model, seed, random_history);
+}
+
+/// An `unknown` fails too.
+fn agrees_on(model: &'static str, seed: u64, history_of: fn(&mut ChaCha8Rng, &str) -> Vec<Event>) {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let check = checks_for(model, "linearizable").unwrap().remove(0);
     let (mut valid, mut invalid, mut several, mut partly) = (0, 0, 0, 0);
     for _ in 0..histories() {
-        let events = random_history(&mut random, model);
+        let events = history_of(&mut random, model);
         assert_eq!(validate(model, &History::new(&events).unwrap()), Ok(()));
         let mut ops = operations(model, &events);
+        let dequeued = unique::dequeues_of_unique_elements(&events);
+        ops.iter_mut().for_each(|op| op.keeps_element = dequeued.contains(&op.index));
         let all = u32::MAX;
         let expected = linearizable(model, &ops, all);
         let result = check.check(&events, &Budget::default());
@@ -44,6 +54,8 @@ fn agrees(model: &'static str, seed: u64) {
         invalid += 1;
         let kind = &result.anomalies[0].kind;
         assert!(growler_checker::anomaly::admits("nonlinearizable", kind), "{kind}");
+        let verified = verify_all(&events, model, &result.anomalies);
+        assert!(verified.iter().all(Result::is_ok), "{model}: {verified:?} of {result:?}: {}", history());
         // What was set aside after a finding stays weakened.
         let mut left = all;
         for anomaly in &result.anomalies {
@@ -71,6 +83,7 @@ fn agrees(model: &'static str, seed: u64) {
         several += u32::from(result.anomalies.len() > 1);
     }
     let counts = format!("{valid} valid, {invalid} invalid, {several} with several findings");
+    println!("{model}: {counts}");
     assert!(valid > 300 && invalid > 300 && several > 30, "{model}: {counts}");
     assert_eq!(
         partly > 300,
@@ -109,6 +122,26 @@ fn registers_of_transactions_agree_with_the_oracle() {
     agrees("multi-register", 6);
 }
 
+#[test]
+fn queues_of_unique_elements_agree_with_the_oracle() {
+    agrees_on("queue", 7, unique::history);
+}
+
+#[test]
+fn sets_that_only_grow_agree_with_the_oracle() {
+    agrees_on("set", 8, unique::history);
+}
+
+#[test]
+fn counters_that_only_grow_agree_with_the_oracle() {
+    agrees_on("counter", 9, unique::history);
+}
+
+#[test]
+fn registers_with_unique_values_agree_with_the_oracle() {
+    agrees_on("multi-register", 10, unique::history);
+}
+
 fn new() -> HistoryBuilder {
     HistoryBuilder::new()
 }
@@ -140,7 +173,7 @@ fn an_answer_is_wrong_about_one_thing_and_believed_in_the_rest() {
     let mut found: Vec<_> =
         result.anomalies.iter().map(|found| (&*found.kind, found.dropped[0].about.clone())).collect();
     found.sort_by_key(|(kind, _)| *kind);
-    assert_eq!(found, [("nonlinearizable", vec![json!(1)]), ("phantom-value", vec![json!(9)])]);
+    assert_eq!(found, [("phantom-value", vec![json!(9)]), ("stale-read", vec![json!(1)])]);
 
     // An old read of many elements is one finding.
     let added = (0..5).fold(new(), |history, element| history.invoke(0, "add", element).ok(0, element));
@@ -155,8 +188,8 @@ fn a_violation_is_told_in_a_sentence() {
     let result = checks_for("queue", "linearizable").unwrap()[0].check(&events, &Budget::default());
     assert_eq!(
         result.anomalies[0].explanation,
-        "These operations cannot be linearized: process 0's `enqueue` of 7 succeeded (0.000 s to 0.001 \
-         s); process 1's `dequeue` returned null (0.002 s to 0.003 s)."
+        "An element is lost: it was enqueued and never dequeued, and then the queue was found empty: \
+         process 0's `enqueue` of 7 succeeded (0.000 s to 0.001 s); process 1's `dequeue` returned null (0.002 s to 0.003 s)."
     );
 }
 
@@ -207,7 +240,7 @@ fn transactions_on_other_registers_are_other_objects() {
     assert!(result.anomalies[0].ops.len() <= 4, "{:?}", result.anomalies);
 }
 
-/// Two reads contradict each other, and a third one has nothing to do with it.
+/// An element is added twice, and two reads lack it. Each proof needs one add and one read.
 #[test]
 fn a_proof_about_sets_has_nothing_too_much() {
     let adds = new().invoke(0, "add", 1).ok(0, 1).invoke(1, "add", 1).ok(1, 1);
@@ -215,5 +248,5 @@ fn a_proof_about_sets_has_nothing_too_much() {
     let events = reads.invoke(5, "read", ()).ok(2, json!([1, 0])).ok(5, json!([2])).ok(4, 2).events();
     let found = checks_for("set", "linearizable").unwrap()[0].check(&events, &Budget::default()).anomalies;
     let ops: Vec<_> = found.iter().map(|anomaly| anomaly.ops.clone()).collect();
-    assert_eq!(ops, [vec![4], vec![2, 5], vec![4, 8]]);
+    assert_eq!(ops, [vec![4], vec![0, 5], vec![0, 8]]);
 }

@@ -30,9 +30,9 @@ use strength::{Decision, prove};
 
 use super::aside;
 pub use super::fault::CertificateFault;
+use crate::anomaly::NONLINEARIZABLE;
 use crate::history::{Event, Key, Operation, by_key, pair};
 use crate::model::Model;
-use crate::model::mutex::TryLock;
 use crate::parallel::in_parallel;
 use crate::verdict::{Anomaly, Dropped};
 
@@ -128,14 +128,15 @@ impl Findings<'_> {
             }
             "counter" => claim.verify(reading::counter::read, &ordering::counter::can_be_ordered),
             "set" => claim.verify(reading::set::read, &ordering::set::can_be_ordered),
+            "queue" if anomaly.kind != NONLINEARIZABLE && reading::queue::are_unique(object) => {
+                claim.verify(reading::queue::read_unique, &ordering::queue::can_be_ordered)
+            }
             "queue" => claim.verify(reading::queue::read, &ordering::queue::can_be_ordered),
             "unordered-queue" => {
                 claim.verify(reading::unordered_queue::read, &ordering::unordered_queue::can_be_ordered)
             }
             "kv" => claim.verify(reading::kv::read, &ordering::kv::can_be_ordered),
-            "mutex" => claim.verify(reading::mutex::read, &|strong, weak, steps| {
-                ordering::model::can_be_ordered(&TryLock, strong, weak, steps)
-            }),
+            "mutex" => claim.verify(reading::mutex::read, &ordering::mutex::can_be_ordered),
             _ => Err(CertificateFault::Undecided { why: "there is no verifier for this model" }),
         }
     }

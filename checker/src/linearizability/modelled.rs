@@ -87,6 +87,7 @@
 
 mod certificate;
 mod counter;
+mod explain;
 mod judge;
 mod kv;
 mod multi_register;
@@ -102,25 +103,22 @@ use std::collections::HashMap;
 
 use rustc_hash::FxHashMap;
 
+pub(crate) use counter::checks::{Bounded, EventualCounter, LinearizableCounter};
 pub use names::Names;
 pub(crate) use said::hold_in_time;
 pub use said::{Said, Weak};
 pub use sensitivity::SingleFault;
 use serde_json::Value;
 
-use super::classify::NOT_SHOWN_NECESSARY;
 use super::general::{self, Answer, END, Job, Limits, Outcome, Unguided};
 use super::merge::{Judged, Span, merge};
-use super::minimise::Core;
 pub use super::unexplained::{Fault, Unexplained, find as find_unexplained};
 use super::{HistoryError, in_parallel};
-use crate::anomaly::NONLINEARIZABLE;
 use crate::history::{self, Event, History, Key, Moment, Operation};
 use crate::model::Model;
 use crate::model::register::Symbol;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
-use crate::verdict::{Anomaly, Budget, Check, CheckResult};
-use crate::wording::{capitalised, clipped, listed, when, who};
+use crate::verdict::{Budget, Check, CheckResult};
 
 /// How a history speaks of a model's object.
 pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
@@ -152,6 +150,9 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
         calls.iter().map(|call| times[call] > 1).collect()
     }
 
+    /// Changes what weakening leaves of an object's operations, where that depends on all of them.
+    fn refine(&self, _said: &mut [&mut Said<Self::Op>]) {}
+
     /// What the answer of a call says something of, where that is more than one thing: the elements of a list, the
     /// registers that were read. An answer that is wrong about one of them is believed in the rest. `all` are the calls of
     /// the object.
@@ -168,6 +169,12 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
     /// what no other can have brought in time.
     fn unexplained(&self, _jobs: &[Job<Self::Op>]) -> Option<Unexplained> {
         None
+    }
+
+    /// The answer for jobs of which none is [unexplained](Self::unexplained), if an algorithm for this model has it, and
+    /// the steps that the attempt took. Without an answer, the general search follows.
+    fn decide(&self, _jobs: &[Job<Self::Op>], _limits: Limits) -> (Option<Answer>, u64) {
+        (None, 0)
     }
 
     /// Makes a problem in which nothing is [unexplained](Self::unexplained) smaller before it is searched, without
@@ -319,6 +326,7 @@ impl<V: Vocabulary> Modelled<V> {
             entries.push(Entry { op, call: moment(operation.call)?, ret, must, said });
         }
         hold_in_time(&self.vocabulary, entries.iter_mut().map(|entry| &mut entry.said.weak));
+        self.vocabulary.refine(&mut entries.iter_mut().map(|entry| &mut entry.said).collect::<Vec<_>>());
         Ok(Object { key, ops, entries, parts: names.into_parts() })
     }
 
@@ -339,10 +347,15 @@ impl<V: Vocabulary> Modelled<V> {
         if let Some(found) = self.vocabulary.unexplained(&jobs) {
             return (Answer::Not { at: jobs[found.job].ret }, jobs.len() as u64);
         }
+        let (answer, spent) = self.vocabulary.decide(&jobs, limits);
+        if let Some(answer) = answer {
+            return (answer, spent + jobs.len() as u64);
+        }
+        let limits = Limits { steps: limits.steps.saturating_sub(spent), ..limits };
         self.vocabulary.tighten(&mut jobs);
         let model = self.vocabulary.narrowed(&jobs);
         let Outcome { answer, steps, .. } = general::search(&model, &Unguided, &jobs, limits);
-        (answer, steps)
+        (answer, spent + steps)
     }
 }
 
@@ -421,59 +434,4 @@ impl<'h, O> Object<'h, O> {
     fn operation(&self, entry: usize) -> &Operation<'h> {
         &self.ops[self.entries[entry].op]
     }
-
-    /// The finding that a certificate proves. What is wrong may be known.
-    fn anomaly(&self, certificate: &Core, fault: Option<Fault>) -> Anomaly {
-        let entries = || certificate.members.iter().map(|&at| &self.entries[at]);
-        let members = || entries().map(|entry| &self.ops[entry.op]);
-        let timed = self.ops.iter().any(|operation| operation.invocation.time > 0);
-        let told =
-            |entry: &Entry<O>| told(&self.ops[entry.op], matches!(entry.said.weak, Weak::Nothing), timed);
-        let told: Vec<String> = entries().map(told).collect();
-        let all = listed(&told);
-        let mut explanation = match fault {
-            Some(fault) => format!("{}: {all}.", fault.why),
-            None if told.len() == 1 => {
-                format!("{}, which no order of the operations explains.", capitalised(&all))
-            }
-            None => format!("These operations cannot be linearized: {all}."),
-        };
-        if !certificate.irreducible {
-            explanation.push_str(NOT_SHOWN_NECESSARY);
-        }
-        Anomaly {
-            kind: fault.map_or(NONLINEARIZABLE, |fault| fault.kind).to_owned(),
-            key: self.key.cloned(),
-            ops: members().map(|operation| operation.index).collect(),
-            context: Vec::new(),
-            explanation,
-            cycle: Vec::new(),
-            irreducible: certificate.irreducible,
-            dropped: Vec::new(),
-            dependencies: Vec::new(),
-        }
-    }
-}
-
-/// What an operation did, who did it and when. Of one that only looked, what it saw is told even if that is
-/// nothing.
-fn told(operation: &Operation<'_>, looked: bool, timed: bool) -> String {
-    let argument = match operation.argument() {
-        Value::Null => String::new(),
-        argument => format!(" of {argument}"),
-    };
-    let answer = match (operation.outcome(), operation.result()) {
-        (history::Outcome::Info, _) => " was indeterminate".to_owned(),
-        (history::Outcome::Fail, _) => " was rejected by its condition".to_owned(),
-        (_, Some(result)) if looked || result != operation.argument() => {
-            format!(" returned {}", clipped(&result.to_string()))
-        }
-        (_, _) => " succeeded".to_owned(),
-    };
-    let found = match operation.observed() {
-        Some(observed) => format!(", having found {observed},"),
-        None => String::new(),
-    };
-    let (who, f) = (who(operation), operation.f());
-    format!("{who}'s `{f}`{argument}{answer}{found} {}", when(operation, timed))
 }

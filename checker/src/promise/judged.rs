@@ -10,7 +10,9 @@ use crate::dynamodb::stream::Stream;
 use crate::history::History;
 use crate::invariants::bank::{Bank, malformed};
 use crate::invariants::transfers::Transfers;
-use crate::linearizability::modelled::{Modelled, Vocabulary, VocabularyError};
+use crate::linearizability::modelled::{
+    Bounded, EventualCounter, LinearizableCounter, Modelled, Vocabulary, VocabularyError,
+};
 use crate::linearizability::{HistoryError, Linearizable};
 use crate::model::counter::Counter;
 use crate::model::kv::Kv;
@@ -30,7 +32,7 @@ pub(super) struct Judged {
     pub(super) promises: &'static [&'static str],
     /// What it is held to when nobody says.
     pub(super) default: &'static str,
-    /// The checks of its own: for what is none of [`EVENTUAL`], and of transactions for everything.
+    /// The checks of its own: for what is none of [`EVENTUAL`], and of transactions and counters for everything.
     pub(super) checks: fn(&str) -> Vec<Box<dyn Check>>,
     /// Whether a history is one of this model.
     pub(super) validate: fn(&History<'_>) -> Result<(), HistoryError>,
@@ -75,7 +77,10 @@ pub(super) const MODELS: &[Judged] = &[
         ..Judged::new("cas-register", REGISTER, "linearizable")
     },
     modelled::<MultiRegister>("multi-register", LINEARIZABLE),
-    modelled::<Counter>("counter", &["linearizable", "dynamodb-region"]),
+    Judged {
+        checks: counter,
+        ..modelled::<Counter>("counter", &["linearizable", "dynamodb-region", "bounded", "eventual"])
+    },
     modelled::<Set>("set", &["linearizable", "eventual", "sessions", "causal"]),
     Judged::new("cart", EVENTUAL, "eventual"),
     modelled::<Queue>("queue", LINEARIZABLE),
@@ -119,6 +124,14 @@ pub(super) fn find(model: &str) -> Option<&'static Judged> {
 
 fn one(check: impl Check + 'static) -> Vec<Box<dyn Check>> {
     vec![Box::new(check)]
+}
+
+fn counter(promise: &str) -> Vec<Box<dyn Check>> {
+    match promise {
+        "bounded" => one(Bounded),
+        "eventual" => one(EventualCounter),
+        _ => one(LinearizableCounter),
+    }
 }
 
 /// The level is one of [`ISOLATION`].

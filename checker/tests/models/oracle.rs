@@ -21,6 +21,8 @@ pub(crate) struct Op {
     observed: Option<Value>,
     /// Elements or registers about which the answer is not believed.
     pub(crate) unsaid: Vec<Value>,
+    /// Whether a weakened dequeue takes its own element, at any time: so it is where elements are unique.
+    pub(crate) keeps_element: bool,
     /// Whether it is one of a counter.
     counts: bool,
 }
@@ -42,6 +44,7 @@ pub(crate) fn operations(model: &str, events: &[Event]) -> Vec<Op> {
             kind,
             result: end.map_or(Value::Null, |end| events[end].value.to_value()),
             unsaid: Vec::new(),
+            keeps_element: false,
             counts: model == "counter",
             observed: end.and_then(|end| events[end].observed.as_deref().cloned()),
         });
@@ -155,6 +158,7 @@ fn keeps_its_time(ops: &[Op], op: &Op) -> bool {
     };
     match op.f.as_str() {
         "add" if op.counts => true,
+        "dequeue" if op.keeps_element => false,
         "remove" | "dequeue" | "acquire" | "release" => true,
         "txn" => puts(op).iter().any(|put| put[2].is_null()) || is_repeated(),
         _ => is_repeated(),
@@ -204,7 +208,7 @@ fn extend(
             let overtaken = !is(placed, other) && must(other) && before(other, next);
             !(overtaken || is(placed, other) && before(next, other))
         });
-        let answer = must(next);
+        let answer = must(next) || ops[next].keeps_element;
         in_time
             && apply(state, &ops[next], answer)
                 .is_some_and(|state| extend(ops, all, strong, placed | 1 << next, &state, tried))

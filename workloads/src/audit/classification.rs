@@ -90,7 +90,7 @@ const RULES: &[(Rule, &[&str])] = &[
         general::LOST_AGAINST_LWW, general::SIBLING_LOST, general::FALSE_CONFLICT, general::UNRESOLVED_SIBLINGS,
         general::SESSION_VIOLATED, general::READ_YOUR_WRITES_VIOLATED, general::MONOTONIC_READS_VIOLATED,
         general::MONOTONIC_WRITES_VIOLATED, general::WRITES_FOLLOW_READS_VIOLATED, general::CAUSALITY_VIOLATED,
-        general::TOO_STALE,
+        general::TOO_STALE, general::OUT_OF_ORDER_DEQUEUE,
     ]),
 ];
 

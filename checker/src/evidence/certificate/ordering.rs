@@ -9,6 +9,7 @@ pub(super) mod counter;
 pub(super) mod kv;
 pub(super) mod model;
 pub(super) mod multi_register;
+pub(super) mod mutex;
 pub(super) mod queue;
 pub(super) mod set;
 mod sums;

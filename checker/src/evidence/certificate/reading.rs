@@ -6,6 +6,7 @@
 //! | `counter` | an addition, without what it found | in time |
 //! | `set` | an `add`; a `remove` | free; in time |
 //! | `queue` | an `enqueue`; a `dequeue` of whatever is first | free; in time |
+//! | `queue` of unique elements, for a named anomaly | an `enqueue`; what was taken | free |
 //! | `unordered-queue` | an `enqueue`; what was taken | free |
 //! | `kv` | a `put`, an `append` | free |
 //! | `mutex` | an `acquire` without its token; a `release` | in time |

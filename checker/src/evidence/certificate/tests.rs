@@ -241,7 +241,7 @@ fn what_the_checks_of_other_models_find_passes() {
     for n in 0..6 {
         queue.ok("enqueue", json!(n), json!(n));
     }
-    for n in [0, 2, 1, 3, 4, 5] {
+    for n in [0, 2, 1, 3, 5, 4] {
         queue.ok("dequeue", Value::Null, json!(n));
     }
     let mut counter = Long::default();
@@ -257,7 +257,7 @@ fn what_the_checks_of_other_models_find_passes() {
     for (model, history) in [("queue", queue), ("counter", counter), ("mutex", mutex)] {
         let checks = crate::checks_for(model, "linearizable").unwrap();
         let result = checks[0].check(&history.events, &crate::verdict::Budget::default());
-        // Two dequeues in the wrong order, three wrong sums after the first, two holders too many.
+        // Two pairs of dequeues in the wrong order, three wrong sums after the first, two holders too many.
         assert!(result.anomalies.len() >= 2, "{model}: {result:?}");
         let answers = verify_all(&history.events, model, &result.anomalies);
         assert!(answers.iter().all(Result::is_ok), "{model}: {answers:?} of {result:?}");

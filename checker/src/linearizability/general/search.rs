@@ -14,6 +14,9 @@ use crate::model::Model;
 /// How many states are named as clues where a search gets stuck.
 const CLUES: usize = 16;
 
+/// So many comparisons of configurations take as long as a step.
+const COMPARISONS: u64 = 16;
+
 /// A search in progress.
 pub(super) struct Search<'a, M: Model, G> {
     model: &'a M,
@@ -255,6 +258,9 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
                 self.base.clear();
                 self.base.extend_from_slice(self.seen.row(from));
                 goes_on = self.expand(slot, now);
+                let compared =
+                    std::mem::take(&mut self.seen.compared) + std::mem::take(&mut self.reached.compared);
+                self.steps += compared / COMPARISONS;
                 self.within_limits()?;
             }
             from += 1;

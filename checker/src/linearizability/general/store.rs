@@ -15,11 +15,13 @@ pub(super) struct Store {
     /// The first of them.
     heads: Index,
     alive: usize,
+    /// How many rows were compared since this was last taken.
+    pub(super) compared: u64,
 }
 
 impl Store {
     pub(super) fn new(layout: Layout) -> Self {
-        Self { layout, rows: Vec::new(), entries: Vec::new(), heads: Index::default(), alive: 0 }
+        Self { layout, rows: Vec::new(), entries: Vec::new(), heads: Index::default(), alive: 0, compared: 0 }
     }
 
     /// Empties the set, for rows of this layout.
@@ -41,6 +43,7 @@ impl Store {
         let mut at = head.unwrap_or(NONE);
         while at != NONE {
             let (next, alive) = self.entries[at as usize];
+            self.compared += 1;
             if alive {
                 if roles.dominates(layout, row_at(at), row) {
                     return None;

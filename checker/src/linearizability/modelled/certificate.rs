@@ -11,6 +11,12 @@ use crate::history::Moment;
 /// Among this many times as many operations as were enough, those that are refuted first are looked for.
 const NEIGHBOURHOOD: usize = 4;
 
+/// More suspects than this are reduced only as far as [`ATTEMPTS`] allow: those of a counter may all be needed.
+const MANY: usize = 256;
+
+/// So many passes over a long history may that take.
+const ATTEMPTS: u64 = 200;
+
 /// Finds a certificate among entries with these calls and returns. The engine got stuck `at` this moment; entries that
 /// are a proof, if they are known, are `suspects`. `prove` answers for a set of members what is left when everything
 /// else is weakened, and its cost in steps; the sum of these costs comes with the certificate.
@@ -23,6 +29,9 @@ pub(super) fn find(
 ) -> (Core, u64) {
     let mut search = Minimiser::new(limits, prove);
     let mut order = if !suspects.is_empty() && search.proves(suspects) {
+        if suspects.len() > MANY {
+            search.afford(ATTEMPTS * spans.len().max(10_000) as u64);
+        }
         suspects.to_vec()
     } else {
         around(spans, at, &mut search)

@@ -5,17 +5,22 @@
 //! | `add` d | d was added, to `observed` if that is there | d may be added | nothing |
 //! | `read` | the sum was the value; null is 0 | nothing | nothing |
 //!
+//! Before any search, [`bounds`] refutes what it can, and [`witness`] looks for an order of a counter that only grows.
+//!
 //! # Tightening
 //!
 //! Additions matter to those who look: reads, and additions with an `observed`. In a gap, while nobody looks,
 //! the order of additions is of no concern, only what they come to: [`gaps`] makes one job of each gap.
 
+mod bounds;
+pub(super) mod checks;
 mod faults;
 mod gaps;
+mod witness;
 
 use serde_json::Value;
 
-use super::super::general::Job;
+use super::super::general::{Answer, Job, Limits};
 use super::{Names, Said, SingleFault, Unexplained, Vocabulary, VocabularyError, Weak};
 use crate::history::{Event, Moment, Operation, Outcome};
 use crate::model::counter::{Counter, CounterOp};
@@ -71,9 +76,14 @@ impl Vocabulary for Counter {
             }
             _ => false,
         });
-        let (job, _) = odd.min_by_key(|(_, job)| job.ret)?;
+        let Some((job, _)) = odd.min_by_key(|(_, job)| job.ret) else { return bounds::violation(jobs) };
         // Additions have their moments, however weak they are: none can come in time that did not.
         Some(Unexplained { job, others: Vec::new(), fault: None })
+    }
+
+    fn decide(&self, jobs: &[Job<CounterOp>], limits: Limits) -> (Option<Answer>, u64) {
+        let (is_found, steps) = witness::find(jobs, limits.steps / 2);
+        (is_found.then_some(Answer::Linearizable), steps)
     }
 
     fn faults(&self, operations: &[Operation<'_>]) -> Vec<SingleFault> {

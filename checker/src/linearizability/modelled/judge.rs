@@ -127,7 +127,9 @@ impl<V: Vocabulary> Modelled<V> {
         }
         let mut trial = object.clone();
         let prove = |told: &[usize], limits: Limits| {
-            let untold = (0..parts.len()).filter(|at| !told.contains(at)).map(|at| parts[at]);
+            let mut is_told = vec![false; parts.len()];
+            told.iter().for_each(|&at| is_told[at] = true);
+            let untold = (0..parts.len()).filter(|&at| !is_told[at]).map(|at| parts[at]);
             let untold: Vec<Symbol> = untold.collect();
             trial.entries[denied].said.op = self.vocabulary.without(calls[denied], &untold);
             let (answer, steps) = self.solve(&trial, Some(&certificate.members), limits);

@@ -14,6 +14,9 @@
 //! of them, or anything that comes of it by appending. So of the many orders in which appends can happen only
 //! those count apart that somebody may have seen.
 
+use std::collections::BTreeSet;
+
+use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::super::general::Job;
@@ -84,10 +87,11 @@ impl Vocabulary for Kv {
             return;
         }
         let gets = gets(jobs);
-        for job in jobs.iter_mut().filter(|job| !job.must) {
+        let is_seen = seen_appends(jobs, &gets);
+        for (job, is_seen) in jobs.iter_mut().zip(is_seen).filter(|(job, _)| !job.must) {
             let seen = match &job.op {
                 KvOp::Put(value) => is_beginning(&gets, value),
-                KvOp::Append(more) => gets.iter().any(|get| get.contains(more)),
+                KvOp::Append(_) => is_seen,
                 KvOp::Get(_) => true,
             };
             if !seen {
@@ -95,6 +99,29 @@ impl Vocabulary for Kv {
             }
         }
     }
+}
+
+/// For each job, whether it is an optional append of something that one of these strings contains.
+fn seen_appends(jobs: &[Job<KvOp>], gets: &[String]) -> Vec<bool> {
+    fn piece(job: &Job<KvOp>) -> Option<&[u8]> {
+        if let (KvOp::Append(more), false) = (&job.op, job.must) { Some(more.as_bytes()) } else { None }
+    }
+    let mut pieces: FxHashMap<&[u8], bool> =
+        jobs.iter().filter_map(piece).map(|more| (more, false)).collect();
+    let lengths: BTreeSet<usize> =
+        pieces.keys().map(|more| more.len()).filter(|&length| length > 0).collect();
+    let mut before: &[u8] = &[];
+    for get in gets.iter().map(String::as_bytes) {
+        // The strings are sorted, and what two have in common need be scanned only once.
+        let common = get.iter().zip(before).take_while(|(one, other)| one == other).count();
+        for &length in &lengths {
+            for window in get[common.saturating_sub(length - 1)..].windows(length) {
+                pieces.get_mut(window).into_iter().for_each(|is_seen| *is_seen = true);
+            }
+        }
+        before = get;
+    }
+    jobs.iter().map(|job| piece(job).is_some_and(|more| pieces[more])).collect()
 }
 
 /// The strings that were read, in order.

@@ -7,14 +7,18 @@
 //! Registers that no transaction names together are objects of their own: linearizability is local, and a
 //! transaction belongs to one of them only.
 //!
+//! Unique values have a search of their own (`versions`). The general one follows where they repeat.
+//!
 //! An optional transaction none of whose values is read can be left out (`tighten`): what was in the
 //! registers before lasts longer, and nobody looks. And values of a register that nobody reads are all alike.
+
+mod versions;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use serde_json::Value;
 
-use super::super::general::Job;
+use super::super::general::{Answer, Job, Limits};
 use super::{Names, Said, Unexplained, Vocabulary, VocabularyError, Weak, find_unexplained};
 use crate::history::{Operation, Outcome};
 use crate::model::multi_register::{MultiRegister, Txn, TxnStep};
@@ -134,6 +138,11 @@ impl Vocabulary for MultiRegister {
             }
         };
         find_unexplained(jobs, written, read)
+    }
+
+    fn decide(&self, jobs: &[Job<Txn>], limits: Limits) -> (Option<Answer>, u64) {
+        let (answer, steps) = versions::Search::new(jobs).map(|search| search.run(limits)).unzip();
+        (answer, steps.unwrap_or_default())
     }
 
     fn tighten(&self, jobs: &mut Vec<Job<Txn>>) {

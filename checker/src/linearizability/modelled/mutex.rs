@@ -12,8 +12,10 @@
 
 use serde_json::Value;
 
-use super::{Names, Said, SingleFault, Vocabulary, VocabularyError, Weak};
-use crate::history::{Event, EventType, Operation, Outcome};
+use super::super::general::{END, Job};
+use super::{Fault, Names, Said, SingleFault, Unexplained, Vocabulary, VocabularyError, Weak};
+use crate::anomaly::NONLINEARIZABLE;
+use crate::history::{Event, EventType, Moment, Operation, Outcome};
 use crate::model::mutex::{Attempt, Mutex, MutexOp, Token, TryLock};
 
 impl Vocabulary for Mutex {
@@ -100,6 +102,34 @@ impl Vocabulary for TryLock {
         }))
     }
 
+    fn unexplained(&self, jobs: &[Job<Attempt>]) -> Option<Unexplained> {
+        let grants = grants(jobs);
+        let (job, other) = grants.windows(2).find_map(|pair| {
+            let (lower, higher) = (pair[0], pair[1]);
+            let is_late = jobs[lower.job].call > higher.first_end.0;
+            let twice = (lower.number == higher.number).then_some((higher.job, lower.job));
+            twice.or(is_late.then_some((lower.job, higher.first_end.1)))
+        })?;
+        let why = "The lock was granted under a fencing token that was no greater than an earlier one";
+        Some(Unexplained {
+            job,
+            others: vec![other],
+            fault: Some(Fault { kind: NONLINEARIZABLE, why, denied: job }),
+        })
+    }
+
+    /// A token releases nothing once a greater one is granted, so an indeterminate release of it ends then.
+    fn tighten(&self, jobs: &mut Vec<Job<Attempt>>) {
+        let grants = grants(jobs);
+        for job in jobs.iter_mut().filter(|job| !job.must) {
+            if let Attempt::Applied(MutexOp::Release(Some(Token { number: Some(number), .. }))) = job.op
+                && let Some(greater) = grants.get(grants.partition_point(|grant| grant.number <= number))
+            {
+                job.ret = job.ret.min(greater.first_end.0);
+            }
+        }
+    }
+
     fn faults(&self, operations: &[Operation<'_>]) -> Vec<SingleFault> {
         Mutex.faults(operations)
     }
@@ -113,4 +143,31 @@ impl Vocabulary for TryLock {
     ) {
         Mutex.answer(fault, operations, operation, completion);
     }
+}
+
+/// An acknowledged acquire whose token is a number.
+#[derive(Clone, Copy)]
+struct Grant {
+    number: i128,
+    job: usize,
+    /// The first response among this grant and those with greater tokens, and its job.
+    first_end: (Moment, usize),
+}
+
+/// The grants in order of their tokens.
+fn grants(jobs: &[Job<Attempt>]) -> Vec<Grant> {
+    let grant = |(job, acquire): (usize, &Job<Attempt>)| match acquire.op {
+        Attempt::Applied(MutexOp::Acquire(Some(token))) if acquire.must => {
+            Some(Grant { number: token.number?, job, first_end: (acquire.ret, job) })
+        }
+        _ => None,
+    };
+    let mut grants: Vec<Grant> = jobs.iter().enumerate().filter_map(grant).collect();
+    grants.sort_unstable_by_key(|grant| (grant.number, grant.first_end));
+    let mut first_end = (END, usize::MAX);
+    for grant in grants.iter_mut().rev() {
+        first_end = first_end.min(grant.first_end);
+        grant.first_end = first_end;
+    }
+    grants
 }

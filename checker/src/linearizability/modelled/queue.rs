@@ -5,7 +5,12 @@
 //! | `enqueue` e (not null) | e was put at the end | e may be put there | nothing |
 //! | `dequeue` | the value was at the front and was taken; null: the queue was empty | what is at the front, if anything, may be taken | nothing |
 //!
-//! A weakened dequeue may take anything. So an optional enqueue of an element that no dequeue names can be
+//! Unique elements are decided in O(n log n), as those of an unordered queue with one more rule (`moments/fifo.rs`). A
+//! weakened dequeue then takes its own element, at any moment or never: if it could take any, a counterexample would have to
+//! name a dequeue for every element in the queue.
+//!
+//! Where elements repeat, the same rules refute what they can, and the rest is searched.
+//! A weakened dequeue may then take anything. So an optional enqueue of an element that no dequeue names can be
 //! left out (`tighten`): in a run that has it, only an optional dequeue can have taken the element, and both
 //! can be taken out.
 //!
@@ -27,14 +32,17 @@
 
 use std::collections::{HashMap, HashSet};
 
+use rustc_hash::FxHashSet;
 use serde_json::Value;
 
-use super::super::general::Job;
-use super::{Names, Said, Unexplained, Vocabulary, VocabularyError, Weak, find_unexplained};
+use super::super::general::{Answer, END, Job, Limits};
+use super::unordered_queue::moments::Moments;
+use super::{Names, Said, Unexplained, Vocabulary, VocabularyError, Weak};
 use crate::history::{Moment, Operation, Outcome};
 use crate::model::Model;
 use crate::model::queue::{Queue, QueueOp};
 use crate::model::register::Symbol;
+use crate::model::unordered_queue::UnorderedQueueOp;
 
 impl Vocabulary for Queue {
     fn name(&self) -> &'static str {
@@ -65,16 +73,33 @@ impl Vocabulary for Queue {
         })
     }
 
+    fn refine(&self, said: &mut [&mut Said<QueueOp>]) {
+        if are_unique(said.iter().map(|said| said.op)) {
+            for said in said.iter_mut().filter(|said| matches!(said.op, QueueOp::Dequeue(_))) {
+                said.weak = Weak::Anytime(said.op);
+            }
+        }
+    }
+
     fn unexplained(&self, jobs: &[Job<QueueOp>]) -> Option<Unexplained> {
-        let put = |op: &QueueOp, each: &mut dyn FnMut(Symbol)| match op {
-            QueueOp::Enqueue(element) => each(*element),
-            QueueOp::Dequeue(_) | QueueOp::DequeueAny | QueueOp::Empty => {}
+        let unordered = |&Job { op, call, ret, must }: &Job<QueueOp>| {
+            let op = match op {
+                QueueOp::Enqueue(element) => UnorderedQueueOp::Enqueue(element),
+                QueueOp::Dequeue(element) => UnorderedQueueOp::dequeue(element),
+                QueueOp::DequeueAny => UnorderedQueueOp::TakeAny { several: false },
+                QueueOp::Empty => UnorderedQueueOp::empty(),
+            };
+            Job { op, call, ret, must }
         };
-        let taken = |op: &QueueOp, each: &mut dyn FnMut(Symbol)| match op {
-            QueueOp::Dequeue(element) => each(*element),
-            QueueOp::Enqueue(_) | QueueOp::DequeueAny | QueueOp::Empty => {}
-        };
-        find_unexplained(jobs, put, taken)
+        let jobs: Vec<_> = jobs.iter().map(unordered).collect();
+        let known = Moments::of(&jobs);
+        known.taken_too_often().or_else(|| known.overtaken()).or_else(|| known.never_empty())
+    }
+
+    fn decide(&self, jobs: &[Job<QueueOp>], _: Limits) -> (Option<Answer>, u64) {
+        let is_exact =
+            are_unique(jobs.iter().map(|job| job.op)) && jobs.iter().all(|job| job.must || job.ret == END);
+        (is_exact.then_some(Answer::Linearizable), 0)
     }
 
     fn narrowed<'a>(&'a self, jobs: &[Job<QueueOp>]) -> impl Model<Op = QueueOp> + 'a {
@@ -106,6 +131,12 @@ impl Vocabulary for Queue {
             }
         }
     }
+}
+
+/// Whether no element is enqueued twice.
+fn are_unique(mut ops: impl Iterator<Item = QueueOp>) -> bool {
+    let mut enqueued = FxHashSet::default();
+    ops.all(|op| !matches!(op, QueueOp::Enqueue(element) if !enqueued.insert(element)))
 }
 
 /// What is known of one element.

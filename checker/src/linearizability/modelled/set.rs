@@ -8,6 +8,8 @@
 //!
 //! A read that names an element twice is one of no set: it can never happen.
 //!
+//! A set that only grows is decided without a search (`precedence`). With removes, `removals` refutes what it can first.
+//!
 //! # Tightening
 //!
 //! Of an element that is never removed, much is known beforehand. Once it is in, every read shows it. So:
@@ -27,11 +29,14 @@
 //! longer hundreds of choices.
 
 mod groups;
+mod precedence;
+mod removals;
 
 use groups::Grouped;
+use precedence::Precedence;
 use serde_json::Value;
 
-use super::super::general::Job;
+use super::super::general::{Answer, END, Job, Limits};
 use super::{Names, Said, Unexplained, Vocabulary, VocabularyError, find_unexplained};
 use crate::history::{Moment, Operation, Outcome};
 use crate::model::Model;
@@ -109,7 +114,18 @@ impl Vocabulary for Set {
             SetOp::Read { shown, .. } => shown.iter().for_each(each),
             SetOp::Add(_) | SetOp::AddLike(_) | SetOp::Remove(_) | SetOp::Never => {}
         };
-        find_unexplained(jobs, added, shown)
+        let precedence = Precedence::of(jobs);
+        if precedence.has_phantom() {
+            return find_unexplained(jobs, added, shown);
+        }
+        let never = jobs.iter().position(|job| job.must && job.op == SetOp::Never);
+        let never = never.map(|job| Unexplained { job, others: Vec::new(), fault: None });
+        never.or_else(|| precedence.violation()).or_else(|| removals::stale_read(jobs))
+    }
+
+    fn decide(&self, jobs: &[Job<SetOp>], _: Limits) -> (Option<Answer>, u64) {
+        let is_plain = |job: &Job<SetOp>| !matches!(job.op, SetOp::Remove(_)) && (job.must || job.ret == END);
+        (jobs.iter().all(is_plain).then_some(Answer::Linearizable), 0)
     }
 
     fn narrowed<'a>(&'a self, jobs: &[Job<SetOp>]) -> impl Model<Op = SetOp> + 'a {

@@ -18,7 +18,7 @@
 //! element would be proven by all dequeues of the history. Of a drain that is wrong about one of its elements, or about
 //! having found nothing, the rest is believed.
 
-mod moments;
+pub(super) mod moments;
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -6,9 +6,11 @@
 //! additions that are open at such a moment does it matter later whether they had happened.
 //!
 //! A look may as well happen at once, or when an addition begins that is needed for it: those are the moments to be tried.
+//!
+//! Two shortcuts come first: a sum out of reach refutes at once, and a narrow search finds most orders.
 
 use std::cmp::Reverse;
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 use super::super::placed::Placed;
 use super::super::reading::counter::Count;
@@ -19,6 +21,15 @@ use super::tried::{Used, using};
 use crate::history::Moment;
 use crate::model::{END, Job};
 
+/// Among no more looks than this, every pair is tried for a sum out of reach.
+const FEW_LOOKS: usize = 4;
+
+/// How many selections for each look and moment the narrow search follows.
+const NARROW: usize = 2;
+
+/// So many additions are sorted in one step.
+const ADDITIONS_A_STEP: usize = 64;
+
 /// Whether the strong operations can be ordered, with any of the weak ones between them.
 pub(in super::super) fn can_be_ordered(
     strong: &[&Job<Count>],
@@ -28,7 +39,41 @@ pub(in super::super) fn can_be_ordered(
     let (mut looks, additions): (Vec<&Job<Count>>, Vec<_>) =
         strong.iter().chain(weak).copied().partition(|job| job.op.found.is_some());
     looks.sort_by_key(|job| job.call);
-    Search { looks, additions: Additions::new(additions) }.run(steps)
+    let start =
+        Job { op: Count { found: Some(0), adds: 0 }, call: Moment::START, ret: Moment::START, must: true };
+    let is_refuted = |look: &&Job<Count>| {
+        let mut earlier = looks.iter().copied().chain([&start]).filter(|earlier| earlier.ret < look.call);
+        earlier.any(|earlier| is_out_of_reach(earlier, look, strong.iter().chain(weak).copied()))
+    };
+    if looks.len() <= FEW_LOOKS && looks.iter().any(is_refuted) {
+        return Ok(false);
+    }
+    let mut search = Search { looks, additions: Additions::new(additions), width: NARROW };
+    let share = *steps / 2;
+    let mut left = share;
+    let is_found = search.run(&mut left) == Ok(true);
+    *steps -= share - left;
+    search.width = usize::MAX;
+    Ok(is_found || search.run(steps)?)
+}
+
+/// Whether what can happen between two looks is too little or too much for the difference of their sums.
+fn is_out_of_reach<'j>(
+    first: &Job<Count>,
+    second: &Job<Count>,
+    all: impl Iterator<Item = &'j Job<Count>>,
+) -> bool {
+    let (Some(before), Some(after)) = (first.op.found, second.op.found) else { return false };
+    let (mut least, mut most) = (first.op.adds, first.op.adds);
+    for job in all.filter(|&job| !std::ptr::eq(job, first) && !std::ptr::eq(job, second)) {
+        let adds = job.op.adds;
+        if job.must && first.ret < job.call && job.ret < second.call {
+            (least, most) = (least + adds, most + adds);
+        } else if job.ret >= first.call && job.call <= second.ret {
+            (least, most) = (least + adds.min(0), most + adds.max(0));
+        }
+    }
+    !(least..=most).contains(&(after - before))
 }
 
 struct Search<'a> {
@@ -36,6 +81,8 @@ struct Search<'a> {
     looks: Vec<&'a Job<Count>>,
     /// All others.
     additions: Additions<'a>,
+    /// How many selections are followed.
+    width: usize,
 }
 
 /// What is known at the moment of a look.
@@ -53,7 +100,9 @@ struct Gap {
     /// What those come to that must, and the sum before.
     sum: i128,
     /// What those add that are over afterwards, and may.
-    may: Vec<i128>,
+    may: BTreeMap<i128, i128>,
+    /// How many selections are enough.
+    width: usize,
     /// Those that go on. What adds the same is one sort, the first to end comes first; those that must happen come first.
     open: Vec<Alike>,
 }
@@ -101,7 +150,7 @@ impl Search<'_> {
         steps: &mut u64,
     ) -> Result<Vec<Here>, Exhausted> {
         let Count { found: Some(found), adds } = self.looks[at].op else { return Ok(Vec::new()) };
-        let gap = self.additions.gap(here, moment, steps)?;
+        let gap = Gap { width: self.width, ..self.additions.gap(here, moment, steps)? };
         let (sum, rests) = (found - gap.sum, gap.rests(steps)?);
         let mut selections = Vec::new();
         if !is_last {
@@ -123,8 +172,8 @@ impl Gap {
     /// What can be added by all sorts from each one on, together with what is over: the last one is that alone.
     fn rests(&self, steps: &mut u64) -> Result<Vec<Sums>, Exhausted> {
         let rest = |from: usize| {
-            let open = self.open[from..].iter().flat_map(|sort| sort.ids.iter().map(|_| sort.adds));
-            Sums::of(open.chain(self.may.iter().copied()), steps)
+            let open = self.open[from..].iter().map(|sort| (sort.adds, sort.ids.len() as i128));
+            Sums::of_counted(open.chain(self.may.iter().map(|(&adds, &count)| (adds, count))), steps)
         };
         (0..=self.open.len()).map(rest).collect()
     }
@@ -148,7 +197,7 @@ impl Gap {
         };
         let (before, mut left) = (selected.len(), sum);
         for count in 0..=sort.ids.len() {
-            if rests[from + 1].has(left) {
+            if found.len() < self.width && rests[from + 1].has(left) {
                 self.select(from + 1, left, rests, selected, found, steps)?;
             }
             selected.extend(sort.ids.get(count));
@@ -200,15 +249,17 @@ impl<'a> Additions<'a> {
 
     /// What can lie between here and a moment.
     fn gap(&self, here: &Here, moment: Moment, steps: &mut u64) -> Result<Gap, Exhausted> {
-        let mut gap = Gap { sum: here.sum, may: Vec::new(), open: Vec::new() };
+        let mut gap = Gap { sum: here.sum, may: BTreeMap::new(), width: usize::MAX, open: Vec::new() };
         let mut open: Vec<(bool, i128, Moment, u32)> = Vec::new();
-        for (id, job) in self.between(here.now, moment).filter(|(id, _)| here.used.binary_search(id).is_err())
-        {
-            spend(steps)?;
+        let unused = self.between(here.now, moment).filter(|(id, _)| here.used.binary_search(id).is_err());
+        for (nth, (id, job)) in unused.enumerate() {
+            if nth % ADDITIONS_A_STEP == 0 {
+                spend(steps)?;
+            }
             let adds = job.op.adds;
             match (job.ret < moment, job.must) {
                 (true, true) => gap.sum += adds,
-                (true, false) => gap.may.push(adds),
+                (true, false) => *gap.may.entry(adds).or_default() += 1,
                 (false, must) => open.push((!must, adds, job.ret, id)),
             }
         }

@@ -56,7 +56,10 @@ impl<M: Model> Search<'_, M> {
         while let Some(mut here) = open.pop() {
             self.look(&mut here, steps)?;
             let left = || here.placed.open(self.musts.len());
-            let Some(deadline) = left().map(|at| self.musts[at].ret).min() else { return Ok(true) };
+            let Some(first) = left().next() else { return Ok(true) };
+            // What is called after one has ended cannot end before it.
+            let rivals = left().take_while(|&at| self.musts[at].call <= self.musts[first].ret);
+            let deadline = rivals.map(|at| self.musts[at].ret).fold(self.musts[first].ret, Moment::min);
             let place = (here.placed.clone(), here.state.clone());
             if here.now > deadline
                 || !tried

@@ -9,7 +9,7 @@
 //! Each clock is as early as can be, and no must may have ended before it shows its moment. An element passes if
 //!
 //! - a member took it, and a member, or a weak `enqueue` of the same, put it in;
-//! - a member put it in, and a weak `dequeue`, which may have taken anything, took it.
+//! - a member put it in, and a weak `dequeue`, which may have taken anything or this element, took it.
 //!
 //! Others are of no use: without an element that no member names, and without whoever took it, the rest is the same.
 
@@ -137,14 +137,17 @@ impl Search<'_> {
         steps: &mut u64,
         open: &mut Vec<Here>,
     ) -> Result<(), Exhausted> {
-        let Some(takers) = self.sorts.get(&QueueOp::DequeueAny) else { return Ok(()) };
         let musts = here.entered.open(self.entering.len());
         for at in musts.take_while(|&at| self.entering[at].call <= deadlines.back) {
             spend(steps)?;
             let entry = self.entry(here, at);
             let from = entry.front.max(entry.back);
-            for Taken { id, moment } in takers.worth_a_try(from, from, deadlines.front, &here.used) {
-                open.push(Here { used: self.using(here, id), front: moment, ..entry.clone() });
+            let QueueOp::Enqueue(element) = self.entering[at].op else { continue };
+            let takers = [QueueOp::DequeueAny, QueueOp::Dequeue(element)];
+            for takers in takers.iter().filter_map(|op| self.sorts.get(op)) {
+                for Taken { id, moment } in takers.worth_a_try(from, from, deadlines.front, &here.used) {
+                    open.push(Here { used: self.using(here, id), front: moment, ..entry.clone() });
+                }
             }
         }
         Ok(())
@@ -156,7 +159,7 @@ impl Search<'_> {
 
     fn is_over(&self, id: u32, here: &Here) -> bool {
         let Job { op, ret, .. } = self.maybes[id as usize];
-        *ret < if *op == QueueOp::DequeueAny { here.front } else { here.back }
+        *ret < if matches!(op, QueueOp::Enqueue(_)) { here.back } else { here.front }
     }
 }
 

@@ -13,13 +13,33 @@ use super::model;
 use crate::history::Moment;
 use crate::model::{Job, Model};
 
+/// Of no more members than this, the elements are tried one by one first.
+const FEW_MEMBERS: usize = 8;
+
 /// Whether the strong operations can be ordered, with any of the weak ones between them.
 pub(in super::super) fn can_be_ordered(
     strong: &[&Job<SetOp>],
     weak: &[&Job<SetOp>],
     steps: &mut u64,
 ) -> Result<bool, Exhausted> {
-    let elements = telling(strong, weak);
+    // One element by itself may have no order, which is much quicker to see.
+    for job in strong.iter().filter(|_| strong.len() <= FEW_MEMBERS) {
+        if let SetOp::Put(element, _) = job.op
+            && !can_be_ordered_as_to(&[element].into(), strong, weak, steps)?
+        {
+            return Ok(false);
+        }
+    }
+    can_be_ordered_as_to(&telling(strong, weak), strong, weak, steps)
+}
+
+/// The same as if there were only these elements.
+fn can_be_ordered_as_to(
+    elements: &BTreeSet<Symbol>,
+    strong: &[&Job<SetOp>],
+    weak: &[&Job<SetOp>],
+    steps: &mut u64,
+) -> Result<bool, Exhausted> {
     let seen = |job: &&Job<SetOp>| {
         let left =
             |all: &[Symbol]| all.iter().copied().filter(|element| elements.contains(element)).collect();

@@ -15,9 +15,20 @@ pub(super) struct Sums {
 
 impl Sums {
     /// Of these numbers.
-    pub(super) fn of(numbers: impl Iterator<Item = i128>, steps: &mut u64) -> Result<Self, Exhausted> {
+    #[cfg(test)]
+    fn of(numbers: impl Iterator<Item = i128>, steps: &mut u64) -> Result<Self, Exhausted> {
+        Self::of_counted(numbers.map(|number| (number, 1)), steps)
+    }
+
+    /// Of these numbers, each so many times.
+    pub(super) fn of_counted(
+        numbers: impl Iterator<Item = (i128, i128)>,
+        steps: &mut u64,
+    ) -> Result<Self, Exhausted> {
         let mut times: BTreeMap<i128, i128> = BTreeMap::new();
-        numbers.filter(|&number| number != 0).for_each(|number| *times.entry(number).or_default() += 1);
+        for (number, count) in numbers.filter(|&(number, _)| number != 0) {
+            *times.entry(number).or_default() += count;
+        }
         let unit = times.keys().fold(0, |unit, &number| greatest_common_divisor(unit, number.abs()));
         let mut runs = vec![(0, 0)];
         let mut smallest_first: Vec<(i128, i128)> = times.into_iter().collect();

@@ -7,9 +7,11 @@
 //! | `dequeue`, ok → null | there was nothing |
 //! | `dequeue`, info | whatever was the first is gone |
 
+use std::collections::HashSet;
+
 use serde_json::Value;
 
-use super::{Said, Symbols};
+use super::{Said, Symbols, Weak};
 use crate::history::{Operation, Outcome};
 use crate::model::queue::QueueOp;
 
@@ -29,4 +31,24 @@ pub(in super::super) fn read<'h>(
         _ => return None,
     };
     Some(Said::in_time(full, QueueOp::DequeueAny))
+}
+
+/// The same where a weakened dequeue takes its own element, at any moment.
+pub(in super::super) fn read_unique<'h>(
+    operation: &Operation<'h>,
+    untold: &[&'h Value],
+    symbols: &mut Symbols<'h>,
+) -> Option<Said<QueueOp>> {
+    let mut said = read(operation, untold, symbols)?;
+    if let QueueOp::Dequeue(_) = said.full {
+        said.weak = Some(Weak { op: said.full, is_free: true, brings: Vec::new() });
+    }
+    Some(said)
+}
+
+/// Whether no two enqueues that may have happened have the same element.
+pub(in super::super) fn are_unique(operations: &[Operation<'_>]) -> bool {
+    let mut elements = HashSet::new();
+    let mut enqueues = operations.iter().filter(|put| put.f() == "enqueue" && put.outcome() != Outcome::Fail);
+    enqueues.all(|put| elements.insert(put.argument()))
 }

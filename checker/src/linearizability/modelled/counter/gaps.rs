@@ -189,6 +189,19 @@ fn sums(certain: i128, kinds: &BTreeMap<i128, usize>, useful: Bounds) -> Option<
     Some(ones.map(|at| least + at as i128 * unit).filter(is_useful).collect())
 }
 
+/// Whether some of so many increments of each size have this sum; none if there are too many sums to try.
+pub(super) fn can_sum_to(sum: i128, kinds: &BTreeMap<i128, usize>) -> Option<bool> {
+    let totals = || kinds.iter().map(|(&delta, &count)| delta * count as i128);
+    let (low, high) = (totals().filter(|&total| total < 0).sum(), totals().filter(|&total| total > 0).sum());
+    if !(low..=high).contains(&sum) {
+        return Some(false);
+    }
+    if [low, 0, high].contains(&sum) {
+        return Some(true);
+    }
+    sums(0, kinds, Bounds { low: sum, high: sum }).map(|sums| !sums.is_empty())
+}
+
 fn divisor(a: u128, b: u128) -> u128 {
     if b == 0 { a } else { divisor(b, a % b) }
 }

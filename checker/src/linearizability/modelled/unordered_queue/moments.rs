@@ -25,6 +25,8 @@
 //! This is exact where no element is put in twice, or nobody found the queue empty. Elsewhere it refutes rightly, and what
 //! it cannot decide is searched: the elements that are put in several times, and those that stay while somebody looks.
 
+mod fifo;
+
 use super::super::super::general::{self, END};
 use super::super::Fault;
 use super::{Symbol, Unexplained, UnorderedQueueOp};
@@ -56,7 +58,7 @@ struct Stay {
 }
 
 /// The elements of a queue, and when they were inside.
-pub(super) struct Moments<'j> {
+pub(in super::super) struct Moments<'j> {
     jobs: &'j [Job],
     /// What was put in, for certain or perhaps.
     puts: Vec<Mark>,
@@ -71,7 +73,7 @@ pub(super) struct Moments<'j> {
 }
 
 impl<'j> Moments<'j> {
-    pub(super) fn of(jobs: &'j [Job]) -> Self {
+    pub(in super::super) fn of(jobs: &'j [Job]) -> Self {
         let (puts, takes, is_free) = (Vec::new(), Vec::new(), Vec::new());
         let mut known = Self { jobs, puts, takes, is_free, found_empty: Vec::new(), takers: Vec::new() };
         for (job, Job { op, call, ret, must }) in jobs.iter().enumerate() {
@@ -113,7 +115,7 @@ impl<'j> Moments<'j> {
     }
 
     /// The first dequeue to end for which no enqueue of its element is left.
-    pub(super) fn taken_too_often(&self) -> Option<Unexplained> {
+    pub(in super::super) fn taken_too_often(&self) -> Option<Unexplained> {
         let too_much = |(puts, takes): (&'_ [Mark], &'_ [Mark])| {
             let is_explained = |nth: usize| puts.get(nth).is_some_and(|put| put.at <= takes[nth].at);
             let nth = (0..takes.len()).find(|&nth| !is_explained(nth))?;
@@ -152,7 +154,7 @@ impl<'j> Moments<'j> {
     }
 
     /// The first who found the queue empty while it cannot have been.
-    pub(super) fn never_empty(&self) -> Option<Unexplained> {
+    pub(in super::super) fn never_empty(&self) -> Option<Unexplained> {
         if self.found_empty.is_empty() {
             return None;
         }

@@ -1,0 +1,168 @@
+//! Looks for an order of a counter that only grows.
+//!
+//! The responses are then ordered by the sums that they show, and what remains is to fill each difference with increments.
+//! A depth-first search takes the increment that ends first, and an indeterminate one last. It does not return to a place
+//! that differs only in which indeterminate increments were used, so it may miss an order: it proves validity, never a
+//! violation.
+
+use std::cmp::Reverse;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+
+use rustc_hash::FxHashSet;
+use smallvec::SmallVec;
+
+use super::super::super::general::{END, Job};
+use super::bounds::{Span, observations};
+use crate::history::Moment;
+use crate::model::counter::CounterOp;
+
+/// The steps that the search may take for each operation.
+const STEPS_EACH: u64 = 60;
+
+/// Increments that differ only in their intervals, by their ends.
+struct Lane {
+    delta: i128,
+    must: bool,
+    jobs: Vec<usize>,
+    /// The earliest invocation from each place on.
+    first_call: Vec<Moment>,
+    /// All before this place are placed or over.
+    front: usize,
+}
+
+/// An order so far.
+#[derive(Clone, Copy, Default)]
+struct Prefix {
+    /// How many responses it explains.
+    explained: usize,
+    sum: i128,
+    now: Moment,
+    /// A hash of the placed increments that have an end.
+    hash: u64,
+}
+
+/// A place to come back to.
+struct Frame {
+    prefix: Prefix,
+    /// The increments left to try, the best last.
+    choices: SmallVec<[(usize, usize); 2]>,
+    tried: Option<usize>,
+    /// The length of [`Search::moved`].
+    moved: usize,
+}
+
+struct Search<'j> {
+    jobs: &'j [Job<CounterOp>],
+    /// By their sums.
+    observations: Vec<Span>,
+    /// The earliest response from each of them on.
+    deadlines: Vec<Moment>,
+    lanes: Vec<Lane>,
+    is_placed: Vec<bool>,
+    /// Lanes and their earlier fronts.
+    moved: Vec<(usize, usize)>,
+    steps: u64,
+}
+
+/// Whether an order was found within so many steps, and how many it took.
+pub(super) fn find(jobs: &[Job<CounterOp>], steps: u64) -> (bool, u64) {
+    let mut adds = Vec::new();
+    for (at, job) in jobs.iter().enumerate() {
+        match job.op {
+            CounterOp::Add { delta: ..=-1, .. } | CounterOp::AddOneOf(_) => return (false, 0),
+            CounterOp::Add { delta: delta @ 1.., observed: None } => {
+                adds.push(((delta, job.must, job.ret == END), job.ret, job.call, at));
+            }
+            CounterOp::Add { .. } | CounterOp::Read(_) => {}
+        }
+    }
+    adds.sort_unstable();
+    let lanes = adds.chunk_by(|one, next| one.0 == next.0).map(|adds| {
+        let (delta, must, _) = adds[0].0;
+        let first_call = least_from(adds.iter().map(|add| add.2).collect());
+        Lane { delta, must, jobs: adds.iter().map(|add| add.3).collect(), first_call, front: 0 }
+    });
+    let mut observations = observations(jobs);
+    observations.sort_by_key(|seen| (seen.value, seen.delta));
+    let deadlines = least_from(observations.iter().map(|seen| seen.ret).collect());
+    let (lanes, is_placed) = (lanes.collect(), vec![false; jobs.len()]);
+    let mut search = Search { jobs, observations, deadlines, lanes, is_placed, moved: Vec::new(), steps: 0 };
+    (search.run(steps.min(STEPS_EACH * jobs.len() as u64)), search.steps)
+}
+
+fn least_from(mut moments: Vec<Moment>) -> Vec<Moment> {
+    for at in (1..moments.len()).rev() {
+        moments[at - 1] = moments[at - 1].min(moments[at]);
+    }
+    moments
+}
+
+impl Search<'_> {
+    fn run(&mut self, limit: u64) -> bool {
+        let Some(first) = self.frame(Prefix::default()) else { return true };
+        let (mut stack, mut visited) = (vec![first], FxHashSet::default());
+        while let Some(frame) = stack.last_mut().filter(|_| self.steps <= limit) {
+            for (lane, front) in self.moved.drain(frame.moved..).rev() {
+                self.lanes[lane].front = front;
+            }
+            if let Some(job) = frame.tried.take() {
+                self.is_placed[job] = false;
+            }
+            let Some((lane, job)) = frame.choices.pop() else {
+                stack.pop();
+                continue;
+            };
+            let (Job { call, ret, .. }, mut next) = (&self.jobs[job], frame.prefix);
+            (next.sum, next.now) = (next.sum + self.lanes[lane].delta, next.now.max(*call));
+            if *ret != END {
+                next.hash ^= BuildHasherDefault::<DefaultHasher>::default().hash_one(job);
+            }
+            if visited.insert((next.hash, next.sum)) {
+                (frame.tried, self.is_placed[job]) = (Some(job), true);
+                let Some(frame) = self.frame(next) else { return true };
+                stack.push(frame);
+            }
+        }
+        false
+    }
+
+    /// Places the responses that fit, and lists the increments that can follow. None if all responses are explained.
+    fn frame(&mut self, mut prefix: Prefix) -> Option<Frame> {
+        self.steps += 1 + self.lanes.len() as u64;
+        let mut due = END;
+        for (at, lane) in self.lanes.iter_mut().enumerate() {
+            let is_gone = |&&job: &&usize| self.is_placed[job] || self.jobs[job].ret < prefix.now;
+            let gone = lane.jobs[lane.front..].iter().take_while(is_gone).count();
+            if gone > 0 {
+                self.moved.push((at, lane.front));
+                lane.front += gone;
+            }
+            if let Some(&job) = lane.jobs.get(lane.front).filter(|_| lane.must) {
+                due = due.min(self.jobs[job].ret);
+            }
+        }
+        // Nothing is placed later than the first end of what must still be placed.
+        let (room, deadline) = loop {
+            let seen = self.observations.get(prefix.explained)?;
+            let deadline = due.min(self.deadlines[prefix.explained]);
+            if seen.value != prefix.sum || seen.call > deadline {
+                break (seen.value - prefix.sum, deadline);
+            }
+            prefix.explained += 1;
+            (prefix.sum, prefix.now) = (prefix.sum + seen.delta, prefix.now.max(seen.call));
+        };
+        let mut choices: SmallVec<[(usize, usize); 2]> = SmallVec::new();
+        for (at, lane) in self.lanes.iter().enumerate().take_while(|(_, lane)| lane.delta <= room) {
+            let mut open = (lane.front..lane.jobs.len()).take_while(|&at| lane.first_call[at] <= deadline);
+            let found = open.find_map(|at| {
+                self.steps += 1;
+                let job = lane.jobs[at];
+                let Job { call, ret, .. } = self.jobs[job];
+                (!self.is_placed[job] && call <= deadline && ret >= prefix.now).then_some(job)
+            });
+            choices.extend(found.map(|job| (at, job)));
+        }
+        choices.sort_unstable_by_key(|&(lane, job)| (Reverse(self.jobs[job].ret), lane));
+        Some(Frame { prefix, choices, tried: None, moved: self.moved.len() })
+    }
+}

@@ -1,0 +1,225 @@
+//! Decides registers whose read values were each written once.
+//!
+//! Every read then names its writer. A transaction can come next if its writers are placed and it overwrites no version
+//! that has readers left, so what can follow depends only on the set of placed transactions (Biswas and Enea, "On the
+//! complexity of checking transactional consistency", 2019). A depth-first search visits each such set once. It places a
+//! transaction whose writes nobody reads as soon as it can, since that prevents nothing.
+
+use std::collections::BTreeSet;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use smallvec::SmallVec;
+
+use super::super::super::general::{Answer, END, Exhausted, Job, Limits};
+use crate::history::Moment;
+use crate::model::multi_register::{Txn, TxnStep};
+use crate::model::register::{ABSENT, Symbol};
+
+/// About how many bytes a set that leads nowhere takes.
+const BYTES_EACH: u64 = 200;
+
+/// A value of a register.
+#[derive(Clone, Copy, Default)]
+struct Version {
+    register: usize,
+    /// How many of its readers are not placed.
+    readers: usize,
+    /// The last invocation and the first response among its readers.
+    read: Option<(Moment, Moment)>,
+    is_written: bool,
+}
+
+/// A transaction that must be placed. The versions of register n begin with n, its absence.
+struct Transaction {
+    call: Moment,
+    ret: Moment,
+    reads: SmallVec<[usize; 4]>,
+    writes: SmallVec<[usize; 4]>,
+}
+
+/// A place to come back to.
+struct Frame {
+    /// The transactions that are invoked and not placed, by their ends. With `called`, it identifies the placed set.
+    open: Vec<usize>,
+    called: usize,
+    choices: Vec<usize>,
+    /// The transaction being tried, and the versions that it overwrote.
+    tried: Option<(usize, SmallVec<[usize; 4]>)>,
+}
+
+pub(super) struct Search {
+    /// In order of their invocations.
+    transactions: Vec<Transaction>,
+    versions: Vec<Version>,
+    /// The version of each register.
+    current: Vec<usize>,
+    /// The ends of the writers of each register that are not placed.
+    writers: Vec<BTreeSet<(Moment, usize)>>,
+}
+
+/// What a transaction reads from others and leaves for them; none if it contradicts itself.
+type Footprint = [SmallVec<[(Symbol, Symbol); 4]>; 2];
+
+fn footprint(txn: &Txn) -> Option<Footprint> {
+    let [mut reads, mut writes] = Footprint::default();
+    for step in &txn.0 {
+        match *step {
+            TxnStep::Read(register, value) => {
+                match writes.iter().chain(&reads).find(|seen| seen.0 == register) {
+                    Some(seen) if seen.1 != value => return None,
+                    Some(_) => {}
+                    None => reads.push((register, value)),
+                }
+            }
+            TxnStep::Write(register, value) => {
+                writes.retain(|written| written.0 != register);
+                writes.push((register, value));
+            }
+        }
+    }
+    Some([reads, writes])
+}
+
+impl Search {
+    /// None if a value that was read has several writers, or a transaction contradicts itself.
+    pub(super) fn new(jobs: &[Job<Txn>]) -> Option<Self> {
+        let steps = jobs.iter().flat_map(|job| &job.op.0);
+        let registers = steps.map(|(TxnStep::Read(at, _) | TxnStep::Write(at, _))| at + 1).max().unwrap_or(0);
+        let mut numbers: FxHashMap<(Symbol, Symbol), usize> =
+            (0..registers).map(|register| ((register, ABSENT), register as usize)).collect();
+        let version = |register| Version { register, ..Version::default() };
+        let absent =
+            (0..registers as usize).map(|register| Version { is_written: true, ..version(register) });
+        let mut versions: Vec<Version> = absent.collect();
+        let mut number = |versions: &mut Vec<Version>, value: (Symbol, Symbol)| {
+            *numbers.entry(value).or_insert_with(|| {
+                versions.push(version(value.0 as usize));
+                versions.len() - 1
+            })
+        };
+        let mut transactions = Vec::with_capacity(jobs.len());
+        for job in jobs {
+            let [reads, writes] = footprint(&job.op)?.map(|values| {
+                values.into_iter().map(|value| number(&mut versions, value)).collect::<SmallVec<[usize; 4]>>()
+            });
+            if !job.must && !reads.is_empty() {
+                return None;
+            }
+            for &read in &reads {
+                let version = &mut versions[read];
+                let (call, ret) = version.read.unwrap_or((Moment::START, END));
+                version.read = Some((call.max(job.call), ret.min(job.ret)));
+                version.readers += 1;
+            }
+            transactions.push(Transaction { call: job.call, ret: job.ret, reads, writes });
+        }
+        let mut placed = Vec::new();
+        for (job, mut txn) in jobs.iter().zip(transactions) {
+            let mut must = job.must;
+            for &write in &txn.writes {
+                let version = &mut versions[write];
+                let Some((_, ret)) = version.read else { continue };
+                if std::mem::replace(&mut version.is_written, true) {
+                    return None;
+                }
+                (must, txn.ret) = (true, txn.ret.min(ret));
+            }
+            placed.extend(must.then_some(txn));
+        }
+        placed.sort_by_key(|txn| txn.call);
+        let mut writers = vec![BTreeSet::new(); registers as usize];
+        for (at, txn) in placed.iter().enumerate() {
+            for &write in &txn.writes {
+                writers[versions[write].register].insert((txn.ret, at));
+            }
+        }
+        Some(Self { transactions: placed, versions, current: (0..registers as usize).collect(), writers })
+    }
+
+    /// The answer, and the steps that it took.
+    pub(super) fn run(mut self, limits: Limits) -> (Answer, u64) {
+        let (mut steps, mut furthest) = (0, Moment::START);
+        let mut dead: FxHashSet<(usize, Vec<usize>)> = FxHashSet::default();
+        let mut stack = vec![self.frame(Vec::new(), 0)];
+        while let Some(frame) = stack.last_mut() {
+            let Some(&first) = frame.open.first() else { return (Answer::Linearizable, steps) };
+            furthest = furthest.max(self.transactions[first].ret);
+            if steps > limits.steps || dead.len() as u64 * BYTES_EACH > limits.bytes {
+                let why = if steps > limits.steps { Exhausted::Steps } else { Exhausted::Bytes };
+                return (Answer::Unknown { from: Moment::START, to: furthest, why }, steps);
+            }
+            if let Some((txn, overwritten)) = frame.tried.take() {
+                self.undo(txn, &overwritten);
+            }
+            let Some(txn) = frame.choices.pop() else {
+                dead.extend(stack.pop().map(|frame| (frame.called, frame.open)));
+                continue;
+            };
+            frame.tried = Some((txn, self.place(txn)));
+            let next =
+                self.frame(frame.open.iter().copied().filter(|&open| open != txn).collect(), frame.called);
+            steps += 1 + next.open.len() as u64;
+            let place = (next.called, next.open);
+            if !dead.contains(&place) {
+                stack.push(Frame { open: place.1, ..next });
+            }
+        }
+        (Answer::Not { at: furthest }, steps)
+    }
+
+    /// Opens the transactions that are invoked before the first open one ends, and lists those that can come next.
+    fn frame(&self, mut open: Vec<usize>, mut called: usize) -> Frame {
+        let ret = |txn: usize| self.transactions[txn].ret;
+        while let Some(next) = self.transactions.get(called)
+            && open.first().is_none_or(|&first| next.call <= ret(first))
+        {
+            open.insert(open.partition_point(|&other| ret(other) <= next.ret), called);
+            called += 1;
+        }
+        let mut choices = Vec::new();
+        for &txn in open.iter().filter(|&&txn| self.can_place(txn)) {
+            if self.transactions[txn].writes.iter().all(|&write| self.versions[write].read.is_none()) {
+                choices = vec![txn];
+                break;
+            }
+            choices.push(txn);
+        }
+        choices.reverse();
+        Frame { open, called, choices, tried: None }
+    }
+
+    fn can_place(&self, at: usize) -> bool {
+        let Transaction { reads, writes, call, ret } = &self.transactions[at];
+        call <= ret
+            && reads.iter().all(|&read| self.current[self.versions[read].register] == read)
+            && writes.iter().all(|&write| {
+                let Version { register, read, .. } = self.versions[write];
+                let old = self.current[register];
+                // The new version must last until its last reader is invoked.
+                let next = || self.writers[register].iter().find(|&&(_, writer)| writer != at);
+                self.versions[old].readers == usize::from(reads.contains(&old))
+                    && read.is_none_or(|(call, _)| next().is_none_or(|&(ret, _)| ret >= call))
+            })
+    }
+
+    fn place(&mut self, at: usize) -> SmallVec<[usize; 4]> {
+        let Transaction { reads, writes, ret, .. } = &self.transactions[at];
+        reads.iter().for_each(|&read| self.versions[read].readers -= 1);
+        let overwrite = |&write: &usize| {
+            let register = self.versions[write].register;
+            self.writers[register].remove(&(*ret, at));
+            std::mem::replace(&mut self.current[register], write)
+        };
+        writes.iter().map(overwrite).collect()
+    }
+
+    fn undo(&mut self, at: usize, overwritten: &[usize]) {
+        let Transaction { reads, ret, .. } = &self.transactions[at];
+        reads.iter().for_each(|&read| self.versions[read].readers += 1);
+        for &old in overwritten {
+            let register = self.versions[old].register;
+            self.writers[register].insert((*ret, at));
+            self.current[register] = old;
+        }
+    }
+}

@@ -1,0 +1,245 @@
+//! Orders the reads of a set and the first appearances of its elements, without a search.
+//!
+//! An element that is never removed appears after every read that lacks it and before every read that shows it. These
+//! precedences form a graph, and an order exists exactly if the graph has no cycle and no path leads from an invocation to
+//! a response that came before it. A topological sort by earliest moment decides both, in time linear in the reads' sizes
+//! but for the heap. Removed elements are left to [`super::removals`].
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+
+use super::super::super::general::{END, Job};
+use super::super::{Fault, Unexplained};
+use crate::anomaly::{LOST_WRITE, NONLINEARIZABLE, STALE_READ};
+use crate::history::Moment;
+use crate::model::register::Symbol;
+use crate::model::set::{Elements, SetOp};
+
+const NO_ORDER: &str = "No order of the adds explains what was read";
+
+/// What the adds and reads say of one element.
+#[derive(Debug, Clone, Default)]
+struct Element {
+    /// The add that was invoked first.
+    first: Option<usize>,
+    /// The acknowledged add that returned first.
+    acknowledged: Option<usize>,
+    adds: usize,
+    is_removed: bool,
+    is_shown: bool,
+    /// The reads that show it, and those not yet placed that say nothing of it. It can appear when no others are left.
+    spared: usize,
+    /// Its earliest moment, once every read that lacks it is placed.
+    appears: Option<Moment>,
+    /// The read that holds it back until then.
+    cause: Option<usize>,
+    /// The reads that wait for it.
+    waiting: Vec<usize>,
+}
+
+/// A read that must be placed.
+struct Read<'j> {
+    job: usize,
+    shown: &'j Elements,
+    open: &'j Elements,
+    /// The elements that it shows, without those that have appeared. It waits for the last.
+    awaited: Vec<Symbol>,
+    earliest: Moment,
+    /// The element that holds it back until then.
+    cause: Option<Symbol>,
+    is_placed: bool,
+}
+
+/// The sort in progress.
+pub(super) struct Precedence<'j> {
+    jobs: &'j [Job<SetOp>],
+    elements: Vec<Element>,
+    reads: Vec<Read<'j>>,
+    ready: BinaryHeap<Reverse<(Moment, usize)>>,
+}
+
+impl<'j> Precedence<'j> {
+    pub(super) fn of(jobs: &'j [Job<SetOp>]) -> Self {
+        let (mut elements, mut reads) = (Vec::new(), Vec::new());
+        for (at, job) in jobs.iter().enumerate() {
+            match &job.op {
+                SetOp::Add(element) | SetOp::AddLike(element) => {
+                    let element = entry(&mut elements, *element);
+                    element.adds += 1;
+                    if element.first.is_none_or(|first| job.call < jobs[first].call) {
+                        element.first = Some(at);
+                    }
+                    if job.must && element.acknowledged.is_none_or(|first| job.ret < jobs[first].ret) {
+                        element.acknowledged = Some(at);
+                    }
+                }
+                SetOp::Remove(element) => entry(&mut elements, *element).is_removed = true,
+                SetOp::Read { shown, open } if job.must => {
+                    let awaited: Vec<Symbol> = shown.iter().collect();
+                    for &element in &awaited {
+                        let element = entry(&mut elements, element);
+                        (element.is_shown, element.spared) = (true, element.spared + 1);
+                    }
+                    open.iter().for_each(|element| entry(&mut elements, element).spared += 1);
+                    let earliest = job.call;
+                    reads.push(Read {
+                        job: at,
+                        shown,
+                        open,
+                        awaited,
+                        earliest,
+                        cause: None,
+                        is_placed: false,
+                    });
+                }
+                SetOp::Read { .. } | SetOp::Never => {}
+            }
+        }
+        Self { jobs, elements, reads, ready: BinaryHeap::new() }
+    }
+
+    /// Whether a read shows an element before any add of it was invoked.
+    pub(super) fn has_phantom(&self) -> bool {
+        self.reads.iter().any(|read| {
+            let is_late = |add: usize| self.jobs[add].call > self.jobs[read.job].ret;
+            read.awaited.iter().any(|&element| self.elements[element as usize].first.is_none_or(is_late))
+        })
+    }
+
+    /// A cycle, or a path against real time.
+    pub(super) fn violation(mut self) -> Option<Unexplained> {
+        // Elements by the number of reads that are left when they can appear.
+        let mut due: Vec<Vec<Symbol>> = vec![Vec::new(); self.reads.len() + 1];
+        for (symbol, element) in (0..).zip(&mut self.elements) {
+            if element.is_removed {
+                element.appears = Some(Moment::START);
+            } else {
+                due[element.spared].push(symbol);
+            }
+        }
+        (0..self.reads.len()).for_each(|read| self.advance(read));
+        let mut last = None;
+        for left in (0..=self.reads.len()).rev() {
+            for symbol in std::mem::take(&mut due[left]) {
+                let element = &self.elements[symbol as usize];
+                if element.appears.is_none() && element.spared == left && !self.appear(symbol, last) {
+                    return Some(self.missed(symbol, self.path(Some(symbol))));
+                }
+            }
+            let Some(Reverse((earliest, read))) = self.ready.pop() else { break };
+            if earliest > self.jobs[self.reads[read].job].ret {
+                return Some(self.too_early(read));
+            }
+            (last, self.reads[read].is_placed) = (Some(read), true);
+            for symbol in self.reads[read].open.iter() {
+                let element = &mut self.elements[symbol as usize];
+                element.spared -= 1;
+                due[element.spared].push(symbol);
+            }
+        }
+        self.cycle()
+    }
+
+    /// Lets an element appear after the last read that lacks it. Whether that is in time.
+    fn appear(&mut self, symbol: Symbol, after: Option<usize>) -> bool {
+        let element = &mut self.elements[symbol as usize];
+        let call = element.first.map_or(END, |add| self.jobs[add].call);
+        element.cause = after.filter(|&read| self.reads[read].earliest > call);
+        let moment = element.cause.map_or(call, |read| self.reads[read].earliest);
+        element.appears = Some(moment);
+        let is_in_time = element.acknowledged.is_none_or(|add| moment <= self.jobs[add].ret);
+        std::mem::take(&mut element.waiting).into_iter().for_each(|read| self.advance(read));
+        is_in_time
+    }
+
+    /// Lets a read wait for the next element that has not appeared, or makes it ready.
+    fn advance(&mut self, at: usize) {
+        let read = &mut self.reads[at];
+        while let Some(&symbol) = read.awaited.last() {
+            let element = &mut self.elements[symbol as usize];
+            let Some(moment) = element.appears else {
+                element.waiting.push(at);
+                return;
+            };
+            if moment > read.earliest {
+                (read.earliest, read.cause) = (moment, Some(symbol));
+            }
+            read.awaited.pop();
+        }
+        self.ready.push(Reverse((read.earliest, at)));
+    }
+
+    /// The reads that hold an element back, the nearest first, and the add at which the path begins, if any.
+    fn path(&self, mut symbol: Option<Symbol>) -> Vec<usize> {
+        let mut jobs = Vec::new();
+        while let Some(element) = symbol.map(|symbol| &self.elements[symbol as usize]) {
+            let read = element.cause.map(|read| &self.reads[read]);
+            jobs.extend(read.map(|read| read.job).or(element.first));
+            symbol = read.and_then(|read| read.cause);
+        }
+        jobs
+    }
+
+    /// An acknowledged add cannot have taken effect before it returned.
+    /// The `others` begin with a read that lacks its element.
+    fn missed(&self, symbol: Symbol, mut others: Vec<usize>) -> Unexplained {
+        let element = &self.elements[symbol as usize];
+        let add = element.acknowledged.expect("only an acknowledged add can be late");
+        let job = others.remove(0);
+        let is_later = |job: usize| self.jobs[job].call > self.jobs[add].ret;
+        let misses = self.reads.iter().filter(|read| is_later(read.job) && !read.open.has(symbol));
+        let fault = if !is_later(job) {
+            Fault { kind: NONLINEARIZABLE, why: NO_ORDER, denied: job }
+        } else if element.adds == 1 && !element.is_shown && misses.count() > 1 {
+            let why = "An element is lost: its add was acknowledged, and no read shows it";
+            Fault { kind: LOST_WRITE, why, denied: add }
+        } else {
+            let why = "A read lacks an element whose add had been acknowledged";
+            Fault { kind: STALE_READ, why, denied: job }
+        };
+        others.insert(0, add);
+        Unexplained { job, others, fault: Some(fault) }
+    }
+
+    /// A read shows an element that cannot have appeared before it returned.
+    fn too_early(&self, read: usize) -> Unexplained {
+        let Read { job, cause, .. } = self.reads[read];
+        let others = self.path(cause);
+        let fault = if let [denied] = others[..] {
+            Fault { kind: STALE_READ, why: "A read lacks an element that an earlier read showed", denied }
+        } else {
+            Fault { kind: NONLINEARIZABLE, why: NO_ORDER, denied: job }
+        };
+        Unexplained { job, others, fault: Some(fault) }
+    }
+
+    /// Reads of which each shows an element that the next one lacks; none if all are placed.
+    fn cycle(&self) -> Option<Unexplained> {
+        let left = || self.reads.iter().filter(|read| !read.is_placed);
+        let (mut read, mut jobs) = (left().next()?, Vec::new());
+        while !jobs.contains(&read.job) {
+            jobs.push(read.job);
+            let &symbol = read.awaited.last()?;
+            read = left().find(|other| !other.shown.has(symbol) && !other.open.has(symbol))?;
+            let add = self.elements[symbol as usize].acknowledged;
+            if add.is_some_and(|add| self.jobs[add].ret < self.jobs[read.job].call) {
+                return Some(self.missed(symbol, vec![read.job]));
+            }
+        }
+        let others = jobs.into_iter().skip_while(|&job| job != read.job).skip(1).collect();
+        let why = "Reads disagree on the order of the adds: each shows an element that another lacks";
+        Some(Unexplained {
+            job: read.job,
+            others,
+            fault: Some(Fault { kind: NONLINEARIZABLE, why, denied: read.job }),
+        })
+    }
+}
+
+fn entry(elements: &mut Vec<Element>, symbol: Symbol) -> &mut Element {
+    let at = symbol as usize;
+    if elements.len() <= at {
+        elements.resize_with(at + 1, Element::default);
+    }
+    &mut elements[at]
+}

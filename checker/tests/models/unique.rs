@@ -1,0 +1,99 @@
+//! Small histories with unique values, as the algorithms that avoid the general search need them. Responses are plausible
+//! guesses, so that about half of the histories are valid.
+
+use std::collections::HashSet;
+
+use growler_checker::history::{Event, EventType, HistoryBuilder, pair};
+use rand::RngExt;
+use rand::rngs::ChaCha8Rng;
+use serde_json::{Value, json};
+
+/// The dequeues that returned an element, if no element is enqueued twice.
+pub(crate) fn dequeues_of_unique_elements(events: &[Event]) -> Vec<u64> {
+    let operations = pair(events).unwrap();
+    let ended = |completion: Option<&Event>, kind| completion.is_some_and(|event| event.kind == kind);
+    let mut seen = HashSet::new();
+    let mut enqueues =
+        operations.iter().filter(|op| op.f() == "enqueue" && !ended(op.completion, EventType::Fail));
+    let are_unique = enqueues.all(|op| seen.insert(op.argument()));
+    let dequeues = operations.iter().filter(|op| op.f() == "dequeue" && ended(op.completion, EventType::Ok));
+    dequeues.filter(|op| are_unique && op.result() != Some(&Value::Null)).map(|op| op.index).collect()
+}
+
+fn request(random: &mut ChaCha8Rng, model: &str, nth: u64) -> (&'static str, Value) {
+    match (model, random.random_bool(0.55)) {
+        ("queue", true) => ("enqueue", json!(nth)),
+        ("queue", false) => ("dequeue", Value::Null),
+        ("set", true) => ("add", json!(nth)),
+        ("counter", true) => ("add", json!(random.random_range(1..4))),
+        ("set" | "counter", false) => ("read", Value::Null),
+        _ => {
+            let steps = (0..random.random_range(1..4)).map(|step| {
+                let register = if random.random() { "x" } else { "y" };
+                if random.random() {
+                    json!(["w", register, 4 * nth + step])
+                } else {
+                    json!(["r", register, null])
+                }
+            });
+            ("txn", steps.collect())
+        }
+    }
+}
+
+/// A response, given the arguments of the changes invoked so far.
+fn response(
+    random: &mut ChaCha8Rng,
+    model: &str,
+    (f, argument): (&str, Value),
+    changes: &mut Vec<Value>,
+) -> Value {
+    let seen: Vec<Value> = changes.iter().filter(|_| random.random_bool(0.8)).cloned().collect();
+    match (f, model) {
+        ("dequeue", _) => {
+            let first = seen.first().cloned().unwrap_or_default();
+            changes.retain(|element| *element != first || random.random_bool(0.05));
+            first
+        }
+        ("read", "set") => json!(seen),
+        ("read", _) => json!(seen.iter().filter_map(Value::as_i64).sum::<i64>()),
+        ("txn", _) => {
+            let mut writes: Vec<&Value> =
+                seen.iter().filter(|txn| **txn != argument).flat_map(|txn| txn.as_array().unwrap()).collect();
+            let steps = argument.as_array().unwrap().iter().map(|step| {
+                writes.push(step);
+                let last = writes.iter().rfind(|write| write[0] == "w" && write[1] == step[1]);
+                json!([step[0], step[1], last.map(|write| &write[2])])
+            });
+            steps.collect()
+        }
+        _ => argument,
+    }
+}
+
+pub(crate) fn history(random: &mut ChaCha8Rng, model: &str) -> Vec<Event> {
+    let (mut history, mut open, mut changes) = (HistoryBuilder::new(), Vec::new(), Vec::new());
+    let (total, mut called) = (random.random_range(3..10), 0);
+    while called < total || !open.is_empty() {
+        if called < total && (open.is_empty() || random.random_bool(0.4)) {
+            let (f, argument) = request(random, model, called);
+            changes.extend((!argument.is_null()).then(|| argument.clone()));
+            history = history.invoke(called, f, argument.clone());
+            open.push((called, (f, argument)));
+            called += 1;
+            continue;
+        }
+        let (process, request) = open.remove(random.random_range(0..open.len()));
+        history = match random.random_range(0..30) {
+            0 => history.fail(process),
+            1..6 => history.info(process),
+            6..10 if model == "counter" && request.0 == "add" => {
+                let sum = response(random, model, ("read", Value::Null), &mut changes).as_i64().unwrap();
+                let before = sum - request.1.as_i64().unwrap();
+                history.ok(process, request.1).edit(|event| event.observed = Some(json!(before).into()))
+            }
+            _ => history.ok(process, response(random, model, request, &mut changes)),
+        };
+    }
+    history.events()
+}
