@@ -70,7 +70,7 @@ pub fn account(check: &str, model: &str, history: &History<'_>, result: &mut Che
     match summary::why_unchecked(check, history, result).or(nothing) {
         Some(why) => result.set_unchecked(why),
         None => {
-            summary::blind_spots(check, model, result).iter().for_each(|spot| result.add_blind_spot(spot))
+            summary::blind_spots(check, model, result).iter().for_each(|spot| result.add_blind_spot(spot));
         }
     }
 }

@@ -83,7 +83,7 @@ fn agrees_on(model: &'static str, seed: u64, history_of: fn(&mut ChaCha8Rng, &st
         several += u32::from(result.anomalies.len() > 1);
     }
     let counts = format!("{valid} valid, {invalid} invalid, {several} with several findings");
-    println!("{model}: {counts}");
+    eprintln!("{model}: {counts}");
     assert!(valid > 300 && invalid > 300 && several > 30, "{model}: {counts}");
     assert_eq!(
         partly > 300,

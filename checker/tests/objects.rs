@@ -268,6 +268,6 @@ fn the_weaker_models_of_counters_agree_with_brute_force() {
             *valid += u64::from(holds);
         }
     }
-    println!("bounded and eventual: {valid:?} of {histories} valid");
+    eprintln!("bounded and eventual: {valid:?} of {histories} valid");
     assert!(valid.iter().all(|&valid| valid > histories / 5 && valid < histories * 4 / 5), "{valid:?}");
 }

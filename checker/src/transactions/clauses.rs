@@ -178,7 +178,7 @@ impl Clauses {
             match premise {
                 _ if !seen.insert(premise) => {}
                 Premise::Fact(variable) => {
-                    open.extend(with_facts(self.assignments[variable as usize].reason))
+                    open.extend(with_facts(self.assignments[variable as usize].reason));
                 }
                 Premise::Clause(clause) => match &self.clauses[clause as usize].premises[..] {
                     [] => axioms.push(clause),

@@ -122,7 +122,7 @@ impl<'t> Others<'t> {
                 (b"client", Atom::Integer(number)) => event.client = Number::new(u64::try_from(number).ok()?),
                 (b"node", Atom::Word(word, _)) => event.node = Some(names.name(word)),
                 (b"error", Atom::Word(word, _)) if word != "condition-failed" => {
-                    event.error = Some(word.into())
+                    event.error = Some(word.into());
                 }
                 (b"error" | b"consistency", _) => return None,
                 _ => {}
