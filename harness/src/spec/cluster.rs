@@ -219,8 +219,14 @@ impl ClusterFile {
         for (index, (name, own)) in written.nodes.into_iter().enumerate() {
             let at = text.at(&name);
             let is_plain = name.get_ref().chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
-            if !is_plain || name.get_ref() == growler_nemesis::cluster::CLIENTS {
-                bail!("{at}: a node cannot be called `{}`: use letters, digits and -", name.get_ref());
+            // A name is a directory, and an argument of commands.
+            let is_misread =
+                matches!(name.get_ref().as_str(), "" | "." | "..") || name.get_ref().starts_with('-');
+            if !is_plain || is_misread || name.get_ref() == growler_nemesis::cluster::CLIENTS {
+                bail!(
+                    "{at}: a node cannot be called `{}`: use letters, digits and inner hyphens",
+                    name.get_ref()
+                );
             }
             let node = own.over(written.node.clone());
             let place = Place::example(&names, index, node.ports.as_deref().unwrap_or_default());
@@ -439,6 +445,11 @@ env = { LEVEL = "debug" }
         assert!(wrong(&THREE.replace("LEVEL =", "LEVEL")).starts_with("three.toml:9: "));
         assert!(wrong(&THREE.replace("ports", "prots")).contains("three.toml:4: unknown field `prots`"));
         assert!(wrong(&THREE.replace("[nodes.b]", "[nodes.clients]")).starts_with("three.toml:7: "));
+        for name in ["", "..", "-rf", "a b"] {
+            assert!(
+                wrong(&THREE.replace("nodes.b", &format!("nodes.'{name}'"))).contains("cannot be called")
+            );
+        }
         assert!(wrong("[nodes.a]\nstart = 'x'\nendpoint = 'http://a'").contains("needs both"));
         assert!(wrong("[nodes.a]").contains("no `endpoint`"));
         let proof = "[faults.split]\nbegin = 'b'\nend = 'e'\nproof = { log = 'split' }\n[nodes.a]\nendpoint = 'http://a'";

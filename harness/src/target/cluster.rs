@@ -6,6 +6,7 @@
 
 mod journal;
 mod orders;
+mod paths;
 mod trial;
 
 use std::collections::BTreeMap;
@@ -26,10 +27,11 @@ use growler_results::test_file::SystemUnderTest;
 use growler_workloads::dynamodb::Endpoint;
 
 use super::ports::Ports;
-use super::scratch::Scratch;
+use super::scratch::{Scratch, remove_abandoned_links};
 use crate::spec::{Addresses, ClusterFile, Kept, Member, Place};
 use journal::Journal;
 use orders::{Orders, Shell};
+use paths::PlainPaths;
 pub(crate) use trial::Trial;
 
 /// How long a node may take to say whether it leads.
@@ -47,6 +49,7 @@ pub(crate) struct OwnCluster {
     /// Removed once the processes are gone.
     _scratch: Scratch,
     _ports: Ports,
+    _paths: PlainPaths,
 }
 
 /// What the nemesis sees of it.
@@ -69,25 +72,27 @@ impl OwnCluster {
         let addresses = choose_ports(file, &mut ports)?;
         let log_of = |node: &NodeName| (node.clone(), logs.join(node).join("node.log"));
         let logs: BTreeMap<_, _> = file.nodes.keys().map(log_of).collect();
-        let endpoints = own_endpoints(file, &addresses, &logs, &data)?;
+        let mut paths = PlainPaths::default();
+        let endpoints = own_endpoints(file, &places(file, &addresses, None, &logs, &data, &mut paths)?)?;
         let network = match proxied {
             true => Some(Arc::new(ProxyNetwork::bind(links(&addresses, &endpoints).await?).await?)),
             false => None,
         };
-        let places = places(file, &addresses, network.as_deref(), &logs, &data)?;
+        let places = places(file, &addresses, network.as_deref(), &logs, &data, &mut paths)?;
         let commands = commands(file, &places, &logs, &endpoints).await?;
         let processes = LocalProcesses::followed_by(commands, network.clone())?;
         let outlives = !file.is_ours() || !file.faults.is_empty();
         let journal = outlives.then(|| Journal::open(&file.path)).transpose()?;
         let orders = Orders::new(file, Shell::of(file, &data), journal);
         orders.mend().await?;
+        remove_abandoned_links();
         let nodes = Arc::new(Nodes { file: Arc::clone(file), places, processes, orders, network });
         let connect_to = |node: &NodeName| nodes.network.as_ref()?.address(CLIENTS, node);
         let endpoints = endpoints
             .into_iter()
             .map(|(name, url)| Endpoint { connect_to: connect_to(&name), name, url })
             .collect();
-        let cluster = Self { nodes, endpoints, logs, data, _scratch: scratch, _ports: ports };
+        let cluster = Self { nodes, endpoints, logs, data, _scratch: scratch, _ports: ports, _paths: paths };
         if let Err(e) = cluster.nodes.begin().await {
             let left = cluster.shut_down().await;
             return Err(left.into_iter().fold(e, anyhow::Error::context));
@@ -98,7 +103,8 @@ impl OwnCluster {
     /// Mends what a run broke by commands that was killed before it could: what was done, a line each.
     pub(crate) async fn mend(file: &Arc<ClusterFile>) -> anyhow::Result<Vec<String>> {
         let scratch = Scratch::create().context("cannot create a scratch directory for command output")?;
-        Orders::new(file, Shell::of(file, scratch.path()), Some(Journal::open(&file.path)?)).mend().await
+        let orders = Orders::new(file, Shell::of(file, scratch.path()), Some(Journal::open(&file.path)?));
+        orders.mend().await.inspect(|_| remove_abandoned_links())
     }
 
     /// How clients reach the nodes.
@@ -358,6 +364,7 @@ fn places(
     network: Option<&ProxyNetwork>,
     logs: &BTreeMap<NodeName, PathBuf>,
     data: &Path,
+    paths: &mut PlainPaths,
 ) -> anyhow::Result<BTreeMap<NodeName, Place>> {
     let program = std::env::current_exe().context("growler cannot find its own executable")?;
     let mut places = BTreeMap::new();
@@ -370,7 +377,7 @@ fn places(
         };
         let folder = data.join(own);
         std::fs::create_dir_all(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
-        let folders = [&folder, &logs[own], data, &program].map(|path| path.display().to_string());
+        let folders = [paths.of(&folder)?, paths.of(&logs[own])?, paths.of(data)?, paths.of(&program)?];
         let members = file.nodes.keys().zip(1..).map(seen).collect();
         places.insert(own.clone(), Place::of(members, index, folders));
     }
@@ -380,11 +387,8 @@ fn places(
 /// Where clients reach the nodes, past every proxy.
 fn own_endpoints(
     file: &ClusterFile,
-    addresses: &BTreeMap<NodeName, Addresses>,
-    logs: &BTreeMap<NodeName, PathBuf>,
-    data: &Path,
+    places: &BTreeMap<NodeName, Place>,
 ) -> anyhow::Result<Vec<(NodeName, String)>> {
-    let places = places(file, addresses, None, logs, data)?;
     let url = |(name, node): (&NodeName, &crate::spec::Node)| {
         Ok((name.clone(), places[name].fill(&node.endpoint)?))
     };
@@ -427,7 +431,7 @@ async fn commands(
         }
         let folder = file.folder().canonicalize().unwrap_or_else(|_| file.folder().to_owned());
         let run = match &node.upgrade {
-            None => format!("cd \"$GROWLER_FOLDER\" && {}", place.fill(run)?),
+            None => format!("cd \"$GROWLER_FOLDER\" || exit\n{}", place.fill(run)?),
             Some(other) => format!(
                 "cd \"$GROWLER_FOLDER\" || exit\nif [ -e '{}' ]; then\n{}\nelse\n{}\nfi",
                 place.upgraded().display(),

@@ -18,6 +18,9 @@ use nix::fcntl::{Flock, FlockArg, OFlag};
 /// What the names of scratch folders begin with.
 const PREFIX: &str = "growler-scratch-";
 
+/// The parent and the prefix of directories of links. Their paths must not depend on `TMPDIR`.
+const LINKS: (&str, &str) = ("/tmp", "growler-links-");
+
 /// A scratch folder that is ours as long as this value lives.
 #[derive(Debug)]
 pub(crate) struct Scratch {
@@ -29,9 +32,19 @@ impl Scratch {
     /// Makes a fresh folder among the system's temporary files, and removes abandoned ones.
     pub(crate) fn create() -> io::Result<Self> {
         let root = std::env::temp_dir();
-        remove_abandoned(&root);
+        remove_abandoned(&root, PREFIX);
+        Self::new(&root, PREFIX)
+    }
+
+    /// A directory whose path is safe in a shell command. Abandoned ones stay until [`remove_abandoned_links`], because the
+    /// commands in a killed run's journal may use them.
+    pub(super) fn for_links() -> io::Result<Self> {
+        Self::new(Path::new(LINKS.0), LINKS.1)
+    }
+
+    fn new(root: &Path, prefix: &str) -> io::Result<Self> {
         loop {
-            let path = nix::unistd::mkdtemp(&root.join(format!("{PREFIX}XXXXXX")))?;
+            let path = nix::unistd::mkdtemp(&root.join(format!("{prefix}XXXXXX")))?;
             // Another run's clean-up may have won the race for the fresh lock: then there is another name.
             match lock(&path) {
                 Ok(Some(lock)) => return Ok(Self { path, _lock: lock }),
@@ -68,16 +81,21 @@ fn lock(folder: &Path) -> io::Result<Option<Flock<File>>> {
 
 /// Removes the scratch folders whose owners are gone: which they were.
 pub(crate) fn remove_abandoned_scratch() -> Vec<PathBuf> {
-    remove_abandoned(&std::env::temp_dir())
+    remove_abandoned(&std::env::temp_dir(), PREFIX)
 }
 
-fn remove_abandoned(root: &Path) -> Vec<PathBuf> {
+/// Removes the links of killed runs.
+pub(super) fn remove_abandoned_links() {
+    remove_abandoned(Path::new(LINKS.0), LINKS.1);
+}
+
+fn remove_abandoned(root: &Path, prefix: &str) -> Vec<PathBuf> {
     let mut removed = Vec::new();
     let Ok(entries) = std::fs::read_dir(root) else { return removed };
     for entry in entries.flatten() {
         // Only folders that were left with their lock file are ours to judge.
         let path = entry.path();
-        if is_ours(&path)
+        if is_ours(&path, prefix)
             && path.join("lock").exists()
             && matches!(lock(&path), Ok(Some(_)))
             && std::fs::remove_dir_all(&path).is_ok()
@@ -89,8 +107,8 @@ fn remove_abandoned(root: &Path) -> Vec<PathBuf> {
 }
 
 /// Whether this is a scratch folder itself, no link to one, and belongs to this user.
-fn is_ours(path: &Path) -> bool {
-    let is_named = path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(PREFIX));
+fn is_ours(path: &Path, prefix: &str) -> bool {
+    let is_named = path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(prefix));
     let metadata = if is_named { path.symlink_metadata().ok() } else { None };
     metadata.is_some_and(|found| found.is_dir() && found.uid() == nix::unistd::getuid().as_raw())
 }
