@@ -23,6 +23,7 @@ mod mutated_responses;
 mod observations;
 mod quorum_store;
 mod recheck;
+mod recipes;
 mod recorder;
 mod repro;
 mod schemas;

@@ -1,0 +1,106 @@
+//! The cluster files in `examples/clusters`: with mock commands, and with paths that a shell would misread.
+#![allow(clippy::unwrap_used, reason = "a test may panic")]
+
+use std::fs;
+use std::net::TcpListener;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::support::{SHORT, code, growler, stderr, stdout};
+
+fn example(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../examples/clusters/{name}.toml"))
+}
+
+/// An example in a directory of its own, with loopback endpoints and the mock of one tool.
+struct Recipe(TempDir);
+
+impl Recipe {
+    fn new(name: &str, tool: &str) -> Self {
+        let recipe = Self(tempfile::tempdir().unwrap());
+        let mock = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/support/mock_commands.py");
+        std::os::unix::fs::symlink(mock, recipe.path(tool)).unwrap();
+        let mut text = format!("failover = '1s'\n{}", fs::read_to_string(example(name)).unwrap());
+        let listeners = ["n1", "n2", "n3"].map(|node| (node, TcpListener::bind("127.0.0.1:0").unwrap()));
+        for (node, listener) in listeners {
+            let (port, section) = (listener.local_addr().unwrap().port(), format!("[nodes.{node}]"));
+            text = text.replace(&section, &format!("{section}\nendpoint = 'http://127.0.0.1:{port}'"));
+            fs::write(recipe.path(&format!("{node}.port")), port.to_string()).unwrap();
+        }
+        fs::write(recipe.path("cluster.toml"), text).unwrap();
+        recipe
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    /// Which of these faults `doctor` finds to work.
+    fn works<const N: usize>(&self, faults: [&str; N]) -> [bool; N] {
+        let path = format!("{}:{}", self.0.path().display(), std::env::var("PATH").unwrap());
+        let mut doctor = growler(&["doctor", "--json", "--cluster"]);
+        doctor.arg(self.path("cluster.toml")).env("PATH", path).env("TMPDIR", self.0.path());
+        let output = doctor.output().unwrap();
+        let report: Value =
+            serde_json::from_str(&stdout(&output)).unwrap_or_else(|_| panic!("{}", stderr(&output)));
+        assert_eq!(report["troubles"], serde_json::json!([]));
+        let trials = report["faults"].as_array().unwrap();
+        faults.map(|fault| trials.iter().find(|trial| trial["fault"] == fault).unwrap()["works"] == true)
+    }
+
+    /// Whether a command of a custom fault succeeds. It may use no template variable.
+    fn succeeds(&self, fault: &str, key: &str) -> bool {
+        let file: toml::Table =
+            toml::from_str(&fs::read_to_string(self.path("cluster.toml")).unwrap()).unwrap();
+        let script =
+            file["faults"][fault][key].as_str().unwrap().replace("{% raw %}", "").replace("{% endraw %}", "");
+        let mut shell = std::process::Command::new("sh");
+        shell.args(["-c", &format!("PATH=$PWD:$PATH\n{script}")]).current_dir(&self.0);
+        shell.output().unwrap().status.success()
+    }
+}
+
+#[test]
+fn the_compose_recipe_restores_aliases_and_takes_no_error_as_proof() {
+    let recipe = Recipe::new("compose", "docker");
+    assert_eq!(recipe.works(["kill", "pause", "custom cut"]), [true; 3]);
+    assert_eq!(fs::read_to_string(recipe.path("aliases")).unwrap(), "n1 n1-peer");
+    assert!(!recipe.succeeds("cut", "proof") && recipe.succeeds("cut", "end"));
+    fs::write(recipe.path("daemon-down"), "").unwrap();
+    assert!(!recipe.succeeds("cut", "proof") && !recipe.succeeds("cut", "end"));
+}
+
+#[test]
+fn the_kubernetes_recipe_counts_only_an_injected_partition() {
+    let recipe = Recipe::new("kubernetes", "kubectl");
+    assert_eq!(recipe.works(["kill", "custom partition"]), [true; 2]);
+    assert!(!recipe.succeeds("partition", "proof") && recipe.succeeds("partition", "end"));
+    assert!(recipe.succeeds("partition", "begin") && recipe.succeeds("partition", "proof"));
+    for condition in ["Selected", "AllInjected"] {
+        fs::write(recipe.path(condition), "False").unwrap();
+        assert!(!recipe.succeeds("partition", "proof"), "{condition}");
+        fs::remove_file(recipe.path(condition)).unwrap();
+    }
+}
+
+#[test]
+fn the_systemd_recipe_kills_and_pauses() {
+    assert_eq!(Recipe::new("systemd", "ssh").works(["kill", "pause"]), [true; 2]);
+}
+
+/// Unquoted, `> {{ shared }}/secret` used to overwrite the file named by the first word of `TMPDIR`.
+#[test]
+fn special_characters_in_paths_reach_no_shell() {
+    let root = tempfile::tempdir().unwrap();
+    let (bystander, temporary) = (root.path().join("my"), root.path().join("my files' $HOME"));
+    fs::write(&bystander, "kept").unwrap();
+    fs::create_dir(&temporary).unwrap();
+    let mut test = growler(&[&["test", "--faults", "none"], &SHORT[..]].concat());
+    test.arg("--cluster").arg(example("growler")).arg("--out").arg(root.path().join("my runs"));
+    let output = test.env("TMPDIR", &temporary).output().unwrap();
+    assert_eq!(code(output.status), 0, "{}", stderr(&output));
+    assert_eq!(fs::read_to_string(bystander).unwrap(), "kept");
+    assert_eq!(fs::read_dir(temporary).unwrap().count(), 0);
+}
