@@ -143,7 +143,7 @@ const CASES: &[Case] = &[
     case("register_reads_a_list.edn", "", Refused("a `read` returned [1], and no list was written")),
     case("history_with_exceptions.txt", "", Violation(&["stale-read"])),
     case("log_of_todays_jepsen.log", "", Violation(&["stale-read"])),
-    case("set_without_a_model.edn", "", Violation(&["nonlinearizable"])),
+    case("set_without_a_model.edn", "", Violation(&["stale-read"])),
     case("counter_without_reads.edn", "", Says("no check had anything to examine")),
     case("transactions_called_read.edn", "", Violation(&["G-single-key-realtime"])),
     case("transactions_called_read.edn", "--promise linearizable", Refused("`strict-serializable`")),
