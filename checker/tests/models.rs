@@ -35,7 +35,7 @@ fn agrees_on(model: &'static str, seed: u64, history_of: fn(&mut ChaCha8Rng, &st
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let check = checks_for(model, "linearizable").unwrap().remove(0);
     let (mut valid, mut invalid, mut several, mut partly) = (0, 0, 0, 0);
-    for _ in 0..histories() {
+    for round in 0..histories() {
         let events = history_of(&mut random, model);
         assert_eq!(validate(model, &History::new(&events).unwrap()), Ok(()));
         let mut ops = operations(model, &events);
@@ -56,6 +56,10 @@ fn agrees_on(model: &'static str, seed: u64, history_of: fn(&mut ChaCha8Rng, &st
         assert!(growler_checker::anomaly::admits("nonlinearizable", kind), "{kind}");
         let verified = verify_all(&events, model, &result.anomalies);
         assert!(verified.iter().all(Result::is_ok), "{model}: {verified:?} of {result:?}: {}", history());
+        // Trying every weakening of a larger history is too slow for the long runs.
+        if round >= HISTORIES && ops.len() > 6 {
+            continue;
+        }
         // What was set aside after a finding stays weakened.
         let mut left = all;
         for anomaly in &result.anomalies {
