@@ -208,6 +208,12 @@ impl Scene {
 
     /// Looks for evidence until the fault's time is over, or the run is stopped.
     async fn watch(&self, fault: &mut dyn Fault, end: u64, stop: &mut watch::Receiver<bool>) {
+        // Slow commands, such as kubectl's, may use up the window. Look once in any case.
+        tokio::select! {
+            biased;
+            _ = stop.wait_for(|stopped| *stopped) => (),
+            _ = fault.evidence(&self.stage) => (),
+        }
         let mut goes_on = true;
         loop {
             // To its end: a process that is just being stopped or killed cannot be left alone.

@@ -22,7 +22,10 @@ impl Recipe {
         let recipe = Self(tempfile::tempdir().unwrap());
         let mock = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/support/mock_commands.py");
         std::os::unix::fs::symlink(mock, recipe.path(tool)).unwrap();
-        let mut text = format!("failover = '1s'\n{}", fs::read_to_string(example(name)).unwrap());
+        let mut text = format!(
+            "failover = '1s'\n{}",
+            fs::read_to_string(example(name)).unwrap().replace("failover", "# failover")
+        );
         let listeners = ["n1", "n2", "n3"].map(|node| (node, TcpListener::bind("127.0.0.1:0").unwrap()));
         for (node, listener) in listeners {
             let (port, section) = (listener.local_addr().unwrap().port(), format!("[nodes.{node}]"));
