@@ -7,6 +7,7 @@
 //! whose byte order is DynamoDB's sort order ([`key`]), and sizes are counted as DynamoDB bills them
 //! ([`size`]). Which entries an item has in the indexes of its table, [`entry`] says.
 
+pub(crate) mod composite;
 pub mod entry;
 pub mod extras;
 pub mod index;

@@ -77,6 +77,22 @@ fn refused(error: ApiError) -> BackendError {
     BackendError::Validation(error.message)
 }
 
+/// An attribute has one type in all keys, or no item with it could be written.
+fn check_types(schema: &TableSchema, index: &Index) -> Result<(), BackendError> {
+    let parts = index.key_parts();
+    for old in schema.key_attributes().cloned().chain(schema.extras.indexes().flat_map(Index::key_parts)) {
+        if let Some(new) = parts.iter().find(|new| new.name == old.name && new.kind != old.kind) {
+            return Err(invalid(format!(
+                "Attributes cannot be redefined. Attribute: {}, existing type: {}, new type: {}",
+                old.name,
+                old.kind.name(),
+                new.kind.name()
+            )));
+        }
+    }
+    Ok(())
+}
+
 impl AlterRequest {
     fn updates(&self) -> &[IndexUpdate] {
         self.global_secondary_index_updates.as_deref().unwrap_or_default()
@@ -93,7 +109,7 @@ impl AlterRequest {
         for (place, update) in (1..).zip(self.updates()) {
             let field = |name: &str| format!("globalSecondaryIndexUpdates.{place}.member.{name}");
             if let Some(index) = &update.create {
-                index.check(&field("create"), &mut constraints);
+                index.check(true, &field("create"), &mut constraints);
             }
             if let Some(index) = &update.update {
                 constraints.required(&field("update.indexName"), index.index_name.as_ref());
@@ -204,9 +220,11 @@ impl AlterRequest {
     fn change_index(&self, schema: &mut TableSchema, update: &IndexUpdate) -> Result<(), BackendError> {
         if let Some(index) = &update.create {
             let mut known = self.attribute_definitions.clone().unwrap_or_default();
+            Definitions(&known).check_distinct().map_err(refused)?;
             known.extend(definitions(schema));
-            let keys = index.keys(Definitions(&known)).map_err(refused)?;
+            let keys = index.global_keys(Definitions(&known)).map_err(refused)?;
             let index = index.index(keys).map_err(refused)?;
+            check_types(schema, &index)?;
             return add_global(schema, Index { is_ready: false, ..index }).map_err(refused);
         }
         let units = update.update.as_ref().and_then(|index| index.provisioned_throughput.as_ref());

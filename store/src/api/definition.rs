@@ -3,16 +3,21 @@
 //! What a part alone can be wrong about is said first, all of it together ([`Constraints`]); then how the parts fit, in
 //! DynamoDB's order.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use super::constraint::Constraints;
 use super::error::ApiError;
+use crate::item::composite::MAX_PARTS;
 use crate::item::{Billing, Index, KeyAttribute, KeyType, Projected, Stream, View};
 
 /// The most capacity units that a table can be given.
 pub(super) const MAX_CAPACITY: i64 = 1_000_000_000_000;
 /// The most attributes that an index shows by name.
 const MAX_ALSO: usize = 20;
+
+const FIRST_NOT_HASH: &str = "The first KeySchemaElement is not a HASH key type";
 
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -72,6 +77,16 @@ fn invalid(text: impl std::fmt::Display) -> ApiError {
     ApiError::validation(format!("One or more parameter values were invalid: {text}"))
 }
 
+fn wrong_keys(text: &str) -> ApiError {
+    ApiError::validation(format!("Invalid KeySchema: {text}"))
+}
+
+/// The first element that equals an earlier one.
+fn repeated<T: Ord>(all: &[T]) -> Option<&T> {
+    let mut seen = BTreeSet::new();
+    all.iter().find(|one| !seen.insert(*one))
+}
+
 impl AttributeDefinition {
     pub(super) fn of(key: &KeyAttribute) -> Self {
         Self { attribute_name: Some(key.name.clone()), attribute_type: Some(key.kind.name().to_owned()) }
@@ -81,11 +96,14 @@ impl AttributeDefinition {
 impl KeySchemaElement {
     /// The keys of a table or an index, hash first.
     pub(super) fn all<'a>(keys: impl Iterator<Item = &'a KeyAttribute>) -> Vec<Self> {
-        let element = |(key, kind): (&KeyAttribute, &str)| Self {
-            attribute_name: Some(key.name.clone()),
-            key_type: Some(kind.to_owned()),
+        let elements = |(key, kind): (&KeyAttribute, &str)| {
+            let element = |part: &KeyAttribute| Self {
+                attribute_name: Some(part.name.clone()),
+                key_type: Some(kind.to_owned()),
+            };
+            key.parts().iter().map(element).collect::<Vec<_>>()
         };
-        keys.zip(["HASH", "RANGE"]).map(element).collect()
+        keys.zip(["HASH", "RANGE"]).flat_map(elements).collect()
     }
 
     fn is(&self, kind: &str) -> bool {
@@ -98,12 +116,18 @@ impl KeySchemaElement {
         format!("KeySchemaElement(attributeName={name}, keyType={kind})")
     }
 
-    /// Checks the fields of a key schema that must be there.
-    pub(super) fn check_all(keys: Option<&Vec<Self>>, field: &str, constraints: &mut Constraints) {
+    /// Checks the fields of a key schema that must be there. Only a global index has multi-attribute keys.
+    pub(super) fn check_all(
+        keys: Option<&Vec<Self>>,
+        is_global: bool,
+        field: &str,
+        constraints: &mut Constraints,
+    ) {
         constraints.required(field, keys);
         let Some(keys) = keys else { return };
         let shown = || format!("[{}]", keys.iter().map(Self::shown).collect::<Vec<_>>().join(", "));
-        constraints.size(field, keys.len(), 1..=2, shown);
+        let most = if is_global { 2 * MAX_PARTS } else { 2 };
+        constraints.size(field, keys.len(), 1..=most, shown);
         for (index, key) in keys.iter().enumerate() {
             let field = |name| format!("{field}.{}.member.{name}", index + 1);
             constraints.required(&field("attributeName"), key.attribute_name.as_ref());
@@ -180,7 +204,10 @@ impl ProjectionDefinition {
         let kind = self.projection_type.as_deref();
         match (kind, &self.non_key_attributes) {
             (None, _) => Err(invalid("Unknown ProjectionType: null")),
-            (Some("INCLUDE"), Some(names)) => Ok(Projected::Also(names.clone())),
+            (Some("INCLUDE"), Some(names)) => match repeated(names) {
+                Some(name) => Err(invalid(format!("Duplicate attribute name in NonKeyAttributes: {name}"))),
+                None => Ok(Projected::Also(names.clone())),
+            },
             (Some("INCLUDE"), None) => {
                 Err(invalid("ProjectionType is INCLUDE, but NonKeyAttributes is not specified"))
             }
@@ -194,11 +221,11 @@ impl ProjectionDefinition {
 }
 
 impl IndexDefinition {
-    pub(super) fn check(&self, field: &str, constraints: &mut Constraints) {
+    pub(super) fn check(&self, is_global: bool, field: &str, constraints: &mut Constraints) {
         let at = |name: &str| format!("{field}.{name}");
         constraints.required(&at("indexName"), self.index_name.as_ref());
         constraints.index_name(&at("indexName"), self.index_name.as_deref());
-        KeySchemaElement::check_all(self.key_schema.as_ref(), &at("keySchema"), constraints);
+        KeySchemaElement::check_all(self.key_schema.as_ref(), is_global, &at("keySchema"), constraints);
         constraints.required(&at("projection"), self.projection.as_ref());
         if let Some(projection) = &self.projection {
             let kinds = ["ALL", "INCLUDE", "KEYS_ONLY"];
@@ -217,9 +244,31 @@ impl IndexDefinition {
         }
     }
 
-    /// The keys of the index.
-    pub(super) fn keys(&self, definitions: Definitions<'_>) -> Result<Keys, ApiError> {
+    /// The keys of a local index.
+    pub(super) fn local_keys(&self, definitions: Definitions<'_>) -> Result<Keys, ApiError> {
         definitions.keys(self.key_schema.as_deref().unwrap_or_default())
+    }
+
+    /// The keys of a global index, each of which may have several attributes.
+    pub(super) fn global_keys(&self, definitions: Definitions<'_>) -> Result<Keys, ApiError> {
+        let keys = self.key_schema.as_deref().unwrap_or_default();
+        let attributes = definitions.attributes(keys)?;
+        let hashes = keys.iter().take_while(|key| key.is("HASH")).count();
+        let (hash, range) = attributes.split_at(hashes);
+        let key = KeyAttribute::of_parts(hash).ok_or_else(|| wrong_keys(FIRST_NOT_HASH))?;
+        if keys[hashes..].iter().any(|key| key.is("HASH")) {
+            return Err(wrong_keys(
+                "All HASH key attributes must precede RANGE key attributes in the KeySchema",
+            ));
+        }
+        for (kind, parts) in [("HASH", hash), ("RANGE", range)] {
+            if parts.len() > MAX_PARTS {
+                let text =
+                    format!("The KeySchema exceeds the maximum allowed number of {kind} key attributes");
+                return Err(wrong_keys(&text));
+            }
+        }
+        Ok((key, KeyAttribute::of_parts(range)))
     }
 
     /// An index with these keys that has everything there is from the beginning on.
@@ -252,31 +301,43 @@ impl<'a> Definitions<'a> {
         self.0.iter().filter_map(|definition| definition.attribute_name.as_deref()).collect()
     }
 
+    /// Rejects two definitions of one attribute.
+    pub(super) fn check_distinct(self) -> Result<(), ApiError> {
+        match repeated(&self.names()) {
+            Some(name) => Err(invalid(format!("Duplicate AttributeName in AttributeDefinitions: {name}"))),
+            None => Ok(()),
+        }
+    }
+
     /// The hash key and the range key, held against their definitions and each other.
     pub(super) fn keys(self, keys: &[KeySchemaElement]) -> Result<Keys, ApiError> {
-        let wrong = |text: &str| ApiError::validation(format!("Invalid KeySchema: {text}"));
+        let mut attributes = self.attributes(keys)?.into_iter();
+        let (Some(hash), true) = (attributes.next(), keys.first().is_some_and(|key| key.is("HASH"))) else {
+            return Err(wrong_keys(FIRST_NOT_HASH));
+        };
+        if keys.get(1).is_some_and(|key| !key.is("RANGE")) {
+            return Err(wrong_keys("The second KeySchemaElement is not a RANGE key type"));
+        }
+        Ok((hash, attributes.next()))
+    }
+
+    /// The attributes of a key schema, which must be defined and distinct.
+    fn attributes(self, keys: &[KeySchemaElement]) -> Result<Vec<KeyAttribute>, ApiError> {
+        let names: Vec<&str> = keys.iter().filter_map(|key| key.attribute_name.as_deref()).collect();
         let attributes: Option<Vec<_>> = keys.iter().map(|key| self.key(key)).collect();
         let Some(attributes) = attributes else {
-            let names: Vec<&str> = keys.iter().filter_map(|key| key.attribute_name.as_deref()).collect();
             return Err(invalid(format!(
                 "Some index key attributes are not defined in AttributeDefinitions. Keys: [{}], AttributeDefinitions: [{}]",
                 names.join(", "),
                 self.names().join(", "),
             )));
         };
-        if matches!(attributes.as_slice(), [hash, range] if hash.name == range.name) {
+        if repeated(&names).is_some() {
             return Err(ApiError::validation(
                 "Both the Hash Key and the Range Key element in the KeySchema have the same name",
             ));
         }
-        let mut attributes = attributes.into_iter();
-        let (Some(hash), true) = (attributes.next(), keys.first().is_some_and(|key| key.is("HASH"))) else {
-            return Err(wrong("The first KeySchemaElement is not a HASH key type"));
-        };
-        if keys.get(1).is_some_and(|key| !key.is("RANGE")) {
-            return Err(wrong("The second KeySchemaElement is not a RANGE key type"));
-        }
-        Ok((hash, attributes.next()))
+        Ok(attributes)
     }
 
     /// A key attribute with its type; none when it is not defined.

@@ -182,8 +182,8 @@ impl IndexDescription {
 /// The attributes that are keys of the table or of an index, each once.
 pub(super) fn definitions(schema: &TableSchema) -> Vec<AttributeDefinition> {
     let mut seen = BTreeSet::new();
-    let of_indexes = schema.extras.indexes().flat_map(Index::key_attributes);
-    let keys = schema.key_attributes().chain(of_indexes);
+    let of_indexes: Vec<_> = schema.extras.indexes().flat_map(Index::key_parts).collect();
+    let keys = schema.key_attributes().chain(&of_indexes);
     keys.filter(|key| seen.insert(&key.name)).map(AttributeDefinition::of).collect()
 }
 

@@ -123,9 +123,9 @@ pub(super) fn expected(
 }
 
 /// `KeyConditions` as a key condition.
-pub(super) fn key_condition(tests: Comparisons) -> Result<KeyCondition, ApiError> {
+pub(super) fn key_condition(tests: Comparisons, reads_index: bool) -> Result<KeyCondition, ApiError> {
     let tests = tests.into_iter().map(|(name, test)| test.condition(&name, true).map(|test| (name, test)));
-    Ok(KeyCondition::of_each(tests.collect::<Result<Vec<_>, _>>()?)?)
+    Ok(KeyCondition::of_legacy_query(tests.collect::<Result<Vec<_>, _>>()?, reads_index)?)
 }
 
 /// What `ConditionalOperator` makes of several conditions.

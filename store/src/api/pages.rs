@@ -3,6 +3,7 @@
 //! A page ends by its size, by `Limit`, or because nothing is left; filters do not make it longer, so
 //! that a page may be empty and still have a `LastEvaluatedKey`.
 
+mod composite;
 mod index;
 
 use std::collections::BTreeMap;
@@ -109,9 +110,10 @@ pub(super) async fn query(backend: &dyn Backend, mut request: PageRequest) -> Re
         .map(|source| parse_condition("KeyConditionExpression", source, &mut placeholders))
         .transpose()?;
     request.read_expressions(&mut shape, &mut placeholders)?;
+    let reads_index = request.index_name.is_some();
     let key_condition = match keys_by_expression {
-        Some(condition) => KeyCondition::of(condition)?,
-        None => legacy::key_condition(keys.unwrap_or_default())?,
+        Some(condition) => KeyCondition::of_query(condition, reads_index)?,
+        None => legacy::key_condition(keys.unwrap_or_default(), reads_index)?,
     };
     let schema = schema(backend, request.table()).await?;
     let found = request.query(backend, &schema, &key_condition, &shape, start).await?;
@@ -148,7 +150,7 @@ impl PageRequest {
         let start = start.map(|map| start_key::of_table(schema, &map)).transpose()?;
         let (hash, sort) = key_condition.for_schema(schema)?;
         let start = start.map(|start| start_key::of_query(schema, start, &hash, &sort)).transpose()?;
-        shape.check_filter_of_query(schema)?;
+        shape.check_filter_of_query(|name| schema.is_key(name))?;
         shape.check_scalars(schema)?;
         let consistency = consistency(self.consistent_read);
         let range = QueryRange {
@@ -397,11 +399,11 @@ impl Shape {
     }
 
     /// A query's filter may not name key attributes: those belong into the key condition.
-    fn check_filter_of_query(&self, schema: &TableSchema) -> Result<(), ApiError> {
+    fn check_filter_of_query(&self, is_key: impl Fn(&str) -> bool) -> Result<(), ApiError> {
         let (Some(filter), Some(name)) = (&self.filter, self.filter_name) else { return Ok(()) };
         let mut paths = Vec::new();
         filter.paths(&mut paths);
-        match paths.iter().find(|path| schema.is_key(&path.root)) {
+        match paths.iter().find(|path| is_key(&path.root)) {
             None => Ok(()),
             Some(path) => Err(ApiError::validation(format!(
                 "{name} can only contain non-primary key attributes: Primary key attribute: {}",

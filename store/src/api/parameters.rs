@@ -10,7 +10,7 @@ use super::legacy;
 use crate::expression::{Path, Placeholders, Projection, parse_projection};
 use crate::item::json::{RawItem, check_item};
 use crate::item::size::{MAX_ITEM, item_size};
-use crate::item::{Index, Item, TableSchema};
+use crate::item::{Item, TableSchema};
 use crate::mutation::MutationRefused;
 
 /// Which of an operation's parameters were given, for DynamoDB's rules on which go together.
@@ -95,8 +95,7 @@ pub(super) fn check_scalars<'a>(
     schema: &TableSchema,
     paths: impl IntoIterator<Item = &'a Path>,
 ) -> Result<(), ApiError> {
-    let of_index =
-        |name: &str| schema.extras.indexes().flat_map(Index::key_attributes).any(|key| key.name == name);
+    let of_index = |name: &str| schema.extras.indexes().any(|index| index.is_key(name));
     for path in paths.into_iter().filter(|path| !path.steps.is_empty()) {
         let kind = match path.root.as_str() {
             name if schema.is_key(name) => "Key",

@@ -21,7 +21,7 @@ use super::parameters::schema;
 use super::reply::{Reply, reply};
 use crate::expression::Projection;
 use crate::item::json::{RawValue, Wire};
-use crate::item::{Item, TableSchema};
+use crate::item::{Item, KeyAttribute, TableSchema};
 use crate::mutation::Action;
 use crate::partiql::{Change, Select, Statement, Write, parse_statement};
 
@@ -155,6 +155,10 @@ fn table(statement: &Statement) -> &str {
     }
 }
 
+fn names(attributes: &[KeyAttribute]) -> Vec<&str> {
+    attributes.iter().map(|attribute| attribute.name.as_str()).collect()
+}
+
 impl<'a> OneAnswer<'a> {
     fn new(table_name: &'a str, outcome: &'a Result<Outcome, ApiError>) -> Self {
         match outcome {
@@ -269,8 +273,8 @@ impl StatementRequest {
         };
         let index = select.index.as_deref().and_then(|name| schema.extras.index(name));
         let (hash, range) = index.map_or((&schema.hash, &schema.range), |index| (&index.hash, &index.range));
-        let range = range.as_ref().map(|range| range.name.as_str());
-        let (key_condition, filter) = select.by_key(&hash.name, range)?;
+        let (hash, range) = (hash.parts(), range.as_ref().map(KeyAttribute::parts).unwrap_or_default());
+        let (key_condition, filter) = select.by_key_parts(&names(&hash), &names(&range))?;
         let page = PageRequest {
             table_name: Some(select.table.clone()),
             index_name: select.index.clone(),

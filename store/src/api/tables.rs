@@ -138,18 +138,18 @@ impl CreateRequest {
         constraints.required("attributeDefinitions", self.attribute_definitions.as_ref());
         constraints.table_name("tableName", self.table_name.as_deref(), 3);
         constraints.one_of("billingMode", self.billing_mode.as_deref(), &["PROVISIONED", "PAY_PER_REQUEST"]);
-        KeySchemaElement::check_all(self.key_schema.as_ref(), "keySchema", &mut constraints);
+        KeySchemaElement::check_all(self.key_schema.as_ref(), false, "keySchema", &mut constraints);
         self.definitions().check(&mut constraints);
         if let Some(throughput) = &self.provisioned_throughput {
             throughput.check("provisionedThroughput", &mut constraints);
         }
         let lists = [
-            ("localSecondaryIndexes", &self.local_secondary_indexes),
-            ("globalSecondaryIndexes", &self.global_secondary_indexes),
+            ("localSecondaryIndexes", false, &self.local_secondary_indexes),
+            ("globalSecondaryIndexes", true, &self.global_secondary_indexes),
         ];
-        for (field, list) in lists {
+        for (field, is_global, list) in lists {
             for (place, index) in (1..).zip(list.iter().flatten()) {
-                index.check(&format!("{field}.{place}.member"), &mut constraints);
+                index.check(is_global, &format!("{field}.{place}.member"), &mut constraints);
             }
         }
         if let Some(stream) = &self.stream_specification {
@@ -164,10 +164,7 @@ impl CreateRequest {
 
     fn schema(&self) -> Result<TableSchema, ApiError> {
         let names = self.definitions().names();
-        if let Some((_, name)) = names.iter().enumerate().find(|(index, name)| names[..*index].contains(name))
-        {
-            return Err(invalid(format!("Duplicate AttributeName in AttributeDefinitions: {name}")));
-        }
+        self.definitions().check_distinct()?;
         let billing = billing(self.billing_mode.as_deref(), self.provisioned_throughput.as_ref())?;
         let keys = self.key_schema.as_deref().unwrap_or_default();
         if keys.len() > names.len() {
@@ -192,14 +189,14 @@ impl CreateRequest {
             ));
         }
         for index in self.local_secondary_indexes.iter().flatten() {
-            let keys = index.keys(self.definitions())?;
+            let keys = index.local_keys(self.definitions())?;
             check_local(&schema, index.index_name.as_deref().unwrap_or_default(), &keys)?;
             let index = index.index(keys)?;
             check_name(&schema, &index)?;
             schema.extras.local.push(index);
         }
         for index in self.global_secondary_indexes.iter().flatten() {
-            add_global(&mut schema, index.index(index.keys(self.definitions())?)?)?;
+            add_global(&mut schema, index.index(index.global_keys(self.definitions())?)?)?;
         }
         self.check_index_lists(&schema)?;
         if let Some(stream) = &self.stream_specification {
@@ -221,11 +218,8 @@ impl CreateRequest {
         if schema.extras.local.len() > MAX_LOCAL {
             return Err(invalid("Number of LocalSecondaryIndexes exceeds per-table limit of 5"));
         }
-        let used: Vec<&String> = schema
-            .key_attributes()
-            .chain(schema.extras.indexes().flat_map(Index::key_attributes))
-            .map(|key| &key.name)
-            .collect();
+        let of_indexes: Vec<_> = schema.extras.indexes().flat_map(Index::key_parts).collect();
+        let used: Vec<&String> = schema.key_attributes().chain(&of_indexes).map(|key| &key.name).collect();
         let defined = self.definitions().names();
         if defined.iter().any(|name| !used.iter().any(|used| used == name)) {
             return Err(invalid(format!(

@@ -5,7 +5,8 @@
 
 use super::ast::{Comparator, Condition, Operand, Path};
 use super::error::ExpressionError;
-use crate::item::{AttributeValue, KeyValue, SortCondition, TableSchema};
+use crate::item::composite::MAX_PARTS;
+use crate::item::{AttributeValue, KeyAttribute, KeyValue, SortCondition, TableSchema};
 
 #[allow(deprecated)]
 pub use crate::deprecated::parse_key_condition;
@@ -152,6 +153,11 @@ impl KeyCondition {
     /// # Errors
     /// It is none: what DynamoDB would say of the expression.
     pub fn of(condition: Condition) -> Result<Self, KeyConditionError> {
+        Self::of_query(condition, false)
+    }
+
+    /// The same for a query that may read an index, whose keys can have more attributes than a table's.
+    pub(crate) fn of_query(condition: Condition, reads_index: bool) -> Result<Self, KeyConditionError> {
         let mut keys: Vec<OneKey> = Vec::new();
         collect(condition, &mut keys)?;
         for (index, key) in keys.iter().enumerate() {
@@ -159,7 +165,7 @@ impl KeyCondition {
                 return Err(KeyConditionError::SeveralPerKey);
             }
         }
-        Self::checked(keys)
+        Self::checked(keys, reads_index)
     }
 
     /// The same of conditions by name, one for each, as they came before expressions. That no key can answer one is told
@@ -170,17 +176,26 @@ impl KeyCondition {
     pub fn of_each(
         conditions: impl IntoIterator<Item = (String, Condition)>,
     ) -> Result<Self, KeyConditionError> {
+        Self::of_legacy_query(conditions, false)
+    }
+
+    /// The same for a query that may read an index.
+    pub(crate) fn of_legacy_query(
+        conditions: impl IntoIterator<Item = (String, Condition)>,
+        reads_index: bool,
+    ) -> Result<Self, KeyConditionError> {
         let mut keys = Vec::new();
         for (name, condition) in conditions {
             if collect(condition, &mut keys).is_err() {
                 keys.push(OneKey { name, test: Test::Other });
             }
         }
-        Self::checked(keys)
+        Self::checked(keys, reads_index)
     }
 
-    fn checked(keys: Vec<OneKey>) -> Result<Self, KeyConditionError> {
-        if (1..=2).contains(&keys.len()) { Ok(Self(keys)) } else { Err(KeyConditionError::TooMany) }
+    fn checked(keys: Vec<OneKey>, reads_index: bool) -> Result<Self, KeyConditionError> {
+        let most = if reads_index { 2 * MAX_PARTS } else { 2 };
+        if (1..=most).contains(&keys.len()) { Ok(Self(keys)) } else { Err(KeyConditionError::TooMany) }
     }
 
     /// The hash key and the part of the sort keys that the condition means in a table.
@@ -188,6 +203,9 @@ impl KeyCondition {
     /// # Errors
     /// When it does not fix the hash key, names other attributes or has values of other types.
     pub fn for_schema(&self, schema: &TableSchema) -> Result<(KeyValue, SortCondition), KeyConditionError> {
+        if self.0.len() > 2 {
+            return Err(KeyConditionError::TooMany);
+        }
         if schema.range.is_none() && self.0.len() > 1 {
             return Err(KeyConditionError::NotSupported);
         }
@@ -207,8 +225,21 @@ impl KeyCondition {
         if other.name != range.name {
             return Err(KeyConditionError::MissedKey(range.name.clone()));
         }
-        let value = |value| key_value(range, value);
-        let sort = match &other.test {
+        Ok((hash_value, self.on(range)?))
+    }
+
+    /// The attributes that have a condition.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(|key| key.name.as_str())
+    }
+
+    /// The condition on one key attribute.
+    pub(crate) fn on(&self, attribute: &KeyAttribute) -> Result<SortCondition, KeyConditionError> {
+        let Some(key) = self.0.iter().find(|key| key.name == attribute.name) else {
+            return Ok(SortCondition::Any);
+        };
+        let value = |value| key_value(attribute, value);
+        Ok(match &key.test {
             Test::Other => return Err(KeyConditionError::NotIndexable),
             Test::Between(low, high) => SortCondition::Between(value(low)?, value(high)?),
             Test::BeginsWith(prefix) => match value(prefix)? {
@@ -226,15 +257,11 @@ impl KeyCondition {
                     Comparator::NotEqual => return Err(KeyConditionError::NotSupported),
                 }
             }
-        };
-        Ok((hash_value, sort))
+        })
     }
 }
 
-fn key_value(
-    attribute: &crate::item::KeyAttribute,
-    value: &AttributeValue,
-) -> Result<KeyValue, KeyConditionError> {
+fn key_value(attribute: &KeyAttribute, value: &AttributeValue) -> Result<KeyValue, KeyConditionError> {
     let value = KeyValue::from_attribute(value)
         .filter(|value| value.kind() == attribute.kind)
         .ok_or(KeyConditionError::TypeMismatch)?;

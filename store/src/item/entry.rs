@@ -21,16 +21,22 @@ pub struct EntryChange {
 }
 
 impl TableSchema {
-    /// The entry of an item: its storage key, and what it shows. None when the item lacks a key of the index.
+    /// The entry of an item: its storage key, and what it shows. None when the item lacks a valid key of the index.
     #[must_use]
     pub fn entry(&self, index: &Index, item: &Item) -> Option<(Vec<u8>, Item)> {
-        let value = |attribute: &KeyAttribute| {
-            let value = KeyValue::from_attribute(item.get(&attribute.name)?)?;
-            (value.kind() == attribute.kind && !value.is_empty()).then_some(value)
-        };
-        let mut key = value(&index.hash)?.storage_prefix();
+        let fits = |(key, most): (&KeyAttribute, usize)| key.size_in(item) <= most;
+        if !index.key_attributes().zip([MAX_HASH_KEY, MAX_SORT_KEY]).all(fits) {
+            return None;
+        }
+        self.entry_of_any_size(index, item)
+    }
+
+    /// The same without the limits on key sizes. Earlier releases backfilled oversized keys, and those entries must
+    /// remain usable as cursors and leave with their items.
+    pub(crate) fn entry_of_any_size(&self, index: &Index, item: &Item) -> Option<(Vec<u8>, Item)> {
+        let mut key = index.hash.value_in(item)?.storage_prefix();
         if let Some(range) = &index.range {
-            value(range)?.write_escaped(&mut key);
+            range.value_in(item)?.write_escaped(&mut key);
             key.extend_from_slice(&END);
         }
         key.extend_from_slice(&self.key_of_item(item).ok()?.storage_key());
@@ -44,7 +50,8 @@ impl TableSchema {
             Projected::Keys => &[][..],
             Projected::Also(names) => names,
         };
-        let keys = self.key_attributes().chain(index.key_attributes()).map(|key| &key.name);
+        let parts = index.key_parts();
+        let keys = self.key_attributes().chain(&parts).map(|key| &key.name);
         let shown = |name: &String| Some((name.clone(), item.get(name)?.clone()));
         keys.chain(also).filter_map(shown).collect()
     }
@@ -52,16 +59,15 @@ impl TableSchema {
     /// What a change of an item changes in an index: nothing, an entry, or two when it moves.
     #[must_use]
     pub fn entry_changes(&self, index: &Index, old: Option<&Item>, new: Option<&Item>) -> Vec<EntryChange> {
-        let entry = |item: Option<&Item>| self.entry(index, item?);
-        match (entry(old), entry(new)) {
-            (old, new) if old == new => Vec::new(),
-            (old, new) => {
-                let stays = old.as_ref().map(|old| &old.0) == new.as_ref().map(|new| &new.0);
-                let gone = old.filter(|_| !stays).map(|(key, _)| EntryChange { key, item: None });
-                let put = new.map(|(key, item)| EntryChange { key, item: Some(item) });
-                gone.into_iter().chain(put).collect()
-            }
+        let old = old.and_then(|item| self.entry_of_any_size(index, item));
+        let new = new.and_then(|item| self.entry(index, item));
+        if old == new {
+            return Vec::new();
         }
+        let stays = old.as_ref().map(|old| &old.0) == new.as_ref().map(|new| &new.0);
+        let gone = old.filter(|_| !stays).map(|(key, _)| EntryChange { key, item: None });
+        let put = new.map(|(key, item)| EntryChange { key, item: Some(item) });
+        gone.into_iter().chain(put).collect()
     }
 
     /// Checks that the attributes which are keys of an index can be such; an item may lack them.
@@ -70,26 +76,35 @@ impl TableSchema {
     /// What DynamoDB would say of the first that cannot.
     pub fn check_indexed(&self, item: &Item) -> Result<(), SchemaMismatch> {
         for index in self.extras.indexes() {
-            for attribute in index.key_attributes() {
-                let Some(value) = item.get(&attribute.name) else { continue };
-                let key = KeyValue::from_attribute(value).filter(|key| key.kind() == attribute.kind);
-                let (name, index_name) = (attribute.name.clone(), index.name.clone());
-                let Some(key) = key else {
-                    let (expected, actual) = (attribute.kind.name(), value.type_name());
-                    return Err(SchemaMismatch::WrongIndexType { name, index: index_name, expected, actual });
-                };
-                if key.is_empty() {
-                    let what = if matches!(key, KeyValue::S(_)) { "string" } else { "binary" };
-                    return Err(SchemaMismatch::EmptyIndexKey { name, index: index_name, what });
-                }
-                if *attribute == index.hash && key.len() > MAX_HASH_KEY {
-                    return Err(SchemaMismatch::HashTooLong);
-                }
-                if index.range.as_ref() == Some(attribute) && key.len() > MAX_SORT_KEY {
-                    return Err(SchemaMismatch::RangeTooLong);
+            let limits =
+                [(MAX_HASH_KEY, SchemaMismatch::HashTooLong), (MAX_SORT_KEY, SchemaMismatch::RangeTooLong)];
+            for (key, (most, too_long)) in index.key_attributes().zip(limits) {
+                key.parts().iter().try_for_each(|part| check_part(index, part, item))?;
+                if key.size_in(item) > most {
+                    return Err(too_long);
                 }
             }
         }
         Ok(())
     }
+}
+
+/// Checks the type of one key attribute of an index, and that it is not empty.
+fn check_part(index: &Index, part: &KeyAttribute, item: &Item) -> Result<(), SchemaMismatch> {
+    let Some(value) = item.get(&part.name) else { return Ok(()) };
+    let key = KeyValue::from_attribute(value).filter(|key| key.kind() == part.kind);
+    if key.as_ref().is_some_and(|key| !key.is_empty()) {
+        return Ok(());
+    }
+    let (name, index) = (part.name.clone(), index.name.clone());
+    Err(match key {
+        None => SchemaMismatch::WrongIndexType {
+            name,
+            index,
+            expected: part.kind.name(),
+            actual: value.type_name(),
+        },
+        Some(KeyValue::S(_)) => SchemaMismatch::EmptyIndexKey { name, index, what: "string" },
+        Some(_) => SchemaMismatch::EmptyIndexKey { name, index, what: "binary" },
+    })
 }

@@ -44,9 +44,24 @@ pub enum Projected {
 }
 
 impl Index {
-    /// Its key attributes, hash first.
+    /// Its keys, hash first. A multi-attribute key appears as one virtual binary attribute.
     pub fn key_attributes(&self) -> impl Iterator<Item = &KeyAttribute> {
         std::iter::once(&self.hash).chain(self.range.as_ref())
+    }
+
+    /// The item attributes that make up its keys, hash first.
+    pub(crate) fn key_parts(&self) -> Vec<KeyAttribute> {
+        self.key_attributes().flat_map(|key| key.parts().into_owned()).collect()
+    }
+
+    /// Whether an item attribute is part of one of its keys.
+    pub(crate) fn is_key(&self, name: &str) -> bool {
+        self.key_attributes().any(|key| key.parts().iter().any(|part| part.name == name))
+    }
+
+    /// Whether one of its keys has several attributes.
+    pub(crate) fn is_composite(&self) -> bool {
+        self.key_attributes().any(|key| key.parts().len() > 1)
     }
 
     /// The storage keys of the entries under `hash` that fulfil a condition on the sort key.

@@ -21,21 +21,44 @@ impl Select {
         hash: &str,
         range: Option<&str>,
     ) -> Result<(Option<KeyCondition>, Option<Condition>), StatementError> {
+        self.by_key_parts(&[hash], range.as_slice())
+    }
+
+    /// The same for keys that may have several attributes each.
+    pub(crate) fn by_key_parts(
+        &self,
+        hash: &[&str],
+        range: &[&str],
+    ) -> Result<(Option<KeyCondition>, Option<Condition>), StatementError> {
+        let order = self.order.as_ref().map(|(name, _)| name.as_str());
+        if let Some(name) = order.filter(|name| !hash.contains(name) && !range.contains(name)) {
+            return Err(StatementError::OrderByOther(name.to_owned()));
+        }
         let mut rest = self.conditions.clone();
-        let mut keys: Vec<Condition> = take(&mut rest, hash, true).into_iter().collect();
-        if let Some((name, _)) = &self.order {
-            if name != hash && Some(name.as_str()) != range {
-                return Err(StatementError::OrderByOther(name.clone()));
-            }
-            if keys.is_empty() {
-                return Err(StatementError::OrderWithoutKey);
-            }
+        let keys: Option<Vec<_>> = hash.iter().map(|name| take(&mut rest, name, true)).collect();
+        let Some(mut keys) = keys else {
+            return match order {
+                Some(_) => Err(StatementError::OrderWithoutKey),
+                None => Ok((None, joined(self.conditions.clone()))),
+            };
+        };
+        let mut range = range;
+        while let [name, later @ ..] = range {
+            range = later;
+            let equality = if later.is_empty() { None } else { take(&mut rest, name, true) };
+            let Some(equality) = equality else {
+                keys.extend(take(&mut rest, name, false));
+                break;
+            };
+            keys.push(equality);
         }
-        if keys.is_empty() {
-            return Ok((None, joined(rest)));
+        // Entries are in the order of a later attribute only where all before it are fixed.
+        if let Some(name) = order.filter(|name| range.contains(name)) {
+            return Err(StatementError::Syntax(format!(
+                "ORDER BY {name} needs an equality on every sort key attribute before it"
+            )));
         }
-        keys.extend(range.and_then(|range| take(&mut rest, range, false)));
-        Ok((Some(KeyCondition::of(Condition::And(keys))?), joined(rest)))
+        Ok((Some(KeyCondition::of_query(Condition::And(keys), self.index.is_some())?), joined(rest)))
     }
 
     /// The key of the one item that is meant, and what else is asked of it.

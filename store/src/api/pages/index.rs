@@ -5,7 +5,7 @@
 
 use std::ops::RangeBounds;
 
-use super::{Found, MAX_PAGE, PageRequest, Shape};
+use super::{Found, MAX_PAGE, PageRequest, Shape, composite};
 use crate::api::backend::{Backend, IndexRange};
 use crate::api::error::ApiError;
 use crate::api::parameters::consistency;
@@ -48,13 +48,16 @@ impl<'a> Indexed<'a> {
         shape: &Shape,
         start: Option<Item>,
     ) -> Result<Found, ApiError> {
-        // The table as it is ordered here.
-        let (hash, range) = (self.index.hash.clone(), self.index.range.clone());
-        let ordered = TableSchema { hash, range, ..self.schema.clone() };
         if let Some(start) = &start {
             self.check_own(start)?;
         }
-        let (hash, sort) = condition.for_schema(&ordered)?;
+        let (hash, sort) = if self.index.is_composite() {
+            composite::select(condition, self.index)?
+        } else {
+            // The table as it is ordered here.
+            let (hash, range) = (self.index.hash.clone(), self.index.range.clone());
+            condition.for_schema(&TableSchema { hash, range, ..self.schema.clone() })?
+        };
         let mut keys = Index::storage_range(&hash, &sort);
         let forward = request.scan_index_forward != Some(false);
         if let Some(start) = start {
@@ -62,7 +65,7 @@ impl<'a> Indexed<'a> {
             self.check_start(&start, &at, &hash, &sort)?;
             keys = resume_at(keys, at, forward);
         }
-        shape.check_filter_of_query(&ordered)?;
+        shape.check_filter_of_query(|name| self.index.is_key(name))?;
         self.read(backend, request, shape, keys, forward).await
     }
 
@@ -123,9 +126,7 @@ impl<'a> Indexed<'a> {
                 "{invalid}: Select type ALL_ATTRIBUTES is not supported for global secondary index {name} because its projection type is not ALL"
             )));
         }
-        let is_key = |attribute: &String| {
-            self.schema.is_key(attribute) || self.index.key_attributes().any(|key| key.name == *attribute)
-        };
+        let is_key = |attribute: &String| self.schema.is_key(attribute) || self.index.is_key(attribute);
         let asked = shape.projection.iter().flat_map(|projection| &projection.0).map(|path| &path.root);
         let missing: Vec<&str> =
             asked.filter(|root| !is_key(root) && !also.contains(root)).map(String::as_str).collect();
@@ -141,12 +142,12 @@ impl<'a> Indexed<'a> {
     /// A starting key has the keys of the index and those of the table, and nothing else.
     fn check_own(&self, start: &Item) -> Result<(), ApiError> {
         let invalid = || ApiError::validation("The provided starting key is invalid");
-        let others =
-            self.schema.key_attributes().filter(|key| self.index.key_attributes().all(|own| own != *key));
-        if start.len() != self.index.key_attributes().count() + others.count() {
+        let own = self.index.key_parts();
+        let others = self.schema.key_attributes().filter(|key| !own.contains(key));
+        if start.len() != own.len() + others.count() {
             return Err(invalid());
         }
-        for attribute in self.index.key_attributes() {
+        for attribute in &own {
             let value = start.get(&attribute.name).ok_or_else(invalid)?;
             if KeyValue::from_attribute(value).is_none_or(|key| key.kind() != attribute.kind) {
                 return Err(SchemaMismatch::NotTheKey.into());
@@ -157,7 +158,7 @@ impl<'a> Indexed<'a> {
 
     /// The storage key of the entry that a starting key names.
     fn key_of(&self, start: &Item) -> Result<Vec<u8>, ApiError> {
-        let entry = self.schema.entry(self.index, start);
+        let entry = self.schema.entry_of_any_size(self.index, start);
         entry.map(|(key, _)| key).ok_or_else(|| {
             let why = SchemaMismatch::NotTheKey;
             ApiError::validation(format!("The provided starting key is invalid: {why}"))
@@ -172,7 +173,7 @@ impl<'a> Indexed<'a> {
         hash: &KeyValue,
         sort: &SortCondition,
     ) -> Result<(), ApiError> {
-        let own = start.get(&self.index.hash.name).and_then(KeyValue::from_attribute);
+        let own = self.index.hash.value_in(start);
         let fits = own.as_ref().is_some_and(|own| Index::storage_range(own, sort).contains(at));
         let wrong = match sort {
             _ if fits && own.as_ref() == Some(hash) => return Ok(()),
@@ -189,7 +190,7 @@ impl<'a> Indexed<'a> {
 /// The key after which the next page begins: that of the item, and that in the index if one is read.
 pub(super) fn key_after(schema: &TableSchema, index: Option<&str>, last: &Item) -> Item {
     let index = index.and_then(|name| schema.extras.index(name));
-    let of_index = index.into_iter().flat_map(Index::key_attributes);
-    let keys = schema.key_attributes().chain(of_index);
+    let of_index = index.map(Index::key_parts).unwrap_or_default();
+    let keys = schema.key_attributes().chain(&of_index);
     keys.filter_map(|key| Some((key.name.clone(), last.get(&key.name)?.clone()))).collect()
 }
