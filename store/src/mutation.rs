@@ -7,10 +7,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::expression::{Condition, Update};
+use crate::expression::{Condition, Path, SetOperand, SetValue, Update};
 use crate::item::size::{MAX_ITEM, item_size};
 use crate::item::value::MAX_DEPTH;
-use crate::item::{Item, PrimaryKey, TableSchema};
+use crate::item::{Item, PrimaryKey, SchemaMismatch, TableSchema};
 
 /// Prefixes the table name in a log entry that was migrated from format 1; no real name has a colon. Such an entry may
 /// have been acknowledged, or applied on another replica, so it must keep the effect that it had then.
@@ -27,6 +27,26 @@ pub struct Mutation {
     pub action: Action,
     /// What must hold of the item as it was; `None` holds always.
     pub condition: Option<Condition>,
+}
+
+impl Mutation {
+    /// Checks the index keys that the request itself contains, so that it can be rejected before any part of it is logged.
+    /// [`apply`] checks the resulting item.
+    pub(crate) fn check_index_keys(&self, schema: &TableSchema) -> Result<(), SchemaMismatch> {
+        let constant = |(path, value): &(Path, SetValue)| match value {
+            SetValue::Operand(SetOperand::Value(value))
+                if path.steps.is_empty() && schema.extras.indexes().any(|index| index.is_key(&path.root)) =>
+            {
+                Some((path.root.clone(), value.clone()))
+            }
+            _ => None,
+        };
+        match &self.action {
+            Action::Put(item) => schema.check_indexed(item),
+            Action::Update(update) => schema.check_indexed(&update.set.iter().filter_map(constant).collect()),
+            Action::Delete | Action::Check => Ok(()),
+        }
+    }
 }
 
 /// What a mutation does to its item.

@@ -23,8 +23,9 @@ use super::error::{ApiError, Exception};
 use super::parameters::description;
 use crate::item::json::Wire;
 use crate::item::size::item_size;
-use crate::item::{Item, PrimaryKey, TableSchema};
+use crate::item::{Item, PrimaryKey, SchemaMismatch, TableSchema};
 use crate::mutation::{Action, Mutation, MutationRefused};
+use crate::partiql::StatementError;
 
 /// The most parts of a transaction.
 const MAX_PARTS: usize = 100;
@@ -68,17 +69,35 @@ fn constrain_token(constraints: &mut Constraints, token: Option<&String>) {
     }
 }
 
-/// The parts, if nothing is wrong with any of them; else the transaction is cancelled for it.
+/// The parts, if all are valid. Otherwise the transaction is cancelled; like DynamoDB, this names only the first invalid part.
 fn all_valid<T>(parts: Vec<Result<T, ApiError>>) -> Result<Vec<T>, ApiError> {
-    if parts.iter().all(Result::is_ok) {
-        return Ok(parts.into_iter().flatten().collect());
+    let count = parts.len();
+    let valid = |(place, part): (usize, Result<T, ApiError>)| {
+        part.map_err(|error| {
+            // A table that is not there is no matter of the transaction.
+            if error.exception != Exception::Validation {
+                return error;
+            }
+            let mut reasons = vec![None; count];
+            reasons[place] = Some(error);
+            ApiError::cancelled(reasons)
+        })
+    };
+    parts.into_iter().enumerate().map(valid).collect()
+}
+
+/// The same for writes. An empty value in a key of the table or an index is an error of the whole request.
+fn all_valid_changes(changes: Vec<Result<Change, StatementError>>) -> Result<Vec<Change>, ApiError> {
+    let mut parts = Vec::with_capacity(changes.len());
+    for change in changes {
+        match change {
+            Err(StatementError::Key(
+                empty @ (SchemaMismatch::Empty { .. } | SchemaMismatch::EmptyIndexKey { .. }),
+            )) => return Err(empty.into()),
+            other => parts.push(other.map_err(ApiError::from)),
+        }
     }
-    let reasons: Vec<_> = parts.into_iter().map(Result::err).collect();
-    match reasons.iter().flatten().find(|reason| reason.exception != Exception::Validation) {
-        // A table that is not there is no matter of the transaction.
-        Some(other) => Err(other.clone()),
-        None => Err(ApiError::cancelled(reasons)),
-    }
+    all_valid(parts)
 }
 
 /// Refuses two parts about one item.

@@ -83,7 +83,7 @@ impl Write {
     /// deletion of what is not there succeeds.
     ///
     /// # Errors
-    /// It does not say of which item, or changes the key.
+    /// It does not say of which item, changes the key, or has an invalid index key.
     pub fn mutation(self, schema: &TableSchema) -> Result<Mutation, StatementError> {
         let (table, mut conditions) = (self.table, self.conditions);
         let exists = Path::attribute(&schema.hash.name);
@@ -114,7 +114,9 @@ impl Write {
                 (key, Action::Delete)
             }
         };
-        Ok(Mutation { table, key, action, condition: joined(conditions) })
+        let mutation = Mutation { table, key, action, condition: joined(conditions) };
+        mutation.check_index_keys(schema)?;
+        Ok(mutation)
     }
 }
 

@@ -127,7 +127,7 @@ pub(in crate::api) async fn batch_write_item(
     reply(&answer, None)
 }
 
-/// The writes as they are logged, when their tables are there and no item is written twice.
+/// The writes as they are logged, when their tables are there, all keys are valid and no item is written twice.
 async fn mutations(
     backend: &dyn Backend,
     writes: &[(String, Write)],
@@ -143,7 +143,9 @@ async fn mutations(
             Write::Put { item } => Action::Put(item.clone()),
             Write::Delete { .. } => Action::Delete,
         };
-        mutations.push((Mutation { table: table.clone(), key, action, condition: None }, description));
+        let mutation = Mutation { table: table.clone(), key, action, condition: None };
+        mutation.check_index_keys(&description.schema)?;
+        mutations.push((mutation, description));
     }
     Ok(mutations)
 }

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Change, ItemResponse, all_valid, constrain_parts, constrain_token, read, responses, schema, tables,
+    Change, ItemResponse, all_valid, all_valid_changes, constrain_parts, constrain_token, read, responses, schema, tables,
     used_by_read, write,
 };
 use crate::api::backend::Backend;
@@ -88,7 +88,7 @@ impl TransactionRequest {
             let table = tables[&write.table].clone();
             Ok(Change { mutation: write.mutation(&table.schema)?, table, shows_item, inserts })
         };
-        let changes = all_valid(writes.into_iter().map(change).collect())?;
+        let changes = all_valid_changes(writes.into_iter().map(change).collect())?;
         let asked = self.return_consumed_capacity.as_deref();
         let with_images = matches!(asked, Some("TOTAL" | "INDEXES"));
         let used = write(backend, &changes, self.client_request_token.clone(), with_images).await?;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Change, all_valid, constrain_parts, constrain_token, tables, write};
+use super::{Change, all_valid_changes, constrain_parts, constrain_token, tables, write};
 use crate::api::backend::Backend;
 use crate::api::capacity::{ConsumedCapacity, shown_of_transaction};
 use crate::api::collection::{Collection, ItemCollectionMetrics};
@@ -80,10 +80,10 @@ pub(in crate::api) async fn transact_write_items(
     }
     let tables = tables(backend, drafts.iter().map(|(table, ..)| table.as_str())).await?;
     let change = |(table, draft, shows_item): (String, Draft, bool)| {
-        let mutation = draft.mutation(super::schema(&tables, &table)?)?;
+        let mutation = draft.mutation(&tables[&table].schema)?;
         Ok(Change { table: tables[&table].clone(), mutation, shows_item, inserts: false })
     };
-    let changes = all_valid(drafts.into_iter().map(change).collect())?;
+    let changes = all_valid_changes(drafts.into_iter().map(change).collect())?;
     let asked = request.return_consumed_capacity.as_deref();
     let with_images = matches!(asked, Some("TOTAL" | "INDEXES"));
     let used = write(backend, &changes, request.client_request_token.take(), with_images).await?;
