@@ -56,9 +56,8 @@ impl Capacity {
         Self { capacity_units, ..Self::default() }
     }
 
-    /// The same in a transaction, where everything is done twice.
-    fn twice(&mut self, reads: bool) {
-        self.capacity_units *= 2.0;
+    /// Repeats the units under their kind.
+    fn name_kind(&mut self, reads: bool) {
         let kind = if reads { &mut self.read_capacity_units } else { &mut self.write_capacity_units };
         *kind = Some(self.capacity_units);
     }
@@ -152,17 +151,18 @@ pub(super) fn shown_by_table(asked: Option<&str>, used: &UsedByTable<'_>) -> Opt
     used.iter().map(|(table, used)| used.shown(asked, table)).collect()
 }
 
-/// The same of a transaction that only `reads`, or only writes.
+/// The same of a transaction that only `reads`, or only writes. The table's units count twice; those of its indexes do not.
 pub(super) fn shown_of_transaction(
     asked: Option<&str>,
     used: &UsedByTable<'_>,
     reads: bool,
 ) -> Option<Vec<ConsumedCapacity>> {
-    let mut shown = shown_by_table(asked, used)?;
+    let doubled = |(table, used): (&&str, &Used)| Used { table: 2.0 * used.table, ..used.clone() }.shown(asked, table);
+    let mut shown: Vec<_> = used.iter().map(doubled).collect::<Option<_>>()?;
     for table in &mut shown {
         let indexes =
             table.local_secondary_indexes.values_mut().chain(table.global_secondary_indexes.values_mut());
-        indexes.chain(&mut table.table).chain([&mut table.whole]).for_each(|part| part.twice(reads));
+        indexes.chain(&mut table.table).chain([&mut table.whole]).for_each(|part| part.name_kind(reads));
     }
     Some(shown)
 }

@@ -162,6 +162,8 @@ pub(super) async fn describe_stream(
     constraints.required("streamArn", request.stream_arn.as_ref());
     constraints.between("limit", request.limit, 1, MAX_LISTED);
     if let Some(filter) = &request.shard_filter {
+        constraints.required("shardFilter.type", filter.r#type.as_ref());
+        constraints.required("shardFilter.shardId", filter.shard_id.as_ref());
         constraints.one_of("shardFilter.type", filter.r#type.as_deref(), &["CHILD_SHARDS"]);
     }
     constraints.finish()?;

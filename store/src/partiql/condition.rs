@@ -13,6 +13,9 @@ use super::parser::Parser;
 use crate::expression::{Comparator, Condition, Operand};
 use crate::item::AttributeValue;
 
+/// The most operands of `IN`.
+const MAX_IN: usize = 100;
+
 const COMPARATORS: [(&str, Comparator); 7] = [
     ("=", Comparator::Equal),
     ("<>", Comparator::NotEqual),
@@ -148,6 +151,9 @@ impl Parser<'_> {
         while !self.take(end) {
             self.expect(",")?;
             among.push(self.operand()?);
+        }
+        if among.len() > MAX_IN {
+            return Err(StatementError::Syntax(format!("IN takes at most {MAX_IN} values, not {}", among.len())));
         }
         Ok(among)
     }

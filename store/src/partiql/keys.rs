@@ -10,6 +10,9 @@ use crate::expression::{Comparator, Condition, KeyCondition, Operand, Path};
 use crate::item::{Item, PrimaryKey, TableSchema};
 use crate::mutation::{Action, Mutation};
 
+/// The most values that `IN` takes for a partition key.
+const MAX_HASH_VALUES: usize = 50;
+
 impl Select {
     /// The condition on the keys, if there is one, and what is left for a filter. `hash` and `range` are the names of the
     /// keys by which the table, or the index, is ordered.
@@ -30,6 +33,7 @@ impl Select {
         hash: &[&str],
         range: &[&str],
     ) -> Result<(Option<KeyCondition>, Option<Condition>), StatementError> {
+        self.conditions.iter().try_for_each(|condition| check_hash_values(condition, hash))?;
         let order = self.order.as_ref().map(|(name, _)| name.as_str());
         if let Some(name) = order.filter(|name| !hash.contains(name) && !range.contains(name)) {
             return Err(StatementError::OrderByOther(name.to_owned()));
@@ -117,6 +121,22 @@ impl Write {
         let mutation = Mutation { table, key, action, condition: joined(conditions) };
         mutation.check_index_keys(schema)?;
         Ok(mutation)
+    }
+}
+
+/// Rejects an `IN` that selects too many partition keys.
+fn check_hash_values(condition: &Condition, hash: &[&str]) -> Result<(), StatementError> {
+    match condition {
+        Condition::And(all) | Condition::Or(all) => all.iter().try_for_each(|one| check_hash_values(one, hash)),
+        Condition::In(Operand::Path(path), values)
+            if values.len() > MAX_HASH_VALUES && hash.contains(&path.root.as_str()) =>
+        {
+            Err(StatementError::Syntax(format!(
+                "IN takes at most {MAX_HASH_VALUES} values of a hash key, not {}",
+                values.len()
+            )))
+        }
+        _ => Ok(()),
     }
 }
 
