@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+use super::arn;
 use super::backend::{Backend, BackendError};
 use super::constraint::Constraints;
 use super::definition::{
@@ -56,7 +57,8 @@ pub(super) async fn update_table(backend: &dyn Backend, request: AlterRequest) -
     request.check_fields()?;
     request.check_updates()?;
     let change = |schema: &TableSchema| request.change(schema);
-    let description = backend.alter_table(request.table_name.as_deref().unwrap_or_default(), &change).await?;
+    let table = arn::table_name(request.table_name.as_deref().unwrap_or_default())?;
+    let description = backend.alter_table(table, &change).await?;
     reply(&Described { table_description: Description::of(&description) }, None)
 }
 

@@ -74,6 +74,20 @@ pub(super) fn read<'a>(arn: &'a str, operation: &str) -> Result<(&'a str, Option
     Ok((name, rest))
 }
 
+/// The table that a `TableName` parameter means, which is a name or a table's ARN.
+///
+/// # Errors
+/// See [`WrongArn`]. The ARN of an index or a stream names no table.
+pub(super) fn table_name(given: &str) -> Result<&str, WrongArn> {
+    if !given.starts_with("arn:") {
+        return Ok(given);
+    }
+    match read(given, "*")? {
+        (name, None) => Ok(name),
+        (_, Some(_)) => Err(WrongArn::NoTable(given.to_owned())),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

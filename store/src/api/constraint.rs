@@ -3,7 +3,7 @@
 
 use std::ops::RangeInclusive;
 
-use super::arn::SHORTEST_TABLE_NAME;
+use super::arn::{self, SHORTEST_TABLE_NAME};
 use super::error::ApiError;
 
 /// The most breaches that are told at once.
@@ -26,10 +26,17 @@ impl Constraints {
         self.0.push(format!("Value {value} at '{field}' failed to satisfy constraint: {constraint}"));
     }
 
-    /// A table name that must be there. Of an empty one some operations say that it needs `shortest` bytes, which is
-    /// less than a table's name has.
+    /// A table's name or ARN that must be there. An invalid ARN is reported when the table is looked up.
     pub(super) fn table_name(&mut self, field: &str, name: Option<&str>, shortest: usize) {
         let Some(name) = name else { return self.breach("null", field, "Member must not be null") };
+        if let Ok(name) = arn::table_name(name) {
+            self.plain_table_name(field, name, shortest);
+        }
+    }
+
+    /// A table's name. Of an empty one some operations say that it needs `shortest` bytes, which is less than a table's
+    /// name has.
+    pub(super) fn plain_table_name(&mut self, field: &str, name: &str, shortest: usize) {
         self.length(field, Some(name), if name.is_empty() { shortest } else { SHORTEST_TABLE_NAME });
         if !name.is_empty() {
             self.pattern(field, name);
@@ -106,7 +113,8 @@ impl Constraints {
     /// The keys of a map from tables to something else. Unlike a field, such a key is told of together with all others,
     /// and with all that it may not be.
     pub(super) fn map_of_tables(&mut self, field: &str, names: &[&str]) {
-        if !names.iter().all(|name| (SHORTEST_TABLE_NAME..=255).contains(&name.len()) && is_name(name)) {
+        let mut tables = names.iter().filter_map(|name| arn::table_name(name).ok());
+        if !tables.all(|name| (SHORTEST_TABLE_NAME..=255).contains(&name.len()) && is_name(name)) {
             let constraint = format!(
                 "Map keys must satisfy constraint: [Member must have length less than or equal to 255, Member must have length greater than or equal to {SHORTEST_TABLE_NAME}, Member must satisfy regular expression pattern: {TABLE_NAME_PATTERN}]"
             );

@@ -193,9 +193,9 @@ pub(super) async fn get_item(
     let key = schema.key_of_map(&key)?;
     let consistency = consistency(request.consistent_read);
     let got = backend
-        .get(&table, &key, consistency, &ask)
+        .get(&schema.name, &key, consistency, &ask)
         .await
-        .map_err(|error| ApiError::from(error).at(backend.partition_of(&table, &key)))?;
+        .map_err(|error| ApiError::from(error).at(backend.partition_of(&schema.name, &key)))?;
     let size = got.item.as_ref().map_or(0, item_size);
     let shown = |item: &Item| projection.as_ref().map_or_else(|| item.clone(), |shown| shown.apply(item));
     let item = match projection {

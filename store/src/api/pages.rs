@@ -154,7 +154,7 @@ impl PageRequest {
         shape.check_scalars(schema)?;
         let consistency = consistency(self.consistent_read);
         let range = QueryRange {
-            table: self.table().to_owned(),
+            table: schema.name.clone(),
             hash,
             sort,
             forward: self.scan_index_forward != Some(false),
@@ -186,7 +186,7 @@ impl PageRequest {
         let start = start.map(|map| start_key::of_scan(schema, &map, segment)).transpose()?;
         shape.check_scalars(schema)?;
         let consistency = consistency(self.consistent_read);
-        let (table, max_items) = (self.table().to_owned(), self.max_items());
+        let (table, max_items) = (schema.name.clone(), self.max_items());
         let range = ScanRange { table, start, segment, max_bytes: MAX_PAGE, max_items };
         let mut page = backend.scan(range, consistency).await?;
         page.more = self.may_go_on(&page);

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::arn;
 use super::backend::{Backend, BackendError, Consistency, TableDescription};
 use super::error::{ApiError, Exception};
 use super::legacy;
@@ -129,9 +130,10 @@ pub(super) async fn schema(backend: &dyn Backend, table: &str) -> Result<Arc<Tab
     Ok(description(backend, table).await?.schema)
 }
 
-/// The table that a data operation is for.
+/// The table that a data operation is for, by name or ARN. Responses repeat what the request gave; the backend is
+/// called with the name in the schema.
 pub(super) async fn description(backend: &dyn Backend, table: &str) -> Result<TableDescription, ApiError> {
-    match backend.describe_table(table).await {
+    match backend.describe_table(arn::table_name(table)?).await {
         Ok(description) => Ok(description),
         // data operations do not name the table, as DynamoDB's do not
         Err(BackendError::TableNotFound(_)) => {

@@ -235,7 +235,7 @@ impl StatementRequest {
             ));
         }
         let (returning, inserts) = (write.returning, matches!(write.change, Change::Insert(_)));
-        let mutation = write.mutation(&schema)?;
+        let mutation = Write { table: schema.name.clone(), ..write }.mutation(&schema)?;
         let (mut put, mut changed) = (None, None);
         match &mutation.action {
             Action::Put(item) => put = Some(item.clone()),

@@ -131,7 +131,7 @@ pub(super) async fn list_streams(backend: &dyn Backend, request: StreamRequest) 
     let mut start: Option<String> = None;
     loop {
         let (names, more) = match &request.table_name {
-            Some(name) => (vec![name.clone()], false),
+            Some(name) => (vec![arn::table_name(name)?.to_owned()], false),
             None => backend.list_tables(start.as_deref(), 100).await?,
         };
         start = names.last().cloned();

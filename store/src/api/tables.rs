@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::arn;
 use super::backend::Backend;
 use super::constraint::Constraints;
 use super::definition::{
@@ -108,8 +109,8 @@ pub(super) async fn delete_table(backend: &dyn Backend, request: TableRequest) -
 pub(super) async fn list_tables(backend: &dyn Backend, request: ListRequest) -> Result<Reply, ApiError> {
     let start = request.exclusive_start_table_name.as_deref();
     let mut constraints = Constraints::default();
-    if start.is_some() {
-        constraints.table_name("exclusiveStartTableName", start, 3);
+    if let Some(start) = start {
+        constraints.plain_table_name("exclusiveStartTableName", start, 3);
     }
     constraints.between("limit", request.limit, 1, MAX_LISTED);
     constraints.finish()?;
@@ -124,7 +125,7 @@ impl TableRequest {
         let mut constraints = Constraints::default();
         constraints.table_name("tableName", self.table_name.as_deref(), 1);
         constraints.finish()?;
-        Ok(self.table_name.unwrap_or_default())
+        Ok(arn::table_name(&self.table_name.unwrap_or_default())?.to_owned())
     }
 }
 
@@ -179,7 +180,7 @@ impl CreateRequest {
                 "Number of attributes in KeySchema does not exactly match number of attributes defined in AttributeDefinitions",
             ));
         }
-        let name = self.table_name.clone().unwrap_or_default();
+        let name = arn::table_name(self.table_name.as_deref().unwrap_or_default())?.to_owned();
         let mut schema = TableSchema { name, hash, range, billing, extras: Extras::default() };
         if self.local_secondary_indexes.as_ref().is_some_and(|list| !list.is_empty())
             && schema.range.is_none()

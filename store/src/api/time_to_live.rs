@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::arn;
 use super::backend::{Backend, BackendError};
 use super::constraint::Constraints;
 use super::error::ApiError;
@@ -71,7 +72,7 @@ pub(super) async fn update(backend: &dyn Backend, request: UpdateRequest) -> Res
         }
         Ok(schema)
     };
-    backend.alter_table(&request.table_name.unwrap_or_default(), &change).await?;
+    backend.alter_table(arn::table_name(&request.table_name.unwrap_or_default())?, &change).await?;
     reply(&Updated { time_to_live_specification: asked }, None)
 }
 

@@ -34,6 +34,8 @@ const MAX_BYTES: usize = 4 * 1024 * 1024;
 
 /// A change or a check on its way into a transaction.
 struct Change {
+    /// The table's name or ARN in the request, which the response repeats.
+    given: String,
     table: TableDescription,
     mutation: Mutation,
     /// Whether the item is shown that a failed condition met.
@@ -151,7 +153,7 @@ async fn write<'a>(
         Transacted::Done(images) => {
             for (change, image) in changes.iter().zip(&images) {
                 let more = Used::by_write(&change.table.schema, image, change.put());
-                *used.entry(&change.mutation.table).or_default() += more;
+                *used.entry(&change.given).or_default() += more;
             }
             Ok(used)
         }
@@ -159,7 +161,7 @@ async fn write<'a>(
             for change in changes {
                 let bytes = change.put().map_or(0, item_size);
                 let more = Used::by_read(bytes, Consistency::Strong);
-                *used.entry(&change.mutation.table).or_default() += more;
+                *used.entry(&change.given).or_default() += more;
             }
             Ok(used)
         }

@@ -6,6 +6,7 @@ use futures_util::StreamExt;
 use serde::{Deserialize, Serialize};
 
 use super::{constrain_tables, empty};
+use crate::api::arn;
 use crate::api::backend::{Ask, Backend, Consistency, Got};
 use crate::api::capacity::{ConsumedCapacity, Used, UsedByTable, shown_by_table};
 use crate::api::constraint::Constraints;
@@ -68,6 +69,8 @@ struct Unprocessed<'a> {
 /// The keys to read in one table, and what to show of their items.
 struct Table {
     name: String,
+    /// The name or ARN in the request, which the response repeats.
+    given: String,
     asked: KeysAndAttributes,
     keys: Vec<Item>,
     projection: Option<Projection>,
@@ -83,8 +86,13 @@ pub(in crate::api) async fn batch_get_item(
     let asked_tables = request.request_items.take().unwrap_or_default();
     let tables: Vec<Table> =
         asked_tables.into_iter().map(|(name, asked)| Table::new(name, asked)).collect::<Result<_, _>>()?;
-    if tables.iter().map(|table| table.keys.len()).sum::<usize>() > MAX_KEYS {
+    let keys: Vec<_> =
+        tables.iter().flat_map(|table| table.keys.iter().map(|key| (&table.name, key))).collect();
+    if keys.len() > MAX_KEYS {
         return Err(ApiError::validation("Too many items requested for the BatchGetItem call"));
+    }
+    if keys.iter().enumerate().any(|(index, key)| keys[..index].contains(key)) {
+        return Err(ApiError::validation("Provided list of item keys contains duplicates"));
     }
     let mut wanted = Vec::new();
     for table in &tables {
@@ -97,10 +105,10 @@ pub(in crate::api) async fn batch_get_item(
     let found = read(backend, &wanted).await?;
     let mut used = UsedByTable::new();
     let mut responses: BTreeMap<&str, Vec<Item>> =
-        tables.iter().map(|table| (table.name.as_str(), Vec::new())).collect();
+        tables.iter().map(|table| (table.given.as_str(), Vec::new())).collect();
     let mut unprocessed_keys = BTreeMap::new();
     for ((table, key, _), found) in wanted.iter().zip(found) {
-        let name = table.name.as_str();
+        let name = table.given.as_str();
         let Some(Found { item, bytes }) = found else {
             let rest = || Unprocessed { keys: Vec::new(), asked: &table.asked };
             unprocessed_keys.entry(name).or_insert_with(rest).keys.push(Wire(*key));
@@ -163,7 +171,7 @@ async fn read(
 }
 
 impl Table {
-    fn new(name: String, mut asked: KeysAndAttributes) -> Result<Self, ApiError> {
+    fn new(given: String, mut asked: KeysAndAttributes) -> Result<Self, ApiError> {
         let shown = Shown {
             expression: asked.projection_expression.clone(),
             names: asked.expression_attribute_names.clone(),
@@ -173,11 +181,9 @@ impl Table {
         let projection = shown.projection()?;
         let keys = asked.keys.take().unwrap_or_default().into_iter().map(check_item);
         let keys: Vec<Item> = keys.collect::<Result<_, _>>()?;
-        if keys.iter().enumerate().any(|(index, key)| keys[..index].contains(key)) {
-            return Err(ApiError::validation("Provided list of item keys contains duplicates"));
-        }
         let consistency = consistency(asked.consistent_read);
-        Ok(Self { name, asked, keys, projection, consistency })
+        let name = arn::table_name(&given)?.to_owned();
+        Ok(Self { name, given, asked, keys, projection, consistency })
     }
 }
 

@@ -136,14 +136,15 @@ async fn mutations(
     for (table, write) in writes {
         let description = description(backend, table).await?;
         let key = write.key(&description.schema)?;
-        if !keys.insert((table, key.clone())) {
+        let table = description.schema.name.clone();
+        if !keys.insert((table.clone(), key.clone())) {
             return Err(ApiError::validation("Provided list of item keys contains duplicates"));
         }
         let action = match write {
             Write::Put { item } => Action::Put(item.clone()),
             Write::Delete { .. } => Action::Delete,
         };
-        let mutation = Mutation { table: table.clone(), key, action, condition: None };
+        let mutation = Mutation { table, key, action, condition: None };
         mutation.check_index_keys(&description.schema)?;
         mutations.push((mutation, description));
     }

@@ -64,7 +64,7 @@ pub(in crate::api) async fn transact_get_items(
     let key = |(table, key, projection): &(String, Item, Option<Projection>)| {
         let schema = schema(&tables, table)?;
         check_scalars(schema, projection.iter().flat_map(|projection| &projection.0))?;
-        Ok((table.clone(), schema.key_of_map(key)?))
+        Ok((schema.name.clone(), schema.key_of_map(key)?))
     };
     let keys = all_valid(gets.iter().map(key).collect())?;
     let mut items = read(backend, &keys).await?;

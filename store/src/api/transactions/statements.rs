@@ -65,10 +65,13 @@ impl TransactionRequest {
 
     async fn select(&self, backend: &dyn Backend, selects: &[Select]) -> Result<Reply, ApiError> {
         let tables = tables(backend, selects.iter().map(|select| select.table.as_str())).await?;
-        let found = |select: &Select| Ok(select.one_item(schema(&tables, &select.table)?)?);
+        let found = |select: &Select| {
+            let schema = schema(&tables, &select.table)?;
+            let (key, filter) = select.one_item(schema)?;
+            Ok(((schema.name.clone(), key), filter))
+        };
         let wanted = all_valid(selects.iter().map(found).collect())?;
         let (keys, filters): (Vec<_>, Vec<_>) = wanted.into_iter().unzip();
-        let keys: Vec<_> = selects.iter().map(|select| select.table.clone()).zip(keys).collect();
         let mut items = read(backend, &keys).await?;
         let mut used = UsedByTable::new();
         for ((select, filter), item) in selects.iter().zip(filters).zip(&mut items) {
@@ -85,8 +88,9 @@ impl TransactionRequest {
         let tables = tables(backend, writes.iter().map(|(write, _)| write.table.as_str())).await?;
         let change = |(write, shows_item): (Write, bool)| {
             let inserts = matches!(write.change, partiql::Change::Insert(_));
-            let table = tables[&write.table].clone();
-            Ok(Change { mutation: write.mutation(&table.schema)?, table, shows_item, inserts })
+            let (table, given) = (tables[&write.table].clone(), write.table.clone());
+            let mutation = Write { table: table.schema.name.clone(), ..write }.mutation(&table.schema)?;
+            Ok(Change { given, table, mutation, shows_item, inserts })
         };
         let changes = all_valid_changes(writes.into_iter().map(change).collect())?;
         let asked = self.return_consumed_capacity.as_deref();

@@ -81,7 +81,7 @@ pub(in crate::api) async fn transact_write_items(
     let tables = tables(backend, drafts.iter().map(|(table, ..)| table.as_str())).await?;
     let change = |(table, draft, shows_item): (String, Draft, bool)| {
         let mutation = draft.mutation(&tables[&table].schema)?;
-        Ok(Change { table: tables[&table].clone(), mutation, shows_item, inserts: false })
+        Ok(Change { table: tables[&table].clone(), given: table, mutation, shows_item, inserts: false })
     };
     let changes = all_valid_changes(drafts.into_iter().map(change).collect())?;
     let asked = request.return_consumed_capacity.as_deref();
@@ -90,7 +90,7 @@ pub(in crate::api) async fn transact_write_items(
     let asked_metrics = request.return_item_collection_metrics.as_deref();
     let collection = |change: &Change| {
         let hash = &change.mutation.key.hash;
-        Some((change.mutation.table.clone(), Collection::asked(asked_metrics, &change.table, hash)?))
+        Some((change.given.clone(), Collection::asked(asked_metrics, &change.table, hash)?))
     };
     let collections: Vec<(String, Collection)> = changes.iter().filter_map(collection).collect();
     let mut item_collection_metrics = BTreeMap::<&str, Vec<ItemCollectionMetrics<'_>>>::new();
