@@ -157,7 +157,8 @@ pub(super) fn shown_of_transaction(
     used: &UsedByTable<'_>,
     reads: bool,
 ) -> Option<Vec<ConsumedCapacity>> {
-    let doubled = |(table, used): (&&str, &Used)| Used { table: 2.0 * used.table, ..used.clone() }.shown(asked, table);
+    let doubled =
+        |(table, used): (&&str, &Used)| Used { table: 2.0 * used.table, ..used.clone() }.shown(asked, table);
     let mut shown: Vec<_> = used.iter().map(doubled).collect::<Option<_>>()?;
     for table in &mut shown {
         let indexes =

@@ -153,7 +153,10 @@ impl Parser<'_> {
             among.push(self.operand()?);
         }
         if among.len() > MAX_IN {
-            return Err(StatementError::Syntax(format!("IN takes at most {MAX_IN} values, not {}", among.len())));
+            return Err(StatementError::Syntax(format!(
+                "IN takes at most {MAX_IN} values, not {}",
+                among.len()
+            )));
         }
         Ok(among)
     }

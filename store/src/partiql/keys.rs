@@ -127,7 +127,9 @@ impl Write {
 /// Rejects an `IN` that selects too many partition keys.
 fn check_hash_values(condition: &Condition, hash: &[&str]) -> Result<(), StatementError> {
     match condition {
-        Condition::And(all) | Condition::Or(all) => all.iter().try_for_each(|one| check_hash_values(one, hash)),
+        Condition::And(all) | Condition::Or(all) => {
+            all.iter().try_for_each(|one| check_hash_values(one, hash))
+        }
         Condition::In(Operand::Path(path), values)
             if values.len() > MAX_HASH_VALUES && hash.contains(&path.root.as_str()) =>
         {

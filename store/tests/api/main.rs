@@ -3,13 +3,16 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod arns;
 mod batches;
 mod bodies;
 mod bounds;
+mod composite_keys;
 mod conditions;
 mod extension;
 mod faults;
 mod indexes;
+mod invalid_keys;
 mod joined;
 mod keys;
 mod legacy;

@@ -119,6 +119,10 @@ async fn streams_are_listed_and_described_by_name() {
                           "ShardId": described["Shards"][0]["ShardId"]}});
     let children = server.ok(&of_streams("DescribeStream"), children).await;
     assert_eq!(children["StreamDescription"]["Shards"], json!([]));
+    for filter in [json!({"Type": "CHILD_SHARDS"}), json!({"ShardId": described["Shards"][0]["ShardId"]})] {
+        let request = json!({"StreamArn": arn, "ShardFilter": filter});
+        assert_eq!(server.refused(&of_streams("DescribeStream"), request).await.0, "ValidationException");
+    }
     let other = format!("{arn}0");
     let (kind, _) = server.refused(&of_streams("DescribeStream"), json!({"StreamArn": other})).await;
     assert_eq!(kind, "ResourceNotFoundException");

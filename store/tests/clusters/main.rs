@@ -10,6 +10,7 @@ mod leader_cluster;
 mod leader_crashes;
 mod leader_expiry;
 mod leader_followers;
+mod leader_index_keys;
 mod leader_links;
 mod leader_reads;
 mod leader_transactions;

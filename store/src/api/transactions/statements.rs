@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Change, ItemResponse, all_valid, all_valid_changes, constrain_parts, constrain_token, read, responses, schema, tables,
-    used_by_read, write,
+    Change, ItemResponse, all_valid, all_valid_changes, constrain_parts, constrain_token, read, responses,
+    schema, tables, used_by_read, write,
 };
 use crate::api::backend::Backend;
 use crate::api::capacity::{ConsumedCapacity, UsedByTable, shown_of_transaction};
