@@ -14,24 +14,28 @@ use http::{HeaderMap, HeaderName, HeaderValue, Response};
 
 use super::caps::{Caps, Units};
 use super::connection::Connection;
+use super::credential_cache::CredentialCache;
 use super::credentials::Identity;
-use super::endpoint::{Endpoint, Route};
+use super::endpoint::{Endpoint, Route, streams_endpoints};
 use super::error::ClientError;
 use super::exchange::{self, Exchange, RawResponse};
 use super::extension::header;
 use super::extension::{Ask, Versioning};
 use super::mishaps::{MADE, Mishap, Mishaps};
 use super::outcome::{Answer, Failure, Outcome, Seen};
+use super::proxy::HttpsProxy;
 use super::reading::read;
 use super::request::Request;
 use super::shapes::{OddShapes, ShapeCounts};
-use super::signer::Signer;
 use super::tls::Tls;
 
 const TARGET: HeaderName = HeaderName::from_static("x-amz-target");
 const PARTITION: HeaderName = HeaderName::from_static("x-growler-partition");
 const JSON: HeaderValue = HeaderValue::from_static("application/x-amz-json-1.0");
 const AGENT: HeaderValue = HeaderValue::from_static(concat!("growler/", env!("CARGO_PKG_VERSION")));
+
+/// How the names of the DynamoDB Streams API begin.
+const STREAMS_API: &str = "DynamoDBStreams_";
 
 /// What all clients of a run share.
 #[derive(Debug)]
@@ -48,6 +52,18 @@ pub struct ClientConfig {
     pub caps: Arc<Caps>,
 }
 
+/// Optional additions to a [`ClientConfig`].
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct ClientOptions {
+    /// Refreshing credentials, used instead of [`ClientConfig::identity`].
+    pub credentials: Option<Arc<CredentialCache>>,
+    /// The URL for DynamoDB Streams requests. By default they go to the node, or to its streams host on AWS.
+    pub streams_endpoint: Option<String>,
+    /// The proxy for https endpoints.
+    pub proxy: HttpsProxy,
+}
+
 /// Makes clients.
 #[derive(Debug, Clone)]
 pub struct ClientFactory {
@@ -57,8 +73,11 @@ pub struct ClientFactory {
 #[derive(Debug)]
 struct Shared {
     endpoints: Vec<Endpoint>,
+    /// The route to each node, then those to separate streams endpoints.
     routes: Vec<Route>,
-    signer: Signer,
+    /// For each node, the index of the route for streams requests.
+    stream_routes: Vec<usize>,
+    credentials: Arc<CredentialCache>,
     tls: Tls,
     timeout: Duration,
     caps: Arc<Caps>,
@@ -71,6 +90,8 @@ struct Shared {
 pub struct Client {
     shared: Arc<Shared>,
     nodes: Vec<Connection>,
+    /// Connections for the routes after those of the nodes.
+    streams: Vec<Connection>,
     home: usize,
 }
 
@@ -80,19 +101,28 @@ impl ClientFactory {
     /// # Errors
     /// When an endpoint is not a URL that can be asked, or TLS cannot be set up.
     pub fn new(config: ClientConfig) -> Result<Self, ClientError> {
+        Self::with_options(config, ClientOptions::default())
+    }
+
+    /// As [`ClientFactory::new`], with options.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn with_options(config: ClientConfig, options: ClientOptions) -> Result<Self, ClientError> {
         if config.endpoints.is_empty() {
             return Err(ClientError::NoEndpoint);
         }
-        let routes = config.endpoints.iter().map(Endpoint::route).collect::<Result<_, _>>()?;
-        let tls = if config.endpoints.iter().any(Endpoint::is_https) {
-            Tls::new(config.cacert.as_deref())?
-        } else {
-            Tls::none()
-        };
+        let (streams, stream_routes) =
+            streams_endpoints(&config.endpoints, options.streams_endpoint.as_deref());
+        let all = || config.endpoints.iter().chain(&streams);
+        let routes = all().map(|endpoint| endpoint.route(&options.proxy)).collect::<Result<_, _>>()?;
+        let tls =
+            if all().any(Endpoint::is_https) { Tls::new(config.cacert.as_deref())? } else { Tls::none() };
         let shared = Shared {
             endpoints: config.endpoints,
             routes,
-            signer: Signer::new(&config.identity),
+            stream_routes,
+            credentials: options.credentials.unwrap_or_else(|| CredentialCache::new(config.identity, None)),
             tls,
             timeout: config.timeout,
             caps: config.caps,
@@ -110,8 +140,9 @@ impl ClientFactory {
     pub fn client(&self, home: usize) -> Result<Client, ClientError> {
         let shared = &self.shared;
         let connection = |route| Connection::new(route, &shared.tls, shared.timeout / 2);
-        let nodes = shared.routes.iter().map(connection).collect::<Result<_, _>>()?;
-        Ok(Client { nodes, home: home % shared.routes.len(), shared: Arc::clone(shared) })
+        let mut nodes = shared.routes.iter().map(connection).collect::<Result<Vec<_>, _>>()?;
+        let streams = nodes.split_off(shared.endpoints.len());
+        Ok(Client { nodes, streams, home: home % shared.endpoints.len(), shared: Arc::clone(shared) })
     }
 
     /// The caps that all clients share.
@@ -177,6 +208,11 @@ impl Client {
         self.shared.mishaps.doubles(node % self.nodes.len())
     }
 
+    /// Why requests cannot go on, if the credentials have expired and refreshing does not help.
+    pub(crate) fn credentials_lapse(&self) -> Option<String> {
+        self.shared.credentials.lapse()
+    }
+
     /// Sends `request` to the node with this index (it wraps around), once, and sorts what comes back.
     pub async fn send<R: Request>(&self, node: usize, request: &R) -> Answer<R::Output> {
         self.ask(node, request, &Ask::default()).await
@@ -208,6 +244,7 @@ impl Client {
             Ok(body) => Bytes::from(body),
             Err(e) => return failed(Seen::Unsendable, Failure::new("", e.to_string())),
         };
+        let signer = self.shared.credentials.fresh_signer().await;
         let node = node % self.nodes.len();
         let cost = caps.zip(R::KIND.cost(body.len()));
         let mishap = caps.and_then(|_| self.shared.mishaps.next(node, R::KIND));
@@ -222,10 +259,18 @@ impl Client {
                 let outcome = match output {
                     Ok(output) => Outcome::Ok(output),
                     Err((seen, why)) => {
-                        failed(seen, Failure { message: self.shared.signer.redact(&why.message), ..*why })
-                            .outcome
+                        failed(
+                            seen,
+                            Failure {
+                                message: self.shared.credentials.signer().redact(&why.message),
+                                ..*why
+                            },
+                        )
+                        .outcome
                     }
                 };
+                let is_expired = outcome.failure().is_some_and(Failure::is_expired_token);
+                self.shared.credentials.note_response(&signer, is_expired);
                 (Answer { outcome, partition, versioning }, parsed)
             }
             Err((seen, message)) => (failed(*seen, Failure::new("", message)), None),
@@ -257,6 +302,8 @@ impl Client {
         if let Some((caps, cost)) = cost {
             caps.take(cost).map_err(|reached| (Seen::CapReached, reached.to_string()))?;
         }
+        // From here on, `node` is the index of a route.
+        let node = if target[0].starts_with(STREAMS_API) { self.shared.stream_routes[node] } else { node };
         let headers = self.headers(&self.shared.routes[node], target, &body, ask);
         let headers = headers.map_err(|reason| (Seen::Unsendable, reason))?;
         match mishap {
@@ -272,10 +319,17 @@ impl Client {
         headers: HeaderMap,
         body: Bytes,
     ) -> Result<Response<Bytes>, (Seen, String)> {
-        let call = self.nodes[node].exchange(&self.shared.routes[node].path, headers, body);
-        match tokio::time::timeout(self.shared.timeout, call).await {
-            Ok(result) => result.map(|response| self.shared.signer.conceal(response)),
-            Err(_elapsed) => Err((Seen::Timeout, String::new())),
+        let route = &self.shared.routes[node];
+        let streams = node.checked_sub(self.nodes.len()).map(|index| &self.streams[index]);
+        let call = streams.unwrap_or_else(|| &self.nodes[node]).exchange(&route.path, headers, body);
+        let result = tokio::time::timeout(self.shared.timeout, call).await;
+        match result.unwrap_or(Err((Seen::Timeout, String::new()))) {
+            Ok(response) => Ok(self.shared.credentials.signer().conceal(response)),
+            Err((seen, why)) if streams.is_some() => {
+                let host = route.host.to_str().unwrap_or_default();
+                Err((seen, format!("{why} (streams endpoint {host})").trim_start().to_owned()))
+            }
+            Err(failure) => Err(failure),
         }
     }
 
@@ -343,7 +397,8 @@ impl Client {
         headers.insert(CONTENT_TYPE, JSON);
         headers.insert(TARGET, target.map_err(|e| e.to_string())?);
         ask.write(&mut headers)?;
-        let signed = self.shared.signer.sign(&route.path, &mut headers, body, SystemTime::now());
+        let signer = self.shared.credentials.signer();
+        let signed = signer.sign(&route.path, route.region.as_deref(), &mut headers, body, SystemTime::now());
         signed.map_err(|e| e.to_string())?;
         headers.insert(USER_AGENT, AGENT);
         Ok(headers)

@@ -48,9 +48,16 @@ impl Connection {
             Way::Plain(address) => Ok(Self::Plain(plain::Plain::new(address.clone(), connect))),
             Way::Secure { url, resolve, certified } => {
                 let config = tls.config(certified.as_ref())?;
-                let secure = secure::Secure::new(url.clone(), resolve.as_ref(), config, connect)?;
+                let secure = secure::Secure::new(url.clone(), resolve.as_ref(), None, config, connect)?;
                 Ok(Self::Secure(secure))
             }
+            Way::Tunnel { url, proxy } => Ok(Self::Secure(secure::Secure::new(
+                url.clone(),
+                None,
+                Some(proxy),
+                tls.config(None)?,
+                connect,
+            )?)),
         }
     }
 

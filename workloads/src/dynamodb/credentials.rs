@@ -1,16 +1,16 @@
 //! Who growler is to the system under test: credentials and region, from AWS's standard places.
 //!
-//! The order is that of the AWS tools: environment variables, then the shared credentials and configuration
-//! files. Only keys that stand there in plain text are read; whoever uses single sign-on, roles or a process
-//! exports them first. Endpoints on this machine rarely check a signature: for them, and for them alone, a
-//! dummy pair stands in when nothing is found. Secrets never appear in `Debug` output or in errors.
+//! [`Identity`] holds static keys, from environment variables or the shared credentials and configuration files.
+//! [`Settings`](super::Settings) adds the sources that need the AWS CLI. Loopback endpoints rarely check a signature, so
+//! they alone get a dummy pair when nothing is found. Secrets never appear in `Debug` output or in errors.
 
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 pub use aws_credential_types::Credentials;
 
+use super::aws_host::AwsHost;
 use super::endpoint::Endpoint;
+use super::profile::{Profile, ProfileFiles};
 
 /// The region when nothing names one.
 pub const DEFAULT_REGION: &str = "us-east-1";
@@ -80,34 +80,58 @@ impl Identity {
         endpoints: &[Endpoint],
     ) -> Result<Self, CredentialsError> {
         let get = |name: &str| environment(name).filter(|value| !value.is_empty());
-        let files = Files::locate(&get);
-        let profile = files.read_profile()?;
-        let region = get("AWS_REGION")
-            .or_else(|| get("AWS_DEFAULT_REGION"))
-            .or_else(|| profile.get("region").cloned())
-            .unwrap_or_else(|| DEFAULT_REGION.to_owned());
-
-        let names = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
-        if let Some(credentials) = pair(&get, names, "")? {
-            return Ok(Self { credentials, region, source: "the environment".to_owned() });
+        let files = ProfileFiles::locate(&get, None);
+        let profile = read_profile(&files)?;
+        let region = region(&get, &profile, endpoints);
+        if let Some(credentials) = environment_keys(&get)? {
+            return Ok(Self { credentials, region, source: ENVIRONMENT.to_owned() });
         }
-        let keys = ["aws_access_key_id", "aws_secret_access_key", "aws_session_token"];
-        let place = format!(" in profile {}", files.profile);
-        if let Some(credentials) = pair(&|key| profile.get(key).cloned(), keys, &place)? {
-            return Ok(Self { credentials, region, source: format!("profile {}", files.profile) });
+        if let Some(credentials) = profile_keys(&profile)? {
+            return Ok(Self { credentials, region, source: format!("profile {}", files.name) });
         }
         if let Some(remote) = endpoints.iter().find(|endpoint| !endpoint.is_loopback()) {
-            return Err(CredentialsError::Missing {
-                endpoint: remote.url.clone(),
-                profile: files.profile,
-                file: files
-                    .credentials
-                    .map_or_else(|| "~/.aws/credentials".to_owned(), |f| f.display().to_string()),
-            });
+            let (endpoint, file) = (remote.url.clone(), files.credentials_file());
+            return Err(CredentialsError::Missing { endpoint, profile: files.name, file });
         }
-        let credentials = Credentials::from_keys("growler", "growler", None);
-        Ok(Self { credentials, region, source: "dummy credentials, for loopback endpoints only".to_owned() })
+        Ok(Self::dummy(region))
     }
+
+    pub(super) fn dummy(region: String) -> Self {
+        let credentials = Credentials::from_keys("growler", "growler", None);
+        Self { credentials, region, source: "dummy credentials, for loopback endpoints only".to_owned() }
+    }
+}
+
+/// The [`Identity::source`] of keys from environment variables.
+pub(super) const ENVIRONMENT: &str = "the environment";
+
+pub(super) fn read_profile(files: &ProfileFiles) -> Result<Profile, CredentialsError> {
+    files.read().map_err(|(path, source)| CredentialsError::Unreadable { path, source })
+}
+
+/// The region in an AWS host name, or else the configured one.
+pub(super) fn region(
+    get: &dyn Fn(&str) -> Option<String>,
+    profile: &Profile,
+    endpoints: &[Endpoint],
+) -> String {
+    let of_host = endpoints.iter().find_map(|endpoint| AwsHost::of(&endpoint.url)).map(|host| host.region);
+    of_host
+        .or_else(|| get("AWS_REGION"))
+        .or_else(|| get("AWS_DEFAULT_REGION"))
+        .or_else(|| profile.get("region"))
+        .unwrap_or_else(|| DEFAULT_REGION.to_owned())
+}
+
+pub(super) fn environment_keys(
+    get: &dyn Fn(&str) -> Option<String>,
+) -> Result<Option<Credentials>, CredentialsError> {
+    pair(get, ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"], "")
+}
+
+pub(super) fn profile_keys(profile: &Profile) -> Result<Option<Credentials>, CredentialsError> {
+    let keys = ["aws_access_key_id", "aws_secret_access_key", "aws_session_token"];
+    pair(&|key| profile.get(key), keys, &format!(" in profile {}", profile.name))
 }
 
 /// Key, secret and optional token under the given names; none if neither key nor secret is there.
@@ -127,66 +151,10 @@ fn pair(
     }
 }
 
-/// The two shared files, and the profile that is read from them.
-struct Files {
-    profile: String,
-    credentials: Option<PathBuf>,
-    config: Option<PathBuf>,
-}
-
-impl Files {
-    fn locate(get: &dyn Fn(&str) -> Option<String>) -> Self {
-        let at_home = |name: &str| {
-            get("HOME").or_else(|| get("USERPROFILE")).map(|home| Path::new(&home).join(".aws").join(name))
-        };
-        let file = |variable: &str, name: &str| get(variable).map(PathBuf::from).or_else(|| at_home(name));
-        Self {
-            profile: get("AWS_PROFILE").unwrap_or_else(|| "default".to_owned()),
-            credentials: file("AWS_SHARED_CREDENTIALS_FILE", "credentials"),
-            config: file("AWS_CONFIG_FILE", "config"),
-        }
-    }
-
-    /// The settings of the profile: the configuration file's, and over them the credentials file's.
-    fn read_profile(&self) -> Result<BTreeMap<String, String>, CredentialsError> {
-        let in_config = match self.profile.as_str() {
-            "default" => "default".to_owned(),
-            name => format!("profile {name}"),
-        };
-        let mut settings = BTreeMap::new();
-        for (file, section) in [(&self.config, &in_config), (&self.credentials, &self.profile)] {
-            let Some(path) = file else { continue };
-            match std::fs::read_to_string(path) {
-                Ok(text) => settings.extend(section_of(&text, section)),
-                Err(e) if e.kind() == std::io::ErrorKind::NotFound => {}
-                Err(source) => return Err(CredentialsError::Unreadable { path: path.clone(), source }),
-            }
-        }
-        Ok(settings)
-    }
-}
-
-/// The `key = value` lines of one `[section]` of an INI text. Nested settings (indented lines) are left out.
-fn section_of(text: &str, section: &str) -> BTreeMap<String, String> {
-    let mut inside = false;
-    let mut settings = BTreeMap::new();
-    for line in text.lines() {
-        let trimmed = line.trim();
-        if let Some(header) = trimmed.strip_prefix('[').and_then(|rest| rest.split(']').next()) {
-            inside = header.split_whitespace().eq(section.split_whitespace());
-        } else if inside
-            && !line.starts_with([' ', '\t', '#', ';'])
-            && let Some((key, value)) = trimmed.split_once('=')
-        {
-            let value = value.split(" #").next().unwrap_or_default();
-            settings.insert(key.trim().to_ascii_lowercase(), value.trim().to_owned());
-        }
-    }
-    settings
-}
-
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
 
     const REMOTE: &str = "https://dynamodb.eu-west-1.amazonaws.com";
@@ -236,7 +204,7 @@ mod tests {
                 ("AWS_SHARED_CREDENTIALS_FILE", keys.to_str().unwrap()),
                 ("AWS_CONFIG_FILE", config.to_str().unwrap()),
             ],
-            REMOTE,
+            "https://db.example",
         )
         .unwrap();
         assert_eq!(identity.credentials.access_key_id(), "WORK");

@@ -4,7 +4,8 @@
 //! signature and in the certificate stays the real one. Over plain http that takes no more than dialling
 //! another address. Over https, reqwest dials: the real name stays in the URL and is resolved to the proxy's
 //! address. An https endpoint named by a bare IP address has no name to resolve: there the URL is the
-//! proxy's, and the certificate is held to the real address (`NamedVerifier`).
+//! proxy's, and the certificate is held to the real address (`NamedVerifier`). With an
+//! [`HttpsProxy`], growler's proxy is in front of that one instead.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
@@ -13,7 +14,9 @@ use http::HeaderValue;
 use reqwest::Url;
 use rustls::pki_types::ServerName;
 
+use super::aws_host::AwsHost;
 use super::error::ClientError;
+use super::proxy::{HttpsProxy, is_local};
 use super::tls::read_roots;
 
 /// A node of the system under test.
@@ -34,9 +37,29 @@ pub struct Endpoint {
 /// A [`ClientError`] that names the endpoint or the file, and what to write instead.
 pub fn check(endpoints: &[Endpoint], cacert: Option<&Path>) -> Result<(), ClientError> {
     for endpoint in endpoints {
-        endpoint.route()?;
+        endpoint.route(&HttpsProxy::default())?;
     }
     cacert.map_or(Ok(()), |path| read_roots(path).map(drop))
+}
+
+/// The separate streams endpoints, and for each node the index of its own among the nodes followed by those.
+pub(super) fn streams_endpoints(nodes: &[Endpoint], given: Option<&str>) -> (Vec<Endpoint>, Vec<usize>) {
+    let (mut streams, mut indexes) = (Vec::<Endpoint>::new(), Vec::new());
+    for (node, endpoint) in nodes.iter().enumerate() {
+        let url = given.map(str::to_owned).or_else(|| Some(AwsHost::of(&endpoint.url)?.streams_url));
+        let Some(url) = url.filter(|url| *url != endpoint.url) else {
+            indexes.push(node);
+            continue;
+        };
+        let known = streams.iter().position(|known| known.url == url);
+        indexes.push(nodes.len() + known.unwrap_or(streams.len()));
+        streams.extend(known.is_none().then(|| Endpoint {
+            name: "streams".to_owned(),
+            url,
+            connect_to: None,
+        }));
+    }
+    (streams, indexes)
 }
 
 /// How a node is reached.
@@ -46,6 +69,8 @@ pub(super) struct Route {
     pub(super) host: HeaderValue,
     /// The real URL's path.
     pub(super) path: String,
+    /// The region in an AWS host name. AWS rejects a signature for any other.
+    pub(super) region: Option<String>,
     /// How the connection is made.
     pub(super) way: Way,
 }
@@ -64,18 +89,20 @@ pub(super) enum Way {
         /// A name that the certificate is held to, where the URL's own would be wrong.
         certified: Option<ServerName<'static>>,
     },
+    /// Https through a `CONNECT` tunnel of the user's proxy.
+    Tunnel {
+        /// The endpoint.
+        url: Url,
+        /// The proxy.
+        proxy: Box<reqwest::Proxy>,
+    },
 }
 
 impl Endpoint {
     /// True when the URL names this machine: `localhost` or a loopback address. False for what is no URL.
     #[must_use]
     pub fn is_loopback(&self) -> bool {
-        let Ok(url) = Url::parse(&self.url) else { return false };
-        url.host_str().is_some_and(|host| {
-            host == "localhost"
-                || host.ends_with(".localhost")
-                || ip_address(host).is_some_and(|ip| ip.is_loopback())
-        })
+        Url::parse(&self.url).is_ok_and(|url| is_local(&url))
     }
 
     /// True when the URL's scheme is https.
@@ -93,7 +120,7 @@ impl Endpoint {
     }
 
     /// How this node is reached.
-    pub(super) fn route(&self) -> Result<Route, ClientError> {
+    pub(super) fn route(&self, proxy: &HttpsProxy) -> Result<Route, ClientError> {
         let wrong = |reason: &str| ClientError::Endpoint { url: self.shown(), reason: reason.to_owned() };
         // No part of an endpoint has an `@`, and after a slash in a password what follows would count as a path.
         if self.url.contains('@') {
@@ -112,6 +139,10 @@ impl Endpoint {
         let authority = url.port().map_or_else(|| name.clone(), |port| format!("{name}:{port}"));
         let host = HeaderValue::from_str(&authority).map_err(|e| wrong(&e.to_string()))?;
         let path = url.path().to_owned();
+        let region = AwsHost::of(&self.url).map(|host| host.region);
+        if let Some(proxy) = proxy.tunnel(&url, self.connect_to).map_err(|e| wrong(&e))? {
+            return Ok(Route { host, path, region, way: Way::Tunnel { url, proxy: Box::new(proxy) } });
+        }
         let way = match self.connect_to {
             None if url.scheme() == "http" => {
                 Way::Plain(format!("{name}:{}", url.port_or_known_default().unwrap_or(80)))
@@ -121,7 +152,7 @@ impl Endpoint {
             Some(address) => secure_through(url, &name, address)
                 .map_err(|()| wrong("it cannot be routed through a proxy"))?,
         };
-        Ok(Route { host, path, way })
+        Ok(Route { host, path, region, way })
     }
 }
 
@@ -152,7 +183,7 @@ mod tests {
 
     fn route(url: &str, connect_to: Option<&str>) -> Route {
         let connect_to = connect_to.map(|address| address.parse().unwrap());
-        Endpoint { name: "n1".into(), url: url.into(), connect_to }.route().unwrap()
+        Endpoint { name: "n1".into(), url: url.into(), connect_to }.route(&HttpsProxy::default()).unwrap()
     }
 
     fn plain(route: &Route) -> (&str, &str) {
@@ -203,6 +234,25 @@ mod tests {
             assert!(message.contains(shown) && message.contains("http://host:port"), "{message}");
             assert!(!message.contains("hunter2"), "{message}");
         }
+    }
+
+    #[test]
+    fn streams_go_to_the_given_endpoint_the_aws_streams_host_or_the_node() {
+        let urls = ["http://db.example", "https://dynamodb.eu-west-1.amazonaws.com"];
+        let nodes = urls.map(|url| Endpoint { name: "n".into(), url: url.into(), connect_to: None });
+        let targets = |given| {
+            let (streams, indexes) = streams_endpoints(&nodes, given);
+            let all = [&nodes[..], &streams].concat();
+            (
+                streams.len(),
+                indexes.iter().map(|index| all[*index].url.as_str()).collect::<Vec<_>>().join(" "),
+            )
+        };
+        assert_eq!(
+            targets(None),
+            (1, "http://db.example https://streams.dynamodb.eu-west-1.amazonaws.com".into())
+        );
+        assert_eq!(targets(Some("http://s.example")), (1, "http://s.example http://s.example".into()));
     }
 
     #[test]

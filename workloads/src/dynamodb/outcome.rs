@@ -84,7 +84,7 @@ const fn row(seen: Seen, class: Class, error: &'static str) -> Row {
     Row { seen, class, error, refusal: false }
 }
 
-/// Not applied: there was too much to do, or others were at the same items.
+/// Not applied, for a reason that passes: overload, a conflict, or credentials that are due for a refresh.
 const fn rejected(name: &'static str) -> Row {
     row(Seen::Service(name), Class::Fail, name)
 }
@@ -125,7 +125,7 @@ pub const TABLE: &[Row] = &[
     refused("InvalidSignatureException"),
     refused("IncompleteSignatureException"),
     refused("MissingAuthenticationTokenException"),
-    refused("ExpiredTokenException"),
+    rejected("ExpiredTokenException"),
     rejected("ProvisionedThroughputExceededException"),
     rejected("ThrottlingException"),
     rejected("RequestLimitExceeded"),
@@ -218,6 +218,11 @@ impl Failure {
     /// Whether the system refuses such requests as a matter of principle.
     pub(crate) fn is_refusal(&self) -> bool {
         is_refusal(&self.error, &self.message)
+    }
+
+    /// Whether the server says that the request's credentials have expired.
+    pub(crate) fn is_expired_token(&self) -> bool {
+        matches!(self.error.as_str(), "ExpiredTokenException" | "ExpiredToken")
     }
 
     /// What the history's `error` field says: the name alone, or an array of the name and what came with it.

@@ -1,6 +1,6 @@
 //! Signature Version 4 over the request that DynamoDB knows: `POST`, a few headers, and a body.
 //!
-//! What does not change over a run (identity, region, names) is kept; per request there remain the hashes.
+//! A signer is immutable. Refreshed credentials get a new one ([`Signer::successor`]).
 //!
 //! Of what is secret only a session's token ever leaves this process. A server that tells back what it was sent would
 //! bring it into histories and reports, so it is taken out of every answer ([`Signer::conceal`]).
@@ -20,22 +20,28 @@ use super::credentials::Identity;
 /// What stands in the place of a token.
 const CONCEALED: &[u8] = b"(the session's token)";
 
+/// How many generations of credentials are removed from responses. Each costs a scan of every response.
+const GENERATIONS: usize = 4;
+
 /// Signs requests for one identity.
-#[derive(Debug)]
 pub(super) struct Signer {
     identity: SigningIdentity,
     region: String,
     settings: SigningSettings,
-    token: Option<Token>,
+    /// The credentials in use, then those that they replaced.
+    generations: Vec<Credentials>,
 }
 
-/// A session's token, which `Debug` does not show.
-struct Token(Vec<u8>);
-
-impl std::fmt::Debug for Token {
+impl std::fmt::Debug for Signer {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Token(…)")
+        f.debug_struct("Signer").field("region", &self.region).finish_non_exhaustive()
     }
+}
+
+/// The parts of `credentials` that must not reach a file.
+pub(super) fn secrets(credentials: &Credentials) -> impl Iterator<Item = &str> {
+    let keys = [credentials.access_key_id(), credentials.secret_access_key()];
+    keys.into_iter().chain(credentials.session_token())
 }
 
 /// Why a request could not be signed.
@@ -57,24 +63,37 @@ impl Signer {
             identity: identity.credentials.clone().into(),
             region: identity.region.clone(),
             settings: SigningSettings::default(),
-            token: identity
-                .credentials
-                .session_token()
-                .filter(|token| !token.is_empty())
-                .map(|token| Token(token.as_bytes().to_vec())),
+            generations: vec![identity.credentials.clone()],
         }
+    }
+
+    /// A signer for refreshed credentials, which still conceals the earlier ones.
+    pub(super) fn successor(&self, credentials: Credentials) -> Self {
+        let earlier = self.generations.iter().take(GENERATIONS - 1).cloned();
+        Self {
+            identity: credentials.clone().into(),
+            region: self.region.clone(),
+            settings: self.settings.clone(),
+            generations: std::iter::once(credentials).chain(earlier).collect(),
+        }
+    }
+
+    pub(super) fn credentials(&self) -> &Credentials {
+        &self.generations[0]
     }
 
     /// The same answer without the session's token.
     pub(super) fn conceal(&self, mut response: Response<Bytes>) -> Response<Bytes> {
-        let Some(Token(token)) = &self.token else { return response };
-        if let Some(body) = without(response.body(), token) {
-            *response.body_mut() = body.into();
-        }
-        for value in response.headers_mut().values_mut() {
-            let concealed = without(value.as_bytes(), token);
-            if let Some(concealed) = concealed.and_then(|value| HeaderValue::from_bytes(&value).ok()) {
-                *value = concealed;
+        let tokens = self.generations.iter().filter_map(Credentials::session_token);
+        for token in tokens.filter(|token| !token.is_empty()).map(str::as_bytes) {
+            if let Some(body) = without(response.body(), token) {
+                *response.body_mut() = body.into();
+            }
+            for value in response.headers_mut().values_mut() {
+                let concealed = without(value.as_bytes(), token);
+                if let Some(concealed) = concealed.and_then(|value| HeaderValue::from_bytes(&value).ok()) {
+                    *value = concealed;
+                }
             }
         }
         response
@@ -82,24 +101,22 @@ impl Signer {
 
     /// Removes the credentials and signatures that a server echoed in an error message, which the history records.
     pub(super) fn redact(&self, message: &str) -> String {
-        let secrets = self.identity.data::<Credentials>().into_iter().flat_map(|keys| {
-            [keys.access_key_id(), keys.secret_access_key()].into_iter().chain(keys.session_token())
-        });
-        redact(message, &secrets.map(str::to_owned).collect::<Vec<_>>())
+        redact(message, &self.generations.iter().flat_map(secrets).map(str::to_owned).collect::<Vec<_>>())
     }
 
     /// Adds the signature's headers to `headers`, which must hold all others that are sent, `host` included.
-    /// `path` is the URL's.
+    /// `path` is the URL's. `region` overrides the identity's.
     pub(super) fn sign(
         &self,
         path: &str,
+        region: Option<&str>,
         headers: &mut HeaderMap,
         body: &[u8],
         time: SystemTime,
     ) -> Result<(), SignatureError> {
         let parameters = v4::SigningParams::builder()
             .identity(&self.identity)
-            .region(&self.region)
+            .region(region.unwrap_or(&self.region))
             .name("dynamodb")
             .time(time)
             .settings(self.settings.clone())
@@ -145,7 +162,7 @@ mod tests {
         headers.insert("host", HeaderValue::from_static("db.example:8000"));
         headers.insert("x-amz-target", HeaderValue::from_static("DynamoDB_20120810.ListTables"));
         headers.insert("content-type", HeaderValue::from_static("application/x-amz-json-1.0"));
-        signer.sign("/", &mut headers, b"{}", UNIX_EPOCH + Duration::from_secs(1_700_000_000)).unwrap();
+        signer.sign("/", None, &mut headers, b"{}", UNIX_EPOCH + Duration::from_secs(1_700_000_000)).unwrap();
         headers
     }
 

@@ -3,6 +3,7 @@
 //! They are one program, since each program of tests takes its time to be linked, and then waits for its slowest test alone.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
+mod aws_settings;
 mod connections;
 mod eventual_workloads;
 mod mishaps;

@@ -1,6 +1,6 @@
 //! Https: reqwest, with everything off that it would do behind the caller's back.
 //!
-//! Retries, redirects and proxy variables are off. One thing cannot be switched off, and needs not be: when
+//! Retries and redirects are off, and a proxy is used only if the route names one. One thing cannot be switched off, and needs not be: when
 //! the connection that the pool hands out turns out to be dead, hyper-util dials again for a request *that
 //! hyper gave back unserialised* (`TrySendError` with its message; a request of which a byte was written is
 //! never given back). No byte of it had left this process, so what is on the wire is still one request for
@@ -23,12 +23,14 @@ use crate::dynamodb::tls::refused_certificate;
 pub(in crate::dynamodb) struct Secure {
     url: Url,
     http: reqwest::Client,
+    is_tunnel: bool,
 }
 
 impl Secure {
     pub(super) fn new(
         url: Url,
         resolve: Option<&(String, SocketAddr)>,
+        proxy: Option<&reqwest::Proxy>,
         tls: rustls::ClientConfig,
         connect: Duration,
     ) -> Result<Self, reqwest::Error> {
@@ -44,7 +46,10 @@ impl Secure {
         if let Some((name, address)) = resolve {
             builder = builder.resolve(name, *address);
         }
-        Ok(Self { url, http: builder.build()? })
+        if let Some(proxy) = proxy {
+            builder = builder.proxy(proxy.clone());
+        }
+        Ok(Self { url, http: builder.build()?, is_tunnel: proxy.is_some() })
     }
 
     pub(super) async fn exchange(
@@ -53,7 +58,10 @@ impl Secure {
         body: Bytes,
     ) -> Result<Response<Bytes>, (Seen, String)> {
         let request = self.http.post(self.url.clone()).headers(headers).body(body);
-        let response = request.send().await.map_err(|e| interrupted(&e))?;
+        let response = request.send().await.map_err(|e| match interrupted(&e) {
+            (seen, why) if self.is_tunnel && e.is_connect() => (seen, format!("{why} (through HTTPS_PROXY)")),
+            failure => failure,
+        })?;
         let (head, body) = Response::<reqwest::Body>::from(response).into_parts();
         Ok(Response::from_parts(head, collect(body).await?))
     }
