@@ -93,6 +93,11 @@ impl<'a> Patient<'a> {
     ) -> Result<(), SetUpError> {
         let endpoint = self.client.endpoint(node).url.clone();
         let mut reason = failure.to_string();
+        if failure.is_expired_token() {
+            // The next request waits for new credentials.
+            let Some(lapse) = self.client.credentials_lapse() else { return Ok(()) };
+            reason = format!("{reason}; {lapse}");
+        }
         if self.client.nodes() > 1 && failure.error == "ResourceNotFoundException" {
             reason.push_str("; do all nodes have the same tables?");
         }
