@@ -22,6 +22,7 @@ use tokio::process::Command;
 use super::error;
 use super::journal::Journal;
 use crate::spec::{ClusterFile, Commands, Condition, Kept, Page, Place};
+use crate::target::probe_client::ProbeClient;
 
 /// Between two looks.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
@@ -112,7 +113,7 @@ pub(super) struct Orders {
     shell: Shell,
     /// None where all that is broken ends with this process.
     journal: Option<Journal>,
-    http: reqwest::Client,
+    http: ProbeClient,
     states: Mutex<BTreeMap<NodeName, ProcessState>>,
     /// How long the logs were when their nodes were last started.
     logged: Mutex<BTreeMap<NodeName, u64>>,
@@ -128,7 +129,7 @@ impl Orders {
             file: Arc::clone(file),
             shell,
             journal,
-            http: reqwest::Client::new(),
+            http: ProbeClient::new(),
             states: Mutex::default(),
             logged: Mutex::default(),
             away: Mutex::default(),

@@ -111,7 +111,7 @@ impl OwnCluster {
 
 /// Sends bytes to the nodes, so that there is something to be swallowed.
 async fn ask(addresses: Vec<std::net::SocketAddr>) {
-    let client = reqwest::Client::new();
+    let client = crate::target::probe_client::direct();
     loop {
         for address in &addresses {
             let _ = client.get(format!("http://{address}/")).timeout(ASK_EVERY).send().await;
