@@ -60,6 +60,7 @@ use crate::clock::RunClock;
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
 use crate::spec::TestSpec;
+use crate::target::Connector;
 
 /// The phase before the load.
 const SET_UP: &str = "set-up";
@@ -69,6 +70,7 @@ const FINAL_READS: &str = "final reads";
 /// A run that has a folder and a clock.
 struct Run {
     spec: TestSpec,
+    connector: Connector,
     folder: RunFolder,
     clock: RunClock,
     recorder: Recorder,
@@ -119,7 +121,10 @@ pub(crate) fn run_test(spec: TestSpec) -> Result<Finished, CommandError> {
     let plan = check(&spec)?;
     descriptors::check(&spec, &plan).environment()?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().environment()?;
-    let finished = runtime.block_on(async { Ok(Run::begin(spec)?.finish().await) });
+    let finished = runtime.block_on(async {
+        let connector = Connector::new(&spec.target.access().cloned().unwrap_or_default()).await.usage()?;
+        Ok(Run::begin(spec, connector)?.finish().await)
+    });
     // Tasks that are still waiting for an answer have nothing left to say.
     runtime.shutdown_background();
     finished
@@ -127,7 +132,7 @@ pub(crate) fn run_test(spec: TestSpec) -> Result<Finished, CommandError> {
 
 impl Run {
     /// Makes the folder and starts the clock.
-    fn begin(spec: TestSpec) -> Result<Self, CommandError> {
+    fn begin(spec: TestSpec, connector: Connector) -> Result<Self, CommandError> {
         let interrupt = Interrupt::install().environment()?;
         let progress = Progress::new();
         let started = jiff::Timestamp::now();
@@ -145,6 +150,7 @@ impl Run {
         }
         Ok(Self {
             spec,
+            connector,
             folder,
             clock,
             recorder,

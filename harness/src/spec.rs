@@ -26,10 +26,10 @@ use growler_workloads::workload::Description;
 pub(crate) use bounds::Bounds;
 pub(crate) use cluster::{Addresses, ClusterFile, Commands, Condition, Kept, Member, Node, Page, Place};
 pub(crate) use names::{What, proposal};
-pub(crate) use options::TestOptions;
+pub(crate) use options::{AwsOptions, TestOptions};
 pub(crate) use resolve::check_anomalies;
 pub(crate) use seeds::{Seeds, any_seed};
-pub(crate) use target::{Endpoints, Store, Target, check_endpoints};
+pub(crate) use target::{Endpoints, Store, Target};
 pub(crate) use values::{KeyPopularity, duration, key_value};
 
 /// One test run.

@@ -7,14 +7,17 @@
 
 mod bundled;
 mod cluster;
+mod connector;
 mod endpoints;
 mod ports;
+mod probe_client;
 mod scratch;
 mod shortage;
 mod status;
 
 pub(crate) use bundled::{Bundled, BundledOptions};
 pub(crate) use cluster::{OwnCluster, Trial};
+pub(crate) use connector::Connector;
 pub(crate) use endpoints::Endpoints;
 pub(crate) use scratch::{Scratch, remove_abandoned_scratch};
 pub(crate) use shortage::told_of_start;
@@ -61,8 +64,9 @@ impl System {
             }
             Target::Endpoints(endpoints) => {
                 let proxied = !spec.faults.kinds.is_empty();
-                endpoints::wait_for(&endpoints.urls, endpoints.wait).await?;
-                let connected = Endpoints::connect(spec.target.nodes(), &endpoints.urls, proxied);
+                let hops = endpoints.next_hops()?;
+                endpoints::wait_for(&hops, endpoints.wait).await?;
+                let connected = Endpoints::connect(spec.target.nodes(), &endpoints.urls, hops, proxied);
                 Ok(Self::Endpoints(connected.await?))
             }
         }

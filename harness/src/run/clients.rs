@@ -1,35 +1,51 @@
 //! The clients of a run, and the workload that they carry out.
 
-use std::sync::Arc;
+use std::time::Duration;
 
 use growler_checker::anomaly::{STALE_IMAGE, admits};
-use growler_workloads::dynamodb::{Caps, ClientConfig, ClientFactory, Identity};
+use growler_results::test_file::Recovery;
+use growler_workloads::dynamodb::{Caps, ClientFactory};
 use growler_workloads::generator::final_reads;
 use growler_workloads::tables::Tables;
 use growler_workloads::workload::{Mode, Shape};
 
+use super::Run;
 use crate::judge::terms;
 use crate::spec::TestSpec;
-use crate::target::System;
+use crate::target::{Connector, System};
 
-/// The clients' factory for this system, and the credentials to redact from what they receive.
-pub(super) fn clients(spec: &TestSpec, system: &System) -> anyhow::Result<(ClientFactory, Vec<String>)> {
+/// A wait for credentials that is long enough to be reported.
+const LONG_WAIT: Duration = Duration::from_secs(1);
+
+/// The clients' factory for this system.
+pub(super) fn clients(
+    spec: &TestSpec,
+    system: &System,
+    connector: &Connector,
+) -> anyhow::Result<ClientFactory> {
     let endpoints = system.endpoints();
-    let identity = Identity::from_environment(&endpoints)?;
     let [requests, write_units, read_units] = spec.load.caps;
     let reads = final_reads(Mode::of(&spec.promise), endpoints.len() as u64);
     let caps = Caps::new(requests, write_units, read_units).keeping(reads * spec.load.keys as u64);
-    let keys = &identity.credentials;
-    let secrets = [keys.access_key_id(), keys.secret_access_key()].into_iter().chain(keys.session_token());
-    let secrets = secrets.map(str::to_owned).collect();
-    let factory = ClientFactory::new(ClientConfig {
-        endpoints,
-        identity,
-        timeout: spec.load.timeout,
-        cacert: spec.target.access().and_then(|access| access.cacert.clone()),
-        caps: Arc::new(caps),
-    })?;
-    Ok((factory, secrets))
+    Ok(connector.factory(endpoints, spec.load.timeout, caps)?)
+}
+
+impl Run {
+    /// Notes what the load suffered from expired credentials, so that the system is not blamed for it.
+    pub(super) fn note_credentials(&mut self) {
+        let credentials = &self.connector.credentials;
+        let (lapse, wait) = (credentials.lapse(), credentials.longest_wait());
+        let delay = (wait >= LONG_WAIT)
+            .then(|| format!("requests waited up to {:.1} s for new AWS credentials", wait.as_secs_f64()));
+        match &lapse {
+            Some(lapse) if self.notes.environment.contains(lapse) => (),
+            Some(lapse) => self.notes.environment.push(lapse.clone()),
+            None => self.notes.warnings.extend(delay.clone()),
+        }
+        if self.test.timings.recoveries.iter().any(Recovery::missed) {
+            self.notes.shortage = self.notes.shortage.take().or(lapse).or(delay);
+        }
+    }
 }
 
 /// The shape of the load, which writes to these tables.

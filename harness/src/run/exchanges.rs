@@ -14,8 +14,6 @@ use crate::clock::RunClock;
 #[derive(Clone)]
 pub(super) struct ExchangeRecorder {
     pub(super) log: Arc<ExchangeLog>,
-    /// Credentials to redact from the exchanges that are kept.
-    pub(super) secrets: Vec<String>,
     clock: RunClock,
     /// Set once the workload is known.
     pub(super) observer: Option<Observer>,
@@ -23,7 +21,7 @@ pub(super) struct ExchangeRecorder {
 
 impl ExchangeRecorder {
     pub(super) fn create(directory: &Path, clock: RunClock) -> Self {
-        Self { log: Arc::new(ExchangeLog::create(directory)), secrets: Vec::new(), clock, observer: None }
+        Self { log: Arc::new(ExchangeLog::create(directory)), clock, observer: None }
     }
 
     /// What the history keeps of one operation's exchanges.

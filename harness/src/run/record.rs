@@ -32,6 +32,7 @@ fn options(spec: &TestSpec) -> Map<String, Value> {
     let TestSpec { target, faults, load, demands, .. } = spec;
     let (store, endpoints) = (target.store(), target.endpoints());
     let urls = endpoints.map_or(&[][..], |endpoints| &endpoints.urls);
+    let aws = target.access().map(|access| &access.aws);
     let [max_requests, max_write_units, max_read_units] = load.caps;
     let options = json!({
         "workload": spec.workload.name,
@@ -47,6 +48,9 @@ fn options(spec: &TestSpec) -> Map<String, Value> {
             Target::Bundled(_) | Target::Endpoints(_) => None,
         },
         "table": target.access().and_then(|access| access.table.as_ref()),
+        "profile": aws.and_then(|aws| aws.profile.as_ref()),
+        "region": aws.and_then(|aws| aws.region.as_ref()),
+        "streams-endpoint": aws.and_then(|aws| aws.streams_endpoint.as_ref()),
         "promise": spec.promise,
         "time": time(load.time),
         "warm-up": time(load.warm_up),

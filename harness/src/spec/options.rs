@@ -57,6 +57,9 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = TARGET, hide_short_help = true)]
     pub(crate) cacert: Option<PathBuf>,
 
+    #[command(flatten, next_help_heading = TARGET)]
+    pub(crate) aws: AwsOptions,
+
     /// Bundled store mode: `leader` or `quorum`
     #[arg(long, default_value_t, value_name = "MODE", conflicts_with_all = ["endpoint", "cluster"])]
     #[arg(help_heading = TARGET)]
@@ -237,4 +240,20 @@ pub(crate) struct TestOptions {
     #[arg(long)]
     #[arg(help_heading = OUTPUT)]
     pub(crate) json: bool,
+}
+
+/// AWS settings of commands that have an `--endpoint`.
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct AwsOptions {
+    /// Take credentials and settings from this AWS profile: see docs/aws.md
+    #[arg(long, value_name = "NAME", requires = "theirs", hide_short_help = true)]
+    pub(crate) profile: Option<String>,
+
+    /// Sign requests for this region [default: from an AWS host name, AWS_REGION or the profile]
+    #[arg(long, value_name = "NAME", requires = "theirs", hide_short_help = true)]
+    pub(crate) region: Option<String>,
+
+    /// Send DynamoDB Streams requests here [default: the endpoint, or its streams host on AWS]
+    #[arg(long, value_name = "URL", requires = "theirs", hide_short_help = true)]
+    pub(crate) streams_endpoint: Option<String>,
 }

@@ -126,8 +126,8 @@ fn check_values(options: &TestOptions) -> anyhow::Result<()> {
 fn find_target(options: &TestOptions) -> anyhow::Result<Target> {
     if let Some(path) = &options.cluster {
         let mut file = ClusterFile::read(path)?;
-        let (table, cacert) = (options.table.clone(), options.cacert.clone());
-        file.access = Endpoints { urls: file.urls(), table, cacert, wait: Duration::ZERO };
+        let (table, cacert, aws) = (options.table.clone(), options.cacert.clone(), options.aws.clone());
+        file.access = Endpoints { urls: file.urls(), table, cacert, aws, ..Endpoints::default() };
         file.access.check(options.allow_remote)?;
         if let Some(bug) = options.bug.first() {
             bail!("--bug {bug}: only the bundled store has planted bugs; the file may start it with one");
@@ -146,7 +146,8 @@ fn find_target(options: &TestOptions) -> anyhow::Result<Target> {
     }
     let urls = options.endpoint.clone();
     let (table, cacert, wait) = (options.table.clone(), options.cacert.clone(), options.wait);
-    let endpoints = Endpoints { urls, table, cacert, wait };
+    let endpoints = Endpoints { urls, table, cacert, wait, aws: options.aws.clone(), ..Endpoints::default() }
+        .with_proxy();
     endpoints.check(options.allow_remote)?;
     Ok(Target::Endpoints(endpoints))
 }

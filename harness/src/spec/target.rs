@@ -4,7 +4,7 @@
 //! do. How it is started and reached is the work of [`crate::target`].
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,10 +13,10 @@ use growler_nemesis::Capabilities;
 use growler_results::test_file::TestFile;
 use growler_store::bugs::{self, Bug};
 use growler_store::node::{Limits, Style, complete_settings, limits, settings};
-use growler_workloads::dynamodb::{Endpoint, Identity};
+use growler_workloads::dynamodb::{Endpoint, HttpsProxy, Settings};
 use growler_workloads::promises::System;
 
-use super::{ClusterFile, What};
+use super::{AwsOptions, ClusterFile, What};
 
 /// How long endpoints are taken to take until they notice that a node is gone.
 const SLOW: Duration = Duration::from_secs(5);
@@ -56,6 +56,10 @@ pub(crate) struct Endpoints {
     pub(crate) cacert: Option<PathBuf>,
     /// How long they may take until they take connections.
     pub(crate) wait: Duration,
+    /// Profile, region and streams endpoint.
+    pub(crate) aws: AwsOptions,
+    /// The user's proxy. The nodes of a cluster file have none.
+    pub(crate) proxy: HttpsProxy,
 }
 
 impl Target {
@@ -231,32 +235,58 @@ fn bug_of(style: Style, name: &str) -> anyhow::Result<Bug> {
 }
 
 impl Endpoints {
-    /// That clients can be made for them, and may be.
-    pub(super) fn check(&self, allow_remote: bool) -> anyhow::Result<()> {
+    /// The same endpoints, reached through `HTTPS_PROXY` where it applies.
+    pub(crate) fn with_proxy(self) -> Self {
+        Self { proxy: HttpsProxy::resolve(&variable), ..self }
+    }
+
+    /// The nodes, without links of growler's in between.
+    pub(crate) fn nodes(&self) -> Vec<Endpoint> {
         let named = node_names(self.urls.len()).into_iter().zip(&self.urls);
-        let endpoints: Vec<_> =
-            named.map(|(name, url)| Endpoint { name, url: url.clone(), connect_to: None }).collect();
-        check_endpoints(&endpoints, self.cacert.as_deref(), allow_remote)
+        named.map(|(name, url)| Endpoint { name, url: url.clone(), connect_to: None }).collect()
+    }
+
+    /// The nodes, followed by the streams endpoint if one was given.
+    fn all(&self) -> Vec<Endpoint> {
+        let streams = |url| Endpoint { name: "streams".to_owned(), url, connect_to: None };
+        self.nodes().into_iter().chain(self.aws.streams_endpoint.clone().map(streams)).collect()
+    }
+
+    /// For each node, the URL that clients connect to: its own, or the proxy's.
+    pub(crate) fn next_hops(&self) -> anyhow::Result<Vec<String>> {
+        self.urls.iter().map(|url| self.proxy.next_hop(url).map_err(anyhow::Error::msg)).collect()
+    }
+
+    /// The AWS settings that follow from the options, the environment and the profile.
+    pub(crate) fn settings(&self) -> anyhow::Result<Settings> {
+        let (profile, region) = (self.aws.profile.as_deref(), self.aws.region.as_deref());
+        Ok(Settings::resolve(&variable, &self.all(), profile, region, self.cacert.as_deref())?)
+    }
+
+    /// That clients can be made for them, and may be.
+    pub(crate) fn check(&self, allow_remote: bool) -> anyhow::Result<()> {
+        let endpoints = self.all();
+        growler_workloads::dynamodb::check(&endpoints, self.cacert.as_deref())?;
+        for (index, Endpoint { url, .. }) in endpoints.iter().enumerate() {
+            if !is_loopback(url)? && !allow_remote {
+                let (option, verb) = if index < self.urls.len() {
+                    ("endpoint", "writes to")
+                } else {
+                    ("streams-endpoint", "reads from")
+                };
+                bail!(
+                    "--{option} {url} is not on this machine: a test {verb} it, and may cost money; add \
+                     --allow-remote if you mean it"
+                );
+            }
+            self.proxy.next_hop(url).map_err(anyhow::Error::msg)?;
+        }
+        self.settings().map(drop)
     }
 }
 
-/// That clients can be made for these endpoints, with the files that these read, and whose they are.
-pub(crate) fn check_endpoints(
-    endpoints: &[Endpoint],
-    cacert: Option<&Path>,
-    allow_remote: bool,
-) -> anyhow::Result<()> {
-    growler_workloads::dynamodb::check(endpoints, cacert)?;
-    for Endpoint { url, .. } in endpoints {
-        if !is_loopback(url)? && !allow_remote {
-            bail!(
-                "--endpoint {url} is not on this machine: a test writes to it, and may cost money; add \
-                 --allow-remote if you mean it"
-            );
-        }
-    }
-    Identity::from_environment(endpoints)?;
-    Ok(())
+fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok()
 }
 
 /// True for an endpoint on this machine: an address of the loopback range, or `localhost`.

@@ -22,6 +22,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 pub(crate) struct Endpoints {
     cluster: Arc<EndpointCluster>,
     endpoints: Vec<Endpoint>,
+    /// For each endpoint, the URL that is connected to: its own, or that of the user's proxy.
+    hops: Vec<String>,
 }
 
 struct EndpointCluster {
@@ -34,12 +36,13 @@ impl Endpoints {
     pub(crate) async fn connect(
         nodes: Vec<NodeName>,
         urls: &[String],
+        hops: Vec<String>,
         proxied: bool,
     ) -> anyhow::Result<Self> {
         let network = match proxied {
             true => {
                 let mut links = Vec::new();
-                for (node, url) in nodes.iter().zip(urls) {
+                for (node, url) in nodes.iter().zip(&hops) {
                     links.push(Link { from: CLIENTS.to_owned(), to: node.clone(), target: find(url).await? });
                 }
                 Some(Arc::new(ProxyNetwork::bind(links).await?))
@@ -60,7 +63,7 @@ impl Endpoints {
                 connect_to: network.as_ref().and_then(|n| n.address(CLIENTS, node)),
             })
             .collect();
-        Ok(Self { cluster: Arc::new(EndpointCluster { nodes, network }), endpoints })
+        Ok(Self { cluster: Arc::new(EndpointCluster { nodes, network }), endpoints, hops })
     }
 
     /// How the clients reach them.
@@ -71,8 +74,8 @@ impl Endpoints {
     /// Those that refuse a direct connection now. One that leaves a connection waiting is there, and has no time for it.
     pub(crate) async fn gone(&self) -> Vec<NodeName> {
         let mut gone = Vec::new();
-        for endpoint in &self.endpoints {
-            if find(&endpoint.url).await.is_err_and(|e| is_refusal(&e)) {
+        for (endpoint, hop) in self.endpoints.iter().zip(&self.hops) {
+            if find(hop).await.is_err_and(|e| is_refusal(&e)) {
                 gone.push(endpoint.name.clone());
             }
         }
