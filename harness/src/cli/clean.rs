@@ -83,7 +83,7 @@ impl CleanCommand {
     }
 
     async fn clean(&self, url: &str) -> Result<Verdict, CommandError> {
-        let client = self.access.client(url)?;
+        let client = self.access.client(url).await?;
         let place = Place { client: &client, table: self.table.as_deref() };
         let found = survey(place, Timestamp::now()).await.environment()?;
         self.watch(&found).await;

@@ -76,7 +76,7 @@ impl DoctorCommand {
     async fn try_out(&self, path: &Path) -> Result<Verdict, CommandError> {
         let interrupt = Interrupt::install().environment()?;
         let file = Arc::new(ClusterFile::read(path).usage()?);
-        self.access.check(file.nodes.keys().cloned().zip(file.urls()))?;
+        self.access.check(file.urls())?;
         let logs = std::env::temp_dir().join(format!("growler-doctor-{}", std::process::id()));
         let cluster = tokio::select! {
             cluster = OwnCluster::start(&file, &logs, true) => cluster.environment()?,
@@ -123,7 +123,7 @@ impl DoctorCommand {
 
     async fn ask(&self, url: &str) -> Result<Verdict, CommandError> {
         let interrupt = Interrupt::install().environment()?;
-        let client = self.access.client(url)?;
+        let client = self.access.client(url).await?;
         let found = offers(&client, self.table.as_deref(), &interrupt).await;
         if let Some(Offer { answer: Err(e @ SetUpError::Unreachable { .. }), .. }) = found.last() {
             return Err(anyhow::anyhow!("{e}")).environment();

@@ -269,7 +269,7 @@ fn write_down(run: &mut Run, mut judgement: Judgement, history: &History<'_>) ->
         &Results::new(&judgement, &growler_checker::anomaly::admits),
         history.operations(),
         &run.test.nodes,
-        &run.exchanges.secrets,
+        &run.connector.credentials.secrets(),
     );
     let mut results = keep(run, &judgement);
     if let Some(exchanges) = exchanges

@@ -103,6 +103,7 @@ impl Run {
         control.tell_workers(Mode::Stop);
         self.join(&mut workers).await;
         self.note_marks(marks);
+        self.note_credentials();
         display.abort();
         let watched = control.finish().await;
         self.notes.alarm = self.notes.alarm.take().or(watched.alarm);
@@ -129,7 +130,7 @@ impl Run {
                 self.notes.environment.push(failure.to_string());
                 return false;
             }
-            if let Some(shortage) = scene.system.shortage() {
+            if let Some(shortage) = scene.system.shortage().or_else(|| self.connector.credentials.lapse()) {
                 self.notes.environment.push(shortage.clone());
                 self.notes.shortage = Some(shortage);
                 return false;

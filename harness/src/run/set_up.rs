@@ -51,8 +51,7 @@ impl Run {
 
     /// Makes the workload's tables, runs the load, and removes the tables.
     async fn with_tables(&mut self, system: &System, began: u64) -> anyhow::Result<()> {
-        let (clients, secrets) = clients(&self.spec, system)?;
-        self.exchanges.secrets = secrets;
+        let clients = clients(&self.spec, system, &self.connector)?;
         let client = Arc::new(clients.client(0)?);
         let existing = self.spec.target.access().and_then(|access| access.table.clone());
         let tables = Tables { prefix: table_prefix(self.folder.path()), existing };
