@@ -8,6 +8,7 @@ mod cases;
 mod clean;
 mod clusters;
 mod completions;
+mod credentials;
 mod endpoints;
 mod existing_table;
 mod fail_fast;
