@@ -13,9 +13,10 @@ impl ProbeClient {
         Self { direct: direct(), proxied: reqwest::Client::new() }
     }
 
-    pub(super) fn get(&self, url: &str) -> reqwest::RequestBuilder {
-        let is_local = Endpoint { name: String::new(), url: url.to_owned(), connect_to: None }.is_loopback();
-        if is_local { self.direct.get(url) } else { self.proxied.get(url) }
+    pub(super) fn get(&self, url: impl Into<String>) -> reqwest::RequestBuilder {
+        let endpoint = Endpoint { name: String::new(), url: url.into(), connect_to: None };
+        let client = if endpoint.is_loopback() { &self.direct } else { &self.proxied };
+        client.get(endpoint.url)
     }
 }
 
