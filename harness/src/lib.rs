@@ -86,6 +86,8 @@ fn start_logging(verbose: u8) {
     let asked = std::env::var("RUST_LOG").ok().filter(|filter| !filter.is_empty());
     let filter = asked.and_then(|filter| filter.parse::<Targets>().ok());
     let filter = filter.unwrap_or_else(|| default.parse().unwrap_or_default());
+    // The signer's trace includes the access key ID.
+    let filter = filter.with_target("aws_sigv4", tracing::level_filters::LevelFilter::OFF);
     // What goes wrong with a line is not told on standard error by the library itself, which would panic where that is
     // what went away.
     let lines = tracing_subscriber::fmt::layer().with_writer(|| terminal::Log).with_ansi(false);
