@@ -41,6 +41,7 @@ const LEGAL: &[(&str, &str)] = &[
         "eventually consistent: the rest may show later",
     ),
     ("rw-register: *UnprocessedKeys* drop", "those items do not exist yet; in `batch` they do"),
+    ("*.ConsumedCapacity*", "only the caps use it"),
     ("*NextShardIterator drop", "a shard may close after its last record"),
     (
         "*Arn *|*Label *|*TableId *|*eventID alter|*eventVersion alter|*awsRegion alter|*SequenceNumberRange*|*DateTime *",

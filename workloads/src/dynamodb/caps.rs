@@ -1,18 +1,30 @@
 //! Caps: how many requests a run may send, and how many capacity units it may spend.
 //!
-//! They protect an account that pays by the request. All clients of a run share one [`Caps`]; a data
-//! operation that would exceed a cap is refused before it is sent, and from then on [`Caps::reached`] says
-//! so, so that the driver can end the load. Units are growler's own estimate from what it sends (1 KB of
-//! write, 4 KB of strong read, twice that in transactions), always rounded up: no server is trusted to count.
-//! Table creation and removal are never refused: what was made must be removable. Nor are the canary's few
-//! requests, which show whether the system serves.
+//! All clients of a run share one [`Caps`]. Before a request is sent, an upper estimate of its cost ([`cost`]) is
+//! reserved, and the response's `ConsumedCapacity` then replaces it. The reservation stays spent if the server reports
+//! nothing, as for a failed condition, or if the outcome is unknown. A request that only lacks room because of open
+//! reservations waits for them. Any other that does not fit is rejected, and [`Caps::reached`] ends the load.
 //!
-//! A part of each cap is kept for the reads at the end, which show what the system kept of all the load
-//! before: the load ends when it has used up the rest.
+//! The load leaves a part of each cap for the final phase, and both leave what deleting the run's items from an existing
+//! table will cost. That clean-up and the canary count towards the units but are never rejected: the first would leave
+//! items behind, and the second would report a healthy system as down.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+mod cost;
 
-/// What a request is estimated to cost, in DynamoDB's capacity units.
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use serde_json::Value;
+use tokio::sync::Notify;
+
+use super::mishaps::Mishap;
+use super::outcome::{Class, Failure, Seen, TABLE};
+use super::request::{Request, RequestKind};
+use cost::{Cost, Inventory, READS, REQUESTS, WRITES};
+
+/// Whole capacity units. The caps themselves count halves too.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Units {
     /// Write units.
@@ -32,9 +44,26 @@ pub struct Caps {
     pub max_read_units: Option<u64>,
     /// Reads at the end that are expected.
     final_reads: u64,
-    ending: AtomicBool,
-    used: [AtomicU64; 3],
-    reached: std::sync::OnceLock<CapReached>,
+    ledger: Mutex<Ledger>,
+    settled: Notify,
+    reached: OnceLock<CapReached>,
+}
+
+#[derive(Debug, Default)]
+struct Ledger {
+    phase: Phase,
+    spent: Cost,
+    /// By requests in flight.
+    reserved: Cost,
+    inventory: Inventory,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Phase {
+    #[default]
+    Load,
+    End,
+    CleanUp,
 }
 
 /// A cap was reached: nothing more is sent.
@@ -47,7 +76,12 @@ pub struct CapReached {
     pub limit: u64,
 }
 
-const WRITE_UNITS: &str = "write units";
+/// In the order of a [`Cost`].
+const NAMES: [&str; 3] = ["requests", "write units", "read units"];
+
+/// Errors of requests that DynamoDB evaluated, and so bills, although they had no effect.
+const BILLED: [&str; 3] =
+    ["ConditionalCheckFailedException", "TransactionCanceledException", "TransactionConflictException"];
 
 impl Caps {
     /// Caps with nothing used yet.
@@ -56,8 +90,8 @@ impl Caps {
         Self { max_requests, max_write_units, max_read_units, ..Self::default() }
     }
 
-    /// The same, with so much kept for the end as so many reads take, but at least a tenth and at most a
-    /// quarter of each cap.
+    /// The same, with at least so many reads expected in the final phase. The load leaves between a tenth and a half
+    /// of each cap for that phase.
     #[must_use]
     pub fn keeping(self, final_reads: u64) -> Self {
         Self { final_reads, ..self }
@@ -65,15 +99,12 @@ impl Caps {
 
     /// The load is over: what was kept for the end may be used.
     pub fn begin_end(&self) {
-        self.ending.store(true, Ordering::Relaxed);
+        self.ledger.lock().phase = Phase::End;
     }
 
-    /// What may be used of a cap now.
-    fn open_part(&self, limit: u64) -> u64 {
-        if self.ending.load(Ordering::Relaxed) {
-            return limit;
-        }
-        limit - self.final_reads.min(limit / 4).max(limit / 10)
+    /// Only the clean-up is left, of which nothing is rejected.
+    pub fn begin_clean_up(&self) {
+        self.ledger.lock().phase = Phase::CleanUp;
     }
 
     /// The cap that refused a request, once one did.
@@ -82,61 +113,152 @@ impl Caps {
         self.reached.get().copied()
     }
 
-    /// Takes one request of this cost, or says which cap is in the way.
-    pub(super) fn take(&self, cost: Units) -> Result<(), CapReached> {
-        let amounts = [1, cost.write, cost.read];
-        let limits = [self.max_requests, self.max_write_units, self.max_read_units];
-        let names = ["requests", WRITE_UNITS, "read units"];
-        for i in 0..limits.len() {
-            let Some(limit) = limits[i] else { continue };
-            // The reads at the end write nothing.
-            let open = if names[i] == WRITE_UNITS { limit } else { self.open_part(limit) };
-            let fits = |used: u64| used.checked_add(amounts[i]).filter(|&used| used <= open);
-            if self.used[i].fetch_update(Ordering::Relaxed, Ordering::Relaxed, fits).is_err() {
-                return Err(*self.reached.get_or_init(|| CapReached { what: names[i], limit }));
+    fn limits(&self) -> [Option<u64>; 3] {
+        [self.max_requests, self.max_write_units, self.max_read_units]
+    }
+
+    /// Reserves the cost of a request, and makes its `body` ask for the consumed capacity. The canary's requests are
+    /// not `capped`.
+    pub(super) async fn reserve<R: Request>(
+        &self,
+        body: &mut Bytes,
+        capped: bool,
+        mishap: Option<(Mishap, Duration)>,
+    ) -> Result<Reservation<'_>, CapReached> {
+        let mut reservation =
+            Reservation { caps: None, kind: R::KIND, held: Cost::default(), charge: Cost::default() };
+        if self.limits() == [None; 3] {
+            return Ok(reservation);
+        }
+        let request: Value = serde_json::from_slice(body).unwrap_or_default();
+        let copies = if matches!(mishap, Some((Mishap::Twice, _))) { 2.0 } else { 1.0 };
+        loop {
+            // Created first, so that no settlement is missed.
+            let settled = self.settled.notified();
+            if let Some(cost) = self.try_reserve(R::OPERATION, R::KIND, &request, capped, copies)? {
+                (reservation.caps, reservation.held, reservation.charge) = (Some(self), cost, cost);
+                break;
+            }
+            settled.await;
+        }
+        if self.max_write_units.or(self.max_read_units).is_some() && cost::is_metered(R::OPERATION) {
+            ask_for_capacity(&request, body);
+        }
+        Ok(reservation)
+    }
+
+    /// The reserved cost, or none if open reservations are in the way.
+    fn try_reserve(
+        &self,
+        operation: &str,
+        kind: RequestKind,
+        request: &Value,
+        capped: bool,
+        copies: f64,
+    ) -> Result<Option<Cost>, CapReached> {
+        let mut ledger = self.ledger.lock();
+        let mut cost = ledger.inventory.upper_bound(operation, request);
+        cost[REQUESTS] = f64::from(capped && kind != RequestKind::Control);
+        if capped && ledger.phase != Phase::CleanUp && cost != Cost::default() {
+            let clean_up = ledger.inventory.clean_up_after(request);
+            let mut must_wait = false;
+            for (at, limit) in self.limits().into_iter().enumerate() {
+                let Some(limit) = limit else { continue };
+                let needed = copies * cost[at];
+                // A read of a new key adds a delete to the clean-up.
+                if needed == 0.0 && clean_up[at] == ledger.inventory.clean_up_after(&Value::Null)[at] {
+                    continue;
+                }
+                let room = self.open_part(&ledger, at, limit as f64 - clean_up[at]) - ledger.spent[at];
+                if needed > room {
+                    return Err(*self.reached.get_or_init(|| CapReached { what: NAMES[at], limit }));
+                }
+                must_wait |= needed > room - ledger.reserved[at];
+            }
+            if must_wait {
+                return Ok(None);
             }
         }
-        Ok(())
+        ledger.inventory.note_request(operation, request);
+        for (at, amount) in cost.into_iter().enumerate() {
+            ledger.reserved[at] += amount;
+            // Nobody reads the response to a copy.
+            ledger.spent[at] += (copies - 1.0) * amount;
+        }
+        Ok(Some(cost))
     }
+
+    /// How much of a limit may be used in this phase.
+    fn open_part(&self, ledger: &Ledger, at: usize, limit: f64) -> f64 {
+        if ledger.phase != Phase::Load {
+            return limit;
+        }
+        let reads = if at == WRITES { 0.0 } else { self.final_reads as f64 };
+        // One request can read many items, so only the units follow them closely.
+        let for_items =
+            ledger.inventory.final_phase()[at].min(limit / if at == REQUESTS { 4.0 } else { 2.0 });
+        limit - reads.min(limit / 4.0).max(for_items).max(limit / 10.0).floor()
+    }
+}
+
+/// Adds `ReturnConsumedCapacity` to a body, which is a JSON object with at least one member.
+fn ask_for_capacity(request: &Value, body: &mut Bytes) {
+    let lacks_it = |members: &serde_json::Map<String, Value>| {
+        !members.is_empty() && !members.contains_key("ReturnConsumedCapacity")
+    };
+    if request.as_object().is_some_and(lacks_it) {
+        *body = [&body[..body.len() - 1], &br#","ReturnConsumedCapacity":"TOTAL"}"#[..]].concat().into();
+    }
+}
+
+/// The cost of a request in flight. Dropping it without a settlement spends all of it.
+#[derive(Debug)]
+pub(super) struct Reservation<'a> {
+    /// None if the run has no caps.
+    caps: Option<&'a Caps>,
+    kind: RequestKind,
+    held: Cost,
+    charge: Cost,
+}
+
+impl Reservation<'_> {
+    /// Replaces the estimate with what the outcome shows.
+    pub(super) fn settle(mut self, failure: Option<&Failure>, response: Option<&Value>) {
+        let Some(caps) = self.caps else { return };
+        let units = match (failure, response) {
+            (Some(failure), _) => is_free(failure).then_some([0.0; 2]),
+            (None, Some(response)) => {
+                caps.ledger.lock().inventory.note_description(&response["Table"]);
+                cost::consumed(response, self.kind.only_reads())
+            }
+            (None, None) => None,
+        };
+        if let Some([writes, reads]) = units {
+            (self.charge[WRITES], self.charge[READS]) = (writes, reads);
+        }
+    }
+}
+
+impl Drop for Reservation<'_> {
+    fn drop(&mut self) {
+        let Some(caps) = self.caps else { return };
+        let mut ledger = caps.ledger.lock();
+        for at in [REQUESTS, WRITES, READS] {
+            ledger.reserved[at] -= self.held[at];
+            ledger.spent[at] += self.charge[at];
+        }
+        drop(ledger);
+        caps.settled.notify_waiters();
+    }
+}
+
+/// Whether a request was certainly not evaluated: it was not sent, or it was throttled or invalid.
+fn is_free(failure: &Failure) -> bool {
+    TABLE.iter().any(|row| {
+        let is_billed = matches!(row.seen, Seen::Service(name) if BILLED.contains(&name));
+        row.error == failure.error && row.class == Class::Fail && !is_billed
+    })
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_cap_is_never_exceeded_and_says_what_was_reached() {
-        let caps = Caps::new(None, Some(5), None);
-        let cost = Units { write: 2, read: 0 };
-        assert!(caps.take(cost).is_ok() && caps.take(cost).is_ok());
-        assert_eq!(caps.reached(), None);
-        assert_eq!(caps.take(cost), Err(CapReached { what: "write units", limit: 5 }));
-        assert_eq!(caps.reached(), Some(CapReached { what: "write units", limit: 5 }));
-    }
-
-    #[test]
-    fn a_part_of_a_cap_is_kept_for_the_reads_at_the_end() {
-        let read = Units { write: 0, read: 1 };
-        let taken = |caps: &Caps| (0..).take_while(|_| caps.take(read).is_ok()).count();
-        for (expected, before) in [(0, 90), (15, 85), (1_000, 75)] {
-            let caps = Caps::new(Some(100), None, None).keeping(expected);
-            assert_eq!(taken(&caps), before, "{expected} reads expected");
-            caps.begin_end();
-            assert_eq!(taken(&caps), 100 - before, "the rest");
-        }
-        let writes = Caps::new(None, Some(100), None).keeping(50);
-        assert!(
-            (0..100).all(|_| writes.take(Units { write: 1, read: 0 }).is_ok()),
-            "nothing is written then"
-        );
-    }
-
-    #[test]
-    fn without_caps_nothing_is_refused() {
-        let caps = Caps::default();
-        for _ in 0..1000 {
-            caps.take(Units { write: u64::MAX, read: u64::MAX }).unwrap();
-        }
-        assert_eq!(caps.reached(), None);
-    }
-}
+mod tests;

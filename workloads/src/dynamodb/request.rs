@@ -7,7 +7,6 @@
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 
-use super::caps::Units;
 use super::value::{Item, Number, Pairs};
 
 /// A request, and what it is answered with.
@@ -33,7 +32,7 @@ pub enum RequestKind {
     ReadTransaction,
     /// Writes several items as one transaction.
     WriteTransaction,
-    /// Makes, removes or describes tables: not counted against the caps.
+    /// Makes, removes or describes tables: not counted as a request against the caps.
     Control,
 }
 
@@ -42,21 +41,6 @@ impl RequestKind {
     #[must_use]
     pub fn only_reads(self) -> bool {
         matches!(self, Self::Read | Self::ReadTransaction)
-    }
-
-    /// The estimated cost of a body of this many bytes. None: not counted.
-    pub(super) fn cost(self, bytes: usize) -> Option<Units> {
-        let kilobytes = (bytes as u64).div_ceil(1024).max(1);
-        let units = |write, read| Some(Units { write, read });
-        match self {
-            Self::Read => units(0, 1),
-            // The body of a transactional read names every item; 64 bytes are less than any key takes.
-            Self::ReadTransaction => units(0, 2 * (bytes as u64).div_ceil(64)),
-            Self::Write => units(kilobytes, 0),
-            // Its items take 128 bytes each at least, and each costs two units.
-            Self::WriteTransaction => units(2 * (bytes as u64).div_ceil(128), 0),
-            Self::Control => None,
-        }
     }
 }
 
@@ -375,12 +359,5 @@ mod tests {
         });
         assert_eq!(serde_json::to_value(put).unwrap(), expected);
         assert_eq!(<PutItem<'_, ()> as Request>::OPERATION, "PutItem");
-    }
-
-    #[test]
-    fn table_operations_cost_nothing_and_everything_else_does() {
-        assert_eq!(RequestKind::Control.cost(5000), None);
-        assert_eq!(RequestKind::Write.cost(1025), Some(Units { write: 2, read: 0 }));
-        assert_eq!(RequestKind::Read.cost(10), Some(Units { write: 0, read: 1 }));
     }
 }
