@@ -12,7 +12,7 @@ use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HOST, USER_AGENT};
 use http::{HeaderMap, HeaderName, HeaderValue, Response};
 
-use super::caps::{Caps, Units};
+use super::caps::{CapReached, Caps};
 use super::connection::Connection;
 use super::credential_cache::CredentialCache;
 use super::credentials::Identity;
@@ -240,16 +240,17 @@ impl Client {
             partition: None,
             versioning: None,
         };
-        let body = match serde_json::to_vec(request) {
+        let mut body = match serde_json::to_vec(request) {
             Ok(body) => Bytes::from(body),
             Err(e) => return failed(Seen::Unsendable, Failure::new("", e.to_string())),
         };
         let signer = self.shared.credentials.fresh_signer().await;
         let node = node % self.nodes.len();
-        let cost = caps.zip(R::KIND.cost(body.len()));
         let mishap = caps.and_then(|_| self.shared.mishaps.next(node, R::KIND));
+        let reservation = self.shared.caps.reserve::<R>(&mut body, caps.is_some(), mishap).await;
+        let reached = reservation.as_ref().err().copied();
         let sent = Instant::now();
-        let response = self.paid(cost, node, [R::API, R::OPERATION], body.clone(), ask, mishap).await;
+        let response = self.paid(reached, node, [R::API, R::OPERATION], body.clone(), ask, mishap).await;
         let received = Instant::now();
         let (answer, parsed) = match &response {
             Ok(response) => {
@@ -275,6 +276,9 @@ impl Client {
             }
             Err((seen, message)) => (failed(*seen, Failure::new("", message)), None),
         };
+        if let Ok(reservation) = reservation {
+            reservation.settle(answer.outcome.failure(), parsed.as_ref());
+        }
         exchange::record(|| Exchange {
             api: R::OPERATION,
             node,
@@ -292,15 +296,15 @@ impl Client {
     /// As [`Client::exchange`], if the caps have room for its cost.
     async fn paid(
         &self,
-        cost: Option<(&Caps, Units)>,
+        reached: Option<CapReached>,
         node: usize,
         target: [&str; 2],
         body: Bytes,
         ask: &Ask<'_>,
         mishap: Option<(Mishap, Duration)>,
     ) -> Result<Response<Bytes>, (Seen, String)> {
-        if let Some((caps, cost)) = cost {
-            caps.take(cost).map_err(|reached| (Seen::CapReached, reached.to_string()))?;
+        if let Some(reached) = reached {
+            return Err((Seen::CapReached, reached.to_string()));
         }
         // From here on, `node` is the index of a route.
         let node = if target[0].starts_with(STREAMS_API) { self.shared.stream_routes[node] } else { node };
