@@ -98,6 +98,7 @@ impl Run {
                 }
             }
         }
+        clients.caps().begin_clean_up();
         marks.shutdown().await;
         self.tear_down(workload.as_ref(), &canary, &client).await;
         self.notes.warnings.extend(adaptation::odd_shapes(&clients.odd_shapes()));
