@@ -1,31 +1,128 @@
-//! What a run has to be allowed to do, in the words of AWS's permissions.
+//! The IAM actions of the requests that a workload can send, and a policy that allows exactly those.
 //!
-//! Transactions have no permission of their own: each asks for those of the operations in it.
+//! A transaction has no action of its own: each of its parts needs one. `harness/tests/runs/spending.rs` runs every
+//! workload and fails if its requests and its policy differ.
 
 use std::collections::BTreeSet;
 
+use serde::Serialize;
+
 use crate::workload::Description;
+
+/// Actions on a table's stream.
+const ON_STREAMS: [&str; 3] = ["DescribeStream", "GetRecords", "GetShardIterator"];
+
+/// Actions on a table's indexes.
+const ON_INDEXES: [&str; 2] = ["Query", "Scan"];
+
+/// What growler never does to an existing table, beside reading its stream.
+const ONLY_ON_OWN: [&str; 5] = ["CreateTable", "DeleteTable", "Scan", "UpdateTable", "UpdateTimeToLive"];
+
+/// The actions that do not follow from [`Description::needs`]: those of optional requests and of transaction parts.
+fn further(workload: &str) -> &'static [&'static str] {
+    match workload {
+        "upsert" => &["BatchWriteItem"],
+        "item" => &["BatchGetItem", "Query", "Scan"],
+        "scan" => &["Scan", "UpdateItem"],
+        "batch" => &["DeleteItem"],
+        "index" => &["Scan"],
+        "bank" => &["UpdateItem"],
+        "list-append" | "ring" => &["ConditionCheckItem"],
+        "rw-register" => &["BatchGetItem", "ConditionCheckItem", "Query"],
+        "cancel" => &["Query"],
+        _ => &[],
+    }
+}
+
+fn names(workload: &Description, existing: bool) -> BTreeSet<&'static str> {
+    // The canary's.
+    let mut names = BTreeSet::from(["GetItem", "PutItem"]);
+    names.extend(workload.needs.iter().filter(|operation| !operation.starts_with("Transact")));
+    names.extend(further(workload.name));
+    if existing {
+        names.retain(|name| !ONLY_ON_OWN.contains(name) && !ON_STREAMS.contains(name));
+        names.extend(["DeleteItem", "Query"]);
+    }
+    names
+}
+
+fn action(name: &str) -> String {
+    format!("dynamodb:{name}")
+}
 
 /// The IAM actions that a run of this workload needs. With `existing` it writes to a table that was there before
 /// ([`crate::tables::Tables::existing`]), of which it has to remove its items.
 #[must_use]
 pub fn actions(workload: &Description, existing: bool) -> BTreeSet<String> {
-    // The canary's, which looks whether the system serves.
-    let mut operations = BTreeSet::from(["GetItem", "PutItem"]);
-    operations.extend(workload.needs.iter().map(|operation| match *operation {
-        "TransactWriteItems" => "UpdateItem",
-        "TransactGetItems" => "GetItem",
-        other => other,
-    }));
-    if existing {
-        operations.retain(|operation| !["CreateTable", "DeleteTable"].contains(operation));
-        operations.extend(["DeleteItem", "Query"]);
+    names(workload, existing).into_iter().map(action).collect()
+}
+
+/// An identity-based IAM policy. It serializes to the JSON that AWS takes.
+#[derive(Debug, Clone, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct Policy {
+    version: &'static str,
+    statement: Vec<Statement>,
+}
+
+#[derive(Debug, Clone, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Statement {
+    effect: &'static str,
+    action: Vec<String>,
+    resource: String,
+}
+
+impl Policy {
+    /// The policy for these workloads at an endpoint: on the `existing` table, or else on tables named `growler-*`.
+    #[must_use]
+    pub fn new(workloads: &[&Description], endpoint: &str, existing: Option<&str>) -> Self {
+        let table = match existing {
+            Some(arn) if arn.starts_with("arn:") => arn.to_owned(),
+            name => format!("arn:{}:dynamodb:*:*:table/{}", partition(endpoint), name.unwrap_or("growler-*")),
+        };
+        let all = workloads.iter().flat_map(|workload| names(workload, existing.is_some()));
+        let (streams, tables): (BTreeSet<_>, BTreeSet<_>) = all.partition(|name| ON_STREAMS.contains(name));
+        let has_indexes = tables.contains("UpdateTable");
+        let indexes = ON_INDEXES.into_iter().filter(|_| has_indexes).collect();
+        let statement = |(names, below): (BTreeSet<&str>, &str)| Statement {
+            effect: "Allow",
+            action: names.into_iter().map(action).collect(),
+            resource: format!("{table}{below}"),
+        };
+        let parts = [(tables, ""), (indexes, "/index/*"), (streams, "/stream/*")].into_iter();
+        let statement = parts.filter(|(names, _)| !names.is_empty()).map(statement).collect();
+        Self { version: "2012-10-17", statement }
     }
-    operations.into_iter().map(|operation| format!("dynamodb:{operation}")).collect()
+
+    /// Its JSON, with a line for each statement.
+    #[must_use]
+    pub fn lines(&self) -> Vec<String> {
+        let mut lines = vec![format!(r#"{{"Version": "{}", "Statement": ["#, self.version)];
+        for (at, statement) in self.statement.iter().enumerate() {
+            let comma = if at + 1 < self.statement.len() { "," } else { "" };
+            lines.push(format!("  {}{comma}", serde_json::to_string(statement).unwrap_or_default()));
+        }
+        lines.push("]}".to_owned());
+        lines
+    }
+}
+
+/// The AWS partition of an endpoint, which ARNs name.
+fn partition(endpoint: &str) -> &'static str {
+    if endpoint.contains(".cn-north") {
+        "aws-cn"
+    } else if endpoint.contains(".us-gov-") {
+        "aws-us-gov"
+    } else {
+        "aws"
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, json};
+
     use super::*;
 
     #[test]
@@ -37,5 +134,25 @@ mod tests {
         let lent = actions(bank, true);
         let expected = ["DeleteItem", "DescribeTable", "GetItem", "PutItem", "Query", "UpdateItem"];
         assert_eq!(lent, expected.map(|operation| format!("dynamodb:{operation}")).into());
+    }
+
+    #[test]
+    fn a_printed_policy_is_json_and_names_only_the_tables_in_use() {
+        let resources = |endpoint, existing| {
+            let policy = Policy::new(crate::workloads(), endpoint, existing);
+            let printed: Value = serde_json::from_str(&policy.lines().concat()).unwrap();
+            assert_eq!(printed, json!(policy));
+            let changes_tables = ["UpdateTable", "DeleteTable", "UpdateTimeToLive", "Scan"]
+                .map(|name| printed.to_string().contains(name));
+            assert_eq!(changes_tables, [existing.is_none(); 4]);
+            policy.statement.into_iter().map(|statement| statement.resource).collect::<Vec<_>>()
+        };
+        let own =
+            ["", "/index/*", "/stream/*"].map(|below| format!("arn:aws:dynamodb:*:*:table/growler-*{below}"));
+        assert_eq!(resources("https://dynamodb.eu-west-1.amazonaws.com", None), own);
+        let china = "https://dynamodb.cn-northwest-1.amazonaws.com.cn";
+        assert_eq!(resources(china, Some("ours")), ["arn:aws-cn:dynamodb:*:*:table/ours"]);
+        let arn = "arn:aws:dynamodb:eu-west-1:123456789012:table/ours";
+        assert_eq!(resources("http://127.0.0.1:8000", Some(arn)), [arn]);
     }
 }

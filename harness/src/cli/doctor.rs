@@ -1,13 +1,12 @@
 //! `growler doctor`: which faults work on this machine, with which backend, and how to unlock the others; or which
 //! workloads an endpoint can run, and what a run needs there; or which faults work on a cluster of the user's own.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use clap::Args;
 use growler_results::verdict::Verdict;
-use growler_workloads::permissions::actions;
+use growler_workloads::permissions::{Policy, actions};
 use growler_workloads::workload::SetUpError;
 use serde_json::json;
 
@@ -129,11 +128,11 @@ impl DoctorCommand {
             return Err(anyhow::anyhow!("{e}")).environment();
         }
         if self.json {
-            let found: Vec<_> = found.iter().map(|offer| self.as_json(offer)).collect();
+            let found: Vec<_> = found.iter().map(|offer| self.as_json(url, offer)).collect();
             super::print_json(&found).internal()?;
         } else {
             found.iter().for_each(|offer| super::print_lines(lines(offer)));
-            self.needs(&found);
+            self.needs(url, &found);
         }
         Ok(match found.iter().any(|offer| offer.answer.is_ok()) {
             _ if interrupt.requested() => Verdict::Interrupted,
@@ -142,20 +141,18 @@ impl DoctorCommand {
         })
     }
 
-    /// Says what the workloads that can be run need.
-    fn needs(&self, found: &[Offer]) {
-        let can = found.iter().filter(|offer| offer.answer.is_ok());
-        let needed: BTreeSet<String> =
-            can.flat_map(|offer| actions(offer.workload, self.table.is_some())).collect();
-        if !needed.is_empty() {
-            let place = self.table.clone().unwrap_or_else(|| "growler-*".to_owned());
-            let needed = needed.into_iter().collect::<Vec<_>>().join(", ");
-            super::print("");
-            super::print(&format!("On AWS they need {needed} on table/{place}. {LOAD}"));
+    /// Prints the policy of the workloads that the endpoint supports, including those that were denied.
+    fn needs(&self, url: &str, found: &[Offer]) {
+        let supported =
+            found.iter().filter(|offer| !matches!(offer.answer, Err(SetUpError::Unsupported { .. })));
+        let workloads: Vec<_> = supported.map(|offer| offer.workload).collect();
+        if !workloads.is_empty() {
+            super::print_lines(["", LOAD, "On AWS these workloads need this IAM policy:"]);
+            super::print_lines(Policy::new(&workloads, url, self.table.as_deref()).lines());
         }
     }
 
-    fn as_json(&self, offer: &Offer) -> serde_json::Value {
+    fn as_json(&self, url: &str, offer: &Offer) -> serde_json::Value {
         json!({
             "workload": offer.workload.name,
             "runs": offer.answer.is_ok(),
@@ -163,6 +160,7 @@ impl DoctorCommand {
             "why": offer.answer.as_ref().err().map(ToString::to_string),
             "left": offer.left,
             "actions": actions(offer.workload, self.table.is_some()),
+            "policy": Policy::new(&[offer.workload], url, self.table.as_deref()),
         })
     }
 }
