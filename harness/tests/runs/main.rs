@@ -29,6 +29,7 @@ mod recorder;
 mod repro;
 mod schemas;
 mod shortages;
+mod spending;
 mod store;
 mod suite;
 #[path = "../support/mod.rs"]
