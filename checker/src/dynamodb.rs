@@ -5,6 +5,7 @@
 //! [`ttl`] compare them with the writes. [`diagnosis`] names what the general engines found after its cause.
 
 pub mod call;
+pub mod deadline;
 mod description;
 pub mod diagnosis;
 pub mod indexes;

@@ -7,7 +7,7 @@ mod causes;
 use growler_checker::checks_for;
 use growler_checker::dynamodb::indexes::Indexes;
 use growler_checker::dynamodb::item::index_key;
-use growler_checker::history::{Event, EventType, Process};
+use growler_checker::history::{Consistency, Event, EventType, Process};
 use growler_checker::verdict::{Budget, Check, Validity};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
@@ -122,6 +122,29 @@ fn a_stream_is_valid_exactly_if_it_is_an_execution_of_the_writes() {
         counts[usize::from(is_valid)] += 1;
     }
     assert!(counts.iter().all(|count| *count > HISTORIES / 4), "{counts:?}");
+}
+
+#[test]
+fn a_global_index_that_lags_at_the_deadline_is_a_violation_only_with_a_bound() {
+    let check = |argument: Value, is_eventual: bool, shown: i64| {
+        let op = |f, value, start| Op { f, value, outcome: EventType::Ok, start, end: start + 1 };
+        let read = op("index-read", json!([[["g0/00", shown]]]), 4);
+        let mut events = events("g0/00", &[op("write", json!(1), 0), op("write", json!(2), 2), read]);
+        events[4].value = argument.into();
+        for event in &mut events[4..] {
+            (event.via, event.consistency) =
+                (Some("gsi".into()), is_eventual.then_some(Consistency::Eventual));
+        }
+        Indexes::new(false).check(&events, &Budget::default())
+    };
+    assert_eq!(check(json!([]), false, 1).valid, Validity::Invalid);
+    let late = check(json!("deadline"), true, 1);
+    assert!(late.valid == Validity::Unknown && late.unknown[0].contains("entries (1): g0/00"), "{late:?}");
+    assert_eq!(check(json!("deadline"), true, 2).valid, Validity::Valid);
+    // What was never written is not late.
+    assert_eq!(check(json!("deadline"), true, 3).valid, Validity::Invalid);
+    // The run ended before the deadline.
+    assert_eq!(check(json!([]), true, 1).warnings().count(), 1);
 }
 
 /// Whether the index may show `entry`: the item after some prefix of an execution that has every write acknowledged

@@ -2,7 +2,7 @@
 //!
 //! A strong read of a local index reflects every write that was acknowledged before it, and may or may not show a concurrent
 //! one. That is weaker than linearizability: the table may show a write before the index does. A global index may lag, but
-//! shows only what was written, and matches the table within a deadline once the writes have stopped.
+//! shows only what was written, and comes to match the table once the writes have stopped.
 
 mod entries;
 mod lag;
@@ -13,12 +13,13 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
+use super::deadline;
 use crate::anomaly::dynamodb::{MISSING_INDEX_ENTRY, STALE_INDEX_ENTRY, VANISHED_INDEX_ENTRY};
 use crate::findings::Findings;
 use crate::history::{History, INDEX_READ, INDEX_STATUS, Operation};
 use crate::sensitivity::{AMID_WRITES, CONCURRENT, Sampled, Sensitivity, SensitivityPlan, tallies};
 use crate::verdict::{Budget, Check, CheckResult, NOT_TESTED};
-use crate::wording::{call, shown};
+use crate::wording::{call, listed, shown};
 use entries::{Comparison, Discrepancy};
 pub use lag::WithIndexEntries;
 use read::{IndexRead, is_successful};
@@ -129,7 +130,14 @@ impl Indexes {
     }
 }
 
-/// Checks that each global index matches the table after the last write. The read at the deadline is not marked eventual.
+/// Names the entries in which a global index differs from the table, and describes the first.
+fn describe_lag(read: &IndexRead<'_>, differences: &[(&str, Discrepancy)]) -> String {
+    let names: Vec<_> = differences.iter().map(|(key, found)| format!("{key} ({})", found.kind)).collect();
+    let first = differences.first().map(|(_, found)| sentence(read, found)).unwrap_or_default();
+    format!("Differing entries ({}): {}. {first}", names.len(), listed(&names))
+}
+
+/// Checks that each global index matches the table after the last write. The read at a bounded deadline is not marked eventual.
 fn check_convergence<'h>(history: &History<'h>, table: &Table<'h>, findings: &mut Findings) {
     let operations = history.operations();
     let writes = operations.iter().filter(|operation| operation.f() == "write");
@@ -139,9 +147,9 @@ fn check_convergence<'h>(history: &History<'h>, table: &Table<'h>, findings: &mu
         by_index.entry(read.via().unwrap_or_default()).or_default().push(read);
     }
     for (index, reads) in by_index {
-        let mut due = reads.iter().copied().filter(|read| !read.is_eventual());
+        let due = reads.iter().copied().filter(|read| !read.is_eventual());
         let mut is_decided = false;
-        for read in due.clone().filter(is_successful).filter_map(IndexRead::new) {
+        for read in due.filter(is_successful).filter_map(IndexRead::new) {
             is_decided = true;
             table
                 .compare(&read, Requirement::Observed)
@@ -154,13 +162,19 @@ fn check_convergence<'h>(history: &History<'h>, table: &Table<'h>, findings: &mu
             .rfind(is_successful)
             .filter(|read| read.call > quiet)
             .and_then(IndexRead::new);
-        let matches = |read: IndexRead<'h>| {
-            read.partitions.is_empty() && table.compare(&read, Requirement::Observed).is_empty()
-        };
-        if is_decided || last.is_some_and(matches) {
+        let differences = last
+            .filter(|read| !is_decided && read.partitions.is_empty())
+            .map(|read| (table.compare(&read, Requirement::Observed), read));
+        if is_decided || differences.as_ref().is_some_and(|(found, _)| found.is_empty()) {
             continue;
         }
-        match due.next_back().filter(|read| !read.was_capped()) {
+        let is_final = |read: &&Operation<'_>| !read.is_eventual() || deadline::is_unbounded(read);
+        match reads.iter().copied().rfind(is_final).filter(|read| !read.was_capped()) {
+            Some(read) if is_successful(&read) => {
+                let lacking =
+                    differences.map(|(found, last)| describe_lag(&last, &found)).unwrap_or_default();
+                findings.undecided(deadline::missed(&format!("global index {index}"), read, &lacking));
+            }
             Some(read) => {
                 findings
                     .undecided(format!("the final read of index {index} failed: {}", shown(read.error())));

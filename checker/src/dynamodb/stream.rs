@@ -1,7 +1,7 @@
 //! The check `stream`: every applied change appears in the stream exactly once, and an item's changes appear in order.
 //!
 //! One consumer polls, so the order of its polls is the order of delivery. A record that has not arrived is lost only once
-//! a later change of the same item has, or after a poll that is not marked eventual: the one at the deadline.
+//! a later change of the same item has, or after a poll that is not marked eventual: the one at a bounded deadline.
 
 mod changes;
 mod record;
@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use rustc_hash::FxHashMap;
 use serde::Deserialize;
 
+use super::deadline;
 use crate::anomaly::dynamodb::{
     DUPLICATE_STREAM_RECORD, LOST_STREAM_RECORD, REORDERED_STREAM_RECORD, WRONG_STREAM_METADATA,
 };
@@ -18,7 +19,8 @@ use crate::findings::Findings;
 use crate::history::{History, Key, Operation, Outcome, POLL};
 use crate::sensitivity::{INDETERMINATE, Sampled, Sensitivity, SensitivityPlan, tallies};
 use crate::verdict::{Budget, Check, CheckResult, NOT_TESTED};
-use crate::wording::{shown, when};
+use crate::wording::{listed, shown, when};
+pub use changes::CLOSING_AGAIN;
 use changes::{Delivery, Writes};
 pub use record::{Change, StreamRecord};
 
@@ -28,7 +30,7 @@ pub(crate) struct Stream;
 struct Log<'h> {
     items: BTreeMap<Key, Writes<'h>>,
     deliveries: Vec<(Key, Delivery<'h>)>,
-    /// The polls that had to drain the stream.
+    /// The polls that had to drain the stream, or that ended the wait for it.
     final_polls: Vec<Operation<'h>>,
 }
 
@@ -63,7 +65,7 @@ impl<'h> Log<'h> {
 
     /// A poll that failed still lists the records that it got before.
     fn add_poll(&mut self, poll: &Operation<'h>) -> Result<(), String> {
-        self.final_polls.extend((!poll.is_eventual()).then_some(poll));
+        self.final_polls.extend((!poll.is_eventual() || deadline::is_unbounded(poll)).then_some(poll));
         let Some(records) = poll.result().filter(|records| !records.is_null()) else { return Ok(()) };
         for record in Vec::<StreamRecord>::deserialize(records).map_err(|error| error.to_string())? {
             let key = Key::deserialize(&record.key).unwrap_or_else(|_| "(none)".into());
@@ -73,8 +75,9 @@ impl<'h> Log<'h> {
         Ok(())
     }
 
+    /// The last successful poll that had to drain the stream.
     fn last_poll(&self) -> Option<&Operation<'h>> {
-        self.final_polls.iter().rfind(|poll| poll.outcome() == Outcome::Ok)
+        self.final_polls.iter().rfind(|poll| poll.outcome() == Outcome::Ok && !poll.is_eventual())
     }
 
     /// Each item's writes and records.
@@ -130,23 +133,33 @@ impl Check for Stream {
             Err(why) => return CheckResult::undecided(why),
         };
         let mut findings = Findings::new();
-        let pending: u64 = log
+        let pending: Vec<String> = log
             .by_item()
             .iter()
-            .map(|(writes, records)| writes.check(records, log.last_poll(), &mut findings))
-            .sum();
+            .flat_map(|(writes, records)| {
+                let pending = writes.check(records, log.last_poll(), &mut findings);
+                pending.into_iter().map(|change| format!("{change} key {}", writes.key))
+            })
+            .collect();
         log.check_metadata(&mut findings);
         findings.stat("records", log.deliveries.len());
         findings.stat("keys", log.items.len());
-        let undelivered = format!("{pending} acknowledged changes that the stream had not delivered");
-        match log.final_polls.last().filter(|poll| poll.outcome() != Outcome::Ok && !poll.was_capped()) {
-            _ if pending == 0 => {}
-            Some(poll) => findings
-                .undecided(format!("{undelivered} when the final poll failed: {}", shown(poll.error()))),
-            None if log.deliveries.is_empty() => {
+        let undelivered = format!("{} acknowledged changes that the stream had not delivered", pending.len());
+        match log.final_polls.last().filter(|poll| !poll.was_capped()) {
+            _ if pending.is_empty() => {}
+            Some(poll) if poll.outcome() != Outcome::Ok => findings.undecided(format!(
+                "{undelivered} when the final poll failed with {}: {}",
+                shown(poll.error()),
+                listed(&pending)
+            )),
+            Some(poll) if poll.is_eventual() => {
+                let lacking = format!("Undelivered changes ({}): {}", pending.len(), listed(&pending));
+                findings.undecided(deadline::missed("the stream", poll, &lacking));
+            }
+            _ if log.deliveries.is_empty() => {
                 findings.undecided(format!("{undelivered}: no poll returned a record"));
             }
-            None => findings.warning(format!("{NOT_TESTED}{undelivered} when the run ended")),
+            _ => findings.warning(format!("{NOT_TESTED}{undelivered} when the run ended")),
         }
         findings.answer()
     }

@@ -13,6 +13,10 @@ use crate::findings::Findings;
 use crate::history::{Key, Operation, Outcome};
 use crate::wording::{call, shown, when};
 
+/// The `via` of a write that is sent while the run waits for the stream. It has had less time than the others, so its record
+/// need not arrive; if it does, it shows what was lost before it.
+pub const CLOSING_AGAIN: &str = "closing-again";
+
 /// A record, and the poll that returned it.
 pub(super) struct Delivery<'h> {
     pub(super) poll: Operation<'h>,
@@ -37,15 +41,19 @@ fn acknowledged_before(write: &Operation<'_>, other: &Operation<'_>) -> bool {
     write.outcome() == Outcome::Ok && write.ret.is_some_and(|ret| ret < other.call)
 }
 
+fn is_awaited(write: &Operation<'_>) -> bool {
+    write.outcome() == Outcome::Ok && write.via() != Some(CLOSING_AGAIN)
+}
+
 impl<'h> Writes<'h> {
-    /// Checks the item's records, in the order of delivery. `last_poll` had to drain the stream. Returns the number of
-    /// acknowledged writes that may still be on their way.
+    /// Checks the item's records, in the order of delivery. `last_poll` had to drain the stream. Returns the
+    /// acknowledged changes that may still be on their way.
     pub(super) fn check(
         &self,
         records: &[&Delivery<'h>],
         last_poll: Option<&Operation<'h>>,
         findings: &mut Findings,
-    ) -> u64 {
+    ) -> Vec<Change> {
         let before = findings.count();
         let matched = self.match_writes(records, findings);
         let positions: BTreeMap<Change, usize> =
@@ -64,14 +72,14 @@ impl<'h> Writes<'h> {
         let needed: BTreeMap<Change, usize> =
             gaps.iter().rev().filter_map(|(at, _, change)| Some(((*change)?, *at))).collect();
         self.check_order(&matched, &needed, findings);
-        let mut pending = 0;
+        let mut pending = Vec::new();
         for (change, write) in &self.by_change {
             if write.outcome() != Outcome::Fail && !positions.contains_key(change) {
                 let successor = needed.get(change).map(|at| &matched[*at]);
                 let successor = successor
                     .or_else(|| matched.iter().find(|later| acknowledged_before(write, later.write)));
                 let is_lost = self.report_lost(*change, successor, last_poll, findings);
-                pending += u64::from(!is_lost && write.outcome() == Outcome::Ok);
+                pending.extend((!is_lost && is_awaited(write)).then_some(*change));
             }
         }
         // Each of the other anomalies breaks the chain too.
@@ -186,7 +194,7 @@ impl<'h> Writes<'h> {
                     shown(Some(&delivery.record.old))
                 ),
             ),
-            (None, Some(poll)) if acknowledged_before(write, poll) => (
+            (None, Some(poll)) if is_awaited(write) && acknowledged_before(write, poll) => (
                 vec![write.index, poll.index],
                 format!("had no more records in the final poll {}", when(poll, true)),
             ),
@@ -194,10 +202,11 @@ impl<'h> Writes<'h> {
         };
         findings.anomaly(LOST_STREAM_RECORD, Some(key), ops, Vec::new(), || {
             let outcome = if write.outcome() == Outcome::Ok { "was acknowledged" } else { "was applied" };
-            format!(
-                "The stream never delivered {change} key {key}. {} {outcome}; GetRecords {proof}.",
-                call(write)
-            )
+            let lost = match successor {
+                Some(_) => format!("never delivered {change} key {key}"),
+                None => format!("did not deliver {change} key {key} within the bound on its lag"),
+            };
+            format!("The stream {lost}. {} {outcome}; GetRecords {proof}.", call(write))
         });
         true
     }
