@@ -14,6 +14,7 @@ mod replica_reads;
 mod seen;
 
 pub use crate::workload::NOT_A_REPLICA;
+pub(crate) use catch_up::PAUSE;
 pub use catch_up::{CatchUp, Turn};
 pub use elements::{ElementsGenerator, Share};
 pub use ending::{Ending, OpenWrites, final_reads};

@@ -22,7 +22,9 @@ use crate::features::{self, Feature};
 use crate::items::{COLD_PREFIX, GET, Habits, Items, PUT, QUERY, UPDATE};
 use crate::pages::{self, Options, Pages};
 use crate::tables::IndexedBy;
-use crate::workload::{Completion, Description, Generator, Invocation, Journal, SetUpError, Shape, Workload};
+use crate::workload::{
+    Completion, Deadline, Description, Generator, Invocation, Journal, SetUpError, Shape, Workload,
+};
 use generator::IndexGenerator;
 
 /// `growler list workloads`: secondary indexes.
@@ -220,7 +222,11 @@ impl Workload for Indexes {
     }
 
     fn generator(&self) -> Box<dyn Generator> {
-        Box::new(IndexGenerator::new(self.0.generator(), &self.0.shape, &self.0.features))
+        self.generator_until(Deadline::bound(self.0.shape.convergence))
+    }
+
+    fn generator_until(&self, deadline: Deadline) -> Box<dyn Generator> {
+        Box::new(IndexGenerator::new(self.0.generator(), &self.0.shape, &self.0.features, deadline))
     }
 
     async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {

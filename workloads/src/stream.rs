@@ -1,13 +1,16 @@
 //! The workload `stream`: clients write and delete items while one consumer polls the table's stream.
 //!
 //! Each value is written once, and deleted only on the condition that the item has it, so every record belongs to one
-//! operation. A poll lists the records that it got.
+//! operation. A poll lists the records that it got. After the load each item gets a closing write, whose record shows that
+//! the stream has caught up with that item.
 
+mod closing;
 mod consumer;
 mod generator;
 
 use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
+use growler_checker::dynamodb::deadline::DEADLINE;
 use growler_checker::dynamodb::item::Layout;
 use growler_checker::history::POLL;
 use growler_checker::verdict::Check;
@@ -19,7 +22,9 @@ use crate::dynamodb::request::{DeleteItem, Expressions, PutItem, UpdateItem};
 use crate::dynamodb::{Answer, Client, Number, Outcome, Pairs};
 use crate::patience::Patient;
 use crate::tables::{ItemKey, Table};
-use crate::workload::{Completion, Description, Generator, Invocation, SetUpError, Shape, Workload};
+use crate::workload::{
+    Completion, Deadline, Description, Generator, Invocation, SetUpError, Shape, Workload,
+};
 use consumer::Consumer;
 use generator::StreamGenerator;
 
@@ -98,7 +103,7 @@ impl Streamed {
 
     /// A poll that fails halfway still lists the records that it got, since no later one returns them.
     async fn poll(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
-        let (records, drained) = self.consumer.lock().await.poll(client, node).await;
+        let (records, drained) = self.consumer.lock().await.poll(client, node, op.value == DEADLINE).await;
         let outcome = drained.map_or_else(Outcome::Fail, |()| Outcome::Ok(Value::Null));
         Completion { value: json!(records), ..Answer::from(outcome).completion(op) }
     }
@@ -120,9 +125,8 @@ impl Workload for Streamed {
         loop {
             let found = match self.table.stream(client).await {
                 Ok(Some(stream)) => {
-                    // This poll is not recorded, so the load's consumer starts from the beginning again.
-                    *self.consumer.get_mut() = Consumer::new(stream.clone());
-                    Consumer::new(stream).poll(client, client.home()).await.1
+                    *self.consumer.get_mut() = Consumer::new(stream);
+                    self.consumer.get_mut().probe(client).await
                 }
                 Ok(None) => {
                     return Err(SetUpError::unsupported(client, STREAM.name, "its tables have no streams"));
@@ -137,7 +141,11 @@ impl Workload for Streamed {
     }
 
     fn generator(&self) -> Box<dyn Generator> {
-        Box::new(StreamGenerator::new(&self.shape))
+        self.generator_until(Deadline::bound(self.shape.convergence))
+    }
+
+    fn generator_until(&self, deadline: Deadline) -> Box<dyn Generator> {
+        Box::new(StreamGenerator::new(&self.shape, deadline))
     }
 
     async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {

@@ -97,6 +97,11 @@ pub trait Workload: Send + Sync {
     /// The source of operations. Called once, after `probe`.
     fn generator(&self) -> Box<dyn Generator>;
 
+    /// As [`Workload::generator`], with this deadline for a stream or global index instead of a bound of [`Shape::convergence`].
+    fn generator_until(&self, _deadline: Deadline) -> Box<dyn Generator> {
+        self.generator()
+    }
+
     /// Sends one operation through `client` and says how it ended. One call, one attempt: never retries.
     async fn invoke(&self, client: &Client, op: &Invocation) -> Completion;
 
@@ -328,6 +333,30 @@ pub struct Shape {
     pub distrusts_images: bool,
     /// The clocks of its nodes are made to jump.
     pub clocks_jump: bool,
+}
+
+/// How long a stream or global index gets to catch up after the last write.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Deadline {
+    /// How long it is waited for.
+    pub wait: Duration,
+    /// Whether what is missing then is a violation. If not, it is undecided.
+    pub is_bound: bool,
+}
+
+impl Deadline {
+    /// One that the system must meet.
+    #[must_use]
+    pub fn bound(wait: Duration) -> Self {
+        Self { wait, is_bound: true }
+    }
+
+    /// One at which the run only stops waiting.
+    #[must_use]
+    pub fn unbounded(wait: Duration) -> Self {
+        Self { wait, is_bound: false }
+    }
 }
 
 /// What a load asks of reads, and what it looks at in the end. It follows from the promise.

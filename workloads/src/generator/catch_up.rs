@@ -7,12 +7,16 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use growler_checker::history::Process;
+use growler_checker::history::{Event, Process};
 
+use crate::dynamodb::outcome::CAP_REACHED;
 use crate::workload::Context;
 
-/// Between two questions.
-const PAUSE: Duration = Duration::from_millis(100);
+/// The least time between two questions: five a second, the usual limit for a shard.
+pub(crate) const PAUSE: Duration = Duration::from_millis(200);
+
+/// Where each question reads everything again, the pause grows with the wait, up to this.
+const PAUSE_MAX: Duration = Duration::from_secs(5);
 
 /// What is to be done next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,7 +63,7 @@ impl CatchUp {
     /// What is to be done next.
     pub fn turn(&mut self, context: &Context) -> Turn {
         let now = context.time;
-        if !self.open.is_empty() || (self.has_begun() && !self.has_all && now < self.asked + PAUSE) {
+        if !self.open.is_empty() || (!self.was_last && !self.has_all && self.is_pausing(now)) {
             return Turn::Wait;
         }
         if self.was_last || (self.has_all && !self.is_steady) {
@@ -69,6 +73,19 @@ impl CatchUp {
         self.was_last = is_late || self.has_all;
         (self.asked, self.has_all) = (now, true);
         Turn::Ask { is_last: self.was_last }
+    }
+
+    fn is_pausing(&self, now: Duration) -> bool {
+        let Some(began) = self.began else { return false };
+        let waited = self.asked.saturating_sub(began);
+        let grown = if self.is_steady { PAUSE } else { (waited / 10).min(PAUSE_MAX) };
+        now < self.asked + grown.min(self.allowed.saturating_sub(waited)).max(PAUSE)
+    }
+
+    /// Stops asking if a cap rejected this question: waiting cannot help.
+    pub(crate) fn stop_if_capped(&mut self, completion: &Event) {
+        let is_question = self.open.contains(&completion.process);
+        self.was_last |= is_question && completion.error_name() == Some(CAP_REACHED);
     }
 
     /// An operation of a question begins.
@@ -90,6 +107,32 @@ mod tests {
     use super::*;
 
     const ASKER: Process = Process::Client(3);
+
+    #[test]
+    fn an_index_is_read_less_often_the_longer_it_lags() {
+        let (mut catch_up, mut reads) = (CatchUp::new(Duration::from_secs(120), false), Vec::new());
+        for time in (0..2_000).map(|tick| Duration::from_millis(100 * tick)) {
+            if let Turn::Ask { is_last } = catch_up.turn(&Context { time, client: 0, nodes: 1 }) {
+                reads.push((time.as_secs(), is_last));
+                catch_up.begin(ASKER);
+                catch_up.end(ASKER, false);
+            }
+        }
+        assert!((30..70).contains(&reads.len()), "{reads:?}");
+        assert_eq!(reads.last(), Some(&(120, true)));
+    }
+
+    #[test]
+    fn a_cap_ends_the_wait() {
+        let at = Context { time: Duration::ZERO, client: 0, nodes: 1 };
+        let mut catch_up = CatchUp::new(Duration::from_secs(120), true);
+        catch_up.turn(&at);
+        catch_up.begin(ASKER);
+        let failed = Event::new(ASKER, growler_checker::history::EventType::Fail, "poll", ().into());
+        catch_up.stop_if_capped(&Event { error: Some(serde_json::json!(CAP_REACHED).into()), ..failed });
+        catch_up.end(ASKER, false);
+        assert_eq!(catch_up.turn(&at), Turn::Done);
+    }
 
     #[test]
     fn the_last_question_comes_when_all_is_there_or_the_time_is_over() {

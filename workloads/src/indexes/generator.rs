@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use growler_checker::dynamodb::deadline::DEADLINE;
 use growler_checker::dynamodb::item::index_key;
 use growler_checker::history::{Consistency, Event, EventType, INDEX_READ, INDEX_STATUS};
 use rand::rngs::ChaCha8Rng;
@@ -13,7 +14,7 @@ use serde_json::{Value, json};
 use super::{ADDED, GLOBAL, INDEX, LOCAL, REJECTED};
 use crate::features::{Feature, Features};
 use crate::generator::{CatchUp, IDLE, Turn, invocation};
-use crate::workload::{Context, Generator, Invocation, Next, Shape};
+use crate::workload::{Context, Deadline, Generator, Invocation, Next, Shape};
 
 /// When the second global index is added, from the start of the load.
 const ADD_AFTER: Duration = Duration::from_secs(3);
@@ -50,7 +51,7 @@ pub(super) struct IndexGenerator {
     backfill: Backfill,
     /// Whether an UpdateTable may have been accepted, so that a rejection may only mean that the index exists.
     may_be_added: bool,
-    convergence: Duration,
+    deadline: Deadline,
     phase: Phase,
     open: usize,
     /// The entries that the final reads of the table call for.
@@ -66,18 +67,21 @@ fn eventual(read: Invocation) -> Invocation {
 }
 
 impl IndexGenerator {
-    pub(super) fn new(table: Box<dyn Generator>, shape: &Shape, features: &Features) -> Self {
+    pub(super) fn new(
+        table: Box<dyn Generator>,
+        shape: &Shape,
+        features: &Features,
+        deadline: Deadline,
+    ) -> Self {
         let has_global = features.has(Feature::GlobalIndex);
         Self {
             table,
             rng: ChaCha8Rng::seed_from_u64(!shape.seed),
             has_local: features.has(Feature::LocalIndex),
-            globals: Vec::from_iter(
-                has_global.then(|| (GLOBAL.name, CatchUp::new(shape.convergence, false))),
-            ),
+            globals: Vec::from_iter(has_global.then(|| (GLOBAL.name, CatchUp::new(deadline.wait, false)))),
             backfill: if has_global { Backfill::Unscheduled } else { Backfill::Over },
             may_be_added: false,
-            convergence: shape.convergence,
+            deadline,
             phase: Phase::Load,
             open: 0,
             expected: BTreeMap::new(),
@@ -112,9 +116,11 @@ impl IndexGenerator {
     fn await_convergence(&mut self, context: &Context) -> Next {
         let mut next = Next::Done;
         for (index, catch_up) in &mut self.globals {
-            let read = || on_index(INDEX_READ, index, json!([]));
+            let read = |value| on_index(INDEX_READ, index, value);
             match catch_up.turn(context) {
-                Turn::Ask { is_last } => return Next::Op(if is_last { read() } else { eventual(read()) }),
+                Turn::Ask { is_last: false } => return Next::Op(eventual(read(json!([])))),
+                Turn::Ask { .. } if self.deadline.is_bound => return Next::Op(read(json!([]))),
+                Turn::Ask { .. } => return Next::Op(eventual(read(DEADLINE.into()))),
                 Turn::Wait => next = Next::Wait(IDLE),
                 Turn::Done => {}
             }
@@ -125,7 +131,7 @@ impl IndexGenerator {
     fn update_backfill(&mut self, event: &Event) {
         let status = event.value.as_str().unwrap_or_default();
         let is_active = status.eq_ignore_ascii_case("ACTIVE");
-        self.globals.extend(is_active.then(|| (ADDED.name, CatchUp::new(self.convergence, false))));
+        self.globals.extend(is_active.then(|| (ADDED.name, CatchUp::new(self.deadline.wait, false))));
         self.backfill = if is_active || (status.starts_with(REJECTED) && !self.may_be_added) {
             Backfill::Over
         } else {
@@ -140,6 +146,7 @@ impl IndexGenerator {
         if event.kind == EventType::Invoke {
             return catch_up.begin(event.process);
         }
+        catch_up.stop_if_capped(event);
         let entries = event.value.as_array().into_iter().flatten().filter_map(Value::as_array).flatten();
         let mut entries: Vec<_> = entries.map(|entry| (entry[0].as_str(), entry[1].as_i64())).collect();
         entries.sort_unstable();
@@ -200,8 +207,8 @@ mod tests {
     use crate::registry::tests::shape;
 
     /// The seconds at which the global index is read at the end, and whether as eventual, if it shows this value.
-    fn final_index_reads(shown: i64) -> Vec<(u64, bool)> {
-        let mut generator = crate::create("index", &shape()).unwrap().generator();
+    fn final_index_reads(shown: i64, deadline: Deadline) -> Vec<(u64, bool)> {
+        let mut generator = crate::create("index", &shape()).unwrap().generator_until(deadline);
         generator.finish();
         let (mut reads, mut second) = (Vec::new(), 0);
         while let Next::Op(first) =
@@ -224,7 +231,9 @@ mod tests {
 
     #[test]
     fn a_global_index_is_read_until_it_matches_the_table_or_the_deadline_passes() {
-        assert_eq!(final_index_reads(7), [(0, true)]);
-        assert_eq!(final_index_reads(6), [(0, true), (5, true), (10, false)]);
+        let wait = Duration::from_secs(10);
+        assert_eq!(final_index_reads(7, Deadline::bound(wait)), [(0, true)]);
+        assert_eq!(final_index_reads(6, Deadline::bound(wait)), [(0, true), (5, true), (10, false)]);
+        assert_eq!(final_index_reads(6, Deadline::unbounded(wait)), [(0, true), (5, true), (10, true)]);
     }
 }

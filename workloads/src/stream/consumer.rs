@@ -1,19 +1,55 @@
 //! Reads a table's stream: all shards, each child after its parent, each record once.
 //!
-//! The next poll repeats a failed request from the same position. An expired iterator is replaced by one after the last
+//! A poll gives each shard a turn, several shards at a time. An empty page ends a turn and proves nothing: records may follow
+//! it. The next poll repeats a failed request from the same position. An expired iterator is replaced by one after the last
 //! record that was read.
+//!
+//! AWS allows two readers of a shard, and ten calls of `DescribeStream` a second.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
+use std::vec::IntoIter;
 
+use futures_util::future::join_all;
 use growler_checker::dynamodb::stream::StreamRecord;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::dynamodb::request::{DescribeStream, GetRecords, GetShardIterator, Request, RequestKind, Shard};
 use crate::dynamodb::{Client, Failure, exchange};
+use crate::generator::PAUSE;
 
-/// Records and requests of one poll together, which keeps its line of the history readable. The next poll continues.
+/// The error of a poll that left records for the next one.
+pub(super) const POLL_LIMIT: &str = "poll-limit";
+
+/// Records after which a poll sends no more requests, which keeps its line of the history readable.
 const POLL_MAX: usize = 4_000;
+
+/// Rounds over the shards in one poll.
+const ROUNDS_MAX: usize = 64;
+
+/// The poll at the deadline ends after so many rounds in a row without a backlog: some empty pages may precede the records.
+const FINAL_ROUNDS: usize = 8;
+
+/// A page with so many records suggests a backlog, so the next one is read at once.
+const BACKLOG: usize = 100;
+
+/// Shards that are read at a time. Alternator has hundreds per core.
+const SHARDS_AT_ONCE: usize = 32;
+
+/// A longer list of shards is taken to be endless.
+const SHARDS_MAX: usize = 100_000;
+
+/// The same for its pages.
+const LIST_PAGES_MAX: u32 = 1_000;
+
+/// Between two calls of `DescribeStream`.
+const DESCRIBE_PAUSE: Duration = Duration::from_millis(125);
+
+/// A list of shards is used for this long per page, unless a shard closes.
+const LIST_LASTS: Duration = Duration::from_secs(1);
 
 /// DynamoDB returns no more records at once.
 const PAGE_MAX: usize = 1_000;
@@ -41,6 +77,10 @@ impl Request for Fetch<'_> {
 pub(super) struct Consumer {
     stream: String,
     shards: BTreeMap<String, Position>,
+    /// When the last call of `DescribeStream` ended.
+    described: Option<Instant>,
+    /// When the shards have to be listed again. None: now.
+    relist: Option<Instant>,
 }
 
 /// How far a shard has been read.
@@ -50,27 +90,60 @@ struct Position {
     iterator: Option<String>,
     sequence: Option<String>,
     is_closed: bool,
+    /// When its last turn began.
+    turn: Option<Instant>,
 }
 
 /// A poll in progress.
 struct Poll<'a> {
     client: &'a Client,
     node: usize,
-    requests: usize,
-    records: Vec<StreamRecord>,
+    records: Mutex<Vec<StreamRecord>>,
+    /// The first failure, after which no shard begins its turn.
+    failure: Mutex<Option<Failure>>,
 }
 
-impl Poll<'_> {
-    async fn send<R: Request>(&mut self, request: &R) -> Result<R::Output, Failure> {
-        self.requests += 1;
-        if self.requests + self.records.len() > POLL_MAX || exchange::is_full() {
-            return Err(Failure::new("poll-limit", "the stream has more than one poll reads"));
+fn limit_reached() -> Failure {
+    Failure::new(POLL_LIMIT, "the stream has more than one poll reads")
+}
+
+impl<'a> Poll<'a> {
+    fn new(client: &'a Client, node: usize) -> Self {
+        Self { client, node, records: Mutex::default(), failure: Mutex::default() }
+    }
+
+    async fn send<R: Request>(&self, request: &R) -> Result<R::Output, Failure> {
+        if self.records.lock().len() >= POLL_MAX || exchange::is_full() {
+            return Err(limit_reached());
         }
         self.client.send(self.node, request).await.outcome.into_result()
     }
 
-    /// Reads a shard until a page is empty, or the shard ends.
-    async fn read(&mut self, stream_arn: &str, shard_id: &str, shard: &mut Position) -> Result<(), Failure> {
+    /// Gives these shards a turn each, in this order. Returns whether any had a backlog.
+    async fn round(&self, stream: &str, shards: Vec<(&String, &mut Position)>) -> Result<bool, Failure> {
+        let readers = shards.len().min(SHARDS_AT_ONCE);
+        let queue = Mutex::new(shards.into_iter());
+        let backlogs = join_all((0..readers).map(|_| self.read_from(stream, &queue))).await;
+        self.failure.lock().take().map_or(Ok(backlogs.contains(&true)), Err)
+    }
+
+    /// Takes one shard after another, so that its connection is reused.
+    async fn read_from(&self, stream: &str, queue: &Mutex<IntoIter<(&String, &mut Position)>>) -> bool {
+        let mut had_backlog = false;
+        while self.failure.lock().is_none() {
+            let Some((id, shard)) = queue.lock().next() else { break };
+            shard.turn = Some(Instant::now());
+            match self.read(stream, id, shard).await {
+                Ok(backlog) => had_backlog |= backlog,
+                Err(failure) => _ = self.failure.lock().get_or_insert(failure),
+            }
+        }
+        had_backlog
+    }
+
+    /// Reads a shard until a page is small, or the shard ends. Returns whether it had a backlog.
+    async fn read(&self, stream_arn: &str, shard_id: &str, shard: &mut Position) -> Result<bool, Failure> {
+        let (mut had_backlog, mut is_fresh) = (false, false);
         loop {
             let Some(shard_iterator) = &shard.iterator else {
                 let sequence_number = shard.sequence.as_deref();
@@ -78,10 +151,11 @@ impl Poll<'_> {
                     if sequence_number.is_some() { "AFTER_SEQUENCE_NUMBER" } else { "TRIM_HORIZON" };
                 let request = GetShardIterator { stream_arn, shard_id, shard_iterator_type, sequence_number };
                 shard.iterator = Some(self.send(&request).await?.shard_iterator);
+                is_fresh = true;
                 continue;
             };
             let page = match self.send(&Fetch(GetRecords { shard_iterator })).await {
-                Err(failure) if failure.error == "ExpiredIteratorException" => {
+                Err(failure) if failure.error == "ExpiredIteratorException" && !is_fresh => {
                     shard.iterator = None;
                     continue;
                 }
@@ -96,15 +170,16 @@ impl Poll<'_> {
                     format!("GetRecords returned {} records", page.records.len()),
                 ));
             }
-            self.records.extend(page.records.iter().map(|record| StreamRecord::new(shard_id, record)));
+            self.records.lock().extend(page.records.iter().map(|record| StreamRecord::new(shard_id, record)));
             if let Some(last) = page.records.last() {
                 shard.sequence = last["dynamodb"]["SequenceNumber"].as_str().map(str::to_owned);
             }
             shard.iterator = page.next_shard_iterator;
             shard.is_closed = shard.iterator.is_none();
-            if page.records.is_empty() || shard.is_closed {
-                return Ok(());
+            if page.records.len() < BACKLOG || shard.is_closed {
+                return Ok(had_backlog);
             }
+            had_backlog = true;
         }
     }
 }
@@ -112,53 +187,106 @@ impl Poll<'_> {
 impl Consumer {
     /// Follows this stream from its beginning.
     pub(super) fn new(stream: String) -> Self {
-        Self { stream, shards: BTreeMap::new() }
+        Self { stream, ..Self::default() }
     }
 
-    /// The new records, and whether they are all that there are.
+    /// Sends each kind of request once, and consumes nothing.
+    pub(super) async fn probe(&mut self, client: &Client) -> Result<(), Failure> {
+        let poll = Poll::new(client, client.home());
+        let (shards, _) = self.describe(&poll, None).await?;
+        let Some(shard) = shards.first() else { return Ok(()) };
+        poll.read(&self.stream, &shard.shard_id, &mut Position::default()).await.map(drop)
+    }
+
+    /// The new records, and whether every shard had its turn. `is_final`: no poll follows, so this one reads past empty pages.
     pub(super) async fn poll(
         &mut self,
         client: &Client,
         node: usize,
+        is_final: bool,
     ) -> (Vec<StreamRecord>, Result<(), Failure>) {
-        let mut poll = Poll { client, node, requests: 0, records: Vec::new() };
-        let drained = self.drain(&mut poll).await;
-        (poll.records, drained)
+        let poll = Poll::new(client, node);
+        let drained = self.drain(&poll, is_final).await;
+        (poll.records.into_inner(), drained)
     }
 
-    async fn drain(&mut self, poll: &mut Poll<'_>) -> Result<(), Failure> {
-        loop {
-            self.list_shards(poll).await?;
-            let is_due = |shard: &Position| {
-                let parent = shard.parent.as_ref().and_then(|parent| self.shards.get(parent));
-                !shard.is_closed && parent.is_none_or(|parent| parent.is_closed)
-            };
-            let due: Vec<bool> = self.shards.values().map(is_due).collect();
-            let mut has_closed = false;
-            for ((id, shard), _) in self.shards.iter_mut().zip(due).filter(|(_, is_due)| *is_due) {
-                poll.read(&self.stream, id, shard).await?;
-                has_closed |= shard.is_closed;
+    async fn drain(&mut self, poll: &Poll<'_>, is_final: bool) -> Result<(), Failure> {
+        if is_final {
+            self.relist = None;
+        }
+        let mut quiet_rounds = 0;
+        for _ in 0..ROUNDS_MAX {
+            if self.relist.is_none_or(|due| due <= Instant::now()) {
+                self.list_shards(poll).await?;
             }
+            let closed = self.closed();
+            let had_backlog = poll.round(&self.stream, readable(&mut self.shards)).await;
             // The children of a closed shard continue it.
-            if !has_closed {
+            let has_closed = self.closed() > closed;
+            self.relist = self.relist.filter(|_| !has_closed);
+            quiet_rounds = if had_backlog? || has_closed { 0 } else { quiet_rounds + 1 };
+            if !has_closed && (!is_final || quiet_rounds == FINAL_ROUNDS) {
                 return Ok(());
             }
+            sleep(PAUSE).await;
         }
+        Err(limit_reached())
     }
 
-    async fn list_shards(&mut self, poll: &mut Poll<'_>) -> Result<(), Failure> {
-        let mut after: Option<String> = None;
-        loop {
-            let request =
-                DescribeStream { stream_arn: &self.stream, exclusive_start_shard_id: after.as_deref() };
-            let stream = poll.send(&request).await?.stream_description;
-            for Shard { shard_id, parent_shard_id } in stream.shards {
-                self.shards.entry(shard_id).or_default().parent = parent_shard_id;
-            }
-            match stream.last_evaluated_shard_id {
-                Some(last) if after.as_ref() != Some(&last) => after = Some(last),
-                _ => return Ok(()),
-            }
-        }
+    fn closed(&self) -> usize {
+        self.shards.values().filter(|shard| shard.is_closed).count()
     }
+
+    /// Takes the list only when it is complete: a shard whose parent is on a later page would be read too early.
+    async fn list_shards(&mut self, poll: &Poll<'_>) -> Result<(), Failure> {
+        let (mut listed, mut after) = (Vec::new(), None::<String>);
+        for pages in 1..=LIST_PAGES_MAX {
+            let (shards, last) = self.describe(poll, after.as_deref()).await?;
+            listed.extend(shards);
+            if listed.len().max(self.shards.len()) > SHARDS_MAX {
+                break;
+            }
+            if last.is_none() || last == after {
+                for Shard { shard_id, parent_shard_id } in listed {
+                    self.shards.entry(shard_id).or_default().parent = parent_shard_id;
+                }
+                self.relist = Some(Instant::now() + LIST_LASTS * pages);
+                return Ok(());
+            }
+            after = last;
+        }
+        Err(Failure::new("garbled-answer", "DescribeStream lists shards without end"))
+    }
+
+    /// One page of shards, and where the next one begins.
+    async fn describe(
+        &mut self,
+        poll: &Poll<'_>,
+        after: Option<&str>,
+    ) -> Result<(Vec<Shard>, Option<String>), Failure> {
+        if let Some(described) = self.described {
+            sleep_until(described + DESCRIBE_PAUSE).await;
+        }
+        let page =
+            poll.send(&DescribeStream { stream_arn: &self.stream, exclusive_start_shard_id: after }).await;
+        self.described = Some(Instant::now());
+        let stream = page?.stream_description;
+        Ok((stream.shards, stream.last_evaluated_shard_id))
+    }
+}
+
+/// The open shards whose parents are closed or gone. Those that waited longest come first, so that failures starve none.
+fn readable(shards: &mut BTreeMap<String, Position>) -> Vec<(&String, &mut Position)> {
+    let is_readable = |shard: &Position| {
+        let parent = shard.parent.as_ref().and_then(|parent| shards.get(parent));
+        !shard.is_closed && parent.is_none_or(|parent| parent.is_closed)
+    };
+    let flags: Vec<bool> = shards.values().map(is_readable).collect();
+    let mut readable: Vec<_> = shards
+        .iter_mut()
+        .zip(flags)
+        .filter_map(|(shard, is_readable)| is_readable.then_some(shard))
+        .collect();
+    readable.sort_by_key(|(_, shard)| shard.turn);
+    readable
 }

@@ -1,10 +1,13 @@
-//! Chooses the next change or poll. At the end it polls until the stream has delivered every acknowledged change, or its time is up.
+//! Chooses the next change or poll. At the end it sends the closing writes, and polls until their records have arrived, or the
+//! time is up.
 //!
 //! Half of the changes go to items that all clients share, so that they race. The others go to the client's own item, where
 //! real time fixes their order.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::time::Duration;
 
+use growler_checker::dynamodb::deadline::DEADLINE;
 use growler_checker::dynamodb::stream::{Change, StreamRecord};
 use growler_checker::history::{Consistency, Event, EventType, Key, POLL};
 use rand::rngs::ChaCha8Rng;
@@ -13,13 +16,15 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::PUT;
-use crate::generator::{CatchUp, IDLE, OpenWrites, Turn, invocation};
-use crate::workload::{Context, Generator, Invocation, Next, Shape};
+use super::closing::Closing;
+use super::consumer::POLL_LIMIT;
+use crate::generator::{CatchUp, IDLE, OpenWrites, PAUSE, Turn, invocation};
+use crate::workload::{Context, Deadline, Generator, Invocation, Next, Shape};
 
 /// Changes of an item, until another one takes its place.
 const LIFE: u32 = 60;
 
-/// One operation in so many is a poll.
+/// One operation in so many is a poll, if one is due.
 const POLL_EVERY: u32 = 40;
 
 pub(super) struct StreamGenerator {
@@ -31,25 +36,23 @@ pub(super) struct StreamGenerator {
     written: i64,
     /// The last acknowledged value of each item, unless a client has tried to delete it.
     latest: BTreeMap<Key, i64>,
-    /// Changes that were acknowledged and not delivered yet.
-    undelivered: BTreeSet<Change>,
-    /// Changes that were delivered and not acknowledged yet.
-    unacknowledged: BTreeSet<Change>,
-    /// There is one consumer, so polls do not overlap.
-    is_polling: bool,
+    closing: Closing,
+    /// When the next poll may begin. None during one: there is one consumer.
+    next_poll: Option<Duration>,
+    is_bound: bool,
     open: OpenWrites,
     catch_up: CatchUp,
     is_over: bool,
 }
 
-/// Only the last poll has to drain the stream.
-fn poll(is_last: bool) -> Invocation {
-    let consistency = (!is_last).then_some(Consistency::Eventual);
-    Invocation { key: Some("stream".into()), consistency, ..invocation(POLL, Value::Null) }
+/// `must_drain`: every awaited change has to be delivered by its end.
+fn poll(value: Value, must_drain: bool) -> Invocation {
+    let consistency = (!must_drain).then_some(Consistency::Eventual);
+    Invocation { key: Some("stream".into()), consistency, ..invocation(POLL, value) }
 }
 
 impl StreamGenerator {
-    pub(super) fn new(shape: &Shape) -> Self {
+    pub(super) fn new(shape: &Shape, deadline: Deadline) -> Self {
         let shared = (shape.keys / 2).max(1);
         let count = shared + shape.concurrency.max(1);
         Self {
@@ -59,18 +62,18 @@ impl StreamGenerator {
             count,
             written: 0,
             latest: BTreeMap::new(),
-            undelivered: BTreeSet::new(),
-            unacknowledged: BTreeSet::new(),
-            is_polling: false,
+            closing: Closing::new(deadline.wait),
+            next_poll: Some(Duration::ZERO),
+            is_bound: deadline.is_bound,
             open: OpenWrites::default(),
-            catch_up: CatchUp::new(shape.convergence, true),
+            catch_up: CatchUp::new(deadline.wait, true),
             is_over: false,
         }
     }
 
-    fn operation(&mut self, client: u64) -> Invocation {
-        if !self.is_polling && self.rng.random_ratio(1, POLL_EVERY) {
-            return poll(false);
+    fn operation(&mut self, &Context { client, time, .. }: &Context) -> Invocation {
+        if self.next_poll.is_some_and(|due| due <= time) && self.rng.random_ratio(1, POLL_EVERY) {
+            return poll(Value::Null, false);
         }
         let own =
             self.shared + usize::try_from(client).unwrap_or_default() % (self.items.len() - self.shared);
@@ -94,34 +97,40 @@ impl StreamGenerator {
     }
 
     fn update_poll(&mut self, event: &Event) {
-        self.is_polling = event.kind == EventType::Invoke;
-        if self.is_polling {
+        if event.kind == EventType::Invoke {
+            self.next_poll = None;
             if self.catch_up.has_begun() {
                 self.catch_up.begin(event.process);
             }
             return;
         }
+        let pause = if event.error_name() == Some(POLL_LIMIT) { Duration::ZERO } else { PAUSE };
+        self.next_poll = Some(Duration::from_nanos(event.time) + pause);
         let records = Vec::<StreamRecord>::deserialize(&*event.value).unwrap_or_default();
-        for change in records.iter().filter_map(StreamRecord::change) {
-            if !self.undelivered.remove(&change) {
-                self.unacknowledged.insert(change);
-            }
-        }
-        self.catch_up.end(event.process, event.kind == EventType::Ok && self.undelivered.is_empty());
+        records.iter().for_each(|record| self.closing.delivered(record));
+        self.catch_up.stop_if_capped(event);
+        self.catch_up.end(event.process, event.kind == EventType::Ok && self.closing.is_caught_up());
     }
 }
 
 impl Generator for StreamGenerator {
     fn next(&mut self, context: &Context) -> Next {
         if !self.is_over {
-            return Next::Op(self.operation(context.client));
+            return Next::Op(self.operation(context));
         }
-        if self.open.sessions().next().is_some() {
+        let is_quiet = self.open.sessions().next().is_none();
+        if let Some(write) = self.closing.next(context.time, is_quiet, &mut self.written) {
+            return Next::Op(write);
+        }
+        if !is_quiet {
             return Next::Wait(IDLE);
         }
         match self.catch_up.turn(context) {
             Turn::Wait => Next::Wait(IDLE),
-            Turn::Ask { is_last } => Next::Op(poll(is_last)),
+            Turn::Ask { is_last: true } if !self.closing.is_caught_up() => {
+                Next::Op(poll(DEADLINE.into(), self.is_bound))
+            }
+            Turn::Ask { is_last } => Next::Op(poll(Value::Null, is_last)),
             Turn::Done => Next::Done,
         }
     }
@@ -131,11 +140,9 @@ impl Generator for StreamGenerator {
         if event.f == POLL {
             return self.update_poll(event);
         }
-        let Some(change) = Change::of(&event.value).filter(|_| event.kind == EventType::Ok) else { return };
-        if !self.unacknowledged.remove(&change) {
-            self.undelivered.insert(change);
-        }
-        if let (Some(key), Change::Write(value)) = (&event.key, change) {
+        let Some((key, change)) = event.key.as_ref().zip(Change::of(&event.value)) else { return };
+        self.closing.update(event, key, change);
+        if let (EventType::Ok, Change::Write(value)) = (event.kind, change) {
             self.latest.insert(key.clone(), value);
         }
     }
@@ -147,36 +154,107 @@ impl Generator for StreamGenerator {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use growler_checker::history::Process;
+    use growler_checker::verdict::{Budget, CheckResult, Validity};
 
     use super::*;
     use crate::registry::tests::shape;
 
+    const MINUTE: Duration = Duration::from_secs(60);
+
     #[test]
     fn half_of_the_changes_do_not_race() {
-        let mut generator = StreamGenerator::new(&Shape { concurrency: 8, ..shape() });
+        let mut generator =
+            StreamGenerator::new(&Shape { concurrency: 8, ..shape() }, Deadline::bound(MINUTE));
         let mut writers: BTreeMap<Option<Key>, Vec<u64>> = BTreeMap::new();
         for client in (0..8).cycle().take(4_000) {
-            writers.entry(generator.operation(client).key).or_default().push(client);
+            let op = generator.operation(&Context { time: Duration::ZERO, client, nodes: 1 });
+            writers.entry(op.key).or_default().push(client);
         }
         let of_one = writers.values().filter(|all| all.iter().all(|client| *client == all[0]));
         assert!((1_800..2_200).contains(&of_one.flatten().count()));
     }
 
-    #[test]
-    fn the_last_poll_comes_once_every_acknowledged_change_was_delivered() {
-        let mut generator = StreamGenerator::new(&shape());
-        let at = |seconds| Context { time: Duration::from_secs(seconds), client: 0, nodes: 2 };
-        let event = |kind, f, value| Event::new(Process::Client(0), kind, f, value);
-        generator.update(&event(EventType::Ok, "write", json!(7)));
-        generator.finish();
-        for (second, records) in [(1, json!([])), (2, json!([{"key": "s0", "new": 7}])), (3, json!([]))] {
-            assert_eq!(generator.next(&at(second)), Next::Op(poll(second == 3)));
-            generator.update(&event(EventType::Invoke, POLL, Value::Null));
-            generator.update(&event(EventType::Ok, POLL, records));
+    /// One second of load on a stream that delays each record by so many seconds, and loses those of the chosen writes.
+    /// Returns the check's result, and the second at which the run ended.
+    fn simulate(
+        deadline: Deadline,
+        delay: u64,
+        mut loses: impl FnMut(&Invocation) -> bool,
+    ) -> (CheckResult, u64) {
+        let mut generator = StreamGenerator::new(&shape(), deadline);
+        let (mut items, mut queue, mut events) = (BTreeMap::new(), Vec::<(u64, Value)>::new(), Vec::new());
+        for tick in 0_u64.. {
+            if tick == 100 {
+                generator.finish();
+            }
+            let op = match generator.next(&Context {
+                time: Duration::from_millis(10 * tick),
+                client: 0,
+                nodes: 1,
+            }) {
+                Next::Op(op) => op,
+                Next::Wait(_) => continue,
+                Next::Done => {
+                    let check = growler_checker::checks_for("stream", "dynamodb-region").unwrap().remove(0);
+                    return (check.check(&events, &Budget::default()), tick / 100);
+                }
+            };
+            let mut result = op.value.clone();
+            if op.f == POLL {
+                let ready = queue.partition_point(|(due, _)| *due <= tick);
+                result = queue.drain(..ready).map(|(_, record)| record).collect();
+            } else {
+                let new = op.value.as_i64();
+                let old = items.insert(op.key.clone(), new).flatten();
+                let event = if new.is_none() { "REMOVE" } else { old.map_or("INSERT", |_| "MODIFY") };
+                let record = json!({"sequence": tick.to_string(), "event": event, "key": op.key, "old": old, "new": new});
+                queue.extend((!loses(&op)).then_some((tick + 100 * delay, record)));
+            }
+            for (kind, value) in [(EventType::Invoke, op.value.clone()), (EventType::Ok, result)] {
+                let event = Event {
+                    index: events.len() as u64,
+                    time: 10_000_000 * tick,
+                    key: op.key.clone(),
+                    via: op.via.clone(),
+                    consistency: op.consistency,
+                    ..Event::new(Process::Client(0), kind, op.f.clone(), value)
+                };
+                generator.update(&event);
+                events.push(event);
+            }
         }
-        assert_eq!(generator.next(&at(4)), Next::Done);
+        unreachable!("the ticks do not end")
+    }
+
+    #[test]
+    fn a_late_stream_is_valid_as_soon_as_it_catches_up() {
+        for delay in [0, 13, 45] {
+            let (result, ended) = simulate(Deadline::unbounded(MINUTE), delay, |_| false);
+            assert_eq!((result.valid, result.warnings().count(), ended), (Validity::Valid, 0, delay + 1));
+        }
+        // Repeated closing writes are still on their way at the last poll.
+        assert_eq!(simulate(Deadline::bound(MINUTE), 45, |_| false).0.valid, Validity::Valid);
+    }
+
+    #[test]
+    fn a_stream_that_misses_the_deadline_is_a_violation_only_with_a_bound() {
+        let (result, ended) = simulate(Deadline::unbounded(MINUTE), 70, |_| false);
+        assert_eq!((result.valid, ended), (Validity::Unknown, 61));
+        assert!(result.unknown[0].contains("the write of 1 to key s"), "{result:?}");
+        assert_eq!(simulate(Deadline::bound(MINUTE), 70, |_| false).0.valid, Validity::Invalid);
+    }
+
+    #[test]
+    fn a_lost_record_needs_no_bound_even_if_it_is_the_last_of_its_item() {
+        for lost in [0, 50, 99, 101] {
+            let mut writes = 0..;
+            let (result, ended) = simulate(Deadline::unbounded(MINUTE), 13, |_| writes.next() == Some(lost));
+            assert_eq!((result.anomalies.len(), &result.unknown[..]), (1, &[][..]), "{lost}: {result:?}");
+            assert!(ended < 30, "{lost}: {ended}");
+        }
+        let is_closing = |op: &Invocation| op.via.as_deref() == Some("closing");
+        let (result, _) = simulate(Deadline::unbounded(MINUTE), 13, is_closing);
+        assert_eq!((result.valid, result.unknown.len()), (Validity::Invalid, 0));
     }
 }
