@@ -6,13 +6,14 @@
 
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::dynamodb::outcome::Seen;
 use crate::dynamodb::{Client, Failure, Outcome, Request};
 use crate::set_up::SetUpError;
 
-/// How long a system that answers may take to do what set-up and tear-down ask.
+/// How long a system that answers may take to do what set-up and tear-down ask. A table that says it is busy gets longer.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// How long a table that was just made may be unknown to a server.
@@ -33,9 +34,6 @@ const UNOFFERED: [&str; 5] = [
     "http-501",
 ];
 
-/// What a table is that is there and cannot be used yet.
-pub(crate) const NOT_ACTIVE: &str = "not active yet";
-
 /// Between two questions of the same kind.
 const PAUSE: Duration = Duration::from_millis(50);
 
@@ -47,11 +45,18 @@ pub(crate) struct Patient<'a> {
     client: &'a Client,
     workload: &'static str,
     began: Instant,
+    /// Since when obstacles count.
+    renewed: Mutex<Instant>,
 }
 
 impl<'a> Patient<'a> {
     pub(crate) fn new(client: &'a Client, workload: &'static str) -> Self {
-        Self { client, workload, began: Instant::now() }
+        Self { client, workload, began: Instant::now(), renewed: Mutex::new(Instant::now()) }
+    }
+
+    /// The system has shown that it is at work, so the next obstacle gets its full time.
+    pub(crate) fn renew(&self) {
+        *self.renewed.lock() = Instant::now();
     }
 
     /// How long it has been going on.
@@ -117,7 +122,7 @@ impl<'a> Patient<'a> {
             Obstacle::NotYet => PATIENCE,
             Obstacle::Refusal => return Err(SetUpError::Refused { endpoint, operation, reason }),
         };
-        if self.began.elapsed() >= patience {
+        if self.renewed.lock().elapsed() >= patience {
             return Err(match obstacle {
                 Obstacle::NotYet => SetUpError::NotReady { endpoint, operation, patience, reason },
                 Obstacle::Babble => SetUpError::NotUnderstood { endpoint, reason },
@@ -167,7 +172,7 @@ fn kind_of(failure: &Failure) -> Obstacle {
         Obstacle::Nobody
     } else if babble.iter().any(is) {
         Obstacle::Babble
-    } else if later.iter().any(is) || failure.error == NOT_ACTIVE || failure.error.starts_with("http-5") {
+    } else if later.iter().any(is) || failure.error.starts_with("http-5") {
         Obstacle::NotYet
     } else {
         Obstacle::Refusal

@@ -10,6 +10,7 @@
 mod leftovers;
 mod lent;
 mod own;
+mod tracker;
 
 use std::borrow::Cow;
 
@@ -18,10 +19,11 @@ use growler_checker::dynamodb::item::Layout;
 use serde::Serialize;
 
 pub use leftovers::{Left, items, list, made_at, remove, remove_items};
+pub use tracker::{TABLE_WAIT, Tracker};
 
 use crate::dynamodb::request::{DescribeTable, TableDescription};
 use crate::dynamodb::{Client, Failure, Outcome, Request, Text};
-use crate::patience::{NOT_ACTIVE, Patient};
+use crate::patience::Patient;
 use crate::set_up::SetUpError;
 use lent::Lent;
 use own::Own;
@@ -219,18 +221,30 @@ async fn active(
     node: usize,
     table_name: &str,
 ) -> Result<TableDescription, SetUpError> {
+    let status = |table: &TableDescription| {
+        // A server that tells no status has the table, or it would not describe it.
+        let status = table.table_status.as_ref().filter(|status| !status.eq_ignore_ascii_case("ACTIVE"))?;
+        Some(format!("table {table_name} is {status}"))
+    };
+    describe_until(client, patient, node, table_name, status).await
+}
+
+/// Describes a table until `pending` names nothing to wait for.
+async fn describe_until(
+    client: &Client,
+    patient: &Patient<'_>,
+    node: usize,
+    table_name: &str,
+    pending: impl Fn(&TableDescription) -> Option<String>,
+) -> Result<TableDescription, SetUpError> {
     loop {
-        let waiting = match describe(client, node, table_name).await {
-            Ok(table) => match &table.table_status {
-                Some(status) if !status.eq_ignore_ascii_case("ACTIVE") => {
-                    Failure::new(NOT_ACTIVE, format!("{table_name} is {status}"))
-                }
-                // A server that tells no status has the table, or it would not describe it.
-                _ => return Ok(table),
+        match describe(client, node, table_name).await {
+            Ok(table) => match pending(&table) {
+                Some(state) => tracker::wait(client, patient, node, "CreateTable", state).await?,
+                None => return Ok(table),
             },
-            Err(failure) => failure,
-        };
-        patient.give_up_or_wait(node, DescribeTable::OPERATION, waiting).await?;
+            Err(failure) => patient.give_up_or_wait(node, DescribeTable::OPERATION, failure).await?,
+        }
     }
 }
 

@@ -3,10 +3,10 @@
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use super::{IndexedBy, PK, SK, active};
+use super::{IndexedBy, PK, SK, active, describe, describe_until, tracker};
 use crate::dynamodb::request::{
     AttributeDefinition, CreateTable, DeleteTable, Index, IndexUpdate, KeySchema, Projection,
-    StreamSpecification, UpdateTable,
+    StreamSpecification, TableDescription, UpdateTable,
 };
 use crate::dynamodb::{Client, Failure, Outcome, Request};
 use crate::patience::Patient;
@@ -14,6 +14,9 @@ use crate::set_up::SetUpError;
 
 /// How long a creation that was not answered may take to have its effect.
 const SETTLES_WITHIN: Duration = Duration::from_secs(1);
+
+/// The table or one of its indexes is still being built or changed.
+const IN_USE: &str = "ResourceInUseException";
 
 /// A table of the run's own.
 ///
@@ -57,6 +60,7 @@ impl Own {
 
     fn leave(&self, trace: Trace) {
         *self.trace.lock().unwrap_or_else(PoisonError::into_inner) = trace;
+        tracker::note(&self.name, (trace != Trace::Nothing).then_some(trace == Trace::Made));
     }
 
     /// Makes it, and waits until every node knows it as active.
@@ -70,8 +74,14 @@ impl Own {
             patient.give_up_or_wait(node, CreateTable::OPERATION, failure).await?;
             node += 1;
         }
+        let building = |table: &TableDescription| {
+            let index = table.global_indexes.iter().find(|index| index.index_status == "CREATING")?;
+            Some(format!("index {} of table {} is CREATING", index.index_name, self.name))
+        };
         for node in 0..client.nodes() {
-            active(client, &patient, node, &self.name).await?;
+            if building(&active(client, &patient, node, &self.name).await?).is_some() {
+                describe_until(client, &patient, node, &self.name, building).await?;
+            }
         }
         Ok(())
     }
@@ -114,8 +124,13 @@ impl Own {
         let failure = match client.send(node, &request).await.outcome {
             Outcome::Ok(_) => None,
             // The name carries the run's id: who has it already is an attempt of ours whose answer got lost.
-            Outcome::Fail(failure) if failure.error == "ResourceInUseException" => None,
+            Outcome::Fail(failure) if failure.error == IN_USE => None,
             Outcome::Fail(failure) => {
+                self.leave(before);
+                return Some(failure);
+            }
+            // An error that growler does not know, or a 4xx status: the server rejected the request.
+            Outcome::Info(failure) if failure.is_refusal() => {
                 self.leave(before);
                 return Some(failure);
             }
@@ -141,11 +156,30 @@ impl Own {
                 break;
             }
             let message = format!("{} (table {})", failure.message, self.name).trim_start().to_owned();
-            patient.give_up_or_wait(node, DeleteTable::OPERATION, Failure { message, ..failure }).await?;
+            let failure = Failure { message, ..failure };
+            if failure.error == IN_USE {
+                self.leave(Trace::Made);
+                let state = format!("cannot delete yet: {failure}");
+                tracker::wait(client, &patient, node, DeleteTable::OPERATION, state).await?;
+            } else if let Err(error) = patient.give_up_or_wait(node, DeleteTable::OPERATION, failure).await {
+                self.find_out(client, node).await;
+                return if self.trace() == Trace::Nothing { Ok(()) } else { Err(error) };
+            }
             node += 1;
         }
         self.leave(Trace::Nothing);
         Ok(())
+    }
+
+    /// If its creation was never answered, asks whether it exists.
+    async fn find_out(&self, client: &Client, node: usize) {
+        if self.trace() == Trace::Perhaps {
+            match describe(client, node, &self.name).await {
+                Ok(_) => self.leave(Trace::Made),
+                Err(failure) if failure.error == "ResourceNotFoundException" => self.leave(Trace::Nothing),
+                Err(_) => {}
+            }
+        }
     }
 
     /// Asks one node to remove it, once.

@@ -11,4 +11,5 @@ mod outcomes;
 mod probes;
 mod shapes;
 mod support;
+mod waiting;
 mod workloads;
