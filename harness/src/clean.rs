@@ -12,6 +12,8 @@
 //! before there were marks made none: what protects the tables of their runs is their age alone. Whatever cannot be
 //! told is kept, with the reason.
 //!
+//! A user who names the run ([`survey_run`]) vouches for its age, so only the watch applies.
+//!
 //! Nothing here may touch a table whose name is not of that form, nor delete one without having asked for the
 //! mark just before.
 
@@ -21,6 +23,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use growler_results::test_file::command_line;
 use growler_workloads::dynamodb::Client;
 use growler_workloads::probe::Canary;
 use growler_workloads::tables::{self, Left, Tables};
@@ -40,6 +43,9 @@ const YOUNG: SignedDuration = SignedDuration::from_hours(1);
 /// A run that has marked itself within this time is alive. Links to all nodes may be cut for a while, and the
 /// clocks of two machines may differ.
 const ALIVE: SignedDuration = SignedDuration::from_mins(15);
+
+/// Options with a value that `clean` shares with the commands that create tables.
+const ACCESS_OPTIONS: [&str; 3] = ["--cacert", "--region", "--profile"];
 
 /// Between two marks.
 const MARKS_EVERY: Duration = Duration::from_secs(30);
@@ -125,7 +131,7 @@ pub(crate) enum Fate {
 pub(crate) async fn survey(place: Place<'_>, now: Timestamp) -> Result<Vec<Leftover>, SetUpError> {
     let mut runs: BTreeMap<String, Fate> = BTreeMap::new();
     let mut found = Vec::new();
-    for (name, items) in names(place).await? {
+    for (name, items) in names(place, PREFIX).await? {
         let fate = match run_of(&name) {
             None => Fate::Foreign,
             Some((prefix, started)) => {
@@ -141,14 +147,65 @@ pub(crate) async fn survey(place: Place<'_>, now: Timestamp) -> Result<Vec<Lefto
     Ok(found)
 }
 
-/// The tables under growler's prefix, or the items of a table, by their runs.
-async fn names(place: Place<'_>) -> Result<BTreeMap<String, Vec<Left>>, SetUpError> {
+/// What the run with this prefix left, however young it is.
+///
+/// # Errors
+/// When the endpoint cannot be asked for it.
+pub(crate) async fn survey_run(
+    place: Place<'_>,
+    prefix: &str,
+    now: Timestamp,
+) -> Result<Vec<Leftover>, SetUpError> {
+    let age = run_of(prefix).map_or(SignedDuration::ZERO, |(_, started)| now.duration_since(started));
+    let names = names(place, prefix).await?;
+    let fate = place.last_mark(prefix).await.map_or_else(Fate::Unsure, |mark| Fate::Abandoned { age, mark });
+    Ok(names.into_iter().map(|(name, items)| Leftover { name, items, fate: fate.clone() }).collect())
+}
+
+/// Reads `--run`: the prefix of a run's tables, or the name of one.
+pub(crate) fn run_prefix(name: &str) -> Result<String, String> {
+    let name = format!("{name}-");
+    let prefix = run_of(&name).map(|(prefix, _)| prefix.to_owned());
+    prefix.ok_or_else(|| {
+        "expected the start of a table's name, such as growler-20261130T235624123Z0a1b2c".to_owned()
+    })
+}
+
+/// The command that removes what a run left, with this process's options for reaching the endpoint. `name` is the run's
+/// prefix, or one of its tables.
+pub(crate) fn command(url: &str, table: Option<&str>, name: &str) -> String {
+    let run = run_of(name).map_or(name, |(prefix, _)| prefix).trim_end_matches('-');
+    let mut words = vec!["clean".to_owned(), "--endpoint".to_owned(), url.to_owned()];
+    words.extend(table.map(|table| format!("--table={table}")));
+    words.extend(access_options(std::env::args_os().map(|word| word.to_string_lossy().into_owned())));
+    words.extend(["--run", run, "--yes"].map(str::to_owned));
+    command_line(&words)
+}
+
+/// Those of these arguments that say how an endpoint is reached.
+fn access_options(mut arguments: impl Iterator<Item = String>) -> Vec<String> {
+    let mut kept = Vec::new();
+    while let Some(argument) = arguments.next() {
+        match argument.split_once('=') {
+            Some((name, _)) if ACCESS_OPTIONS.contains(&name) => kept.push(argument),
+            None if argument == "--allow-remote" => kept.push(argument),
+            None if ACCESS_OPTIONS.contains(&argument.as_str()) => {
+                kept.extend([argument].into_iter().chain(arguments.next()));
+            }
+            _ => {}
+        }
+    }
+    kept
+}
+
+/// The tables with this prefix, or the items of a table, by their runs.
+async fn names(place: Place<'_>, prefix: &str) -> Result<BTreeMap<String, Vec<Left>>, SetUpError> {
     let Some(table) = place.table else {
-        let tables = tables::list(place.client, PREFIX).await?;
+        let tables = tables::list(place.client, prefix).await?;
         return Ok(tables.into_iter().map(|name| (name, Vec::new())).collect());
     };
     let mut runs: BTreeMap<String, Vec<Left>> = BTreeMap::new();
-    for item in tables::items(place.client, table, PREFIX).await? {
+    for item in tables::items(place.client, table, prefix).await? {
         let name = run_of(&item.pk).map_or(item.pk.as_str(), |(prefix, _)| prefix).to_owned();
         runs.entry(name).or_default().push(item);
     }
@@ -239,6 +296,19 @@ fn run_of(table: &str) -> Option<(&str, Timestamp)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_command_keeps_the_options_for_access_and_quotes_its_words() {
+        let given =
+            ["test", "--profile", "a b", "--time", "5s", "--allow-remote", "--cacert=ca.pem", "--seed=1"];
+        let kept = access_options(given.map(str::to_owned).into_iter());
+        assert_eq!(kept, ["--profile", "a b", "--allow-remote", "--cacert=ca.pem"]);
+        assert_eq!(
+            command("http://[::1]:8000", None, "growler-20261130T235624123Z0a1b2c-cas-register"),
+            "growler clean --endpoint 'http://[::1]:8000' --run growler-20261130T235624123Z0a1b2c --yes"
+        );
+        assert!(run_prefix("growler").is_err() && run_prefix("growler-2026").is_err());
+    }
 
     #[test]
     fn a_tables_name_tells_its_run_and_when_that_began() {

@@ -35,8 +35,10 @@ mod record;
 mod recovery;
 mod requests;
 mod set_up;
+mod tear_down;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use growler_nemesis::Plan;
 use growler_results::history::Recorder;
@@ -66,6 +68,8 @@ use crate::target::Connector;
 const SET_UP: &str = "set-up";
 /// The phase of the final reads.
 const FINAL_READS: &str = "final reads";
+/// A wait for tables, streams or indexes of this length gets a note.
+const NOTABLE_WAIT: Duration = Duration::from_secs(5);
 
 /// A run that has a folder and a clock.
 struct Run {

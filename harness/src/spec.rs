@@ -15,6 +15,7 @@ mod resolve;
 mod seeds;
 mod target;
 mod values;
+mod waits;
 pub(crate) mod written;
 
 use std::path::PathBuf;
@@ -31,6 +32,7 @@ pub(crate) use resolve::check_anomalies;
 pub(crate) use seeds::{Seeds, any_seed};
 pub(crate) use target::{Endpoints, Store, Target};
 pub(crate) use values::{KeyPopularity, duration, key_value};
+pub(crate) use waits::Deadlines;
 
 /// One test run.
 #[derive(Debug, Clone)]
@@ -47,6 +49,8 @@ pub(crate) struct TestSpec {
     pub(crate) load: Load,
     /// How long after the last heal it may take to serve again.
     pub(crate) recovery: Duration,
+    /// How long tables, streams and indexes are waited for.
+    pub(crate) deadlines: Deadlines,
     /// What else the run must come to.
     pub(crate) demands: Demands,
     /// Where every random choice comes from.

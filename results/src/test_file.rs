@@ -189,7 +189,8 @@ impl TestFile {
 }
 
 /// `growler` with these arguments, quoted for a POSIX shell.
-pub(crate) fn command_line(arguments: &[String]) -> String {
+#[must_use]
+pub fn command_line(arguments: &[String]) -> String {
     let mut line = String::from("growler");
     for argument in arguments {
         line.push(' ');

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use clap::Args;
 use growler_results::verdict::Verdict;
-use growler_workloads::tables;
+use growler_workloads::tables::{self, TABLE_WAIT, Tracker};
 use jiff::{SignedDuration, Timestamp};
 
 use super::access::Access;
-use crate::clean::{Fate, Leftover, Place, WATCHED_FOR, Watch, survey};
+use crate::clean::{Fate, Leftover, Place, WATCHED_FOR, Watch, run_prefix, survey, survey_run};
 use crate::error::{Blame, CommandError};
 use crate::spec::ClusterFile;
 use crate::target::{OwnCluster, remove_abandoned_scratch};
@@ -42,6 +42,15 @@ pub(crate) struct CleanCommand {
     /// Look for items left in this table by `growler test --table`. Scans the whole table
     #[arg(long, value_name = "NAME", requires = "endpoint")]
     table: Option<String>,
+
+    /// Delete only this run's leftovers, even if they are less than an hour old. A run that leaves any prints
+    /// this command
+    #[arg(long, value_name = "PREFIX", value_parser = run_prefix, requires = "yes")]
+    run: Option<String>,
+
+    /// Wait this long for a table that cannot be deleted yet [default: 10m]
+    #[arg(long, value_parser = crate::spec::duration, value_name = "TIME", requires = "yes")]
+    table_wait: Option<Duration>,
 
     /// Delete the leftovers instead of listing them
     #[arg(long, requires = "endpoint")]
@@ -77,7 +86,10 @@ impl CleanCommand {
             }
             Some(url) => {
                 let runtime = tokio::runtime::Runtime::new().environment()?;
-                runtime.block_on(self.clean(url))
+                let tracker = Tracker::new(self.table_wait.unwrap_or(TABLE_WAIT), |line| {
+                    say(&format!("waiting: {line}"))
+                });
+                runtime.block_on(tracker.track(self.clean(url)))
             }
         }
     }
@@ -85,7 +97,11 @@ impl CleanCommand {
     async fn clean(&self, url: &str) -> Result<Verdict, CommandError> {
         let client = self.access.client(url).await?;
         let place = Place { client: &client, table: self.table.as_deref() };
-        let found = survey(place, Timestamp::now()).await.environment()?;
+        let found = match &self.run {
+            Some(prefix) => survey_run(place, prefix, Timestamp::now()).await,
+            None => survey(place, Timestamp::now()).await,
+        };
+        let found = found.environment()?;
         self.watch(&found).await;
         let (mut watch, mut gone, mut failed) = (Watch::default(), 0, 0);
         for leftover in &found {
@@ -106,8 +122,9 @@ impl CleanCommand {
 
     /// Gives the runs that seem to be over the time to show that they are not.
     async fn watch(&self, found: &[Leftover]) {
-        let some_may_go = found.iter().any(|leftover| matches!(leftover.fate, Fate::Abandoned { .. }));
-        if self.yes && some_may_go {
+        // A named run without a heartbeat is not under load, so there is nothing to watch.
+        let is_watched = |leftover: &Leftover| matches!(leftover.fate, Fate::Abandoned { mark, .. } if mark.is_some() || self.run.is_none());
+        if self.yes && found.iter().any(is_watched) {
             let seconds = self.watch.as_secs_f64();
             say(&format!("watching for heartbeats for {seconds} s"));
             tokio::time::sleep(self.watch).await;

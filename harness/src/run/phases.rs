@@ -10,7 +10,7 @@ use growler_nemesis::{Nemesis, NemesisReport, Plan};
 use growler_results::test_file::{Recovery, StoppedEarly};
 use growler_results::verdict::Crash;
 use growler_workloads::dynamodb::{CapReached, ClientFactory};
-use growler_workloads::workload::{Sender, Workload};
+use growler_workloads::workload::{Description, Sender, Workload};
 use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
 
@@ -20,7 +20,7 @@ use super::load::{Load, Mode};
 use super::marks::Marks;
 use super::recovery::{self, Probes};
 use super::requests::WithClients;
-use super::{FINAL_READS, Run, faults};
+use super::{FINAL_READS, NOTABLE_WAIT, Run, faults};
 use crate::clock::nanoseconds;
 use crate::target::{System, told_of_start};
 
@@ -92,12 +92,16 @@ impl Run {
         going &= !self.interrupt.requested();
         let alarmed = self.heed(&control);
         if going && (alarmed || self.still_there(scene).await) {
-            let began = self.begin_phase(FINAL_READS, "");
+            let lagging = lagging(scene.workload.description());
+            let wait = lagging.map_or(Duration::ZERO, |_| self.spec.deadlines.catch_up.wait);
+            let detail = lagging.map(|what| format!("waiting up to {wait:?} for {what} to catch up"));
+            let began = self.begin_phase(FINAL_READS, &detail.unwrap_or_default());
             scene.clients.caps().begin_end();
             load.begin_final_reads();
             control.tell_workers(Mode::Go);
-            let beyond = if alarmed { Duration::ZERO } else { READING };
-            self.final_reads(&mut workers, self.spec.recovery + beyond).await;
+            let beyond = if alarmed { Duration::ZERO } else { READING.saturating_add(wait) };
+            self.final_reads(&mut workers, self.spec.recovery.saturating_add(beyond)).await;
+            self.note_catch_up(lagging, began);
             self.end_phase(FINAL_READS, began);
         }
         control.tell_workers(Mode::Stop);
@@ -168,7 +172,7 @@ impl Run {
     fn new_load(&self, scene: &Scene<'_>, control: &Control) -> Load {
         let seed = self.spec.seeds.stream("arrivals");
         let load = Load::new(
-            scene.workload.generator(),
+            scene.workload.generator_until(self.spec.deadlines.catch_up),
             self.recorder.clone(),
             self.clock,
             scene.system.nodes(),
@@ -270,6 +274,17 @@ impl Run {
         }
     }
 
+    /// Reports a long wait for a stream or index.
+    fn note_catch_up(&mut self, lagging: Option<&str>, began_ns: u64) {
+        let waited = Duration::from_nanos(self.clock.now_ns() - began_ns);
+        if let Some(what) = lagging.filter(|_| waited >= NOTABLE_WAIT) {
+            let (seconds, wait) = (waited.as_secs(), self.spec.deadlines.catch_up.wait);
+            self.notes
+                .warnings
+                .push(format!("waited {seconds} s for {what} to catch up (deadline {wait:?})"));
+        }
+    }
+
     /// Waits for the operations in hand, which their own deadlines end; not if the user insists.
     async fn join(&mut self, workers: &mut JoinSet<()>) {
         tokio::select! {
@@ -277,6 +292,11 @@ impl Run {
             () = self.interrupt.wait_insisted() => workers.abort_all(),
         }
     }
+}
+
+/// What the final reads of this workload wait for.
+fn lagging(workload: &Description) -> Option<&'static str> {
+    (workload.model == "stream").then_some("the stream").or(workload.lags.then_some("global indexes"))
 }
 
 /// Starts the workers, each with a client that is at home at one of the nodes.

@@ -1,10 +1,9 @@
 //! What comes around the load: the system is brought up, the workload's tables are made, and all of it goes again.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use growler_workloads::Observer;
-use growler_workloads::dynamodb::{Client, ClientFactory, exchange};
+use growler_workloads::dynamodb::{ClientFactory, exchange};
 use growler_workloads::probe::Canary;
 use growler_workloads::tables::Tables;
 use growler_workloads::workload::{SetUpError, Workload};
@@ -16,11 +15,7 @@ use super::probing::Probing;
 use super::recovery::Probes;
 use super::{Run, SET_UP, adaptation};
 use crate::clean::{keep_marking, table_prefix};
-use crate::spec::Endpoints;
 use crate::target::System;
-
-/// How long removing tables may take: longer than each of them is waited for.
-const TEAR_DOWN: Duration = Duration::from_secs(45);
 
 impl Run {
     /// Brings the system up, uses it, and takes it down.
@@ -72,8 +67,9 @@ impl Run {
             self.exchanges.record_set_up(exchange::take());
             Ok((keys, not_offered))
         });
+        let tracker = self.table_tracker();
         let found = tokio::select! {
-            found = set_up => found,
+            found = tracker.track(set_up) => found,
             () = self.interrupt.wait() => Ok(Default::default()),
         };
         let workload: Arc<dyn Workload> = Arc::from(workload);
@@ -100,7 +96,7 @@ impl Run {
         }
         clients.caps().begin_clean_up();
         marks.shutdown().await;
-        self.tear_down(workload.as_ref(), &canary, &client).await;
+        self.tear_down(&tracker, workload.as_ref(), &canary, &client).await;
         self.notes.warnings.extend(adaptation::odd_shapes(&clients.odd_shapes()));
         Ok(())
     }
@@ -125,42 +121,4 @@ impl Run {
             refusals: Arc::default(),
         }
     }
-
-    /// Removes the tables. One that stays says nothing against the system: it is told, and what to do.
-    async fn tear_down(&mut self, workload: &dyn Workload, canary: &Canary, client: &Client) {
-        let began = self.begin_phase("tear-down", "removing tables");
-        // The bundled store's tables go with its processes.
-        if let Some(endpoints) = &self.spec.target.outliving() {
-            let prefix = table_prefix(self.folder.path());
-            let removal = async {
-                let (tables, canaries) = tokio::join!(workload.tear_down(client), canary.tear_down(client));
-                [tables, canaries].into_iter().filter_map(|gone| Some(gone.err()?.to_string())).collect()
-            };
-            let left: Vec<String> = tokio::select! {
-                left = removal => left,
-                () = self.interrupt.wait_insisted() => vec![left_by(endpoints, &prefix, "interrupted twice")],
-                () = tokio::time::sleep(TEAR_DOWN) => {
-                    vec![left_by(endpoints, &prefix, &format!("no response within {TEAR_DOWN:?}"))]
-                }
-            };
-            let told = left.into_iter().map(|why| format!("LEFT BEHIND: {why}; {}", way_out(endpoints)));
-            self.notes.warnings.extend(told);
-        }
-        self.end_phase("tear-down", began);
-    }
-}
-
-/// What may be left of a run whose removal was given up, and why that was.
-fn left_by(endpoints: &Endpoints, prefix: &str, why: &str) -> String {
-    match &endpoints.table {
-        None => format!("tables whose names begin with {prefix}: {why}"),
-        Some(table) => format!("items in {table} whose `pk` begins with {prefix}: {why}"),
-    }
-}
-
-/// How to remove it later.
-fn way_out(endpoints: &Endpoints) -> String {
-    let url = endpoints.urls.first().map(String::as_str).unwrap_or_default();
-    let table = endpoints.table.iter().map(|table| format!(" --table {table}")).collect::<String>();
-    format!("`growler clean --endpoint {url}{table}` lists the leftovers")
 }

@@ -10,6 +10,7 @@ use growler_store::node::Style;
 
 use super::bounds::Bounds;
 use super::values::{KeyPopularity, a_share, duration, key_value};
+use super::waits::Waits;
 
 const TARGET: &str = "Target (default: the bundled store)";
 const LOAD: &str = "Load";
@@ -230,6 +231,9 @@ pub(crate) struct TestOptions {
 
     #[command(flatten, next_help_heading = VERDICT)]
     pub(crate) bounds: Bounds,
+
+    #[command(flatten, next_help_heading = "Waiting")]
+    pub(crate) waits: Waits,
 
     /// Output directory
     #[arg(long, default_value = "runs", value_name = "DIR")]

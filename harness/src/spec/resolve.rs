@@ -53,6 +53,7 @@ fn resolve(options: &TestOptions) -> anyhow::Result<TestSpec> {
     let window = options.fault_window.unwrap_or_else(|| fault_window(&target, options.timeout));
     let skip_impossible = options.skip_impossible;
     Ok(TestSpec {
+        deadlines: options.waits.resolve(&target, options.recovery, options.bounds.max_staleness),
         target,
         workload,
         promise,

@@ -14,7 +14,7 @@ fn denying(target: &str) -> String {
 }
 
 /// Passes requests on to `target`, but answers those of one operation itself.
-fn answering(target: &str, operation: &'static str, status: &str, body: &str) -> String {
+pub(super) fn answering(target: &str, operation: &'static str, status: &str, body: &str) -> String {
     let target = target.trim_start_matches("http://").to_owned();
     let answer = format!("HTTP/1.1 {status}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();

@@ -34,3 +34,4 @@ mod store;
 mod suite;
 #[path = "../support/mod.rs"]
 mod support;
+mod waiting;

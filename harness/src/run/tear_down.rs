@@ -1,0 +1,100 @@
+//! Removes a run's tables, and says what is left and how to remove it.
+
+use std::time::Duration;
+
+use growler_workloads::dynamodb::Client;
+use growler_workloads::probe::Canary;
+use growler_workloads::tables::Tracker;
+use growler_workloads::workload::Workload;
+
+use super::{NOTABLE_WAIT, Run};
+use crate::clean::{self, table_prefix};
+
+/// How long the removal may take beyond `--table-wait`: longer than any request is retried.
+const TEAR_DOWN: Duration = Duration::from_secs(45);
+
+impl Run {
+    /// Follows the run's tables, and shows the waits for them.
+    pub(super) fn table_tracker(&self) -> Tracker {
+        let progress = self.progress.clone();
+        Tracker::new(self.spec.deadlines.tables, move |line| progress.phase("waiting", line))
+    }
+
+    /// Removes the tables. One that stays says nothing against the system, so it is a note.
+    pub(super) async fn tear_down(
+        &mut self,
+        tracker: &Tracker,
+        workload: &dyn Workload,
+        canary: &Canary,
+        client: &Client,
+    ) {
+        let began = self.begin_phase("tear-down", "removing tables");
+        let table_wait = self.spec.deadlines.tables;
+        // The bundled store's tables go with its processes.
+        if let Some(endpoints) = &self.spec.target.outliving() {
+            let removal = tracker.track(async {
+                let (tables, canaries) = tokio::join!(workload.tear_down(client), canary.tear_down(client));
+                [tables, canaries].into_iter().filter_map(|gone| Some(gone.err()?.to_string())).collect()
+            });
+            let table = endpoints.table.as_deref();
+            let limit = if table.is_some() { TEAR_DOWN } else { TEAR_DOWN.saturating_add(table_wait) };
+            let errors: Vec<String> = tokio::select! {
+                errors = removal => errors,
+                () = self.interrupt.wait_insisted() => vec!["interrupted twice".to_owned()],
+                () = tokio::time::sleep(limit) => vec![format!("no response within {limit:?}")],
+            };
+            let prefix = table_prefix(self.folder.path());
+            let left = match table {
+                None => tables_left(&tracker.remaining(), &errors),
+                Some(table) => (!errors.is_empty()).then(|| {
+                    format!(
+                        "LEFT BEHIND: items in {table} whose `pk` begins with {prefix}: {}",
+                        errors.join("; ")
+                    )
+                }),
+            };
+            if let Some(left) = left {
+                let url = endpoints.urls.first().map(String::as_str).unwrap_or_default();
+                let command = clean::command(url, table, &prefix);
+                // With `--json` the note does not reach the terminal.
+                self.progress.say(&format!("tear-down is incomplete; to finish it: {command}"));
+                self.notes.warnings.push(format!("{left}; to clean up: {command}"));
+            }
+        }
+        if tracker.waited() >= NOTABLE_WAIT {
+            let seconds = tracker.waited().as_secs();
+            self.notes.warnings.push(format!("waited {seconds} s for tables (deadline {table_wait:?} each)"));
+        }
+        self.end_phase("tear-down", began);
+    }
+}
+
+/// Names the tables that remain, each with whether it is known to exist, and why they do. None if there are none.
+fn tables_left(remaining: &[(String, bool)], errors: &[String]) -> Option<String> {
+    let names = |certain: bool| {
+        let these = remaining.iter().filter(|(_, exists)| *exists == certain);
+        these.map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", ")
+    };
+    let (created, unconfirmed) = (names(true), names(false));
+    let mut parts = Vec::new();
+    parts.extend((!created.is_empty()).then(|| format!("LEFT BEHIND: {created}")));
+    parts.extend(
+        (!unconfirmed.is_empty())
+            .then(|| format!("CreateTable got no clear response, so {unconfirmed} may exist")),
+    );
+    (!parts.is_empty()).then(|| format!("{}: {}", parts.join("; "), errors.join("; ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_table_that_was_created_is_left_behind() {
+        let errors = ["interrupted twice".to_owned()];
+        let left = |exists| tables_left(&[("t".to_owned(), exists)], &errors).unwrap();
+        assert_eq!(tables_left(&[], &errors), None);
+        assert_eq!(left(true), "LEFT BEHIND: t: interrupted twice");
+        assert_eq!(left(false), "CreateTable got no clear response, so t may exist: interrupted twice");
+    }
+}

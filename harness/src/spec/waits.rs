@@ -1,0 +1,105 @@
+//! Options of `growler test` that say how long tables, streams and indexes are waited for.
+
+use std::time::Duration;
+
+use clap::Args;
+use growler_workloads::tables::TABLE_WAIT;
+use growler_workloads::workload::Deadline;
+
+use super::target::Target;
+use super::values::duration;
+
+/// The default of `--table-wait` for a system that growler starts.
+const OWN_TABLE_WAIT: Duration = Duration::from_secs(30);
+
+/// The default of `--catch-up`.
+const CATCH_UP: Duration = Duration::from_secs(120);
+
+/// The least default of `--max-lag` for a cluster. Alternator holds stream records back for 10 s.
+const CLUSTER_LAG: Duration = Duration::from_secs(30);
+
+/// The waits as they were written.
+#[derive(Debug, Clone, Copy, Default, Args)]
+pub(crate) struct Waits {
+    /// Wait this long for a table to become active, and again to become deletable
+    ///
+    /// [default: 10m, or 30s for a system that growler starts]
+    #[arg(long, value_parser = duration, value_name = "TIME", hide_short_help = true)]
+    table_wait: Option<Duration>,
+
+    /// Wait this long after the last write for a stream or global index to catch up
+    ///
+    /// If it has not, the verdict is `unknown`. The wait ends sooner at --max-lag. [default: 2m, or --max-lag]
+    #[arg(long, value_parser = duration, value_name = "TIME", hide_short_help = true)]
+    catch_up: Option<Duration>,
+
+    /// Fail if a stream or global index has not caught up this long after the last write
+    ///
+    /// [default: --max-staleness if given; otherwise --recovery for the bundled store, the same but at least
+    /// 30s for a cluster that growler starts, and no bound for other targets]
+    #[arg(long, value_parser = duration, value_name = "TIME", hide_short_help = true)]
+    max_lag: Option<Duration>,
+}
+
+/// The waits of a run.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Deadlines {
+    /// For the creation of a table, and for its deletion.
+    pub(crate) tables: Duration,
+    /// For a stream or global index.
+    pub(crate) catch_up: Deadline,
+}
+
+impl Waits {
+    /// Fills in the defaults for this target.
+    pub(crate) fn resolve(
+        self,
+        target: &Target,
+        recovery: Duration,
+        max_staleness: Option<Duration>,
+    ) -> Deadlines {
+        let own_bound = match target {
+            Target::Bundled(_) => Some(recovery),
+            Target::Cluster(file) => file.is_ours().then_some(recovery.max(CLUSTER_LAG)),
+            Target::Endpoints(_) => None,
+        };
+        let catch_up = match self.max_lag.or(max_staleness).or(own_bound) {
+            Some(bound) if self.catch_up.is_none_or(|wait| wait >= bound) => Deadline::bound(bound),
+            _ => Deadline::unbounded(self.catch_up.unwrap_or(CATCH_UP)),
+        };
+        Deadlines {
+            tables: self.table_wait.unwrap_or(own_bound.map_or(TABLE_WAIT, |_| OWN_TABLE_WAIT)),
+            catch_up,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use growler_store::node::Style;
+
+    use super::*;
+    use crate::spec::{Endpoints, Store};
+
+    #[test]
+    fn a_deadline_is_a_bound_only_if_the_user_set_one_or_growler_started_the_system() {
+        let seconds = Duration::from_secs;
+        let bundled = Target::Bundled(Store::new(Style::Leader, None, &[], &[]).unwrap());
+        let endpoint = Target::Endpoints(Endpoints::default());
+        for (target, catch_up, max_lag, max_staleness, expected) in [
+            (&endpoint, None, None, None, Deadline::unbounded(seconds(120))),
+            (&endpoint, Some(5), None, None, Deadline::unbounded(seconds(5))),
+            (&endpoint, None, Some(300), None, Deadline::bound(seconds(300))),
+            (&endpoint, Some(60), None, Some(2), Deadline::bound(seconds(2))),
+            (&bundled, None, None, None, Deadline::bound(seconds(10))),
+            (&bundled, Some(5), None, None, Deadline::unbounded(seconds(5))),
+            (&bundled, None, Some(20), Some(2), Deadline::bound(seconds(20))),
+        ] {
+            let waits =
+                Waits { table_wait: None, catch_up: catch_up.map(seconds), max_lag: max_lag.map(seconds) };
+            let resolved = waits.resolve(target, seconds(10), max_staleness.map(seconds));
+            assert_eq!(resolved.catch_up, expected, "{waits:?}");
+        }
+        assert!(Waits::default().resolve(&endpoint, seconds(10), None).tables >= seconds(500));
+    }
+}
