@@ -2,20 +2,21 @@
 //!
 //! Each workload makes its tables, tries every kind of operation that it needs, and removes the tables again: some
 //! dozens of requests. So the answer is that of a run, without its load. An interruption ends it between two workloads,
-//! with nothing left behind.
+//! with nothing left behind; a second one ends it at once.
 
 use std::path::Path;
 use std::time::Duration;
 
 use growler_checker::promise::Terms;
 use growler_workloads::dynamodb::Client;
-use growler_workloads::tables::Tables;
+use growler_workloads::tables::{TABLE_WAIT, Tables, Tracker};
 use growler_workloads::workload::{
     Completion, Description, Invocation, Journal, Mode, Popularity, SetUpError, Shape, Workload,
 };
 
-use crate::clean::table_prefix;
+use crate::clean::{self, table_prefix};
 use crate::interrupt::Interrupt;
+use crate::terminal::say;
 
 /// One workload, and whether it can be run.
 pub(crate) struct Offer {
@@ -47,7 +48,18 @@ pub(crate) async fn offers(client: &Client, existing: Option<&str>, interrupt: &
             break;
         }
         if let Ok(made) = growler_workloads::create(workload.name, &shape(workload, &tables)) {
-            offers.push(offer(client, made).await);
+            let tracker = Tracker::new(TABLE_WAIT, |line| say(&format!("waiting: {line}")));
+            let command = clean::command(&client.endpoint(client.home()).url, existing, &tables.prefix);
+            let offer = tokio::select! {
+                offer = tracker.track(offer(client, made)) => offer,
+                () = interrupt.wait_insisted() => {
+                    say(&format!("interrupted twice; to clean up: {command}"));
+                    break;
+                }
+            };
+            let is_left = existing.is_some() || tracker.remaining().iter().any(|(_, exists)| *exists);
+            let left = offer.left.filter(|_| is_left).map(|why| format!("{why}; to clean up: {command}"));
+            offers.push(Offer { left, ..offer });
         }
     }
     offers
