@@ -87,7 +87,7 @@ impl CleanCommand {
             Some(url) => {
                 let runtime = tokio::runtime::Runtime::new().environment()?;
                 let tracker = Tracker::new(self.table_wait.unwrap_or(TABLE_WAIT), |line| {
-                    say(&format!("waiting: {line}"))
+                    say(&format!("waiting: {line}"));
                 });
                 runtime.block_on(tracker.track(self.clean(url)))
             }
