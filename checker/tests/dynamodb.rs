@@ -138,11 +138,11 @@ fn a_global_index_that_lags_at_the_deadline_is_a_violation_only_with_a_bound() {
         Indexes::new(false).check(&events, &Budget::default())
     };
     assert_eq!(check(json!([]), false, 1).valid, Validity::Invalid);
-    let late = check(json!("deadline"), true, 1);
+    let late = check(json!(["deadline"]), true, 1);
     assert!(late.valid == Validity::Unknown && late.unknown[0].contains("entries (1): g0/00"), "{late:?}");
-    assert_eq!(check(json!("deadline"), true, 2).valid, Validity::Valid);
+    assert_eq!(check(json!(["deadline"]), true, 2).valid, Validity::Valid);
     // What was never written is not late.
-    assert_eq!(check(json!("deadline"), true, 3).valid, Validity::Invalid);
+    assert_eq!(check(json!(["deadline"]), true, 3).valid, Validity::Invalid);
     // The run ended before the deadline.
     assert_eq!(check(json!([]), true, 1).warnings().count(), 1);
 }

@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use futures_util::future::join_all;
 use growler_checker::convergence::staleness::Staleness;
 use growler_checker::dynamodb::call::Schema;
+use growler_checker::dynamodb::deadline;
 use growler_checker::dynamodb::indexes::{self, LOCAL_INDEX, WithIndexEntries};
 use growler_checker::dynamodb::item::{INDEX_KEY, INDEX_KEYS, Layout};
 use growler_checker::dynamodb::projection::index_entry;
@@ -121,7 +122,8 @@ impl Indexes {
         let (features, turn) = (&self.0.features, self.0.turn());
         let small = Options { projection: None, filtered: false, ..Options::vary(turn / 2, features) };
         let large = Options { limit: Options::PLAIN.limit - small.limit, ..small };
-        let (index, partition) = (op.via.as_deref().unwrap_or_default(), op.value[0].as_str());
+        let index = op.via.as_deref().unwrap_or_default();
+        let partition = op.value[0].as_str().filter(|_| !deadline::is_argument(&op.value));
         let (read, options) = match partition {
             // Only a single page shows whether an item vanishes while it moves.
             Some(partition) if index == LOCAL.name => {

@@ -10,7 +10,7 @@ mod generator;
 
 use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
-use growler_checker::dynamodb::deadline::DEADLINE;
+use growler_checker::dynamodb::deadline;
 use growler_checker::dynamodb::item::Layout;
 use growler_checker::history::POLL;
 use growler_checker::verdict::Check;
@@ -103,7 +103,8 @@ impl Streamed {
 
     /// A poll that fails halfway still lists the records that it got, since no later one returns them.
     async fn poll(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
-        let (records, drained) = self.consumer.lock().await.poll(client, node, op.value == DEADLINE).await;
+        let (records, drained) =
+            self.consumer.lock().await.poll(client, node, deadline::is_argument(&op.value)).await;
         let outcome = drained.map_or_else(Outcome::Fail, |()| Outcome::Ok(Value::Null));
         Completion { value: json!(records), ..Answer::from(outcome).completion(op) }
     }

@@ -3,14 +3,28 @@
 //! DynamoDB bounds the lag of neither. The history says whether the run did: with a bound, this read is not marked
 //! eventual, and what it lacks is a violation. Without one it is eventual, and what it lacks is undecided.
 
+use serde_json::{Value, json};
+
 use crate::history::Operation;
 
-/// The argument of a `poll` or `index-read` that is sent because the time to catch up is over.
-pub const DEADLINE: &str = "deadline";
+const DEADLINE: &str = "deadline";
+
+/// The argument of a `poll` or `index-read` that is sent because the time to catch up is over. It is a list, since only a
+/// list may be completed with another value.
+#[must_use]
+pub fn argument() -> Value {
+    json!([DEADLINE])
+}
+
+/// Whether a read has that [`argument`].
+#[must_use]
+pub fn is_argument(value: &Value) -> bool {
+    value.as_array().is_some_and(|list| *list == [DEADLINE])
+}
 
 /// Whether the run stopped waiting with this read, and no bound applied.
 pub(super) fn is_unbounded(read: &Operation<'_>) -> bool {
-    read.is_eventual() && read.invocation.value.as_str() == Some(DEADLINE)
+    read.is_eventual() && is_argument(read.argument())
 }
 
 /// Says that `subject` still lacked something in this read.

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use growler_checker::dynamodb::deadline::DEADLINE;
+use growler_checker::dynamodb::deadline;
 use growler_checker::dynamodb::item::index_key;
 use growler_checker::history::{Consistency, Event, EventType, INDEX_READ, INDEX_STATUS};
 use rand::rngs::ChaCha8Rng;
@@ -120,7 +120,7 @@ impl IndexGenerator {
             match catch_up.turn(context) {
                 Turn::Ask { is_last: false } => return Next::Op(eventual(read(json!([])))),
                 Turn::Ask { .. } if self.deadline.is_bound => return Next::Op(read(json!([]))),
-                Turn::Ask { .. } => return Next::Op(eventual(read(DEADLINE.into()))),
+                Turn::Ask { .. } => return Next::Op(eventual(read(deadline::argument()))),
                 Turn::Wait => next = Next::Wait(IDLE),
                 Turn::Done => {}
             }

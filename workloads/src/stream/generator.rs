@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use growler_checker::dynamodb::deadline::DEADLINE;
+use growler_checker::dynamodb::deadline;
 use growler_checker::dynamodb::stream::{Change, StreamRecord};
 use growler_checker::history::{Consistency, Event, EventType, Key, POLL};
 use rand::rngs::ChaCha8Rng;
@@ -128,7 +128,7 @@ impl Generator for StreamGenerator {
         match self.catch_up.turn(context) {
             Turn::Wait => Next::Wait(IDLE),
             Turn::Ask { is_last: true } if !self.closing.is_caught_up() => {
-                Next::Op(poll(DEADLINE.into(), self.is_bound))
+                Next::Op(poll(deadline::argument(), self.is_bound))
             }
             Turn::Ask { is_last } => Next::Op(poll(Value::Null, is_last)),
             Turn::Done => Next::Done,

@@ -72,7 +72,7 @@ async fn the_poll_at_the_deadline_reads_past_empty_pages() {
         json!({"Records": records, "NextShardIterator": format!("{iterator}~")})
     };
     let server = streamed(|_| json!({"Shards": [{"ShardId": "s"}]}), records).await;
-    assert_eq!(poll(&server, json!("deadline")).await, ["s"]);
+    assert_eq!(poll(&server, json!(["deadline"])).await, ["s"]);
 }
 
 #[tokio::test]

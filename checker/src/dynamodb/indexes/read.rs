@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use crate::dynamodb::call::elements;
+use crate::dynamodb::deadline;
 use crate::history::{INDEX_READ, Operation, Outcome};
 
 pub(super) struct IndexRead<'h> {
@@ -31,7 +32,8 @@ impl<'h> IndexRead<'h> {
                 entries.entry(entry[0].as_str()?).or_default().push(entry.get(1)?);
             }
         }
-        let partitions = elements(operation.argument());
+        let partitions =
+            if deadline::is_argument(operation.argument()) { &[] } else { elements(operation.argument()) };
         Some(Self { operation: *operation, index: operation.via()?, partitions, pages: pages.len(), entries })
     }
 }
