@@ -6,10 +6,7 @@ use growler_checker::verdict::NOT_TESTED;
 
 use crate::dynamodb::{Answer, Client};
 use crate::patience::Patient;
-use crate::set_up::SetUpError;
-
-/// Some servers answer what they have not implemented with status 500. So many of those count as a rejection.
-const SERVER_ERRORS_MAX: u32 = 5;
+use crate::set_up::{SetUpError, rejects_shape};
 
 /// A request shape that a workload can do without.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,20 +67,17 @@ impl Features {
 /// Repeats a read until it succeeds or is rejected, and returns the rejection.
 ///
 /// # Errors
-/// When the server does neither in time.
+/// When the server does neither in time, or denies access.
 pub(crate) async fn rejection<T, F: Future<Output = Answer<T>>>(
     client: &Client,
     workload: &'static str,
     feature: Feature,
     read: impl Fn() -> F,
 ) -> Result<Option<String>, SetUpError> {
-    let (patient, mut server_errors) = (Patient::new(client, workload), 0);
+    let patient = Patient::new(client, workload);
     loop {
         let Err(failure) = read().await.outcome.into_result() else { return Ok(None) };
-        server_errors += u32::from(failure.error == "http-500");
-        let is_rejected =
-            (failure.is_refusal() || failure.error == "http-501") && !patient.is_settling(&failure);
-        if is_rejected || server_errors == SERVER_ERRORS_MAX {
+        if rejects_shape(&failure) {
             return Ok(Some(failure.to_string()));
         }
         patient.give_up_or_wait(client.home(), feature.name(), failure).await?;

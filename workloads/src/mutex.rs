@@ -123,7 +123,7 @@ impl Workload for Locks {
             return Ok(());
         }
         let why = "its UpdateItem does not return UPDATED_NEW, which holds the fencing token";
-        Err(SetUpError::unsupported(client, MUTEX.name, why))
+        Err(SetUpError::cannot_run(client, MUTEX.name, why.to_owned()))
     }
 
     fn generator(&self) -> Box<dyn Generator> {

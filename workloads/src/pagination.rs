@@ -14,6 +14,7 @@ use crate::features::Feature;
 use crate::generator::together;
 use crate::items::{GET, Habits, Items, PUT, QUERY, SCAN, UPDATE, read, write};
 use crate::pages::Options;
+use crate::set_up::concerns_access;
 use crate::workload::{Completion, Description, Generator, Invocation, Journal, SetUpError, Shape, Workload};
 
 /// `growler list workloads`: pagination.
@@ -73,7 +74,12 @@ impl Pagination {
         for item in 0..written {
             items.rejection(client, journal, &on(item, write(PUT, Value::Null))).await?;
         }
-        Ok(failure.map(|failure| failure.to_string()))
+        match failure {
+            Some(failure) if concerns_access(&failure) => {
+                Err(SetUpError::rejected(client, self.description().name, "large items", "", &failure))
+            }
+            other => Ok(other.map(|failure| failure.to_string())),
+        }
     }
 }
 

@@ -123,7 +123,7 @@ impl Workload for Expiring {
                 "it enables TTL, and growler does not change the existing table {}",
                 self.table.name()
             );
-            return Err(SetUpError::unsupported(client, TTL.name, why));
+            return Err(SetUpError::untestable(client, TTL.name, &why));
         }
         self.table.create(client).await?;
         let patient = Patient::new(client, TTL.name);
@@ -133,8 +133,8 @@ impl Workload for Expiring {
         let began = patient.waited();
         while patient.ask(&self.get("probe")).await?.item.is_some() {
             if patient.waited() - began > LONGEST {
-                let why = format!("an expired item was still present {} s later", LONGEST.as_secs());
-                return Err(SetUpError::unsupported(client, TTL.name, why));
+                let why = format!("an expired item was still present {} s later, as DynamoDB allows", LONGEST.as_secs());
+                return Err(SetUpError::untestable(client, TTL.name, &why));
             }
             tokio::time::sleep(PAUSE).await;
         }

@@ -12,6 +12,7 @@ use crate::features::{self, Feature};
 use crate::generator::invocation;
 use crate::pages::Options;
 use crate::patience::Patient;
+use crate::set_up::{is_unsupported, rejects_shape};
 use crate::workload::{Invocation, Journal, SetUpError};
 
 /// The item of the probes, in a partition that the load does not read.
@@ -37,7 +38,7 @@ impl Items {
     /// Tries every request of the workload, and leaves out those that the server rejects.
     ///
     /// # Errors
-    /// When it rejects one that the workload needs, or does not respond in time.
+    /// When it rejects one that the workload needs, denies access, or does not respond in time.
     pub(crate) async fn probe_requests(
         &mut self,
         client: &Client,
@@ -118,16 +119,15 @@ impl Items {
         for (feature, is_used) in
             [(Feature::FailureImages, op.f == "cas"), (Feature::OldImages, is_single_write)]
         {
-            if is_used && self.features.has(feature) {
+            if is_used && self.features.has(feature) && rejects_shape(&failure) {
                 self.features.leave_out(feature, Some(failure.to_string()));
                 if self.rejection(client, journal, &op).await?.is_none() {
                     return Ok(true);
                 }
             }
         }
-        if is_needed {
-            let reason = format!("it rejects {}: {failure}", api(&op));
-            return Err(SetUpError::unsupported(client, self.habits.description.name, reason));
+        if is_needed || !rejects_shape(&failure) {
+            return Err(SetUpError::rejected(client, self.habits.description.name, api(&op), "", &failure));
         }
         self.features = before;
         self.features.leave_out(Feature::Call(api(&op)), Some(failure.to_string()));
@@ -150,6 +150,7 @@ impl Items {
             match self.attempt(client, journal, &op).await {
                 Ok(()) => return Ok(None),
                 Err(failure) if failure.error == UNPROCESSED => return Ok(None),
+                Err(failure) if is_unsupported(&failure) => return Ok(Some(failure)),
                 Err(failure) if failure.is_refusal() && !patient.is_settling(&failure) => {
                     return Ok(Some(failure));
                 }

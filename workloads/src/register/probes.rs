@@ -19,10 +19,10 @@ use growler_checker::verdict::NOT_TESTED;
 use serde_json::{Value, json};
 
 use super::{Registers, recorded};
-use crate::dynamodb::outcome::is_refusal;
 use crate::dynamodb::{Client, Failure, Item};
 use crate::generator::invocation;
 use crate::patience::Patient;
+use crate::set_up::rejects_shape;
 use crate::workload::{Invocation, Journal, SetUpError, Workload};
 
 /// The operation that a write is sent by.
@@ -214,9 +214,10 @@ impl Registers {
             while let Err(stumble) = self.perform(client, journal, by, attempt).await {
                 let Stumble { op, failure, .. } = &stumble;
                 let patient = patient.get_or_insert_with(|| Patient::new(client, self.description.name));
-                if patient.is_settling(failure) || !is_refusal(&failure.error, &failure.message) {
+                let is_shape = rejects_shape(failure);
+                if patient.is_settling(failure) || !(is_shape || failure.is_refusal()) {
                     patient.give_up_or_wait(client.home(), operation(op), stumble.failure).await?;
-                } else if op.f == "read" || !self.images.give_up(By::of(op), op.f == "cas") {
+                } else if !is_shape || op.f == "read" || !self.images.give_up(By::of(op), op.f == "cas") {
                     return Err(self.refused(client, &stumble));
                 }
                 attempt += 1;
@@ -264,8 +265,8 @@ impl Registers {
             Some(old) => format!(" on the condition that the value is {old}"),
         };
         let place = if *was_there { "an item" } else { "no item" };
-        let reason = format!("it rejects {}{condition}, where there is {place}: {failure}", operation(op));
-        SetUpError::unsupported(client, self.description.name, reason)
+        let context = format!("{condition}, where there is {place}");
+        SetUpError::rejected(client, self.description.name, operation(op), &context, failure)
     }
 }
 

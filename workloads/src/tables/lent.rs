@@ -62,7 +62,7 @@ impl Lent {
         if let Some(lacks) = self.lacks {
             let why =
                 format!("it needs {lacks}, so it must create its own table and cannot use {}", self.name);
-            return Err(self.unfit(client, client.home(), why));
+            return Err(SetUpError::untestable(client, self.owner, &why));
         }
         let patient = Patient::new(client, self.owner);
         for node in 0..client.nodes() {
@@ -74,8 +74,14 @@ impl Lent {
                 Ok(_) => {}
             }
             let table = super::active(client, &patient, node, &self.name).await?;
-            let sorted = sort_key(&table, self.sorted)
-                .map_err(|why| self.unfit(client, node, format!("its table {} {why}", self.name)))?;
+            let sorted = sort_key(&table, self.sorted).map_err(|why| {
+                let why = format!("its table {} {why}", self.name);
+                // A table that lacks only the sort key still serves other workloads.
+                match sort_key(&table, false) {
+                    Ok(_) => SetUpError::untestable(client, self.owner, &why),
+                    Err(_) => self.unfit(client, node, why),
+                }
+            })?;
             self.has_sort_key.store(sorted, Ordering::Relaxed);
         }
         Ok(())
