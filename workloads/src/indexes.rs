@@ -22,6 +22,7 @@ use crate::dynamodb::{Answer, Client, Item, Outcome, Pairs, Text};
 use crate::features::{self, Feature};
 use crate::items::{COLD_PREFIX, GET, Habits, Items, PUT, QUERY, UPDATE};
 use crate::pages::{self, Options, Pages};
+use crate::set_up::rejects_shape;
 use crate::tables::IndexedBy;
 use crate::workload::{
     Completion, Deadline, Description, Generator, Invocation, Journal, SetUpError, Shape, Workload,
@@ -152,7 +153,7 @@ impl Indexes {
         match self.0.table.index_status(client, node, ADDED.name).await {
             Ok(Some(status)) => Outcome::Ok(status.chars().take(40).collect()),
             Ok(None) => match self.0.table.add_index(client, node, &ADDED).await {
-                Outcome::Fail(failure) | Outcome::Info(failure) if failure.is_refusal() => {
+                Outcome::Fail(failure) | Outcome::Info(failure) if rejects_shape(&failure) => {
                     Outcome::Ok(format!("{REJECTED}{failure}"))
                 }
                 outcome => outcome.map(|()| "requested".to_owned()),

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use crate::dynamodb::outcome::Seen;
 use crate::dynamodb::{Client, Failure, Outcome, Request};
-use crate::set_up::SetUpError;
+use crate::set_up::{SetUpError, is_unsupported};
 
 /// How long a system that answers may take to do what set-up and tear-down ask. A table that says it is busy gets longer.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -25,20 +25,8 @@ const UNREACHABLE_AFTER: Duration = Duration::from_secs(2);
 /// How long a system that takes requests may leave them unanswered.
 const SILENT_FOR: Duration = Duration::from_secs(10);
 
-/// How servers say that they do not have an operation at all.
-const UNOFFERED: [&str; 5] = [
-    "UnknownOperationException",
-    "UnknownOperation",
-    "NotImplementedException",
-    "NotImplemented",
-    "http-501",
-];
-
 /// Between two questions of the same kind.
 const PAUSE: Duration = Duration::from_millis(50);
-
-/// What many servers do not have. Some say so without a name for it.
-const TRANSACTIONS: [&str; 2] = ["TransactGetItems", "TransactWriteItems"];
 
 /// Sends requests of set-up and tear-down until they are answered.
 pub(crate) struct Patient<'a> {
@@ -106,13 +94,9 @@ impl<'a> Patient<'a> {
         if self.client.nodes() > 1 && failure.error == "ResourceNotFoundException" {
             reason.push_str("; do all nodes have the same tables?");
         }
-        if UNOFFERED.contains(&failure.error.as_str()) {
-            let reason = format!("it does not support {operation}");
-            return Err(SetUpError::Unsupported { endpoint, workload: self.workload, reason });
-        }
-        if TRANSACTIONS.contains(&operation) && failure.error.starts_with("http-4") {
-            let reason = format!("it rejects {operation}: {reason}");
-            return Err(SetUpError::Unsupported { endpoint, workload: self.workload, reason });
+        if is_unsupported(&failure) {
+            let reason = format!("it does not support {operation} as requested: {reason}");
+            return Err(SetUpError::unsupported(self.client, self.workload, reason));
         }
         let obstacle = kind_of(&failure);
         let patience = match obstacle {
