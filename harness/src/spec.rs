@@ -116,6 +116,8 @@ pub(crate) struct Demands {
     pub(crate) bounds: Bounds,
     /// Whether the first certain violation ends the run.
     pub(crate) fail_fast: bool,
+    /// The time limit for checking, if one was given.
+    pub(crate) check_time: Option<Duration>,
 }
 
 impl TestSpec {

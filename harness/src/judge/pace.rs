@@ -34,6 +34,11 @@ impl Pace {
         Self { began: Instant::now(), computed: computed(), allowed: LEAST.max(ran / 3) }
     }
 
+    /// The same with the limit that `--check-time` sets, if any.
+    pub(crate) fn limited_to(self, limit: Option<Duration>) -> Self {
+        Self { allowed: limit.unwrap_or(self.allowed), ..self }
+    }
+
     /// How much that is.
     pub(crate) fn allowed(&self) -> Duration {
         self.allowed
@@ -53,7 +58,7 @@ impl Pace {
 
     /// When measuring must be over: a tenth is left for the report.
     pub(crate) fn measured_by(&self) -> Instant {
-        self.began + self.allowed * 9 / 10
+        self.began + self.allowed / 10 * 9
     }
 }
 
@@ -101,5 +106,7 @@ mod tests {
     fn the_end_takes_ten_seconds_or_a_third_of_the_run() {
         let allowed = |seconds| Pace::after(Duration::from_secs(seconds)).allowed();
         assert_eq!([allowed(8), allowed(30), allowed(60)].map(|time| time.as_secs()), [10, 10, 20]);
+        let limit = Duration::from_secs(3);
+        assert_eq!(Pace::after(Duration::from_secs(60)).limited_to(Some(limit)).allowed(), limit);
     }
 }

@@ -39,7 +39,7 @@ pub(super) async fn finish(mut run: Run) -> Finished {
     }
     run.notes.internal.extend(crate::panics::seen());
     let history = read_back(&mut run);
-    let pace = Pace::after(run.clock.elapsed());
+    let pace = Pace::after(run.clock.elapsed()).limited_to(run.spec.demands.check_time);
     let checked = check(&run, history, &pace).await;
     if let Some(alarm) = &run.notes.alarm {
         let contradiction = fail_fast::contradiction(alarm, &checked.checks, history.events().len());

@@ -70,6 +70,7 @@ fn options(spec: &TestSpec) -> Map<String, Value> {
         "expect": demands.expect,
         "min-ok": demands.min_ok,
         "fail-fast": demands.fail_fast,
+        "check-time": demands.check_time.map(time),
         "min-exposure": demands.min_exposure,
         "min-sensitivity": demands.min_sensitivity,
         "max-staleness": demands.bounds.max_staleness.map(time),

@@ -308,5 +308,6 @@ fn demands(options: &TestOptions) -> Demands {
         min_sensitivity: options.min_sensitivity,
         bounds: options.bounds,
         fail_fast: options.fail_fast,
+        check_time: options.check_time,
     }
 }
