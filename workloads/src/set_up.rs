@@ -156,7 +156,9 @@ pub(crate) fn is_unsupported(failure: &Failure) -> bool {
     // The client's own errors quote the operating system: "address family not supported".
     let is_response = failure.is_refusal() || failure.error == "http-500";
     let letters: String = failure.to_string().chars().filter(char::is_ascii_alphabetic).collect();
-    let text = ["yet", "been", "currently"].iter().fold(letters.to_lowercase(), |text, filler| text.replace(filler, ""));
+    let text = ["yet", "been", "currently"]
+        .iter()
+        .fold(letters.to_lowercase(), |text, filler| text.replace(filler, ""));
     failure.error == "http-501"
         || (is_response && !concerns_access(failure) && STATEMENTS.iter().any(|words| text.contains(words)))
 }

@@ -133,7 +133,10 @@ impl Workload for Expiring {
         let began = patient.waited();
         while patient.ask(&self.get("probe")).await?.item.is_some() {
             if patient.waited() - began > LONGEST {
-                let why = format!("an expired item was still present {} s later, as DynamoDB allows", LONGEST.as_secs());
+                let why = format!(
+                    "an expired item was still present {} s later, as DynamoDB allows",
+                    LONGEST.as_secs()
+                );
                 return Err(SetUpError::untestable(client, TTL.name, &why));
             }
             tokio::time::sleep(PAUSE).await;
