@@ -17,14 +17,30 @@ pub struct Audit {
     /// All anomalies, grouped by cause, most severe first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub causes: Vec<CauseGroup>,
-    /// The notes of each workload's run. Those that start with "not tested: " say what it left out.
+    /// The notes and warnings of each workload's run. Those that start with "not tested: " say what it left out.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub notes: BTreeMap<String, Vec<String>>,
+    /// Why the verdict is not `pass`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub reasons: Vec<String>,
+    /// The guarantees that `--only` or `--skip` left out, by workload. They are not among `promises`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub skipped: Vec<String>,
+    /// Each run's share of the time and the caps, and the deadlines of its waits, as sentences.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub limits: Vec<String>,
 }
 
 impl From<AuditFile> for Audit {
     fn from(table: AuditFile) -> Self {
-        Self { table, causes: Vec::new(), notes: BTreeMap::new() }
+        Self {
+            table,
+            causes: Vec::new(),
+            notes: BTreeMap::new(),
+            reasons: Vec::new(),
+            skipped: Vec::new(),
+            limits: Vec::new(),
+        }
     }
 }
 
@@ -32,7 +48,7 @@ impl From<AuditFile> for Audit {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AuditFile {
-    /// The overall verdict. Features that are not offered do not count.
+    /// The overall verdict. Features that are not offered count only if they are required or were kept before.
     pub verdict: Verdict,
     /// What was tested: endpoints, a cluster, or the bundled store.
     pub target: String,
@@ -96,9 +112,9 @@ pub enum Answer {
     Kept,
     /// An anomaly contradicts it.
     Broken,
-    /// The system lacks the feature.
+    /// The server states that it lacks the feature.
     NotOffered,
-    /// Undecided: its run hit another defect, tested too little, or did not finish.
+    /// Undecided: its run hit another defect, tested too little, or could not start or finish.
     NotShown,
 }
 

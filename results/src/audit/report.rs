@@ -8,6 +8,7 @@ use super::file::{Answer, Asked, Audit, AuditFile, CauseGroup};
 use crate::contents::ReportError;
 use crate::report::{STYLE, environment};
 use crate::suite::page::SUITE_STYLE;
+use crate::suite::{SuiteFile, summary};
 use crate::test_file::command_line;
 use crate::visible::visible;
 use crate::words::{self, count};
@@ -112,10 +113,27 @@ impl Audit {
         self.notes.get(&row.workload).map_or(&[], Vec::as_slice)
     }
 
-    /// The text for standard output: the guarantees with their notes, then the causes.
+    /// `summary.md`, given the suite that this audit evaluates.
+    #[must_use]
+    pub fn summary(&self, suite: &SuiteFile) -> String {
+        let cells = |row: &Asked| {
+            vec![row.workload.clone(), row.answer.words().to_owned(), row.promise.clone(), row.grounds()]
+        };
+        let names = ["workload", "result", "guarantee", "evidence"].map(str::to_owned);
+        let rows: Vec<_> = self.table.promises.iter().map(cells).collect();
+        summary::with_table(suite, &self.preamble(), &names, &rows)
+    }
+
+    /// What every report says beneath the verdict.
+    fn preamble(&self) -> Vec<String> {
+        let skipped = format!("left out by --only or --skip: {}", self.skipped.join(", "));
+        self.reasons.iter().cloned().chain((!self.skipped.is_empty()).then_some(skipped)).collect()
+    }
+
+    /// The text for standard output: the verdict's reasons, the guarantees with their notes, then the causes.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
-        let mut lines = Vec::new();
+        let mut lines: Vec<_> = self.preamble().iter().map(|line| format!("  {line}")).collect();
         let width = self.table.promises.iter().map(|row| row.workload.len()).max().unwrap_or(0);
         for row in &self.table.promises {
             lines.push(format!("{:<width$}  {:<11}  {}", row.workload, row.answer.words(), row.promise));
@@ -158,6 +176,8 @@ impl Audit {
             started => words::moment(&table.started),
             verdict => table.verdict.name(),
             sign => table.verdict.sign(),
+            preamble => self.preamble(),
+            limits => self.limits.clone(),
             kept => number(Answer::Kept),
             broken => number(Answer::Broken),
             not_shown => number(Answer::NotShown),

@@ -45,6 +45,9 @@ pub struct SuiteFile {
     pub map: Option<Map>,
     /// The rows, in the order of the suite's file.
     pub rows: Vec<Row>,
+    /// The notes and warnings of each row's runs, by the row's name.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub notes: BTreeMap<String, Vec<String>>,
 }
 
 /// How rows are drawn as a map: two of their options are its axes, others tell its panels apart.
@@ -176,12 +179,25 @@ impl SuiteFile {
         self.reasons = reasons;
     }
 
+    /// The notes of all rows, each after its row's name.
+    pub fn note_lines(&self) -> impl Iterator<Item = String> {
+        let notes = self.rows.iter().filter_map(|row| self.notes.get_key_value(&row.name));
+        notes.flat_map(|(row, notes)| notes.iter().map(move |note| format!("{row}: {note}")))
+    }
+
     /// The file's bytes: indented JSON and a line end.
     ///
     /// # Errors
     /// None in practice; a map with keys that are no strings would be one.
     pub fn to_json(&self) -> Result<String, serde_json::Error> {
         serde_json::to_string_pretty(&Versioned::new(self)).map(|json| json + "\n")
+    }
+}
+
+impl Run {
+    /// Whether the target could not run it, and that is no failure. Only an audit excuses a run so.
+    pub(super) fn is_skipped(&self) -> bool {
+        self.verdict == Some(Verdict::Usage) && self.counts_as == Some(Verdict::Pass)
     }
 }
 

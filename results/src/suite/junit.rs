@@ -32,8 +32,11 @@ pub fn render(suite: &SuiteFile) -> Result<String, ReportError> {
         }
     }
     let runs = || suite.rows.iter().flat_map(|row| &row.runs);
+    let of_runs = runs().filter_map(|run| run.counts_as).fold(Verdict::Pass, Verdict::combine);
     if runs().any(|run| run.counts_as.is_none()) {
-        cases.add_test_case(whole(suite));
+        cases.add_test_case(whole(suite, Verdict::Interrupted, "not all runs were started"));
+    } else if let Some(verdict) = suite.verdict.filter(|verdict| *verdict != of_runs) {
+        cases.add_test_case(whole(suite, verdict, suite.reasons.last().map_or("", String::as_str)));
     }
     if let Some(took_ms) = runs().filter_map(|run| run.took_ms).reduce(|sum, took| sum + took) {
         cases.set_time(Duration::from_millis(took_ms));
@@ -43,10 +46,10 @@ pub fn render(suite: &SuiteFile) -> Result<String, ReportError> {
     report.to_string().map_err(|e| ReportError::Render { what: "junit.xml", reason: e.to_string() })
 }
 
-/// The suite that was not run to its end.
-fn whole(suite: &SuiteFile) -> TestCase {
+/// The suite itself, where it fails for a reason that is not one of its runs.
+fn whole(suite: &SuiteFile, verdict: Verdict, why: &str) -> TestCase {
     let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
-    status.set_type(Verdict::Interrupted.name()).set_message("not all runs were started");
+    status.set_type(verdict.name()).set_message(visible(why).as_ref());
     let mut case = TestCase::new("suite", status);
     case.set_classname(format!("growler.{}", suite.name));
     case
@@ -64,15 +67,23 @@ fn case(suite: &SuiteFile, row: &Row, run: &Run) -> TestCase {
         }
     }
     let looked_away = run.verdict != run.counts_as && run.counts_as == Some(Verdict::Pass);
-    if let (Some(verdict), true) = (run.verdict, looked_away) {
+    if let (Some(verdict), true) = (run.verdict, looked_away && !run.is_skipped()) {
         let how = if row.judge { "expected" } else { "measured only" };
         case.set_system_out(format!("{how}: {verdict}\n{}", text(&run.reasons)));
+    }
+    if let Some(notes) = suite.notes.get(&row.name) {
+        case.set_system_err(text(notes));
     }
     case
 }
 
 fn status(run: &Run) -> TestCaseStatus {
     let kind = match run.counts_as {
+        Some(Verdict::Pass) if run.is_skipped() => {
+            let mut status = TestCaseStatus::skipped();
+            status.set_message(text(&run.reasons));
+            return status;
+        }
         Some(Verdict::Pass) => return TestCaseStatus::success(),
         None => {
             let mut status = TestCaseStatus::skipped();

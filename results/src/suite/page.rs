@@ -17,6 +17,7 @@ use crate::contents::ReportError;
 use crate::report::{STYLE, environment};
 use crate::test_file::command_line;
 use crate::verdict::Verdict;
+use crate::visible::visible;
 use crate::words;
 
 const TEMPLATES: [(&str, &str); 4] = [
@@ -48,6 +49,7 @@ pub fn render(suite: &SuiteFile) -> Result<String, ReportError> {
         facts => Value::from(Serde(facts(suite))),
         map => Value::from(Serde(map::draw(suite))),
         promises => promises,
+        notes => suite.note_lines().map(|note| visible(&note).into_owned()).collect::<Vec<_>>(),
         seeds => suite.seeds.clone(),
         unexpected => rows.iter().any(|row| !row.unexpected.is_empty()),
         known => rows.iter().any(|row| !row.known.is_empty()),
@@ -109,7 +111,7 @@ struct Finding {
 fn row_view(suite: &SuiteFile, row: &Row, place: usize, promises: &[String]) -> RowView {
     let style = match row.verdict {
         None => "waiting",
-        Some(Verdict::Pass) if !row.judge => "measured",
+        Some(Verdict::Pass) if !row.judge || row.runs.iter().any(Run::is_skipped) => "measured",
         Some(verdict) => verdict.name(),
     };
     let runs = suite.seeds.iter().map(|seed| {
@@ -156,6 +158,15 @@ fn run_view(run: &Run) -> RunView {
             link: None,
         };
     };
+    if run.is_skipped() {
+        return RunView {
+            style: "measured",
+            sign: "·",
+            words: "skipped".to_owned(),
+            aside: true,
+            link: link(run),
+        };
+    }
     let aside = counts_as == Verdict::Pass && verdict != counts_as;
     let shown = if aside { verdict } else { counts_as };
     let words = match verdict {
@@ -191,6 +202,7 @@ fn lead(suite: &SuiteFile) -> String {
     let ended = runs().filter(|(_, run)| run.verdict.is_some()).count();
     let judged = runs().filter(|(judge, _)| *judge).count();
     let red = runs().filter(|(_, run)| run.counts_as.is_some_and(|v| v != Verdict::Pass)).count();
+    let skipped = runs().filter(|(_, run)| run.is_skipped()).count();
     match suite.verdict {
         None => format!("It is still running, or was killed: {ended} of {all} runs have ended."),
         Some(Verdict::Pass) if judged == 0 => {
@@ -199,10 +211,14 @@ fn lead(suite: &SuiteFile) -> String {
         Some(Verdict::Pass) if judged < all => {
             format!("All {judged} runs that count passed, and {} were only measured.", all - judged)
         }
+        Some(Verdict::Pass) if skipped > 0 => {
+            format!("{} of {all} runs passed, and the rest were skipped.", all - skipped)
+        }
         Some(Verdict::Pass) => format!("All {all} runs passed."),
         Some(_) if ended < all => {
             format!("{ended} of {all} runs have ended, {red} of them {} not passing.", are(red))
         }
+        Some(_) if red == 0 => suite.reasons.join("; "),
         Some(_) => format!("{red} of {all} runs {} not passing.", are(red)),
     }
 }

@@ -14,27 +14,50 @@ use crate::verdict::Verdict;
 /// Rows that are told.
 const ROWS_MAX: usize = 300;
 
+/// Notes that are listed.
+const NOTES_MAX: usize = 100;
+
 /// The file's text.
 #[must_use]
 pub fn render(suite: &SuiteFile) -> String {
+    let (names, rows) = table::cells(suite);
+    with_table(suite, &suite.reasons, &names, &rows)
+}
+
+/// The summary with these reasons and this table, which has one row for each of the suite's.
+pub(crate) fn with_table(
+    suite: &SuiteFile,
+    reasons: &[String],
+    names: &[String],
+    rows: &[Vec<String>],
+) -> String {
     let mut text = String::new();
     let sign = if suite.verdict == Some(Verdict::Pass) { "✅" } else { "❌" };
     let verdict = suite.verdict.map_or("no verdict", Verdict::name);
     // Formatting into a string cannot fail.
     let _ = writeln!(text, "## {sign} {verdict} — {}\n", escaped(&suite.name));
-    for reason in &suite.reasons {
+    for reason in reasons {
         let _ = writeln!(text, "- {}", escaped(reason));
     }
-    let (names, rows) = table::cells(suite);
-    line(&mut text, &names);
+    line(&mut text, names);
     text.push_str(&"|---".repeat(names.len()));
     text.push_str("|\n");
-    let is_red = |at: usize| suite.rows[at].verdict != Some(Verdict::Pass);
+    let is_red = |at: usize| suite.rows.get(at).is_none_or(|row| row.verdict != Some(Verdict::Pass));
     let (red, green): (Vec<usize>, Vec<usize>) = (0..rows.len()).partition(|at| is_red(*at));
     let told = red.into_iter().chain(green).take(ROWS_MAX);
     told.for_each(|at| line(&mut text, &rows[at]));
     if let Some(untold @ 1..) = rows.len().checked_sub(ROWS_MAX) {
         let _ = writeln!(text, "\nand {untold} more rows in the suite's index.html");
+    }
+    let notes: Vec<String> = suite.note_lines().collect();
+    if !notes.is_empty() {
+        text.push_str("\n### Notes\n\n");
+    }
+    for note in notes.iter().take(NOTES_MAX) {
+        let _ = writeln!(text, "- {}", escaped(note));
+    }
+    if let Some(more @ 1..) = notes.len().checked_sub(NOTES_MAX) {
+        let _ = writeln!(text, "- and {more} more in the suite's index.html");
     }
     text.push_str("\n### Run it again\n\n");
     fenced(&mut text, &command_line(&suite.command));

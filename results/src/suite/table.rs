@@ -1,6 +1,6 @@
 //! A suite in plain text, for standard output: the reasons of its verdict, and a line for each row.
 
-use super::file::{Row, SuiteFile};
+use super::file::{Row, Run, SuiteFile};
 use crate::verdict::Verdict;
 use crate::visible::visible;
 use growler_checker::verdict::Validity;
@@ -12,6 +12,7 @@ pub use crate::deprecated::text;
 #[must_use]
 pub fn lines(suite: &SuiteFile) -> Vec<String> {
     let mut lines: Vec<_> = suite.reasons.iter().map(|reason| format!("  {reason}")).collect();
+    lines.extend(suite.note_lines().map(|note| format!("  note: {note}")));
     lines.push(String::new());
     let (names, mut rows) = cells(suite);
     // Before they are measured: an escape is longer than what it stands for.
@@ -61,6 +62,7 @@ pub(super) fn counts_as(row: &Row) -> String {
     match row.verdict {
         None => "not started".to_owned(),
         Some(Verdict::Pass) if !row.judge => "measured".to_owned(),
+        Some(Verdict::Pass) if row.runs.iter().any(Run::is_skipped) => "skipped".to_owned(),
         Some(verdict) => verdict.to_string(),
     }
 }
