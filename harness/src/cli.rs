@@ -50,7 +50,7 @@ enum Command {
     /// Run a workload under faults, check the history and write a report
     Test(Box<test::TestCommand>),
     /// Test each of DynamoDB's guarantees and report which ones hold
-    Audit(audit::AuditCommand),
+    Audit(Box<audit::AuditCommand>),
     /// Run a matrix of tests with one overall verdict
     Suite(suite::SuiteCommand),
     /// Check a recorded history

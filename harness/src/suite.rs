@@ -9,7 +9,7 @@
 //! time. [`mod@run`] then starts the runs, some side by side, and keeps the record. Each run is a process of its
 //! own ([`child`]), so that one run can neither take memory from the next nor take it down, and what is tested
 //! here is what `growler test` tests. [`outcome`] makes a verdict of how a process ended; what it counts for is
-//! decided in [`growler_results::suite`].
+//! decided in [`growler_results::suite`], and [`reports`] writes every file from that one verdict.
 //!
 //! A red run is never run again.
 
@@ -18,6 +18,7 @@ mod child;
 mod file;
 mod matrix;
 mod outcome;
+mod reports;
 mod run;
 
 use std::fs::File;
@@ -26,6 +27,7 @@ use std::path::Path;
 
 use anyhow::Context;
 use growler_results::suite::{Row, Run, SuiteFile};
+use growler_results::verdict::Verdict;
 
 pub(crate) use file::Seeds;
 pub(crate) use run::run;
@@ -42,6 +44,8 @@ pub(crate) struct Ready {
     pub(crate) suite: SuiteFile,
     /// The arguments of `growler test` of each row, without seed and place.
     pub(crate) arguments: Vec<Vec<String>>,
+    /// How the progress lines name the result of a run.
+    pub(crate) label: fn(&Run) -> &'static str,
 }
 
 impl Ready {
@@ -116,7 +120,7 @@ pub(crate) fn parse(
         map: file.map,
         ..SuiteFile::default()
     };
-    Ok(Ready { suite, arguments })
+    Ok(Ready { suite, arguments, label: |run| run.verdict.map_or("none", Verdict::name) })
 }
 
 #[cfg(test)]

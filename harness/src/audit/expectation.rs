@@ -1,12 +1,35 @@
-//! `--expect-file`: which findings an earlier audit covers.
+//! `--expect-file` and `--require`: which findings an earlier audit covers, and which guarantees must be decided.
 
 use std::collections::BTreeSet;
 
 use growler_checker::anomaly::admits;
 use growler_checker::anomaly::dynamodb::is_specific;
-use growler_results::audit::{Answer, Audit};
+use growler_results::audit::{Answer, Asked, Audit};
+use growler_results::verdict::Verdict;
 
 use super::outcome::Finding;
+use super::selection::Selection;
+
+/// The verdict for a row that would otherwise pass. If it had to be decided and is not, its first reason says so.
+pub(super) fn enforce(row: &mut Asked, selection: &Selection, earlier: Option<&Audit>) -> Verdict {
+    let verdict = match row.answer {
+        Answer::Kept | Answer::Broken => return Verdict::Pass,
+        Answer::NotOffered => Verdict::Violation,
+        Answer::NotShown => Verdict::Vacuous,
+    };
+    let mut before = earlier.iter().flat_map(|earlier| &earlier.table.promises);
+    let was_kept = before.any(|before| before.workload == row.workload && before.answer == Answer::Kept);
+    let demand = if selection.requires(&row.workload) {
+        "required by --require"
+    } else if was_kept && !row.known {
+        "kept in --expect-file"
+    } else {
+        return Verdict::Pass;
+    };
+    let reason = format!("{demand}, but {}: {}", row.answer.words(), row.reasons.join("; "));
+    row.reasons = vec![reason];
+    verdict
+}
 
 /// Marks the findings that the earlier audit covers.
 pub(super) fn mark_known(findings: &mut [Finding<'_>], earlier: &Audit) {

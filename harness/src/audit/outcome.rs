@@ -4,10 +4,11 @@ use std::path::Path;
 
 use growler_checker::history::History;
 use growler_results::Results;
+use growler_results::audit::Answer;
 use growler_results::history::read_history;
 use growler_results::suite::Run;
 use growler_results::verdict::Verdict;
-use growler_workloads::audit::{Attribution, Evidence, Guarantee, attribute};
+use growler_workloads::audit::{Attribution, Evidence, Guarantee, Limitation, attribute};
 
 /// One run of an audit.
 pub(super) struct Outcome {
@@ -55,18 +56,43 @@ impl Outcome {
         Ok(())
     }
 
-    /// What the run adds to the audit's verdict, apart from its findings.
-    pub(super) fn verdict(&self) -> Verdict {
-        match self.run.verdict {
-            // The options were valid, so the system lacks a feature.
-            Some(Verdict::Usage) => Verdict::Pass,
-            Some(Verdict::Violation) if !self.evidence.is_empty() => {
-                // No defect of the system excuses these.
-                let ours = [Verdict::Internal, Verdict::Interrupted];
-                ours.into_iter().find(|verdict| self.run.also.contains(verdict)).unwrap_or(Verdict::Pass)
-            }
-            other => other.unwrap_or(Verdict::Interrupted),
+    /// How the run counts, given the findings of all runs.
+    pub(super) fn verdict(&self, findings: &[Finding<'_>]) -> Verdict {
+        let workload = self.guarantee.workload;
+        let is_concerned = |finding: &Finding<'_>| {
+            finding.workload == workload || finding.attribution.breaks.contains(&workload)
+        };
+        if findings.iter().any(|finding| !finding.known && is_concerned(finding)) {
+            return Verdict::Violation;
         }
+        let unexcused: &[Verdict] = match self.run.verdict {
+            Some(Verdict::Usage) if limitation(&self.run).is_some() => {
+                &[Verdict::Internal, Verdict::Interrupted, Verdict::Environment]
+            }
+            // No defect of the system excuses these.
+            Some(Verdict::Violation) if !self.evidence.is_empty() => {
+                &[Verdict::Internal, Verdict::Interrupted]
+            }
+            other => return other.unwrap_or(Verdict::Interrupted),
+        };
+        unexcused.iter().copied().find(|verdict| self.run.also.contains(verdict)).unwrap_or(Verdict::Pass)
+    }
+}
+
+/// The limitation that kept a run from starting its load, if any.
+pub(super) fn limitation(run: &Run) -> Option<Limitation> {
+    run.reasons
+        .iter()
+        .find_map(|reason| Limitation::of(reason))
+        .filter(|_| run.verdict == Some(Verdict::Usage))
+}
+
+/// How the progress lines name the result of a run.
+pub(super) fn label(run: &Run) -> &'static str {
+    match limitation(run) {
+        Some(Limitation::NotOffered) => Answer::NotOffered.words(),
+        Some(_) => Answer::NotShown.words(),
+        None => run.verdict.map_or("none", Verdict::name),
     }
 }
 

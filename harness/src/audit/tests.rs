@@ -1,7 +1,8 @@
 //! Which guarantees the findings of an audit break, and what it reports.
 
 use growler_results::audit::Answer::{self, Broken, Kept, NotOffered, NotShown};
-use growler_results::suite::{Row, Run};
+use growler_results::suite::{Row, Run, junit, page};
+use growler_workloads::audit::GUARANTEES;
 use serde_json::{Value, json};
 
 use super::*;
@@ -11,6 +12,7 @@ use Verdict::{Internal, Pass, Usage, Vacuous, Violation};
 struct Runs {
     directory: tempfile::TempDir,
     suite: SuiteFile,
+    selection: Selection,
 }
 
 impl Runs {
@@ -27,7 +29,7 @@ impl Runs {
             runs: vec![Run { verdict: Some(Pass), ..Run::default() }],
         };
         let suite = SuiteFile { rows: GUARANTEES.iter().map(row).collect(), ..SuiteFile::default() };
-        Self { directory: tempfile::tempdir().unwrap(), suite }
+        Self { directory: tempfile::tempdir().unwrap(), suite, selection: Selection::default() }
     }
 
     fn run(&mut self, workload: &str) -> &mut Run {
@@ -38,8 +40,8 @@ impl Runs {
         *self.run(workload) =
             Run { verdict: Some(verdict), run: Some(workload.to_owned()), ..Run::default() };
         let stats = json!({"ops": 1, "ok": 1, "fail": 0, "info": 0});
-        let results =
-            json!({"verdict": verdict, "valid": true, "checks": checks, "stats": stats, "notes": notes});
+        let results = json!({"verdict": verdict, "valid": true, "checks": checks, "stats": stats});
+        self.suite.notes.insert(workload.to_owned(), names(notes));
         let path = self.directory.path().join(workload);
         std::fs::create_dir_all(&path).unwrap();
         std::fs::write(path.join("results.json"), results.to_string()).unwrap();
@@ -48,6 +50,13 @@ impl Runs {
     fn ended(mut self, workload: &str, verdict: Verdict, notes: &[&str]) -> Self {
         self.write(workload, verdict, &json!({}), notes);
         self
+    }
+
+    /// A run that could not start its load.
+    fn rejected(self, workload: &str, reason: &str) -> Self {
+        let mut runs = self.ended(workload, Usage, &[]);
+        runs.run(workload).reasons = names(&[reason]);
+        runs
     }
 
     /// A run with one anomaly about one call. `name` may be `specific/general`.
@@ -70,8 +79,18 @@ impl Runs {
         self
     }
 
+    /// The audit, after asserting that every output agrees with its verdict.
     fn audit(&self, earlier: Option<&Audit>) -> Audit {
-        let audit = evaluate(&self.suite, String::new(), self.directory.path(), earlier);
+        let mut suite = self.suite.clone();
+        let audit = evaluate(&mut suite, String::new(), self.directory.path(), &self.selection, earlier);
+        let verdict = audit.table.verdict;
+        assert_eq!((suite.verdict, audit.reasons.is_empty()), (Some(verdict), verdict == Pass));
+        let xml = junit::render(&suite).unwrap();
+        assert_eq!(!xml.contains("<error") && !xml.contains("<failure"), verdict == Pass, "{xml}");
+        assert!(audit.summary(&suite).lines().next().unwrap().contains(verdict.name()));
+        for html in [audit.page().unwrap(), page::render(&suite).unwrap()] {
+            assert!(html.contains(&format!("class=\"verdict {verdict}\"")));
+        }
         serde_json::from_value(json!(audit)).unwrap()
     }
 
@@ -95,25 +114,65 @@ fn old_file(broken: &[(&str, &str)]) -> Audit {
     serde_json::from_value(file).unwrap()
 }
 
-#[test]
-fn the_time_is_shared_and_every_row_can_be_run() {
-    let text = suite(Duration::from_secs(300), PARALLEL, "faults = \"none\"\nstrict-indexes = true\n");
-    assert!(text.contains("time = \"21s\""), "{text}");
-    assert_eq!(crate::suite::rows_of_suite(&text).unwrap(), GUARANTEES.len());
-    assert!(suite(Duration::from_secs(1), 1, "").contains("time = \"15s\""));
+const NOT_OFFERED: &str = "it does not support TransactGetItems (not offered)";
+const UNTESTABLE: &str = "an expired item was still present (cannot be tested here)";
+
+fn names(names: &[&str]) -> Vec<String> {
+    names.iter().map(|name| (*name).to_owned()).collect()
 }
 
 #[test]
-fn a_missing_feature_passes_and_a_vacuous_run_does_not() {
-    let runs = Runs::new().ended("bank", Usage, &[]);
+fn a_limitation_passes_and_any_other_obstacle_does_not() {
+    let runs = Runs::new().rejected("bank", NOT_OFFERED).rejected("ttl", UNTESTABLE);
     let audit = runs.audit(None);
     assert_eq!((audit.table.verdict, rows(&audit, NotOffered)), (Pass, vec!["bank"]));
+    assert_eq!(rows(&audit, NotShown), ["ttl"]);
     assert_eq!(runs.ended("set", Vacuous, &[]).audit(None).table.verdict, Vacuous);
+    let typo = Runs::new().rejected("bank", "it has no table typo").audit(None);
+    assert_eq!((typo.table.verdict, rows(&typo, NotOffered)), (Usage, vec![]));
+    let mut defective = Runs::new().rejected("bank", NOT_OFFERED);
+    defective.run("bank").also.push(Internal);
+    assert_eq!(defective.audit(None).table.verdict, Internal);
+}
+
+#[test]
+fn an_audit_that_tested_nothing_is_vacuous() {
+    let runs = GUARANTEES.iter().fold(Runs::new(), |runs, all| runs.rejected(all.workload, NOT_OFFERED));
+    let audit = runs.audit(None);
+    assert_eq!((audit.table.verdict, audit.reasons), (Vacuous, names(&["no guarantee was tested"])));
+}
+
+#[test]
+fn what_is_required_or_was_kept_must_be_decided() {
+    let kept = Runs::new().audit(None);
+    for (reason, verdict) in [(NOT_OFFERED, Violation), (UNTESTABLE, Vacuous)] {
+        let mut runs = Runs::new().rejected("bank", reason);
+        assert_eq!((runs.verdict(&kept), runs.verdict(&runs.audit(None))), (verdict, Pass));
+        for (required, expected) in [("bank", verdict), ("all", verdict), ("set", Pass)] {
+            runs.selection.require = names(&[required]);
+            assert_eq!(runs.audit(None).table.verdict, expected, "{required}");
+        }
+    }
+}
+
+#[test]
+fn a_selection_is_checked() {
+    let select =
+        |only, skip, require| Selection { only: names(only), skip: names(skip), require: names(require) };
+    for (selection, error) in [
+        (select(&["bnak"], &[], &[]), "did you mean `bank`"),
+        (select(&[], &["cart"], &[]), "--skip: unknown guarantee"),
+        (select(&["set"], &[], &["bank"]), "--require bank"),
+        (select(&["set"], &["set"], &["all"]), "no guarantee to test"),
+    ] {
+        let message = selection.check().unwrap_err().to_string();
+        assert!(message.contains(error), "{message}");
+    }
 }
 
 #[test]
 fn ignored_conditions_are_broken_even_if_their_workload_was_rejected() {
-    let runs = Runs::new().ended("cas-register", Usage, &[]);
+    let runs = Runs::new().rejected("cas-register", "it rejects PutItem");
     let audit = runs.found("upsert", "condition-held-though-it-failed", "PutItem").audit(None);
     assert_eq!(rows(&audit, Broken), ["cas-register", "upsert"]);
 }

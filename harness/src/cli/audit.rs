@@ -11,10 +11,11 @@ use growler_results::schema::Versioned;
 use growler_results::verdict::Verdict;
 use serde_json::json;
 
+use crate::audit::{self, Plan, RunOptions, Selection};
 use crate::error::{Blame, CommandError};
 use crate::run::outlook_of_all;
 use crate::spec::{ClusterFile, duration};
-use crate::{audit, suite, terminal};
+use crate::{suite, terminal};
 
 /// Options of `growler audit`.
 #[derive(Debug, Args)]
@@ -27,17 +28,9 @@ pub(crate) struct AuditCommand {
     #[arg(long, value_name = "FILE.toml", conflicts_with = "endpoint", group = "theirs")]
     cluster: Option<PathBuf>,
 
-    /// Use this existing table and create none, as `growler test --table` does
-    #[arg(long, value_name = "NAME", requires = "endpoint")]
-    table: Option<String>,
-
     /// Allow an endpoint that is not on this machine
     #[arg(long, requires = "theirs")]
     allow_remote: bool,
-
-    /// Trust this PEM certificate authority for https endpoints
-    #[arg(long, value_name = "FILE", requires = "endpoint")]
-    cacert: Option<PathBuf>,
 
     /// Maximum operations per second, over all workloads
     #[arg(long, value_name = "OPS")]
@@ -47,23 +40,19 @@ pub(crate) struct AuditCommand {
     #[arg(long, value_name = "NAME", conflicts_with_all = ["endpoint", "cluster"])]
     bug: Option<String>,
 
-    /// Kinds of fault, separated by commas, or `none`. [default: as for `growler test`]
-    #[arg(long, value_name = "KINDS")]
-    faults: Option<String>,
+    /// Time for load and checking, over all workloads; waits come on top [default: 5m for all guarantees]
+    #[arg(long, value_parser = duration, value_name = "TIME")]
+    time: Option<Duration>,
 
-    /// Approximate duration of the whole audit
-    #[arg(long, default_value = "5m", value_parser = duration, value_name = "TIME")]
-    time: Duration,
-
-    /// Fail, rather than warn, if an item vanishes from a local index while its index key changes
-    #[arg(long)]
-    strict_indexes: bool,
+    /// Random seed of every run
+    #[arg(long, default_value_t = 1, value_name = "N")]
+    seed: u64,
 
     /// Print the plan and its estimated cost, and run nothing
     #[arg(long)]
     dry_run: bool,
 
-    /// The audit.json of an earlier audit: the anomalies that it lists do not fail this one
+    /// The audit.json of an earlier audit: its anomalies do not fail this one, and what it kept must still be offered
     #[arg(long, value_name = "FILE")]
     expect_file: Option<PathBuf>,
 
@@ -74,64 +63,70 @@ pub(crate) struct AuditCommand {
     /// Print only audit.json on standard output
     #[arg(long)]
     json: bool,
+
+    #[command(flatten)]
+    options: RunOptions,
+
+    #[command(flatten)]
+    selection: Selection,
 }
 
 impl AuditCommand {
-    pub(crate) fn run(self) -> Result<Verdict, CommandError> {
+    pub(crate) fn run(mut self) -> Result<Verdict, CommandError> {
+        self.selection.check().usage()?;
         let earlier = self.expect_file.as_deref().map(earlier).transpose()?;
         let cluster = self.cluster.as_deref().map(ClusterFile::read).transpose().usage()?;
         // Runs that share a cluster would suffer each other's faults.
-        let alone = cluster.as_ref().is_some_and(|cluster| !cluster.is_ours());
-        let parallel = if alone { 1 } else { audit::PARALLEL };
-        let text = audit::suite(self.time, parallel, &self.options(parallel));
-        let suite = suite::parse("the audit", &text, None, None).usage()?;
+        let is_serial = cluster.as_ref().is_some_and(|cluster| !cluster.is_ours());
+        let plan = Plan::new(self.selection.guarantees(), self.time, is_serial);
+        self.add_own_options(plan.parallel);
+        let (suite, limits) = plan.suite(&self.options, self.seed).usage()?;
+        let mut preview = limits.clone();
         if self.dry_run || self.allow_remote {
-            let outlook = outlook_of_all(&suite.specs().internal()?, parallel);
-            if self.dry_run {
-                super::print_lines(outlook);
-                return Ok(Verdict::Pass);
-            }
-            outlook.iter().for_each(|line| terminal::say(line));
+            preview.splice(..0, outlook_of_all(&suite.specs().internal()?, plan.parallel));
         }
-        let finished = suite::run(suite, &self.out)?;
+        if self.dry_run {
+            super::print_lines(preview);
+            return Ok(Verdict::Pass);
+        }
+        preview.iter().for_each(|line| terminal::say(line));
+        let mut reports = suite::run(suite, &self.out)?;
         let target = match cluster {
             Some(cluster) => cluster.name,
             None if self.endpoint.is_empty() => "the bundled store".to_owned(),
             None => self.endpoint.join(", "),
         };
-        let audit = audit::evaluate(&finished.suite, target, &finished.folder, earlier.as_ref());
-        let written = serde_json::to_vec_pretty(&Versioned::new(&audit)).context("audit.json").internal()?;
-        let page = audit.page().context("audit.html").internal()?;
-        for (name, text) in [("audit.json", written.as_slice()), ("audit.html", page.as_bytes())] {
-            let path = finished.folder.join(name);
-            std::fs::write(&path, text).with_context(|| path.display().to_string()).environment()?;
-        }
+        let directory = reports.folder.path().to_owned();
+        let mut audit =
+            audit::evaluate(&mut reports.suite, target, &directory, &self.selection, earlier.as_ref());
+        audit.limits = limits;
+        reports.audit = Some(audit);
+        let verdict = reports.publish();
+        let audit = reports.audit.context("the audit has no result").internal()?;
         if self.json {
+            super::suite::warn_of_notes(&reports.suite);
             super::print_json(&Versioned::new(&audit)).internal()?;
         } else {
-            super::print_verdict(Some(audit.table.verdict));
+            super::print_verdict(Some(verdict));
             super::print_lines(audit.lines());
-            super::print(&format!("report: {}", finished.folder.join("audit.html").display()));
-            super::print(&finished.folder.display().to_string());
+            super::print(&format!("report: {}", directory.join("audit.html").display()));
+            super::print(&directory.display().to_string());
         }
-        Ok(audit.table.verdict)
+        Ok(verdict)
     }
 
-    /// The options of every run, as lines of a suite's file. What JSON writes as text, TOML reads as the same.
-    fn options(&self, parallel: u32) -> String {
-        let mut options = Vec::new();
-        if !self.endpoint.is_empty() {
-            options.push(("endpoint", json!(self.endpoint)));
+    /// Passes on the options that the audit defines itself.
+    fn add_own_options(&mut self, parallel: u32) {
+        let options = [
+            ("endpoint", (!self.endpoint.is_empty()).then(|| json!(self.endpoint))),
+            ("cluster", self.cluster.as_ref().map(|file| json!(file.display().to_string()))),
+            ("allow-remote", self.allow_remote.then_some(json!(true))),
+            ("rate", self.rate.map(|rate| json!((rate / f64::from(parallel)).to_string()))),
+            ("bug", self.bug.as_ref().map(|bug| json!(bug))),
+        ];
+        for (name, value) in options {
+            value.into_iter().for_each(|value| self.options.set(name, value));
         }
-        options.extend(self.cluster.as_ref().map(|file| ("cluster", json!(file.display().to_string()))));
-        options.extend(self.table.as_ref().map(|table| ("table", json!(table))));
-        options.extend(self.cacert.as_ref().map(|file| ("cacert", json!(file.display().to_string()))));
-        options.extend(self.allow_remote.then_some(("allow-remote", json!(true))));
-        options.extend(self.strict_indexes.then_some(("strict-indexes", json!(true))));
-        options.extend(self.rate.map(|rate| ("rate", json!(rate / f64::from(parallel)))));
-        options.extend(self.bug.as_ref().map(|bug| ("bug", json!(bug))));
-        options.extend(self.faults.as_ref().map(|faults| ("faults", json!(faults))));
-        options.iter().map(|(name, value)| format!("{name} = {value}\n")).collect()
     }
 }
 

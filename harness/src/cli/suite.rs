@@ -5,11 +5,12 @@ use std::path::PathBuf;
 use anyhow::anyhow;
 use clap::Args;
 use growler_results::schema::Versioned;
-use growler_results::suite::table;
+use growler_results::suite::{SuiteFile, table};
 use growler_results::verdict::Verdict;
 
 use crate::error::{Blame, CommandError};
 use crate::suite::{self, Seeds};
+use crate::terminal;
 
 /// Options of `growler suite`.
 #[derive(Debug, Args)]
@@ -41,14 +42,21 @@ impl SuiteCommand {
             return Err(anyhow!("--parallel 0: at least one run at a time is needed")).usage();
         }
         let ready = suite::read(&self.file, self.seeds, self.parallel).usage()?;
-        let finished = suite::run(ready, &self.out)?;
+        let mut reports = suite::run(ready, &self.out)?;
+        let verdict = reports.publish();
         if self.json {
-            super::print_json(&Versioned::new(&finished.suite)).internal()?;
+            warn_of_notes(&reports.suite);
+            super::print_json(&Versioned::new(&reports.suite)).internal()?;
         } else {
-            super::print_verdict(finished.suite.verdict);
-            super::print_lines(table::lines(&finished.suite));
-            super::print(&finished.folder.display().to_string());
+            super::print_verdict(Some(verdict));
+            super::print_lines(table::lines(&reports.suite));
+            super::print(&reports.folder.path().display().to_string());
         }
-        finished.verdict()
+        Ok(verdict)
     }
+}
+
+/// Prints the runs' notes on standard error, for when standard output is JSON that nobody may read.
+pub(super) fn warn_of_notes(suite: &SuiteFile) {
+    suite.note_lines().for_each(|note| terminal::warn(&format!("note: {note}")));
 }

@@ -5,7 +5,7 @@
 //! suite, whatever that dies of. What it says on standard error is kept; what it prints is its answer.
 
 use std::fs::{File, OpenOptions};
-use std::io::{Read, Seek, SeekFrom};
+use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::Path;
 use std::process::{ExitStatus, Stdio};
@@ -25,6 +25,8 @@ use crate::interrupt::Interrupt;
 const SAID_BYTES: u64 = 4096;
 /// So many lines of it are told.
 const SAID_LINES: usize = 3;
+/// So many of its warnings are passed on. The rest are counted.
+const WARNINGS_MAX: usize = 10;
 
 /// What an interruption means for a child.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -111,6 +113,29 @@ fn exit(status: ExitStatus, asked: Option<Signal>) -> Exit {
     }
 }
 
+/// The warnings and errors that a child logged.
+pub(super) fn warnings(log: &Path) -> Vec<String> {
+    // A log that could not be created has already failed its run.
+    let lines =
+        File::open(log).into_iter().flat_map(|file| BufReader::new(file).lines().map_while(Result::ok));
+    let mut found = lines.filter_map(|line| warning(&line).map(|text| format!("warning: {text}")));
+    let mut warnings: Vec<String> = found.by_ref().take(WARNINGS_MAX).collect();
+    if let more @ 1.. = found.count() {
+        warnings.push(format!("{more} more warnings are in {}", log.display()));
+    }
+    warnings
+}
+
+/// The message of `growler: warning: MESSAGE`, or of `TIME  WARN MODULE: MESSAGE` as `tracing` writes it.
+fn warning(line: &str) -> Option<&str> {
+    line.strip_prefix("growler: warning: ").or_else(|| {
+        let (time, rest) = line.split_once(' ')?;
+        let (level, rest) = rest.trim_start().split_once(' ')?;
+        let is_warning = matches!(level, "WARN" | "ERROR") && time.parse::<jiff::Timestamp>().is_ok();
+        is_warning.then(|| rest.split_once(": ").map_or(rest, |(_, message)| message))
+    })
+}
+
 /// The last lines of a log that begins at `from`, as one.
 fn last_words(log: &Path, from: u64) -> std::io::Result<String> {
     let mut file = File::open(log)?;
@@ -121,4 +146,20 @@ fn last_words(log: &Path, from: u64) -> std::io::Result<String> {
     let text = String::from_utf8_lossy(&bytes);
     let lines: Vec<&str> = text.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
     Ok(lines[lines.len().saturating_sub(SAID_LINES)..].join("; "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn warnings_are_picked_from_a_log_and_the_excess_is_counted() {
+        let log = tempfile::NamedTempFile::new().unwrap();
+        let warning = "2026-12-25T19:00:00.123456Z  WARN growler::target: cannot remove x: busy\n";
+        let others = "set-up: WARN a: b\n2026-12-25T19:00:00.123456Z  INFO growler: fine\n";
+        std::fs::write(&log, format!("{others}growler: warning: first\n{}", warning.repeat(12))).unwrap();
+        let found = warnings(log.path());
+        assert_eq!(found[..2], ["warning: first", "warning: cannot remove x: busy"]);
+        assert!(found[WARNINGS_MAX].starts_with("3 more warnings are in "), "{found:?}");
+    }
 }

@@ -5,32 +5,24 @@
 //! behind what is known. After an interruption the runs in hand end in order, and no other is started.
 
 use std::cell::{Cell, RefCell};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Instant;
 
-use anyhow::anyhow;
 use futures_util::future::join_all;
-use growler_results::suite::{Measured, Run, SuiteFile, SuiteFolder, junit, page, summary};
+use growler_results::suite::{Measured, Run, SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
 use serde_json::{Value, json};
 
 use super::Ready;
 use super::child::{self, Ended, OnInterrupt};
 use super::outcome::{self, Outcome};
+use super::reports::Reports;
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
 use crate::terminal::say;
 
-/// A suite that came to an end.
-pub(crate) struct Finished {
-    /// Its record, verdict included.
-    pub(crate) suite: SuiteFile,
-    /// Its folder.
-    pub(crate) folder: PathBuf,
-}
-
-/// Runs a suite. An error is one that came before there was a folder.
-pub(crate) fn run(ready: Ready, out: &Path) -> Result<Finished, CommandError> {
+/// Runs a suite, whose reports are then to be published. An error is one that came before there was a folder.
+pub(crate) fn run(ready: Ready, out: &Path) -> Result<Reports, CommandError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().environment()?;
     runtime.block_on(async {
         let interrupt = Interrupt::install().environment()?;
@@ -38,7 +30,7 @@ pub(crate) fn run(ready: Ready, out: &Path) -> Result<Finished, CommandError> {
         let folder = SuiteFolder::create(out, &ready.suite.name, started).environment()?;
         let parallel = ready.suite.parallel;
         let going = Going::new(ready, folder, interrupt, started);
-        going.keep();
+        going.reports.borrow_mut().write_progress();
         join_all((0..parallel).map(|_| going.work())).await;
         Ok(going.finish())
     })
@@ -53,9 +45,8 @@ struct Going {
     /// The next run to start, counted through all rows.
     next: Cell<usize>,
     runs: usize,
-    suite: RefCell<SuiteFile>,
-    /// What could not be written down.
-    trouble: RefCell<Vec<String>>,
+    label: fn(&Run) -> &'static str,
+    reports: RefCell<Reports>,
 }
 
 /// One run to do: its place in the record, and what is needed of it.
@@ -83,14 +74,14 @@ impl Going {
             suite.parallel
         ));
         Self {
-            folder,
+            folder: folder.clone(),
             interrupt,
             began: Instant::now(),
             arguments: ready.arguments,
             next: Cell::new(0),
             runs,
-            suite: RefCell::new(suite),
-            trouble: RefCell::default(),
+            label: ready.label,
+            reports: RefCell::new(Reports::new(suite, folder)),
         }
     }
 
@@ -100,22 +91,20 @@ impl Going {
             let Some(job) = self.take() else { return };
             say(&format!("begin {}", job.called));
             let run = self.done(&job).await;
-            let verdict = run.verdict.map_or("none", Verdict::name);
+            let verdict = (self.label)(&run);
             let took = run.took_ms.unwrap_or_default() as f64 / 1000.0;
             say(&format!("end   {}: {verdict} ({took:.1} s)", job.called));
             run.reasons.iter().take(1).for_each(|why| say(&format!("        {why}")));
-            {
-                let mut suite = self.suite.borrow_mut();
-                suite.rows[job.row].runs[job.at] = run;
-                suite.note_end(job.row, job.at);
-            }
-            self.keep();
+            let mut reports = self.reports.borrow_mut();
+            reports.suite.rows[job.row].runs[job.at] = run;
+            reports.suite.note_end(job.row, job.at);
+            reports.write_progress();
         }
     }
 
     fn take(&self) -> Option<Job> {
         let place = self.next.get();
-        let suite = self.suite.borrow();
+        let suite = &self.reports.borrow().suite;
         let seeds = suite.seeds.len();
         let (row, at) = (place / seeds, place % seeds);
         let planned = suite.rows.get(row)?;
@@ -142,6 +131,8 @@ impl Going {
         arguments.push(format!("--out={}", self.folder.runs().display()));
         arguments.push("--json".to_owned());
         let (outcome, took_ms) = self.child(&arguments, &log, OnInterrupt::Ask).await;
+        let notes = outcome.results.iter().flat_map(|(results, _)| results.notes.iter().cloned());
+        self.add_notes(job.row, notes.chain(child::warnings(&log)));
         let mut run = Run {
             seed: job.seed,
             verdict: Some(outcome.verdict),
@@ -163,6 +154,17 @@ impl Going {
         }
         run.figures = self.figures(&document);
         run
+    }
+
+    /// Records notes of a row. Its seeds often repeat them.
+    fn add_notes(&self, row: usize, notes: impl Iterator<Item = String>) {
+        let suite = &mut self.reports.borrow_mut().suite;
+        for note in notes {
+            let known = suite.notes.entry(suite.rows[row].name.clone()).or_default();
+            if !known.contains(&note) {
+                known.push(note);
+            }
+        }
     }
 
     /// Runs a child, and reads how it ended.
@@ -203,7 +205,7 @@ impl Going {
                 }
             }
             let file = self.folder.measured().join(format!("{}-{promise}.json", job.stem));
-            self.write(&file, whole.to_string().as_bytes());
+            self.reports.borrow_mut().write_text(&file, &whole.to_string());
             let mut measured = Measured {
                 valid: results.valid,
                 anomalies: Default::default(),
@@ -221,66 +223,17 @@ impl Going {
 
     /// What the map shows of a run.
     fn figures(&self, document: &Value) -> std::collections::BTreeMap<String, Value> {
-        let suite = self.suite.borrow();
+        let suite = &self.reports.borrow().suite;
         let figures = suite.map.iter().flat_map(|map| &map.figures);
         figures.filter_map(|figure| Some((figure.label.clone(), figure.of_run(document)?))).collect()
     }
 
-    /// Writes the record and the page as they are now.
-    fn keep(&self) {
-        let suite = self.suite.borrow();
-        if let Err(e) = self.folder.write_suite(&suite) {
-            self.note(e.to_string());
-        }
-        match page::render(&suite) {
-            Ok(page) => self.write(&self.folder.index_html(), page.as_bytes()),
-            Err(e) => self.note(e.to_string()),
-        }
-    }
-
-    fn write(&self, path: &Path, bytes: &[u8]) {
-        if let Err(e) = self.folder.write(path, bytes) {
-            self.note(e.to_string());
-        }
-    }
-
-    fn note(&self, trouble: String) {
-        let mut noted = self.trouble.borrow_mut();
-        if !noted.contains(&trouble) {
-            noted.push(trouble);
-        }
-    }
-
-    /// Decides the verdict, and writes every file. A finding stands, whatever the disk says; a pass that cannot
-    /// be kept is no pass.
-    fn finish(self) -> Finished {
-        {
-            let mut suite = self.suite.borrow_mut();
-            suite.took_ms = u64::try_from(self.began.elapsed().as_millis()).ok();
-            suite.conclude();
-            match junit::render(&suite) {
-                Ok(xml) => self.write(&self.folder.junit_xml(), xml.as_bytes()),
-                Err(e) => self.note(e.to_string()),
-            }
-            let text = summary::render(&suite);
-            self.write(&self.folder.summary_md(), text.as_bytes());
-            let step_summary = std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from);
-            if let Err(e) = growler_results::summary::append_to(step_summary.as_deref(), &text) {
-                self.note(e.to_string());
-            }
-        }
-        self.add_trouble();
-        self.keep();
-        self.add_trouble();
-        Finished { suite: self.suite.into_inner(), folder: self.folder.path().to_owned() }
-    }
-
-    fn add_trouble(&self) {
-        let mut suite = self.suite.borrow_mut();
-        for why in self.trouble.borrow_mut().drain(..) {
-            suite.verdict = suite.verdict.map(|verdict| verdict.combine(Verdict::Environment));
-            suite.reasons.push(why);
-        }
+    /// Decides the verdict.
+    fn finish(self) -> Reports {
+        let mut reports = self.reports.into_inner();
+        reports.suite.took_ms = u64::try_from(self.began.elapsed().as_millis()).ok();
+        reports.suite.conclude();
+        reports
     }
 }
 
@@ -290,11 +243,4 @@ fn trouble(run: &mut Run, verdict: Verdict, promise: &str, why: &str) {
         run.also.push(verdict);
     }
     run.reasons.push(format!("measuring {promise}: {why}"));
-}
-
-impl Finished {
-    /// The suite's verdict.
-    pub(crate) fn verdict(&self) -> Result<Verdict, CommandError> {
-        self.suite.verdict.ok_or_else(|| anyhow!("the suite has no verdict")).internal()
-    }
 }

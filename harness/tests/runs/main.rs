@@ -3,6 +3,7 @@
 //! They are one program, since each program of tests takes its time to be linked, and then waits for its slowest test alone.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
+mod audit;
 mod bad_input;
 mod cases;
 mod clean;

@@ -1,0 +1,140 @@
+//! Divides an audit's time and caps among its runs.
+
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use growler_workloads::audit::{GUARANTEES, Guarantee};
+
+use super::outcome;
+use super::run_options::{RunOptions, Sharing};
+use crate::suite::{self, Ready, Seeds};
+
+/// Concurrent runs: each has its own system, or mostly waits for a shared one.
+const PARALLEL: u32 = 2;
+
+/// The default `--time` for all guarantees. A selection gets its part of that.
+const TIME: Duration = Duration::from_secs(300);
+
+/// The shortest load that `growler test` accepts.
+const MIN_LOAD: Duration = Duration::from_secs(1);
+
+/// The runs of an audit.
+#[derive(Debug)]
+pub(crate) struct Plan {
+    guarantees: Vec<&'static Guarantee>,
+    pub(crate) parallel: u32,
+    /// Each run's time for its load and its checks.
+    load: Duration,
+    check: Duration,
+}
+
+impl Plan {
+    /// Fits the load and checks of these guarantees into `time`. `is_serial` forbids concurrent runs.
+    pub(crate) fn new(guarantees: Vec<&'static Guarantee>, time: Option<Duration>, is_serial: bool) -> Self {
+        let count = |runs: usize| u32::try_from(runs).unwrap_or(u32::MAX).max(1);
+        let (runs, most) = (count(guarantees.len()), if is_serial { 1 } else { PARALLEL });
+        let parallel = runs.min(most);
+        let slot = match time {
+            Some(time) => time / runs.div_ceil(parallel),
+            None => TIME / count(GUARANTEES.len()).div_ceil(most),
+        };
+        let tenths = |time: Duration| Duration::new(time.as_secs(), time.subsec_millis() / 100 * 100_000_000);
+        // What remains is for reading the history back, which the limit of the checks does not cover.
+        Self { guarantees, parallel, load: tenths(slot * 2 / 3), check: tenths(slot * 3 / 10) }
+    }
+
+    /// The suite of these runs, checked, and sentences that report their limits.
+    pub(crate) fn suite(&self, options: &RunOptions, seed: u64) -> anyhow::Result<(Ready, Vec<String>)> {
+        let Self { guarantees, parallel, load, check } = self;
+        let runs = guarantees.len();
+        let times = format!(
+            "--time gives each run {load:?} of load and {check:?} of checking ({runs} in all, {parallel} at a time)"
+        );
+        ensure!(*load >= MIN_LOAD, "{times}, and a load needs {MIN_LOAD:?}: raise --time, or use --only");
+        let mut limits = vec![
+            times,
+            "set-up, recovery and final reads come on top, with deadlines of their own".to_owned(),
+        ];
+        let mut text = format!("name = \"audit\"\nparallel = {parallel}\n[defaults]\n");
+        writeln!(text, "time = \"{}ms\"\ncheck-time = \"{}ms\"", load.as_millis(), check.as_millis())?;
+        let mut first = String::new();
+        // TOML reads these JSON values as the same.
+        for (name, sharing, value) in &options.0 {
+            match sharing {
+                Sharing::Same => writeln!(text, "{name} = {value}")?,
+                Sharing::First => writeln!(first, "{name} = {value}")?,
+                Sharing::Cap(unit) => {
+                    let cap: u64 =
+                        value.as_str().unwrap_or_default().parse().with_context(|| format!("--{name}"))?;
+                    let part = cap / runs as u64;
+                    ensure!(
+                        part > 0,
+                        "--{name} {cap} is too little for {runs} runs: raise it, or use --only"
+                    );
+                    writeln!(text, "{name} = \"{part}\"")?;
+                    limits.push(format!("--{name} {cap} gives each run {part} {unit}"));
+                }
+            }
+        }
+        for (place, guarantee) in (0..).zip(guarantees) {
+            let name = guarantee.workload;
+            let own = if place < *parallel { first.as_str() } else { "" };
+            write!(text, "[[test]]\nname = \"{name}\"\n[test.options]\nworkload = \"{name}\"\n{own}")?;
+        }
+        // The line in a file that the user never saw would only confuse.
+        let ready = suite::parse("audit", &text, Some(Seeds::These(vec![seed])), None).map_err(|e| {
+            let causes: Vec<_> = e.chain().skip(1).map(ToString::to_string).collect();
+            if causes.is_empty() { e } else { anyhow::anyhow!(causes.join(": ")) }
+        })?;
+        Ok((Ready { label: outcome::label, ..ready }, limits))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::spec::TestSpec;
+
+    fn plan(runs: usize, seconds: Option<u64>, is_serial: bool) -> Plan {
+        Plan::new(GUARANTEES[..runs].iter().collect(), seconds.map(Duration::from_secs), is_serial)
+    }
+
+    fn specs(plan: &Plan, options: &RunOptions) -> Vec<TestSpec> {
+        plan.suite(options, 1).unwrap().0.specs().unwrap()
+    }
+
+    #[test]
+    fn load_and_checking_fit_the_time() {
+        for (runs, seconds, is_serial) in [(18, 120, false), (18, 300, true), (3, 30, false), (1, 10, false)]
+        {
+            let plan = plan(runs, Some(seconds), is_serial);
+            let specs = specs(&plan, &RunOptions::default());
+            let rounds = specs.chunks(plan.parallel as usize);
+            let total: Duration =
+                rounds.map(|runs| runs[0].load.time + runs[0].demands.check_time.unwrap()).sum();
+            let time = Duration::from_secs(seconds);
+            assert!(specs.len() == runs && total <= time && total > time * 9 / 10, "{total:?} of {time:?}");
+        }
+        assert_eq!(plan(1, None, false).load, plan(18, Some(300), false).load);
+        let error = plan(18, Some(5), false).suite(&RunOptions::default(), 1).unwrap_err().to_string();
+        assert!(error.contains("raise --time"), "{error}");
+    }
+
+    #[test]
+    fn runs_share_the_caps_and_wait_once() {
+        let options = |cap: &str| {
+            RunOptions(vec![
+                ("endpoint", Sharing::Same, "http://127.0.0.1:1".into()),
+                ("wait", Sharing::First, "7s".into()),
+                ("max-requests", Sharing::Cap("requests"), cap.into()),
+            ])
+        };
+        let runs: Vec<_> = specs(&plan(3, None, false), &options("1000"))
+            .iter()
+            .map(|spec| (spec.load.caps[0], spec.target.endpoints().unwrap().wait.as_secs()))
+            .collect();
+        assert_eq!(runs, [(Some(333), 7), (Some(333), 7), (Some(333), 0)]);
+        assert!(plan(3, None, false).suite(&options("2"), 1).is_err());
+    }
+}

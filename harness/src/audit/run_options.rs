@@ -1,0 +1,109 @@
+//! The options of `growler test` that `growler audit` passes on to its runs.
+//!
+//! Their definitions come from `growler test`, so one more option is one more line in [`PASSED`].
+
+use clap::parser::ValueSource;
+use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
+use serde_json::Value;
+
+use crate::spec::TestOptions;
+
+/// How the runs share an option.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Sharing {
+    /// Every run gets its value.
+    Same,
+    /// Only the runs that start first get it, so that the audit waits once.
+    First,
+    /// It caps the whole audit, in this unit: every run gets an equal part.
+    Cap(&'static str),
+}
+
+/// The options, by their long names.
+const PASSED: &[(&str, Sharing)] = &[
+    ("wait", Sharing::First),
+    ("table", Sharing::Same),
+    ("cacert", Sharing::Same),
+    ("faults", Sharing::Same),
+    ("strict-indexes", Sharing::Same),
+    ("timeout", Sharing::Same),
+    ("recovery", Sharing::Same),
+    ("max-requests", Sharing::Cap("requests")),
+    ("max-write-units", Sharing::Cap("write units")),
+    ("max-read-units", Sharing::Cap("read units")),
+];
+
+/// The options that were given, each with its value as a suite file has it.
+#[derive(Debug, Default)]
+pub(crate) struct RunOptions(pub(super) Vec<(&'static str, Sharing, Value)>);
+
+impl RunOptions {
+    /// Adds an option that every run gets.
+    pub(crate) fn set(&mut self, name: &'static str, value: Value) {
+        self.0.push((name, Sharing::Same, value));
+    }
+}
+
+/// Each option as `growler test` defines it.
+fn definitions() -> impl Iterator<Item = (&'static str, Sharing, Arg)> {
+    let test = TestOptions::augment_args(Command::new("test"));
+    PASSED.iter().filter_map(move |&(name, sharing)| {
+        let argument = test.get_arguments().find(|argument| argument.get_long() == Some(name))?;
+        Some((name, sharing, argument.clone()))
+    })
+}
+
+impl Args for RunOptions {
+    fn augment_args(command: Command) -> Command {
+        command.args(definitions().map(|(_, sharing, argument)| {
+            let argument =
+                argument.help_heading("As for `growler test`").display_order(None).hide_short_help(false);
+            match sharing {
+                Sharing::Cap(unit) => argument
+                    .help(format!(
+                        "At most this many {unit} in the whole audit, divided equally among its runs"
+                    ))
+                    .long_help(None),
+                Sharing::Same | Sharing::First => argument,
+            }
+        }))
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
+}
+
+impl FromArgMatches for RunOptions {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let given = definitions().filter_map(|(name, sharing, argument)| {
+            let id = argument.get_id().as_str();
+            let raw =
+                matches.get_raw(id).filter(|_| matches.value_source(id) != Some(ValueSource::DefaultValue));
+            let mut values = raw?.map(|value| Value::from(value.to_string_lossy()));
+            let value = match argument.get_action() {
+                ArgAction::SetTrue => Value::Bool(true),
+                ArgAction::Append => values.collect(),
+                _ => values.next()?,
+            };
+            Some((name, sharing, value))
+        });
+        Ok(Self(given.collect()))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_passed_option_is_one_of_growler_test() {
+        let found: Vec<_> = definitions().map(|(name, sharing, _)| (name, sharing)).collect();
+        assert_eq!(found, PASSED);
+    }
+}

@@ -1,0 +1,65 @@
+//! `--only`, `--skip` and `--require`: which guarantees an audit tests, and which it must decide.
+
+use anyhow::{bail, ensure};
+use clap::Args;
+use growler_workloads::audit::{GUARANTEES, Guarantee};
+
+use crate::spec::proposal;
+
+/// `--require` for every selected guarantee.
+const ALL: &str = "all";
+
+/// Guarantees by the names of their workloads.
+#[derive(Debug, Default, Args)]
+#[command(next_help_heading = "Guarantees (comma-separated workload names)")]
+pub(crate) struct Selection {
+    /// Test only these guarantees
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    pub(super) only: Vec<String>,
+
+    /// Do not test these guarantees
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    pub(super) skip: Vec<String>,
+
+    /// Fail if one of these guarantees, or with `all` any selected one, is not offered or cannot be tested
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    pub(super) require: Vec<String>,
+}
+
+impl Selection {
+    /// Rejects unknown names, contradictions and an empty selection.
+    pub(crate) fn check(&self) -> anyhow::Result<()> {
+        let known: Vec<_> = GUARANTEES.iter().map(|guarantee| guarantee.workload).collect();
+        let required: Vec<_> = self.require.iter().filter(|name| *name != ALL).cloned().collect();
+        for (option, names) in [("--only", &self.only), ("--skip", &self.skip), ("--require", &required)] {
+            if let Some(name) = names.iter().find(|name| !known.contains(&name.as_str())) {
+                bail!("{option}: unknown guarantee `{name}`; {}", proposal(name, &known));
+            }
+        }
+        if let Some(name) = required.iter().find(|name| !self.includes(name)) {
+            bail!("--require {name}: --only or --skip leaves it out");
+        }
+        ensure!(!self.guarantees().is_empty(), "--skip leaves no guarantee to test");
+        Ok(())
+    }
+
+    /// The selected guarantees, in the order of the report.
+    pub(crate) fn guarantees(&self) -> Vec<&'static Guarantee> {
+        GUARANTEES.iter().filter(|guarantee| self.includes(guarantee.workload)).collect()
+    }
+
+    /// The names of the others.
+    pub(super) fn skipped(&self) -> Vec<String> {
+        let names = GUARANTEES.iter().map(|guarantee| guarantee.workload);
+        names.filter(|name| !self.includes(name)).map(str::to_owned).collect()
+    }
+
+    pub(super) fn requires(&self, workload: &str) -> bool {
+        self.require.iter().any(|name| name == workload || name == ALL)
+    }
+
+    fn includes(&self, workload: &str) -> bool {
+        let lists = |names: &[String]| names.iter().any(|name| name == workload);
+        (self.only.is_empty() || lists(&self.only)) && !lists(&self.skip)
+    }
+}

@@ -1,0 +1,137 @@
+//! `growler audit` from the command line: what counts as not offered, and that every output has the same verdict.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::path::Path;
+use std::process::Output;
+
+use serde_json::Value;
+
+use crate::support::store::{Store, free_ports};
+use crate::support::{code, growler, json, latest, stderr, stdout};
+
+/// Runs an audit, asserts that all its outputs have this verdict, and returns `audit.json`.
+fn audit(url: &str, out: &Path, options: &[&str], verdict: &str) -> (Value, Output) {
+    let step_summary = tempfile::NamedTempFile::new().unwrap();
+    let mut command = growler(&["audit", "--endpoint", url, "--out", out.to_str().unwrap()]);
+    let output = command.args(options).env("GITHUB_STEP_SUMMARY", step_summary.path()).output().unwrap();
+    let printed = stdout(&output);
+    assert!(printed.starts_with(&format!("verdict: {verdict}\n")), "{printed}{}", stderr(&output));
+    assert_eq!(code(output.status) == 0, verdict == "pass");
+    let directory = latest(out);
+    let read = |name: &str| std::fs::read_to_string(directory.join(name)).unwrap();
+    for name in ["audit.json", "suite.json"] {
+        assert_eq!(json(&directory.join(name))["verdict"], verdict, "{name}");
+    }
+    for name in ["audit.html", "index.html"] {
+        assert!(read(name).contains(&format!("class=\"verdict {verdict}\"")), "{name}");
+    }
+    let junit = read("junit.xml");
+    assert_eq!(junit.contains("<error") || junit.contains("<failure"), verdict != "pass", "{junit}");
+    assert!(read("summary.md").contains(&format!(" {verdict} — audit")), "{}", read("summary.md"));
+    assert_eq!(std::fs::read_to_string(&step_summary).unwrap(), read("summary.md"));
+    (json(&directory.join("audit.json")), output)
+}
+
+fn answers(audit: &Value) -> Vec<&str> {
+    audit["promises"].as_array().unwrap().iter().map(|row| row["answer"].as_str().unwrap()).collect()
+}
+
+/// A proxy that responds with `error` to requests that contain any of `parts`, and forwards the rest.
+fn rejecting(store: &Store, parts: &'static [&'static str], error: &'static str) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let backend = store.url().trim_start_matches("http://").to_owned();
+    let serve = move |client: TcpStream, backend: &str| {
+        let mut server = BufReader::new(TcpStream::connect(backend).ok()?);
+        let mut client = BufReader::new(client);
+        loop {
+            let request = message(&mut client)?;
+            let response = if parts.iter().any(|part| request.contains(part)) {
+                let body = format!(r#"{{"__type":"x#{error}"}}"#);
+                format!("HTTP/1.1 400 Bad Request\r\ncontent-length: {}\r\n\r\n{body}", body.len())
+            } else {
+                server.get_mut().write_all(request.as_bytes()).ok()?;
+                message(&mut server)?
+            };
+            client.get_mut().write_all(response.as_bytes()).ok()?;
+        }
+    };
+    std::thread::spawn(move || {
+        for client in listener.incoming().map_while(Result::ok) {
+            let backend = backend.clone();
+            std::thread::spawn(move || -> Option<()> { serve(client, &backend) });
+        }
+    });
+    url
+}
+
+/// One HTTP request or response.
+fn message(stream: &mut BufReader<TcpStream>) -> Option<String> {
+    let mut text = String::new();
+    while !text.ends_with("\r\n\r\n") {
+        stream.read_line(&mut text).ok().filter(|read| *read > 0)?;
+    }
+    let length = text.to_lowercase().split_once("content-length: ")?.1.lines().next()?.parse().ok()?;
+    stream.take(length).read_to_string(&mut text).ok()?;
+    Some(text)
+}
+
+#[test]
+fn a_mistyped_table_or_an_unreachable_server_is_not_a_missing_feature() {
+    let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
+    let (typo, _) = audit(store.url(), out.path(), &["--table", "typo", "--only", "register,ttl"], "usage");
+    assert_eq!(answers(&typo), ["not-shown"; 2]);
+    let nobody = format!("http://127.0.0.1:{}", free_ports(1));
+    let (unreachable, _) = audit(&nobody, out.path(), &["--only", "bank"], "environment");
+    assert_eq!(answers(&unreachable), ["not-shown"]);
+}
+
+#[test]
+fn denied_access_is_neither_a_missing_feature_nor_a_note() {
+    let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
+    // An optional parameter, a needed call, an optional call and a transaction.
+    let denied = &["ReturnValuesOnConditionCheckFailure", ".BatchWriteItem", ".Scan", ".Transact"];
+    let url = rejecting(&store, denied, "AccessDeniedException");
+    let (result, _) = audit(&url, out.path(), &["--only", "cas-register,batch,scan,bank"], "environment");
+    assert_eq!(answers(&result), ["not-shown"; 4]);
+    for row in result["promises"].as_array().unwrap() {
+        assert!(row["reasons"][0].as_str().unwrap().contains("AccessDeniedException"), "{row}");
+    }
+}
+
+#[test]
+fn a_missing_feature_passes_only_beside_a_tested_guarantee() {
+    let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
+    let url = rejecting(&store, &[".Transact", ".DeleteTable"], "UnknownOperationException");
+    audit(&url, out.path(), &["--only", "bank"], "vacuous");
+    audit(&url, out.path(), &["--only", "bank", "--require", "bank"], "violation");
+
+    // The cap ends the load, however slow the machine is.
+    let options = ["--only", "counter,bank", "--time", "2m", "--max-requests", "4000", "--seed", "7"];
+    let (result, output) = audit(&url, out.path(), &[&options[..], &["--timeout", "30s"]].concat(), "pass");
+    assert_eq!(answers(&result), ["kept", "not-offered"]);
+    assert_eq!(result["skipped"].as_array().unwrap().len(), 16);
+    assert!(result["promises"][0]["operations"].as_u64().unwrap() <= 2000, "{result}");
+    let read = |name: &str| std::fs::read_to_string(latest(out.path()).join(name)).unwrap();
+    let files = ["audit.json", "audit.html", "index.html", "summary.md", "junit.xml"].map(read);
+    for text in files.iter().chain([&stdout(&output)]) {
+        assert!(text.contains("LEFT BEHIND"), "{text}");
+    }
+    let report = Path::new(result["promises"][0]["report"].as_str().unwrap());
+    let test = json(&latest(out.path()).join(report.with_file_name("test.json")));
+    assert_eq!((&test["seed"], &test["options"]["timeout"]), (&7.into(), &"30s".into()));
+}
+
+#[test]
+fn a_summary_that_cannot_be_written_changes_every_output() {
+    let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
+    let url = rejecting(&store, &[".Transact"], "UnknownOperationException");
+    let mut command = growler(&["audit", "--endpoint", &url, "--only", "bank", "--out"]);
+    let output = command.arg(out.path()).env("GITHUB_STEP_SUMMARY", out.path()).output().unwrap();
+    assert_eq!(code(output.status), 4, "{}", stdout(&output));
+    for name in ["audit.json", "suite.json", "audit.html", "summary.md", "junit.xml"] {
+        let text = std::fs::read_to_string(latest(out.path()).join(name)).unwrap();
+        assert!(text.contains("environment") && text.contains("append the summary"), "{name}");
+    }
+}
