@@ -52,17 +52,14 @@ impl Plan {
             "--time gives each run {load:?} of load and {check:?} of checking ({runs} in all, {parallel} at a time)"
         );
         ensure!(*load >= MIN_LOAD, "{times}, and a load needs {MIN_LOAD:?}: raise --time, or use --only");
-        let mut limits = vec![
-            times,
-            "set-up, recovery and final reads come on top, with deadlines of their own".to_owned(),
-        ];
+        let mut limits: Vec<_> = std::iter::once(times).chain(options.deadlines()).collect();
         let mut text = format!("name = \"audit\"\nparallel = {parallel}\n[defaults]\n");
         writeln!(text, "time = \"{}ms\"\ncheck-time = \"{}ms\"", load.as_millis(), check.as_millis())?;
         let mut first = String::new();
         // TOML reads these JSON values as the same.
         for (name, sharing, value) in &options.0 {
             match sharing {
-                Sharing::Same => writeln!(text, "{name} = {value}")?,
+                Sharing::Same | Sharing::Deadline(_) => writeln!(text, "{name} = {value}")?,
                 Sharing::First => writeln!(first, "{name} = {value}")?,
                 Sharing::Cap(unit) => {
                     let cap: u64 =

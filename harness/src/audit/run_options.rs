@@ -13,6 +13,8 @@ use crate::spec::TestOptions;
 pub(super) enum Sharing {
     /// Every run gets its value.
     Same,
+    /// Every run gets it, and the audit reports it as the deadline of this wait.
+    Deadline(&'static str),
     /// Only the runs that start first get it, so that the audit waits once.
     First,
     /// It caps the whole audit, in this unit: every run gets an equal part.
@@ -27,7 +29,7 @@ const PASSED: &[(&str, Sharing)] = &[
     ("faults", Sharing::Same),
     ("strict-indexes", Sharing::Same),
     ("timeout", Sharing::Same),
-    ("recovery", Sharing::Same),
+    ("recovery", Sharing::Deadline("recovery")),
     ("max-requests", Sharing::Cap("requests")),
     ("max-write-units", Sharing::Cap("write units")),
     ("max-read-units", Sharing::Cap("read units")),
@@ -42,6 +44,26 @@ impl RunOptions {
     pub(crate) fn set(&mut self, name: &'static str, value: Value) {
         self.0.push((name, Sharing::Same, value));
     }
+
+    /// A sentence for each wait, with its deadline.
+    pub(super) fn deadlines(&self) -> impl Iterator<Item = String> {
+        definitions().filter_map(|(name, sharing, argument)| {
+            let Sharing::Deadline(wait) = sharing else { return None };
+            let given =
+                self.0.iter().find(|(given, ..)| *given == name).and_then(|(.., value)| value.as_str());
+            let deadline = given.map(str::to_owned).or_else(|| default(&argument))?;
+            Some(format!("waiting for {wait} comes on top, up to --{name}: {deadline}"))
+        })
+    }
+}
+
+/// An option's default. One that depends on the target is described only in the help.
+fn default(argument: &Arg) -> Option<String> {
+    if let [value] = argument.get_default_values() {
+        return Some(value.to_string_lossy().into_owned());
+    }
+    let help = argument.get_long_help().or(argument.get_help())?.to_string();
+    Some(help.split_once("[default: ")?.1.split_once(']')?.0.to_owned())
 }
 
 /// Each option as `growler test` defines it.
@@ -64,7 +86,7 @@ impl Args for RunOptions {
                         "At most this many {unit} in the whole audit, divided equally among its runs"
                     ))
                     .long_help(None),
-                Sharing::Same | Sharing::First => argument,
+                Sharing::Same | Sharing::Deadline(_) | Sharing::First => argument,
             }
         }))
     }
@@ -105,5 +127,13 @@ mod tests {
     fn every_passed_option_is_one_of_growler_test() {
         let found: Vec<_> = definitions().map(|(name, sharing, _)| (name, sharing)).collect();
         assert_eq!(found, PASSED);
+    }
+
+    #[test]
+    fn every_deadline_is_reported() {
+        let waits = PASSED.iter().filter(|(_, sharing)| matches!(sharing, Sharing::Deadline(_)));
+        assert_eq!(RunOptions::default().deadlines().count(), waits.count());
+        let given = RunOptions(vec![("recovery", Sharing::Same, "45s".into())]);
+        assert!(given.deadlines().any(|line| line.ends_with("--recovery: 45s")));
     }
 }
