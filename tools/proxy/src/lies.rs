@@ -4,16 +4,8 @@ use anyhow::anyhow;
 use futures_util::future::BoxFuture;
 use serde_json::{Map, Value, json};
 
-use super::{Answer, Upstream};
-
-/// A request, as it came.
-#[derive(Clone)]
-pub(super) struct Request {
-    pub(super) api: String,
-    pub(super) operation: String,
-    pub(super) headers: Vec<(String, String)>,
-    pub(super) body: Value,
-}
+use crate::request::Request;
+use crate::upstream::{Answer, Upstream};
 
 /// A way to break a promise.
 pub(super) struct Lie {
@@ -204,18 +196,6 @@ const fn of_records(name: &'static str, change: fn(&mut Vec<Value>, usize)) -> L
 }
 
 impl Request {
-    fn is(&self, operation: &str) -> bool {
-        self.operation == operation
-    }
-
-    fn has(&self, member: &str) -> bool {
-        self.body.get(member).is_some()
-    }
-
-    fn text(&self, member: &str) -> &str {
-        self.body.get(member).and_then(Value::as_str).unwrap_or_default()
-    }
-
     /// The writes of a transaction.
     fn writes(&self) -> &[Value] {
         let writes = self.body.get("TransactItems").filter(|_| self.is("TransactWriteItems"));
@@ -235,12 +215,6 @@ impl Request {
     /// The same request as another operation.
     fn with(&self, operation: &str, body: Value) -> Self {
         Self { operation: operation.to_owned(), body, ..self.clone() }
-    }
-
-    fn remove(&mut self, member: &str) {
-        if let Some(body) = self.body.as_object_mut() {
-            body.remove(member);
-        }
     }
 
     fn drop_condition(&mut self) {
