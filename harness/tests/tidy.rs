@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use cargo_metadata::MetadataCommand;
+use cargo_metadata::{DependencyKind, MetadataCommand};
 
 /// A file that is longer wants to be two rooms.
 const LONGEST_FILE: usize = 500;
@@ -71,8 +71,10 @@ fn crates_import_only_what_the_house_plan_allows() {
         };
         seen.insert(package.name.to_string());
         for dependency in package.dependencies.iter().filter(|d| d.name.starts_with("growler")) {
+            let is_test_proxy =
+                dependency.name == "growler-zoo" && dependency.kind == DependencyKind::Development;
             assert!(
-                allowed.contains(&dependency.name.as_str()),
+                is_test_proxy || allowed.contains(&dependency.name.as_str()),
                 "{} must not import {}",
                 package.name,
                 dependency.name

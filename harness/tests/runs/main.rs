@@ -29,6 +29,7 @@ mod recipes;
 mod recorder;
 mod repro;
 mod schemas;
+mod services;
 mod shortages;
 mod spending;
 mod store;

@@ -1,0 +1,67 @@
+//! `growler store` behind the test proxy (`tools/proxy`), which behaves as DynamoDB or Alternator may.
+
+mod healthy;
+mod modes;
+
+use std::process::{Command, Output};
+
+use clap::Parser;
+use growler_zoo::{Options, Proxy};
+use tempfile::TempDir;
+use tokio::runtime::Runtime;
+
+use crate::support::store::Store;
+use crate::support::{code, growler, latest, stderr, stdout};
+
+/// A store with a proxy in front of it.
+struct Service {
+    proxy: Proxy,
+    runtime: Runtime,
+    store: Store,
+    out: TempDir,
+}
+
+impl Service {
+    /// A healthy store behind a proxy with these options.
+    fn start(options: &str) -> Self {
+        Self::with_store(options, &[])
+    }
+
+    fn with_store(options: &str, store_options: &[&str]) -> Self {
+        let store = Store::start(&[&["--nodes", "1"], store_options].concat());
+        let runtime =
+            tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+        let proxy = runtime.block_on(Proxy::start(&proxy_options(store.url(), options))).unwrap();
+        Self { proxy, runtime, store, out: tempfile::tempdir().unwrap() }
+    }
+
+    /// `growler test` through the proxy. It asks little, since a busy machine may not do more.
+    fn command(&self, options: &str) -> Command {
+        let lenient = "--seed 1 --timeout 30s --recovery 60s --min-ok 1 --min-exposure 0 --min-sensitivity 0";
+        let out = self.out.path().to_str().unwrap();
+        let mut command = growler(&["test", "--endpoint", self.proxy.url(), "--out", out]);
+        command.args(lenient.split_whitespace()).args(options.split_whitespace());
+        command
+    }
+
+    fn test(&self, options: &str) -> Output {
+        self.command(options).output().unwrap()
+    }
+
+    /// Asserts that the run ended with this exit code and removed its tables.
+    #[track_caller]
+    fn assert_ended(&self, output: &Output, expected: i32) {
+        assert_eq!(code(output.status), expected, "{}{}", stdout(output), stderr(output));
+        assert_eq!(self.store.tables(), Vec::<String>::new(), "{}", stderr(output));
+    }
+
+    /// The history of the latest run.
+    fn history(&self) -> String {
+        std::fs::read_to_string(latest(self.out.path()).join("history.jsonl")).unwrap()
+    }
+}
+
+fn proxy_options(upstream: &str, options: &str) -> Options {
+    let fixed = ["growler-zoo", "--upstream", upstream, "--port", "0"];
+    Options::try_parse_from(fixed.into_iter().chain(options.split_whitespace())).unwrap()
+}

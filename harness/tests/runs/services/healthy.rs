@@ -1,0 +1,46 @@
+//! Legal behaviour of items and transactions causes no false alarm.
+
+use super::Service;
+use crate::support::stdout;
+
+/// Runs a workload that has to pass, although it gets all of these errors.
+fn passes(modes: &str, options: &str, errors: &[&str]) {
+    let service = Service::start(&format!("--mode {modes}"));
+    service.assert_ended(&service.test(&format!("--time 2s --concurrency 8 {options}")), 0);
+    let history = service.history();
+    for error in errors {
+        assert!(history.contains(error), "{modes} never caused {error}");
+    }
+}
+
+#[test]
+fn list_append_passes_with_conflicts() {
+    passes("latency=10-30,conflicts=20", "--workload list-append --keys 4", &["TransactionCanceled"]);
+}
+
+#[test]
+fn rw_register_passes_with_conflicts_and_throttling() {
+    passes(
+        "latency=10-30,throttle=10,conflicts",
+        "--workload rw-register --keys 4",
+        &["TransactionCanceled"],
+    );
+}
+
+#[test]
+fn batch_passes_with_throttling() {
+    passes("latency=20-40,throttle=10", "--workload batch", &["nprocessed"]);
+}
+
+#[test]
+fn index_passes_with_a_lagging_local_index() {
+    passes("latency=10-30,lsi-view=20", "--workload index --keys 8", &[]);
+}
+
+#[test]
+fn a_workload_with_transactions_is_rejected_where_there_are_none() {
+    let service = Service::start("--mode no-transactions");
+    let output = service.test("--workload bank --time 2s");
+    service.assert_ended(&output, 254);
+    assert!(stdout(&output).contains("does not support Transact"), "{}", stdout(&output));
+}
