@@ -41,7 +41,7 @@ impl Refusals {
             let name = match event.error.as_deref() {
                 Some(Value::String(name)) => Some(name.as_str()),
                 Some(Value::Array(parts)) if is_made(parts) => None,
-                Some(Value::Array(parts)) => parts.first().and_then(Value::as_str),
+                Some(Value::Array(parts)) => name_of(parts),
                 _ => None,
             };
             name.into_iter().for_each(|name| refusals.note(name));
@@ -108,12 +108,22 @@ fn is_made(error: &[Value]) -> bool {
     error.get(1).and_then(Value::as_str).is_some_and(|message| message.starts_with(MADE))
 }
 
+/// An error's name, or for a throttled transaction its cancellation reason.
+fn name_of(error: &[Value]) -> Option<&str> {
+    let mut parts = error.iter().filter_map(Value::as_str);
+    let name = parts.next()?;
+    let throttled = parts.find(|reason| cause_of(reason) == Cause::Throttled);
+    Some(throttled.filter(|_| name == "TransactionCanceledException").unwrap_or(name))
+}
+
 fn cause_of(error: &str) -> Cause {
     let slow = [Seen::Timeout, Seen::ConnectTimeout].map(|seen| seen.row().error);
     match error {
         "ProvisionedThroughputExceededException"
         | "ThrottlingException"
         | "RequestLimitExceeded"
+        | "ProvisionedThroughputExceeded"
+        | "ThrottlingError"
         | "http-429" => Cause::Throttled,
         "ResourceNotFoundException" => Cause::Gone,
         _ if slow.contains(&error) || error.starts_with("http-5") => Cause::Overloaded,

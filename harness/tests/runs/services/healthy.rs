@@ -44,3 +44,13 @@ fn a_workload_with_transactions_is_rejected_where_there_are_none() {
     service.assert_ended(&output, 254);
     assert!(stdout(&output).contains("does not support Transact"), "{}", stdout(&output));
 }
+
+#[test]
+fn throttled_transactions_are_reported_as_throttling() {
+    let service = Service::start("--mode throttle=6");
+    let output = service.test("--workload ring --keys 2 --time 2s --rate 200");
+    service.assert_ended(&output, 0);
+    let report = stdout(&output);
+    let note = report.lines().find(|line| line.contains("the endpoint throttles growler"));
+    assert!(note.is_some_and(|note| note.contains("ThrottlingError")), "{report}");
+}
