@@ -1,5 +1,6 @@
 //! `growler store` behind the test proxy (`tools/proxy`), which behaves as DynamoDB or Alternator may.
 
+mod combinations;
 mod healthy;
 mod modes;
 
