@@ -156,9 +156,17 @@ fn kind_of(failure: &Failure) -> Obstacle {
         Obstacle::Nobody
     } else if babble.iter().any(is) {
         Obstacle::Babble
-    } else if later.iter().any(is) || failure.error.starts_with("http-5") {
+    } else if later.iter().any(is) || failure.error.starts_with("http-5") || is_cancelled_for_now(failure) {
         Obstacle::NotYet
     } else {
         Obstacle::Refusal
     }
+}
+
+/// DynamoDB reports throttling and conflicts of a transaction as cancellation reasons.
+fn is_cancelled_for_now(failure: &Failure) -> bool {
+    let reasons = ["ThrottlingError", "ProvisionedThroughputExceeded", "TransactionConflict"];
+    failure.error == "TransactionCanceledException"
+        && !failure.is_refusal()
+        && reasons.iter().any(|reason| failure.to_string().contains(reason))
 }

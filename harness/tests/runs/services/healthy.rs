@@ -54,3 +54,8 @@ fn throttled_transactions_are_reported_as_throttling() {
     let note = report.lines().find(|line| line.contains("the endpoint throttles growler"));
     assert!(note.is_some_and(|note| note.contains("ThrottlingError")), "{report}");
 }
+
+#[test]
+fn a_throttled_transaction_of_the_set_up_is_repeated() {
+    passes("throttle=2", "--workload bank --keys 8 --rate 100", &["ThrottlingError"]);
+}
