@@ -240,7 +240,11 @@ async fn mutations_of_streams_are_noticed() {
         let mut session = Session::set_up(&experiment.url, "stream", &format!("t{run}-")).await;
         experiment.proxy.lock().armed = true;
         exchange::capturing(experiment.run(&mut session, 12, false)).await;
-        let is_reported = session.notes() > 0 || session.history.iter().any(|events| is_garbled(events));
+        // A run whose final polls all fail does not pass, even if every record has arrived.
+        let last = session.history.last().and_then(|events| events.last());
+        let is_reported = session.notes() > 0
+            || session.history.iter().any(|events| is_garbled(events))
+            || last.is_some_and(|poll| poll.error.is_some());
         let outcome = Outcome::of(session.check(None), is_reported);
         let Some(name) = experiment.arm(false) else {
             assert_eq!(outcome, Outcome::Unnoticed, "without a mutation");

@@ -241,7 +241,10 @@ mod tests {
     fn a_stream_that_misses_the_deadline_is_a_violation_only_with_a_bound() {
         let (result, ended) = simulate(Deadline::unbounded(MINUTE), 70, |_| false);
         assert_eq!((result.valid, ended), (Validity::Unknown, 61));
-        assert!(result.unknown[0].contains("the write of 1 to key s"), "{result:?}");
+        assert!(
+            result.unknown[0].contains("Undelivered changes (102): the write of 6 to key s0"),
+            "{result:?}"
+        );
         assert_eq!(simulate(Deadline::bound(MINUTE), 70, |_| false).0.valid, Validity::Invalid);
     }
 
