@@ -16,8 +16,8 @@ const PARALLEL: u32 = 2;
 /// The default `--time` for all guarantees. A selection gets its part of that.
 const TIME: Duration = Duration::from_secs(300);
 
-/// The shortest load that `growler test` accepts.
-const MIN_LOAD: Duration = Duration::from_secs(1);
+/// The load of each run if `--time` is too short for any, and its time for checking. Released versions accepted every `--time`.
+const FALLBACK: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(10));
 
 /// The runs of an audit.
 #[derive(Debug)]
@@ -46,12 +46,26 @@ impl Plan {
 
     /// The suite of these runs, checked, and sentences that report their limits.
     pub(crate) fn suite(&self, options: &RunOptions, seed: u64) -> anyhow::Result<(Ready, Vec<String>)> {
-        let Self { guarantees, parallel, load, check } = self;
+        match self.suite_with((self.load, self.check), "--time gives each run", options, seed) {
+            Err(_) if self.load < FALLBACK.0 => {
+                self.suite_with(FALLBACK, "--time is too short and is exceeded: each run gets", options, seed)
+            }
+            fitted => fitted,
+        }
+    }
+
+    fn suite_with(
+        &self,
+        (load, check): (Duration, Duration),
+        origin: &str,
+        options: &RunOptions,
+        seed: u64,
+    ) -> anyhow::Result<(Ready, Vec<String>)> {
+        let Self { guarantees, parallel, .. } = self;
         let runs = guarantees.len();
         let times = format!(
-            "--time gives each run {load:?} of load and {check:?} of checking ({runs} in all, {parallel} at a time)"
+            "{origin} {load:?} of load and {check:?} of checking ({runs} in all, {parallel} at a time)"
         );
-        ensure!(*load >= MIN_LOAD, "{times}, and a load needs {MIN_LOAD:?}: raise --time, or use --only");
         let mut limits: Vec<_> = std::iter::once(times).chain(options.deadlines()).collect();
         let mut text = format!("name = \"audit\"\nparallel = {parallel}\n[defaults]\n");
         writeln!(text, "time = \"{}ms\"\ncheck-time = \"{}ms\"", load.as_millis(), check.as_millis())?;
@@ -114,8 +128,9 @@ mod tests {
             assert!(specs.len() == runs && total <= time && total > time * 9 / 10, "{total:?} of {time:?}");
         }
         assert_eq!(plan(1, None, false).load, plan(18, Some(300), false).load);
-        let error = plan(18, Some(5), false).suite(&RunOptions::default(), 1).unwrap_err().to_string();
-        assert!(error.contains("raise --time"), "{error}");
+        let (suite, limits) = plan(18, Some(5), false).suite(&RunOptions::default(), 1).unwrap();
+        assert_eq!(suite.specs().unwrap()[0].load.time, FALLBACK.0);
+        assert!(limits[0].contains("--time is too short"), "{limits:?}");
     }
 
     #[test]
