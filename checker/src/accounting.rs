@@ -26,7 +26,11 @@ use crate::verdict::{CheckResult, Validity};
 pub fn understand(model: &str, history: &History<'_>) -> Result<(), VocabularyError> {
     let Some(model) = crate::model::find(model) else { return Ok(()) };
     let operations = history.operations();
-    operations.iter().try_for_each(|operation| shapes::check(model, operation, &operations[0]))
+    if history.understood.get() != Some(&model.name) {
+        operations.iter().try_for_each(|operation| shapes::check(model, operation, &operations[0]))?;
+        history.understood.get_or_init(|| model.name);
+    }
+    Ok(())
 }
 
 /// The index of the event that is not understood, if the error is of that kind.

@@ -17,6 +17,8 @@ pub struct History<'h> {
     operations: Arc<Vec<Operation<'h>>>,
     /// One for each way to compare versions ([`Rules`]).
     books: [OnceLock<Book<'h>>; 4],
+    /// A model whose shapes all operations are known to have. Every check asks, and a pass over the events is slow.
+    pub(crate) understood: OnceLock<&'static str>,
 }
 
 impl<'h> History<'h> {
@@ -26,7 +28,7 @@ impl<'h> History<'h> {
     ///
     /// A [`PairError`] for the first event that cannot belong to a history.
     pub fn new(events: &'h [Event]) -> Result<Self, PairError> {
-        Ok(Self { events, operations: pair(events)?.into(), books: Default::default() })
+        Ok(Self { events, operations: pair(events)?.into(), ..Self::default() })
     }
 
     /// The events, those of the nemesis too.
