@@ -27,16 +27,18 @@ pub struct Answer {
 impl Store {
     /// Starts it with these options, and waits until it says that it is ready.
     pub fn start(options: &[&str]) -> Self {
-        let port = free_ports(8).to_string();
+        let (port, errors) = (free_ports(8).to_string(), tempfile::NamedTempFile::new().unwrap());
         let mut process = growler(&[&["store", "--port", &port], options].concat())
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
-            .stderr(Stdio::null())
+            .stderr(errors.reopen().unwrap())
             .spawn()
             .unwrap();
         let lines = BufReader::new(process.stdout.take().unwrap()).lines().map_while(Result::ok);
         let nodes = lines.take_while(|line| !line.is_empty());
         let urls = nodes.map(|line| line.split_whitespace().nth(1).unwrap().to_owned()).collect();
+        // Shown if the test fails.
+        eprint!("{}", std::fs::read_to_string(errors.path()).unwrap());
         Self { process, urls }
     }
 
@@ -127,12 +129,17 @@ impl Drop for Store {
 }
 
 /// The first of so many ports in a row that were free a moment ago.
+///
+/// They lie below the kernel's range, where any connection could take one before the server binds it. A listener on the port
+/// before them keeps other tests away until this process ends.
 pub fn free_ports(count: u16) -> u16 {
-    loop {
-        let first = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-        let free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
-        if first.checked_add(count).is_some_and(|end| (first..end).all(free)) {
-            return first;
-        }
-    }
+    const BLOCK: u16 = 10;
+    assert!(count < BLOCK);
+    let bind = |port: u16| TcpListener::bind(("127.0.0.1", port));
+    let claim = |start: u16| {
+        let listener = bind(start).ok().filter(|_| (1..=count).all(|offset| bind(start + offset).is_ok()))?;
+        std::mem::forget(listener);
+        Some(start + 1)
+    };
+    (10_000..15_000).step_by(BLOCK.into()).find_map(claim).expect("no free block of ports")
 }
