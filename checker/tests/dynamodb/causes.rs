@@ -84,7 +84,7 @@ fn findings_about_items_are_named_after_their_cause() {
     register("stale-image", &[put(1), over(2, 1), get(2), over(3, 1)]);
     let add = op("UpdateItem", "add", 2);
     expect("lost-increment", "counter", &[add.clone(), add.clone(), get(2)]);
-    expect("nonlinearizable", "counter", &[add.clone(), add, get(2), get(4)]);
+    expect("stale-read", "counter", &[add.clone(), add, get(2), get(4)]);
     expect("lock-held-twice", "mutex", &[op("UpdateItem", "acquire", 1), op("UpdateItem", "acquire", 2)]);
 }
 

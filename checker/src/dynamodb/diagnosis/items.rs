@@ -274,12 +274,12 @@ fn two_holders(case: &Case<'_, '_>, key: &str) -> Diagnosis {
         let releases = case.related.iter().filter(|op| op.f() == "release" && op.outcome() != Outcome::Fail);
         let mut releases = releases.take_while(|release| Some(release.call) < second.ret);
         // Tokens order acquires that overlap.
-let token = |acquire: &Operation<'_>| acquire.result()?.as_u64();
-let earlier = case.related.iter().filter(is_holder).filter(|first| match token(first).zip(token(second)) {
-    Some((one, other)) if Some(first.call) < second.ret && one < other => true,
-    _ => first.ret < Some(second.call),
-});
-let first = earlier.max_by_key(|first| token(first))?;
+        let token = |acquire: &Operation<'_>| acquire.result()?.as_u64();
+        let is_earlier = |first: &&Operation<'_>| match token(first).zip(token(second)) {
+            Some((one, other)) if Some(first.call) < second.ret && one < other => true,
+            _ => first.ret < Some(second.call),
+        };
+        let first = case.related.iter().filter(is_holder).filter(is_earlier).max_by_key(|first| token(first))?;
         let frees = |release: &Operation<'_>| {
             Some(release.argument()) == first.result() || (release.argument().is_null() && release.call > first.call)
         };
