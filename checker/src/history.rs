@@ -25,6 +25,7 @@ mod room;
 mod said;
 mod steps;
 mod timestamp;
+mod value_key;
 mod version;
 mod whole;
 
@@ -51,5 +52,6 @@ pub use said::{TRANSACTION, contradicts, is_transaction, objects_of};
 pub(crate) use steps::Packed;
 pub use steps::{Scalar, StepPacker};
 pub use timestamp::Timestamp;
+pub(crate) use value_key::ValueKey;
 pub use version::Version;
 pub use whole::History;

@@ -40,7 +40,7 @@ use serde_json::Value;
 use super::sensitivity::{FaultKind, Scope, measure};
 use crate::anomaly;
 use crate::findings::{Findings, distribution};
-use crate::history::{History, Key, Operation, Outcome, REPLICA_READ};
+use crate::history::{History, Key, Operation, Outcome, REPLICA_READ, ValueKey};
 use crate::ids::{Id, IdVec, ids};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::{Budget, Check, CheckResult};
@@ -169,12 +169,12 @@ impl<'h> Object<'h> {
             timed: operations.iter().any(|operation| operation.invocation.time > 0),
         };
         let mut replicas: FxHashMap<&'h str, &'h Operation<'h>> = HashMap::default();
-        let mut ids: FxHashMap<&'h Value, ElementId> = HashMap::default();
+        let mut ids: FxHashMap<ValueKey<'h>, ElementId> = HashMap::default();
         for operation in operations.iter().filter(|operation| operation.f() == "add") {
             object.add(operation, &mut ids);
         }
         for operation in operations {
-            let id = ids.get(operation.argument()).copied();
+            let id = ids.get(&operation.argument().into()).copied();
             match (operation.f(), operation.outcome(), operation.completion) {
                 ("add", Outcome::Ok, Some(completion)) => {
                     let (Some(id), Some(ret)) = (id, operation.ret) else { continue };
@@ -201,10 +201,10 @@ impl<'h> Object<'h> {
         object
     }
 
-    fn add(&mut self, operation: &'h Operation<'h>, ids: &mut FxHashMap<&'h Value, ElementId>) {
+    fn add(&mut self, operation: &'h Operation<'h>, ids: &mut FxHashMap<ValueKey<'h>, ElementId>) {
         let may_be = (operation.outcome() != Outcome::Fail).then_some(operation.call);
         let next = ElementId::new(self.elements.len());
-        let id = *ids.entry(operation.argument()).or_insert(next);
+        let id = *ids.entry(operation.argument().into()).or_insert(next);
         if id == next {
             self.elements.push(Element {
                 value: operation.argument(),
@@ -228,7 +228,7 @@ impl<'h> Object<'h> {
     fn read(
         &mut self,
         operation: &Operation<'h>,
-        ids: &FxHashMap<&'h Value, ElementId>,
+        ids: &FxHashMap<ValueKey<'h>, ElementId>,
         findings: &mut Findings,
     ) {
         let (Some(ret), Some(completion)) = (operation.ret, operation.completion) else { return };
@@ -242,7 +242,7 @@ impl<'h> Object<'h> {
         let number = ReadId::new(self.reads.len());
         let start = self.members.len();
         for value in values {
-            let id = ids.get(value).copied();
+            let id = ids.get(&value.into()).copied();
             if let Some(id) = id {
                 self.members.push(id);
                 let element = &mut self.elements[id];
@@ -269,8 +269,8 @@ impl<'h> Object<'h> {
     }
 
     fn judge_duplicates(&self, operation: &Operation<'h>, values: &'h [Value], findings: &mut Findings) {
-        let mut seen: FxHashSet<&Value> = HashSet::with_capacity_and_hasher(values.len(), FxBuildHasher);
-        for value in values.iter().filter(|value| !seen.insert(value)) {
+        let mut seen = HashSet::with_capacity_and_hasher(values.len(), FxBuildHasher);
+        for value in values.iter().filter(|&value| !seen.insert(ValueKey::from(value))) {
             findings.anomaly(anomaly::DUPLICATE_ELEMENT, self.key, vec![operation.index], Vec::new(), || {
                 self.twice(operation, value)
             });

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use serde_json::Value;
 
+use crate::history::ValueKey;
 use crate::model::register::{Symbol, symbol};
 
 static NULL: Value = Value::Null;
@@ -12,22 +13,21 @@ static NULL: Value = Value::Null;
 /// JSON null is value 0.
 #[derive(Debug)]
 pub struct Names<'h> {
-    values: HashMap<&'h Value, Symbol>,
-    parts: HashMap<&'h Value, Symbol>,
+    values: HashMap<ValueKey<'h>, Symbol>,
+    parts: HashMap<ValueKey<'h>, Symbol>,
+    part_names: Vec<&'h Value>,
 }
 
 impl Default for Names<'_> {
     fn default() -> Self {
-        Self { values: HashMap::from([(&NULL, 0)]), parts: HashMap::new() }
+        Self { values: HashMap::from([((&NULL).into(), 0)]), parts: HashMap::new(), part_names: Vec::new() }
     }
 }
 
 impl<'h> Names<'h> {
     /// The names of the parts, in the order of their numbers.
     pub(crate) fn into_parts(self) -> Vec<&'h Value> {
-        let mut parts: Vec<_> = self.parts.into_iter().collect();
-        parts.sort_unstable_by_key(|&(_, number)| number);
-        parts.into_iter().map(|(name, _)| name).collect()
+        self.part_names
     }
 
     /// The number of a value.
@@ -37,11 +37,15 @@ impl<'h> Names<'h> {
 
     /// The number of a part (a register, an element) that goes by this name, from 0.
     pub fn part(&mut self, name: &'h Value) -> Symbol {
-        number(&mut self.parts, name)
+        let part = number(&mut self.parts, name);
+        if self.parts.len() > self.part_names.len() {
+            self.part_names.push(name);
+        }
+        part
     }
 }
 
-fn number<'h>(numbers: &mut HashMap<&'h Value, Symbol>, value: &'h Value) -> Symbol {
+fn number<'h>(numbers: &mut HashMap<ValueKey<'h>, Symbol>, value: &'h Value) -> Symbol {
     let fresh = symbol(numbers.len());
-    *numbers.entry(value).or_insert(fresh)
+    *numbers.entry(value.into()).or_insert(fresh)
 }
