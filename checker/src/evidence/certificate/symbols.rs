@@ -10,21 +10,22 @@ pub(super) use crate::model::register::{ABSENT, Symbol};
 /// The numbers of values. JSON null is [`ABSENT`].
 #[derive(Debug)]
 pub(super) struct Symbols<'h> {
-    named: FxHashMap<&'h Value, Symbol>,
+    /// An integer is its own key, which saves a cache miss at each lookup.
+    named: FxHashMap<Result<i64, &'h Value>, Symbol>,
 }
 
 impl<'h> Symbols<'h> {
     /// None yet, and room for so many.
     pub(super) fn with_room(values: usize) -> Self {
         let mut named = HashMap::with_capacity_and_hasher(values, FxBuildHasher);
-        named.insert(&Value::Null, ABSENT);
+        named.insert(Err(&Value::Null), ABSENT);
         Self { named }
     }
 
     /// The number of a value.
     pub(super) fn of(&mut self, value: &'h Value) -> Symbol {
         let fresh = Symbol::try_from(self.named.len()).unwrap_or(Symbol::MAX);
-        *self.named.entry(value).or_insert(fresh)
+        *self.named.entry(value.as_i64().ok_or(value)).or_insert(fresh)
     }
 
     /// How many there are.
