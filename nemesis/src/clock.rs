@@ -6,6 +6,8 @@
 //! wall-clock time.
 
 pub mod page;
+#[cfg(target_os = "linux")]
+pub mod process;
 
 pub use page::ClockPages;
 

@@ -5,11 +5,15 @@
 //! knows clusters only through these traits: the bundled store, a cluster of the user's own and a bare
 //! endpoint all look alike from here.
 
+mod disks;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+
+pub use disks::{Corruption, DiskErrors, Disks};
 
 /// The name of a node. [`CLIENTS`] stands for all workers together: links between clients and nodes can be
 /// cut like any other.
@@ -42,6 +46,11 @@ pub trait Cluster: Send + Sync {
         None
     }
 
+    /// Faults of the nodes' data directories.
+    fn disks(&self) -> Option<&dyn Disks> {
+        None
+    }
+
     /// Knowledge of who leads what.
     fn roles(&self) -> Option<&dyn Roles> {
         None
@@ -68,6 +77,30 @@ pub struct ClusterError {
     pub node: NodeName,
     /// What went wrong.
     pub reason: String,
+}
+
+/// Why a fault mechanism does not work on this machine.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{reason}{}", .remedy.as_ref().map(|remedy| format!("; {remedy}")).unwrap_or_default())]
+#[non_exhaustive]
+pub struct Unavailable {
+    /// What was tried, and how it failed.
+    pub reason: String,
+    /// What the user can do about it.
+    pub remedy: Option<String>,
+}
+
+impl Unavailable {
+    /// A failure with no known remedy.
+    pub fn new(reason: impl Into<String>) -> Self {
+        Self { reason: reason.into(), remedy: None }
+    }
+
+    /// The same failure, with what to do about it.
+    #[must_use]
+    pub fn with_remedy(self, remedy: impl Into<String>) -> Self {
+        Self { remedy: Some(remedy.into()), ..self }
+    }
 }
 
 /// What the operating system says of a node's process.
@@ -208,6 +241,11 @@ pub trait Network: Send + Sync {
             node: "links".to_owned(),
             reason: "this network does not control individual connections".to_owned(),
         })
+    }
+
+    /// Whether it forwards packets rather than the bytes of connections.
+    fn sees_packets(&self) -> bool {
+        false
     }
 
     /// Counters since the start, per direction `"from->to"`: `bytes_dropped`, `bytes_delayed`,

@@ -14,8 +14,12 @@
 pub mod clock;
 pub mod cluster;
 mod deprecated;
+#[cfg(target_os = "linux")]
+pub mod disk;
 pub mod doctor;
 pub mod fault;
+#[cfg(target_os = "linux")]
+pub mod namespace;
 pub mod network;
 pub mod plan;
 pub mod planner;

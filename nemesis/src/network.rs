@@ -6,5 +6,7 @@
 
 pub mod grudge;
 pub mod proxy;
+#[cfg(target_os = "linux")]
+pub mod switch;
 
 pub use proxy::{Link, ProxyError, ProxyNetwork};

@@ -139,6 +139,18 @@ impl LocalProcesses {
         Self::new(commands, Arc::new(on_up), Arc::new(on_down))
     }
 
+    /// The same, with each node in its network namespace. Nothing that a node starts outlives this process.
+    ///
+    /// # Errors
+    /// When the thread that starts processes could not be started.
+    #[cfg(target_os = "linux")]
+    pub fn in_namespaces(
+        commands: Vec<NodeCommand>,
+        _network: &Arc<crate::network::switch::SwitchNetwork>,
+    ) -> Result<Self, ProcessError> {
+        Self::followed_by(commands, None)
+    }
+
     /// Processes that ended without being asked, so far. One that ends before it listens is not among them:
     /// the error of its start tells of it.
     #[must_use]

@@ -26,7 +26,7 @@ pub use self::clocks::ClockReading;
 use self::links::Links;
 pub use self::lives::Hold;
 use self::lives::Life;
-use crate::cluster::{Cluster, ClusterError, Mishaps, NodeName, Processes};
+use crate::cluster::{Cluster, ClusterError, Mishaps, Network, NodeName, Processes};
 
 /// How long the cluster may take to say who leads, before a fault that wants to know does without.
 const LEADERS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -53,6 +53,10 @@ pub enum Capability {
     Upgrades,
     /// It has faults of its own.
     Custom,
+    /// Single packets can be lost, delayed, reordered and duplicated.
+    Packets,
+    /// Data directories can lose power, fill up, fail and be corrupted.
+    Disks,
 }
 
 impl Capability {
@@ -66,6 +70,8 @@ impl Capability {
             Self::Requests => "requests",
             Self::Upgrades => "upgrades",
             Self::Custom => "custom faults",
+            Self::Packets => "packets",
+            Self::Disks => "disks",
         }
     }
 }
@@ -134,6 +140,8 @@ impl Stage {
             Capability::Requests => self.cluster.requests().is_none(),
             Capability::Upgrades => !self.cluster.processes().is_some_and(Processes::can_upgrade),
             Capability::Custom => self.cluster.custom_faults().is_none(),
+            Capability::Packets => !self.cluster.network().is_some_and(Network::sees_packets),
+            Capability::Disks => self.cluster.disks().is_none(),
         })
     }
 

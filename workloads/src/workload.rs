@@ -140,6 +140,9 @@ pub trait Executor: Send + Sync {
     /// The node that an operation is sent to unless it names another one.
     fn home(&self) -> usize;
 
+    /// Does slow work, such as starting a client process, before an operation is timed. Cheap once it is done.
+    async fn prepare(&self) {}
+
     /// Sends one operation, and says how it ended. One call, one attempt: never retries.
     async fn invoke(&self, op: &Invocation) -> Completion;
 

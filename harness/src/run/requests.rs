@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use growler_nemesis::cluster::{
-    Clocks, Cluster, ClusterError, CustomFaults, Mishap, Mishaps, Network, NodeName, Processes, Requests,
-    Roles,
+    Clocks, Cluster, ClusterError, CustomFaults, Disks, Mishap, Mishaps, Network, NodeName, Processes,
+    Requests, Roles,
 };
 use growler_workloads::dynamodb::{ClientFactory, mishaps};
 
@@ -33,6 +33,10 @@ impl Cluster for WithClients {
 
     fn clocks(&self) -> Option<&dyn Clocks> {
         self.cluster.clocks()
+    }
+
+    fn disks(&self) -> Option<&dyn Disks> {
+        self.cluster.disks()
     }
 
     fn roles(&self) -> Option<&dyn Roles> {

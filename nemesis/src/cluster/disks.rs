@@ -1,0 +1,59 @@
+//! Faults of a node's data directory.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use serde::{Deserialize, Serialize};
+
+use super::ClusterError;
+
+/// How a disk misbehaves under a running node. The default is a healthy disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct DiskErrors {
+    /// Whatever needs new space fails with `ENOSPC`.
+    pub full: bool,
+    /// One in this many reads, writes and syncs fails with `EIO`; 0 for none.
+    pub eio_every: u64,
+    /// Added to each sync.
+    pub sync_delay: Duration,
+}
+
+/// How stored data is damaged.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Corruption {
+    /// A few bits of a file are inverted.
+    BitFlip,
+    /// A file loses its end.
+    Truncate,
+}
+
+/// Control of the nodes' data directories.
+#[async_trait]
+pub trait Disks: Send + Sync {
+    /// Replaces how the node's disk misbehaves.
+    ///
+    /// # Errors
+    /// When there is no such disk.
+    async fn set_errors(&self, node: &str, errors: DiskErrors) -> Result<(), ClusterError>;
+
+    /// Discards what a dead node had not synced. With `tear`, a subset of those writes survives, chosen by that seed, some of them
+    /// in part.
+    ///
+    /// # Errors
+    /// When the files could not be rolled back.
+    async fn lose_unsynced(&self, node: &str, tear: Option<u64>) -> Result<(), ClusterError>;
+
+    /// Damages a dead node's files. Returns what was changed, a line for each file; nothing if it has no data.
+    ///
+    /// # Errors
+    /// When a file could not be changed.
+    async fn corrupt(&self, node: &str, how: Corruption, seed: u64) -> Result<Vec<String>, ClusterError>;
+
+    /// Counters since the start: `bytes_written`, `syncs`, `bytes_lost`, `writes_torn`, `entries_lost`, `enospc`, `eio` and
+    /// `syncs_delayed`.
+    fn counters(&self, node: &str) -> BTreeMap<String, u64>;
+}
