@@ -13,6 +13,7 @@ mod clock;
 mod error;
 mod interrupt;
 mod judge;
+mod mechanism;
 mod memory;
 mod offer;
 mod panics;

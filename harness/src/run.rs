@@ -62,7 +62,7 @@ use crate::clock::RunClock;
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
 use crate::spec::TestSpec;
-use crate::target::Connector;
+use crate::target::{Connector, enter_namespaces};
 
 /// The phase before the load.
 const SET_UP: &str = "set-up";
@@ -124,6 +124,9 @@ pub(crate) fn check(spec: &TestSpec) -> Result<Plan, CommandError> {
 pub(crate) fn run_test(spec: TestSpec) -> Result<Finished, CommandError> {
     let plan = check(&spec)?;
     descriptors::check(&spec, &plan).environment()?;
+    if let Some(file) = spec.target.cluster() {
+        enter_namespaces(&file.mechanisms_for(&spec.faults.kinds)).environment()?;
+    }
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().environment()?;
     let finished = runtime.block_on(async {
         let connector = Connector::new(&spec.target.access().cloned().unwrap_or_default()).await.usage()?;

@@ -16,7 +16,7 @@ mod shortage;
 mod status;
 
 pub(crate) use bundled::{Bundled, BundledOptions};
-pub(crate) use cluster::{OwnCluster, Trial};
+pub(crate) use cluster::{OwnCluster, Trial, enter_namespaces};
 pub(crate) use connector::Connector;
 pub(crate) use endpoints::Endpoints;
 pub(crate) use scratch::{Scratch, remove_abandoned_scratch};
@@ -59,8 +59,8 @@ impl System {
                 Ok(Self::Bundled(bundled.await?))
             }
             Target::Cluster(file) => {
-                let proxied = !spec.faults.kinds.is_empty();
-                Ok(Self::Cluster(OwnCluster::start(file, &logs, proxied).await?))
+                let seed = spec.seeds.stream("packets");
+                Ok(Self::Cluster(OwnCluster::start(file, &logs, &spec.faults.kinds, seed).await?))
             }
             Target::Endpoints(endpoints) => {
                 let proxied = !spec.faults.kinds.is_empty();

@@ -1,10 +1,11 @@
 //! `growler doctor`: which faults work on this machine, with which backend, and how to unlock the others; or which
 //! workloads an endpoint can run, and what a run needs there; or which faults work on a cluster of the user's own.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
+use growler_nemesis::doctor::Finding;
 use growler_results::verdict::Verdict;
 use growler_workloads::permissions::{Policy, actions};
 use growler_workloads::workload::SetUpError;
@@ -13,13 +14,21 @@ use serde_json::json;
 use super::access::Access;
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
+use crate::mechanism::Mechanism;
 use crate::offer::{Offer, offers};
 use crate::spec::ClusterFile;
-use crate::target::{OwnCluster, Trial};
+use crate::target::{OwnCluster, Trial, enter_namespaces};
 
 /// What nobody can tell beforehand.
 const LOAD: &str = "A run sends requests as fast as the server responds; limit them with --rate, --max-requests, \
      --max-write-units and --max-read-units.";
+
+/// The mechanisms that a cluster file can opt into, with a fault that needs each and its name as a backend.
+const OPTIONAL: [(&str, &str, Mechanism); 3] = [
+    ("packet", "namespaces", Mechanism::Namespaces),
+    ("clock", "vdso", Mechanism::Clocks),
+    ("power-loss", "fuse", Mechanism::Disks),
+];
 
 /// Options of `growler doctor`.
 #[derive(Debug, Args)]
@@ -43,52 +52,76 @@ pub(crate) struct DoctorCommand {
     /// Print the results as JSON
     #[arg(long)]
     json: bool,
+
+    /// Try one mechanism in this process
+    #[arg(long, hide = true, value_name = "MECHANISM")]
+    probe: Option<Mechanism>,
 }
 
 impl DoctorCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().environment()?;
-        if let Some(path) = &self.cluster {
-            return runtime.block_on(self.try_out(path));
+        if let Some(mechanism) = self.probe {
+            super::print_json(&mechanism.probe_here()).internal()?;
+            return Ok(Verdict::Pass);
         }
+        let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build().environment();
+        if let Some(path) = &self.cluster {
+            let file = Arc::new(ClusterFile::read(path).usage()?);
+            // An external client may speak any protocol, and doctor never starts it.
+            if file.client.is_none() || !file.is_ours() {
+                self.access.check(file.urls())?;
+            }
+            let kinds = growler_nemesis::faults().iter().map(|kind| kind.name);
+            let possible =
+                kinds.filter(|kind| file.lacks(kind).is_none() && file.unavailable(kind).is_none());
+            let possible: Vec<_> = possible.map(str::to_owned).collect();
+            enter_namespaces(&file.mechanisms_for(&possible)).environment()?;
+            return runtime()?.block_on(self.try_out(&file, &possible));
+        }
+        let runtime = runtime()?;
         match &self.endpoint {
-            None => self.machine(&runtime.block_on(growler_nemesis::doctor::probe())),
+            None => self.machine(runtime.block_on(growler_nemesis::doctor::probe())),
             Some(url) => runtime.block_on(self.ask(url)),
         }
     }
 
-    fn machine(&self, findings: &[growler_nemesis::doctor::Finding]) -> Result<Verdict, CommandError> {
+    fn machine(&self, mut findings: Vec<Finding>) -> Result<Verdict, CommandError> {
+        // What a cluster file must opt into does not decide the exit code.
+        let verdict = if findings.iter().all(|f| f.works) { Verdict::Pass } else { Verdict::Environment };
+        findings.extend(OPTIONAL.map(|(fault, backend, mechanism)| match mechanism.probe() {
+            Ok(reason) => Finding { fault, backend, works: true, reason, unlock: None },
+            Err(e) => Finding { fault, backend, works: false, reason: e.reason, unlock: e.remedy },
+        }));
         if self.json {
             super::print_json(&findings).internal()?;
         } else {
-            for f in findings {
+            for f in &findings {
                 let mark = if f.works { "works" } else { "MISSING" };
-                super::print(&format!("{:<10} {:<10} {mark:<8} {}", f.fault, f.backend, f.reason));
+                super::print(&format!("{:<11} {:<12} {mark:<8} {}", f.fault, f.backend, f.reason));
                 if let Some(unlock) = &f.unlock {
-                    super::print(&format!("{:<30} to enable: {unlock}", ""));
+                    super::print(&format!("{:<33} to enable: {unlock}", ""));
                 }
             }
         }
-        Ok(if findings.iter().all(|f| f.works) { Verdict::Pass } else { Verdict::Environment })
+        Ok(verdict)
     }
 
-    async fn try_out(&self, path: &Path) -> Result<Verdict, CommandError> {
+    async fn try_out(&self, file: &Arc<ClusterFile>, possible: &[String]) -> Result<Verdict, CommandError> {
         let interrupt = Interrupt::install().environment()?;
-        let file = Arc::new(ClusterFile::read(path).usage()?);
-        self.access.check(file.urls())?;
         let logs = std::env::temp_dir().join(format!("growler-doctor-{}", std::process::id()));
         let cluster = tokio::select! {
-            cluster = OwnCluster::start(&file, &logs, true) => cluster.environment()?,
+            cluster = OwnCluster::start(file, &logs, possible, 0) => cluster.environment()?,
             () = interrupt.wait() => return Ok(Verdict::Interrupted),
         };
         let nodes: Vec<_> = file.nodes.keys().cloned().collect();
         let leaders = cluster.leaders(file.deadline).await;
         let trials = tokio::select! {
-            trials = cluster.try_out(&file) => trials,
+            trials = cluster.try_out(file) => trials,
             () = interrupt.wait() => Vec::new(),
         };
         let troubles = cluster.shut_down().await;
-        let failed = |trial: &Trial| !trial.works && file.lacks(&trial.fault).is_none();
+        let failed =
+            |trial: &Trial| !trial.works && possible.iter().any(|kind| trial.fault.starts_with(kind));
         let told =
             troubles.is_empty() && !trials.iter().any(failed) && std::fs::remove_dir_all(&logs).is_ok();
         let logs = if told { String::new() } else { format!("; their logs are in {}", logs.display()) };

@@ -9,18 +9,23 @@
 
 mod condition;
 mod place;
+mod support;
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use growler_nemesis::network::switch::SwitchNetwork;
 use serde::{Deserialize, Deserializer};
 use toml::Spanned;
 
 use super::{Endpoints, written};
+use crate::mechanism::Mechanism;
 pub(crate) use condition::{Condition, Page};
-pub(crate) use place::{Addresses, Member, Place};
+pub(crate) use place::{Addresses, Member, Place, Ports};
+pub(super) use support::needs;
 
 /// How long it takes until another node leads, where the file does not say.
 const FAILOVER: Duration = Duration::from_secs(3);
@@ -50,6 +55,10 @@ pub(crate) struct ClusterFile {
     pub(crate) tear_down: Option<String>,
     /// Once this is so, everything is healed and the run ends.
     pub(crate) halt_when: Option<Condition>,
+    /// What the file opts into.
+    pub(crate) mechanisms: Vec<Mechanism>,
+    /// The command of an external client, run in the file's directory.
+    pub(crate) client: Option<String>,
     /// The nodes, by name.
     pub(crate) nodes: BTreeMap<String, Node>,
     /// Faults of its own.
@@ -65,8 +74,8 @@ pub(crate) struct Node {
     pub(crate) kept: Kept,
     /// Where clients reach it.
     pub(crate) endpoint: String,
-    /// What it listens on: growler chooses a port for each of these names.
-    pub(crate) ports: Vec<String>,
+    /// What it listens on: growler chooses each port that has no number.
+    pub(crate) ports: Ports,
     /// So once the node is ready, beyond taking connections.
     pub(crate) ready: Option<Condition>,
     /// So if the node leads.
@@ -129,10 +138,32 @@ struct Written {
     tear_down: Option<Spanned<String>>,
     halt_when: Option<Spanned<Condition>>,
     #[serde(default)]
+    network: NetworkKind,
+    #[serde(default)]
+    clocks: bool,
+    #[serde(default)]
+    disks: bool,
+    client: Option<String>,
+    #[serde(default)]
     node: WrittenNode,
     nodes: BTreeMap<Spanned<String>, WrittenNode>,
     #[serde(default)]
     faults: BTreeMap<String, Spanned<OwnFault>>,
+}
+
+#[derive(Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum NetworkKind {
+    #[default]
+    Proxies,
+    Namespaces,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+#[serde(untagged, expecting = "a list of names, or a table of port numbers")]
+enum WrittenPorts {
+    Named(Vec<String>),
+    Fixed(BTreeMap<String, NonZeroU16>),
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -147,7 +178,7 @@ struct WrittenNode {
     endpoint: Option<Spanned<String>>,
     ready: Option<Spanned<Condition>>,
     leads: Option<Spanned<Condition>>,
-    ports: Option<Vec<String>>,
+    ports: Option<WrittenPorts>,
     alarms: Option<Vec<String>>,
     zone: Option<String>,
     upgrade: Option<Spanned<String>>,
@@ -229,10 +260,26 @@ impl ClusterFile {
                 );
             }
             let node = own.over(written.node.clone());
-            let place = Place::example(&names, index, node.ports.as_deref().unwrap_or_default());
+            if matches!(node.ports, Some(WrittenPorts::Fixed(_))) && written.network == NetworkKind::Proxies {
+                bail!("{at}: fixed ports need `{}`", Mechanism::Namespaces.setting());
+            }
+            let place = Place::example(&names, index, &node.ports());
             nodes.insert(name.into_inner(), node.checked(&text, &at, &place)?);
         }
-        let first = Place::example(&names, 0, &[]);
+        let opted = [
+            (Mechanism::Namespaces, written.network == NetworkKind::Namespaces),
+            (Mechanism::Clocks, written.clocks),
+            (Mechanism::Disks, written.disks),
+        ];
+        let mechanisms: Vec<_> =
+            opted.into_iter().filter_map(|(mechanism, on)| on.then_some(mechanism)).collect();
+        if let Some(mechanism) = mechanisms.first().filter(|_| !are_ours(&nodes)) {
+            bail!("{}: `{}` needs `run` for every node", text.name, mechanism.setting());
+        }
+        if written.network == NetworkKind::Namespaces && nodes.len() > SwitchNetwork::MAX_NODES {
+            bail!("{}: namespaces hold at most {} nodes", text.name, SwitchNetwork::MAX_NODES);
+        }
+        let first = Place::example(&names, 0, &Ports::new());
         for (name, fault) in &written.faults {
             let OwnFault { begin, end, proof } = fault.get_ref();
             let at = || format!("{}: faults.{name}", text.at(fault));
@@ -254,6 +301,8 @@ impl ClusterFile {
             set_up: text.template("set-up", written.set_up, &first)?,
             tear_down: text.template("tear-down", written.tear_down, &first)?,
             halt_when: text.condition("halt-when", written.halt_when, &first, false)?,
+            mechanisms,
+            client: written.client,
             nodes,
             faults: written.faults.into_iter().map(|(name, fault)| (name, fault.into_inner())).collect(),
             access: Endpoints::default(),
@@ -281,49 +330,13 @@ impl ClusterFile {
 
     /// Whether growler holds the links between its nodes.
     pub(crate) fn has_peer_links(&self) -> bool {
-        self.is_ours() && self.nodes.values().all(|node| node.ports.len() > 1)
+        self.uses(Mechanism::Namespaces)
+            || self.is_ours() && self.nodes.values().all(|node| node.ports.len() > 1)
     }
 
-    /// Why it cannot take this kind of fault, if it cannot.
-    pub(crate) fn lacks(&self, kind: &str) -> Option<String> {
-        let without = |can: fn(&Kept) -> bool| self.nodes.iter().find(|(_, node)| !can(&node.kept));
-        let lacking = match kind {
-            "kill" | "restart" => without(|kept| !matches!(kept, Kept::Attached))
-                .map(|(name, _)| (name, "`run`, or `start` and `kill`")),
-            "pause" | "stutter" => without(|kept| match kept {
-                Kept::Process(_) => true,
-                Kept::Commands(commands) => commands.pause.is_some() && commands.resume.is_some(),
-                Kept::Attached => false,
-            })
-            .map(|(name, _)| (name, "`pause` and `resume`")),
-            "upgrade" => self
-                .nodes
-                .iter()
-                .find(|(_, node)| node.upgrade.is_none())
-                .map(|(name, _)| (name, "`upgrade`")),
-            "clock" => {
-                return Some(
-                    "growler cannot set the clocks of a cluster that is not the bundled store".to_owned(),
-                );
-            }
-            "custom" if self.faults.is_empty() => {
-                return Some(format!("{} has no [faults.NAME]", self.path.display()));
-            }
-            _ => None,
-        };
-        if let Some((node, needed)) = lacking {
-            return Some(format!("{}: the node {node} has no {needed}", self.path.display()));
-        }
-        let takes_away =
-            matches!(kind, "kill" | "pause" | "restart" | "stutter" | "upgrade") && self.max_unavailable == 0;
-        takes_away.then(|| {
-            let file = self.path.display();
-            format!(
-                "{file}: a minority of {} nodes is zero nodes; set max-unavailable = 1 to let faults take \
-                 one down",
-                self.nodes.len()
-            )
-        })
+    /// Whether the file opts into this mechanism.
+    pub(crate) fn uses(&self, mechanism: Mechanism) -> bool {
+        self.mechanisms.contains(&mechanism)
     }
 }
 
@@ -332,6 +345,16 @@ fn are_ours(nodes: &BTreeMap<String, Node>) -> bool {
 }
 
 impl WrittenNode {
+    fn ports(&self) -> Ports {
+        match &self.ports {
+            None => Ports::new(),
+            Some(WrittenPorts::Named(names)) => names.iter().map(|name| (name.clone(), None)).collect(),
+            Some(WrittenPorts::Fixed(ports)) => {
+                ports.iter().map(|(name, port)| (name.clone(), Some(port.get()))).collect()
+            }
+        }
+    }
+
     /// What this one says, and for the rest what the other one does.
     fn over(self, all: Self) -> Self {
         let mut env = all.env;
@@ -356,7 +379,7 @@ impl WrittenNode {
 
     /// The node, if it makes sense. `at` is where it stands.
     fn checked(self, text: &Text<'_>, at: &str, place: &Place) -> anyhow::Result<Node> {
-        let node = &place.node;
+        let (node, ports) = (&place.node, self.ports());
         let of = |what: &str, command| text.template(what, command, place);
         let (run, start, kill) = (of("run", self.run)?, of("start", self.start)?, of("kill", self.kill)?);
         let (pause, resume) = (of("pause", self.pause)?, of("resume", self.resume)?);
@@ -389,7 +412,7 @@ impl WrittenNode {
         Ok(Node {
             kept,
             endpoint,
-            ports: self.ports.unwrap_or_default(),
+            ports,
             ready,
             leads,
             alarms: self.alarms.unwrap_or_default(),
@@ -401,78 +424,4 @@ impl WrittenNode {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    const THREE: &str = r#"
-failover = "2s"
-[node]
-ports = ["client", "raft"]
-run = "server --listen {{ address.client }} {% for peer in peers %}--peer {{ peer.address.raft }} {% endfor %}"
-[nodes.a]
-[nodes.b]
-[nodes.c]
-env = { LEVEL = "debug" }
-"#;
-
-    fn parse(text: &str) -> anyhow::Result<ClusterFile> {
-        ClusterFile::parse(Path::new("three.toml"), text)
-    }
-
-    fn wrong(text: &str) -> String {
-        format!("{:#}", parse(text).expect_err("it is wrong"))
-    }
-
-    #[test]
-    fn what_holds_of_all_nodes_is_written_once() {
-        let cluster = parse(THREE).unwrap();
-        assert_eq!(
-            (&*cluster.name, cluster.failover, cluster.max_unavailable),
-            ("three", Duration::from_secs(2), 3)
-        );
-        assert!(cluster.is_ours() && cluster.nodes["c"].env["LEVEL"] == "debug");
-        assert_eq!(cluster.nodes["a"].endpoint, "http://{{ address.client }}");
-        assert_eq!(
-            (cluster.lacks("kill"), cluster.lacks("pause"), cluster.lacks("partition")),
-            (None, None, None)
-        );
-        assert!(cluster.lacks("clock").is_some() && cluster.lacks("custom").is_some());
-    }
-
-    #[test]
-    fn a_mistake_is_told_with_its_line() {
-        assert!(wrong(&THREE.replace("address.raft", "address.rft")).starts_with("three.toml:5: run: "));
-        assert!(wrong(&THREE.replace("LEVEL =", "LEVEL")).starts_with("three.toml:9: "));
-        assert!(wrong(&THREE.replace("ports", "prots")).contains("three.toml:4: unknown field `prots`"));
-        assert!(wrong(&THREE.replace("[nodes.b]", "[nodes.clients]")).starts_with("three.toml:7: "));
-        for name in ["", "..", "-rf", "a b"] {
-            assert!(
-                wrong(&THREE.replace("nodes.b", &format!("nodes.'{name}'"))).contains("cannot be called")
-            );
-        }
-        assert!(wrong("[nodes.a]\nstart = 'x'\nendpoint = 'http://a'").contains("needs both"));
-        assert!(wrong("[nodes.a]").contains("no `endpoint`"));
-        let proof = "[faults.split]\nbegin = 'b'\nend = 'e'\nproof = { log = 'split' }\n[nodes.a]\nendpoint = 'http://a'";
-        assert!(
-            wrong(proof).contains("faults.split: a log probe needs a node that growler starts"),
-            "{}",
-            wrong(proof)
-        );
-        assert!(wrong("[nodes]").contains("at least one node"));
-    }
-
-    #[test]
-    fn of_nodes_elsewhere_a_minority_may_go() {
-        let by_commands = "[node]\nstart = 's'\nkill = 'k'\nendpoint = 'http://{{ node }}:8000'\n";
-        let three = parse(&format!("{by_commands}[nodes.a]\n[nodes.b]\n[nodes.c]")).unwrap();
-        assert_eq!((three.max_unavailable, three.lacks("kill")), (1, None));
-        assert!(three.lacks("pause").unwrap().contains("`pause` and `resume`"));
-        assert!(
-            parse(&format!("{by_commands}[nodes.a]"))
-                .unwrap()
-                .lacks("kill")
-                .unwrap()
-                .contains("max-unavailable = 1")
-        );
-    }
-}
+mod tests;

@@ -5,16 +5,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
+use growler_nemesis::cluster::Unavailable;
 use growler_nemesis::stage::Capability;
-use growler_nemesis::{Plan, Recipe, TOLD, recipes};
+use growler_nemesis::{DEFAULT_FAULTS, Plan, Recipe, TOLD, recipes};
 use growler_store::node::Style;
 use growler_workloads::workload::Description;
 
+use super::cluster::needs;
 use super::{
     ClusterFile, Demands, Endpoints, Faults, Load, Seeds, Store, Target, TestOptions, TestSpec, What,
     any_seed,
 };
-use crate::error::{Blame, CommandError};
+use crate::error::CommandError;
 
 /// The least time for which a fault of an endpoint is in force.
 const ENDPOINT_WINDOW: Duration = Duration::from_millis(1_500);
@@ -23,15 +25,19 @@ const ENDPOINT_WINDOW: Duration = Duration::from_millis(1_500);
 const OF_ENDPOINTS: &[Capability] = &[Capability::Network, Capability::Requests];
 
 /// What a fault may need, and finds only where the user has written it into a cluster's file.
-const OF_FILES: &[Capability] = &[Capability::Custom, Capability::Upgrades];
+const OF_FILES: &[Capability] =
+    &[Capability::Custom, Capability::Upgrades, Capability::Packets, Capability::Disks];
 
 impl TestSpec {
     /// The run that these options ask for.
     ///
     /// # Errors
-    /// Usage: the first option that cannot be, alone or beside the others.
+    /// Usage: the first option that cannot be, alone or beside the others. Environment: a fault that this machine cannot inject.
     pub(crate) fn of(options: &TestOptions) -> Result<Self, CommandError> {
-        resolve(options).usage()
+        resolve(options).map_err(|e| match e.is::<Unavailable>() {
+            true => CommandError::Environment(e),
+            false => CommandError::Usage(e),
+        })
     }
 }
 
@@ -178,8 +184,8 @@ fn find_workload(options: &TestOptions, target: &Target) -> anyhow::Result<&'sta
 
 fn find_faults(options: &TestOptions, target: &Target) -> anyhow::Result<Vec<String>> {
     if options.faults.is_empty() {
-        let default = growler_nemesis::DEFAULT_FAULTS.iter().filter(|kind| match target {
-            Target::Bundled(_) => true,
+        let default = DEFAULT_FAULTS.iter().chain(&["power-loss"]).filter(|kind| match target {
+            Target::Bundled(_) => DEFAULT_FAULTS.contains(kind),
             // What is not growler's own is broken only when somebody says so.
             Target::Cluster(file) => file.is_ours() && file.lacks(kind).is_none(),
             Target::Endpoints(_) => false,
@@ -201,8 +207,6 @@ fn possible(
     options: &TestOptions,
     target: &Target,
 ) -> anyhow::Result<(Vec<String>, Vec<String>)> {
-    let needs =
-        |kind: &str| growler_nemesis::faults().iter().find(|f| f.name == kind).map_or(&[][..], |f| f.needs);
     let of_endpoint = |kind: &str| {
         let need = needs(kind).iter().find(|need| !OF_ENDPOINTS.contains(need))?;
         Some(format!(
@@ -221,7 +225,15 @@ fn possible(
     let (mut can, mut skipped) = (Vec::new(), Vec::new());
     for kind in kinds {
         let Some(why) = missing(&kind) else {
-            can.push(kind);
+            let Some(why) = target.cluster().and_then(|file| file.unavailable(&kind)) else {
+                can.push(kind);
+                continue;
+            };
+            let is_default = options.faults.is_empty() && options.plan.is_none();
+            if !is_default && !options.skip_impossible {
+                return Err(why).context(format!("the fault {kind} does not work on this machine"));
+            }
+            skipped.push(format!("the fault {kind} does not work on this machine, and was skipped: {why}"));
             continue;
         };
         if !options.skip_impossible {

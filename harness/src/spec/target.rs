@@ -99,6 +99,14 @@ impl Target {
         }
     }
 
+    /// Its file, if it has one.
+    pub(crate) fn cluster(&self) -> Option<&ClusterFile> {
+        match self {
+            Self::Cluster(file) => Some(file),
+            Self::Bundled(_) | Self::Endpoints(_) => None,
+        }
+    }
+
     /// How clients reach what growler has not made itself.
     pub(crate) fn access(&self) -> Option<&Endpoints> {
         match self {

@@ -1,17 +1,17 @@
 //! A cluster of the user's own: its processes and commands, the links between them, and who leads.
 //!
 //! A node that growler starts gets ports, a folder and a log of its own, and reaches every other node through a proxy that can cut that one
-//! link. A node that is kept by commands is where it is, and only what its clients send goes through a proxy. [`orders`] runs commands, and
+//! link, or has a network namespace ([`sandbox`]). A node that is kept by commands is where it is, and only what its clients send goes through a proxy. [`orders`] runs commands, and
 //! believes none of them; [`journal`] remembers what they broke, in case that growler is killed before it is mended.
 
 mod journal;
+mod layout;
 mod orders;
 mod paths;
+mod sandbox;
 mod trial;
 
 use std::collections::BTreeMap;
-use std::ffi::OsString;
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,18 +20,22 @@ use anyhow::Context;
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use growler_nemesis::cluster::{
-    CLIENTS, Cluster, ClusterError, CustomFaults, Network, NodeName, ProcessState, Processes, Roles,
+    CLIENTS, Clocks, Cluster, ClusterError, CustomFaults, Disks, Network, NodeName, ProcessState, Processes,
+    Roles,
 };
-use growler_nemesis::{Exit, Link, LocalProcesses, NodeCommand, ProxyNetwork};
+use growler_nemesis::{Exit, LocalProcesses, ProxyNetwork};
 use growler_results::test_file::SystemUnderTest;
 use growler_workloads::dynamodb::Endpoint;
 
 use super::ports::Ports;
 use super::scratch::{Scratch, remove_abandoned_links};
-use crate::spec::{Addresses, ClusterFile, Kept, Member, Place};
+use crate::spec::{ClusterFile, Kept, Place};
 use journal::Journal;
+use layout::{choose_ports, commands, links, own_endpoints, places};
 use orders::{Orders, Shell};
 use paths::PlainPaths;
+use sandbox::Sandbox;
+pub(crate) use sandbox::enter_namespaces;
 pub(crate) use trial::Trial;
 
 /// How long a node may take to say whether it leads.
@@ -57,15 +61,23 @@ struct Nodes {
     file: Arc<ClusterFile>,
     places: BTreeMap<NodeName, Place>,
     /// Those that growler starts.
-    processes: LocalProcesses,
+    processes: Arc<LocalProcesses>,
     /// Those that are kept by commands, and whatever else commands do.
     orders: Orders,
     network: Option<Arc<ProxyNetwork>>,
+    /// Last, so that the processes end before their disks and links do.
+    sandbox: Sandbox,
 }
 
 impl OwnCluster {
-    /// Starts all nodes, and waits until each is ready. `proxied`: links are to be cut.
-    pub(crate) async fn start(file: &Arc<ClusterFile>, logs: &Path, proxied: bool) -> anyhow::Result<Self> {
+    /// Starts all nodes, and waits until each is ready. It can then take these kinds of fault, for which this process must
+    /// have [entered the namespaces](enter_namespaces). The seed decides which packets a fault hits.
+    pub(crate) async fn start(
+        file: &Arc<ClusterFile>,
+        logs: &Path,
+        faults: &[String],
+        seed: u64,
+    ) -> anyhow::Result<Self> {
         let scratch = Scratch::create().context("cannot create a scratch directory for the nodes' data")?;
         let data = scratch.path().to_owned();
         let mut ports = Ports::new();
@@ -74,19 +86,21 @@ impl OwnCluster {
         let logs: BTreeMap<_, _> = file.nodes.keys().map(log_of).collect();
         let mut paths = PlainPaths::default();
         let endpoints = own_endpoints(file, &places(file, &addresses, None, &logs, &data, &mut paths)?)?;
-        let network = match proxied {
+        let names: Vec<_> = file.nodes.keys().cloned().collect();
+        let sandbox = Sandbox::create(&file.mechanisms_for(faults), &names, &data, seed).await?;
+        let network = match !faults.is_empty() && sandbox.switch.is_none() {
             true => Some(Arc::new(ProxyNetwork::bind(links(&addresses, &endpoints).await?).await?)),
             false => None,
         };
         let places = places(file, &addresses, network.as_deref(), &logs, &data, &mut paths)?;
         let commands = commands(file, &places, &logs, &endpoints).await?;
-        let processes = LocalProcesses::followed_by(commands, network.clone())?;
+        let processes = sandbox.processes(commands, network.clone())?;
         let outlives = !file.is_ours() || !file.faults.is_empty();
         let journal = outlives.then(|| Journal::open(&file.path)).transpose()?;
-        let orders = Orders::new(file, Shell::of(file, &data), journal);
+        let orders = Orders::new(file, Shell::of(file, &data), journal, sandbox.switch.clone());
         orders.mend().await?;
         remove_abandoned_links();
-        let nodes = Arc::new(Nodes { file: Arc::clone(file), places, processes, orders, network });
+        let nodes = Arc::new(Nodes { file: Arc::clone(file), places, processes, orders, network, sandbox });
         let connect_to = |node: &NodeName| nodes.network.as_ref()?.address(CLIENTS, node);
         let endpoints = endpoints
             .into_iter()
@@ -103,7 +117,8 @@ impl OwnCluster {
     /// Mends what a run broke by commands that was killed before it could: what was done, a line each.
     pub(crate) async fn mend(file: &Arc<ClusterFile>) -> anyhow::Result<Vec<String>> {
         let scratch = Scratch::create().context("cannot create a scratch directory for command output")?;
-        let orders = Orders::new(file, Shell::of(file, scratch.path()), Some(Journal::open(&file.path)?));
+        let orders =
+            Orders::new(file, Shell::of(file, scratch.path()), Some(Journal::open(&file.path)?), None);
         orders.mend().await.inspect(|_| remove_abandoned_links())
     }
 
@@ -233,7 +248,16 @@ impl Cluster for Nodes {
     }
 
     fn network(&self) -> Option<&dyn Network> {
-        self.network.as_deref().map(|network| network as &dyn Network)
+        let switch = self.sandbox.switch.as_deref().map(|switch| switch as &dyn Network);
+        switch.or(self.network.as_deref().map(|proxies| proxies as &dyn Network))
+    }
+
+    fn clocks(&self) -> Option<&dyn Clocks> {
+        self.sandbox.clocks.as_ref().map(|clocks| clocks as &dyn Clocks)
+    }
+
+    fn disks(&self) -> Option<&dyn Disks> {
+        self.sandbox.disks.as_ref().map(|disks| disks as &dyn Disks)
     }
 
     fn roles(&self) -> Option<&dyn Roles> {
@@ -343,115 +367,4 @@ impl CustomFaults for Nodes {
             _ => false,
         }
     }
-}
-
-fn choose_ports(file: &ClusterFile, ports: &mut Ports) -> anyhow::Result<BTreeMap<NodeName, Addresses>> {
-    let mut all = BTreeMap::new();
-    for (name, node) in &file.nodes {
-        let mut own = Addresses::new();
-        for port in &node.ports {
-            own.insert(port.clone(), ports.free().context("no free port on loopback")?);
-        }
-        all.insert(name.clone(), own);
-    }
-    Ok(all)
-}
-
-/// The members as one of them sees them: its own addresses as they are, and those of the others through its links.
-fn places(
-    file: &ClusterFile,
-    addresses: &BTreeMap<NodeName, Addresses>,
-    network: Option<&ProxyNetwork>,
-    logs: &BTreeMap<NodeName, PathBuf>,
-    data: &Path,
-    paths: &mut PlainPaths,
-) -> anyhow::Result<BTreeMap<NodeName, Place>> {
-    let program = std::env::current_exe().context("growler cannot find its own executable")?;
-    let mut places = BTreeMap::new();
-    for (index, own) in file.nodes.keys().enumerate() {
-        let seen = |(node, place): (&NodeName, usize)| {
-            let through =
-                |address: &SocketAddr| network.and_then(|n| n.way(own, node, *address)).unwrap_or(*address);
-            let there = addresses.get(node).into_iter().flatten();
-            Member::new(node, place, there.map(|(port, address)| (port.clone(), through(address))).collect())
-        };
-        let folder = data.join(own);
-        std::fs::create_dir_all(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
-        let folders = [paths.of(&folder)?, paths.of(&logs[own])?, paths.of(data)?, paths.of(&program)?];
-        let members = file.nodes.keys().zip(1..).map(seen).collect();
-        places.insert(own.clone(), Place::of(members, index, folders));
-    }
-    Ok(places)
-}
-
-/// Where clients reach the nodes, past every proxy.
-fn own_endpoints(
-    file: &ClusterFile,
-    places: &BTreeMap<NodeName, Place>,
-) -> anyhow::Result<Vec<(NodeName, String)>> {
-    let url = |(name, node): (&NodeName, &crate::spec::Node)| {
-        Ok((name.clone(), places[name].fill(&node.endpoint)?))
-    };
-    file.nodes.iter().map(url).collect()
-}
-
-/// A link from every node to all that listens of every other one, and from the clients to every endpoint.
-async fn links(
-    addresses: &BTreeMap<NodeName, Addresses>,
-    endpoints: &[(NodeName, String)],
-) -> anyhow::Result<Vec<Link>> {
-    let mut links = Vec::new();
-    for (to, url) in endpoints {
-        links.push(Link {
-            from: CLIENTS.to_owned(),
-            to: to.clone(),
-            target: super::endpoints::resolve(url).await?,
-        });
-        for from in addresses.keys().filter(|from| *from != to) {
-            let all = addresses.get(to).into_iter().flatten();
-            links.extend(all.map(|(_, target)| Link { from: from.clone(), to: to.clone(), target: *target }));
-        }
-    }
-    Ok(links)
-}
-
-/// How the nodes are started that growler starts.
-async fn commands(
-    file: &ClusterFile,
-    places: &BTreeMap<NodeName, Place>,
-    logs: &BTreeMap<NodeName, PathBuf>,
-    endpoints: &[(NodeName, String)],
-) -> anyhow::Result<Vec<NodeCommand>> {
-    let mut commands = Vec::new();
-    for ((name, node), (_, url)) in file.nodes.iter().zip(endpoints) {
-        let Kept::Process(run) = &node.kept else { continue };
-        let (place, log) = (&places[name], logs[name].clone());
-        if let Some(folder) = log.parent() {
-            std::fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
-        }
-        let folder = file.folder().canonicalize().unwrap_or_else(|_| file.folder().to_owned());
-        let run = match &node.upgrade {
-            None => format!("cd \"$GROWLER_FOLDER\" || exit\n{}", place.fill(run)?),
-            Some(other) => format!(
-                "cd \"$GROWLER_FOLDER\" || exit\nif [ -e '{}' ]; then\n{}\nelse\n{}\nfi",
-                place.upgraded().display(),
-                place.fill(other)?,
-                place.fill(run)?
-            ),
-        };
-        let mut env = vec![("GROWLER_FOLDER".into(), folder.into_os_string())];
-        for (name, value) in &node.env {
-            env.push((name.into(), place.fill(value)?.into()));
-        }
-        commands.push(NodeCommand {
-            node: name.clone(),
-            program: "sh".into(),
-            args: [OsString::from("-c"), run.into()].to_vec(),
-            env,
-            log,
-            ready: super::endpoints::resolve(url).await?,
-            start_timeout: file.deadline,
-        });
-    }
-    Ok(commands)
 }

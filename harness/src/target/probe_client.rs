@@ -1,5 +1,7 @@
 //! The HTTP client of cluster probes. It follows the proxy variables, but never for this machine.
 
+use std::net::IpAddr;
+
 use growler_workloads::dynamodb::Endpoint;
 
 #[derive(Debug)]
@@ -9,8 +11,11 @@ pub(super) struct ProbeClient {
 }
 
 impl ProbeClient {
-    pub(super) fn new() -> Self {
-        Self { direct: direct(), proxied: reqwest::Client::new() }
+    /// With `source`, it connects from that address of a private network, in which there is no proxy.
+    pub(super) fn new(source: Option<IpAddr>) -> Self {
+        let private = reqwest::Client::builder().no_proxy().local_address(source);
+        let proxied = if source.is_some() { private } else { reqwest::Client::builder() };
+        Self { direct: direct(), proxied: proxied.build().expect("the HTTP client cannot be set up") }
     }
 
     pub(super) fn get(&self, url: impl Into<String>) -> reqwest::RequestBuilder {

@@ -151,7 +151,9 @@ mod tests {
 
     fn says(text: &str, page: &str) -> bool {
         let Condition::Page(asked) = condition(text).unwrap() else { panic!("{text} is no page") };
-        asked.answers(&Place::example(&["n1".to_owned(), "n2".to_owned()], 1, &[]), page).unwrap()
+        asked
+            .answers(&Place::example(&["n1".to_owned(), "n2".to_owned()], 1, &Default::default()), page)
+            .unwrap()
     }
 
     #[test]

@@ -5,7 +5,7 @@
 //! each link by itself.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
@@ -16,6 +16,9 @@ use serde::Serialize;
 /// Where a node listens, by the names of its ports.
 pub(crate) type Addresses = BTreeMap<String, SocketAddr>;
 
+/// The names of a node's ports, with their numbers where the file fixes them.
+pub(crate) type Ports = BTreeMap<String, Option<u16>>;
+
 /// A node, as another one sees it.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct Member {
@@ -23,6 +26,8 @@ pub(crate) struct Member {
     pub(crate) node: String,
     /// Which it is, from 1.
     pub(crate) index: usize,
+    /// Its IP address.
+    pub(crate) ip: Ipv4Addr,
     /// Its addresses.
     pub(crate) address: Addresses,
     /// Their ports.
@@ -44,6 +49,8 @@ pub(crate) struct Place {
     pub(crate) shared: String,
     /// This program.
     pub(crate) growler: String,
+    /// Its IP address.
+    pub(crate) ip: Ipv4Addr,
     /// Where it listens.
     pub(crate) address: Addresses,
     /// The ports of that.
@@ -56,9 +63,9 @@ pub(crate) struct Place {
 
 impl Member {
     /// The node of this name and number, from 1, with these addresses.
-    pub(crate) fn new(node: &str, index: usize, address: Addresses) -> Self {
+    pub(crate) fn new(node: &str, index: usize, ip: Ipv4Addr, address: Addresses) -> Self {
         let port = address.iter().map(|(name, address)| (name.clone(), address.port())).collect();
-        Self { node: node.to_owned(), index, address, port }
+        Self { node: node.to_owned(), index, ip, address, port }
     }
 }
 
@@ -67,8 +74,8 @@ impl Place {
     pub(crate) fn of(members: Vec<Member>, index: usize, [data, log, shared, growler]: [String; 4]) -> Self {
         let own = members[index].clone();
         let peers = members.iter().filter(|member| member.node != own.node).cloned().collect();
-        let Member { node, index, address, port } = own;
-        Self { node, index, data, log, shared, growler, address, port, peers, members }
+        let Member { node, index, ip, address, port } = own;
+        Self { node, index, data, log, shared, growler, ip, address, port, peers, members }
     }
 
     /// A file that is there while the node's next start is to run its other version.
@@ -77,10 +84,11 @@ impl Place {
     }
 
     /// One with made-up addresses, to try a template out.
-    pub(super) fn example(names: &[String], index: usize, ports: &[String]) -> Self {
-        let address: Addresses =
-            ports.iter().map(|port| (port.clone(), SocketAddr::from(([127, 0, 0, 1], 1)))).collect();
-        let members = names.iter().zip(1..).map(|(name, index)| Member::new(name, index, address.clone()));
+    pub(super) fn example(names: &[String], index: usize, ports: &Ports) -> Self {
+        let ip = Ipv4Addr::LOCALHOST;
+        let address: Addresses = ports.keys().map(|port| (port.clone(), SocketAddr::from((ip, 1)))).collect();
+        let members =
+            names.iter().zip(1..).map(|(name, index)| Member::new(name, index, ip, address.clone()));
         Self::of(members.collect(), index, ["data", "log", "shared", "growler"].map(str::to_owned))
     }
 

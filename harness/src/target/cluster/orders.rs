@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use growler_nemesis::cluster::{ClusterError, NodeName, ProcessState};
+use growler_nemesis::network::switch::SwitchNetwork;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use parking_lot::Mutex;
@@ -72,9 +73,12 @@ impl Shell {
 
     /// Runs a command to its end: what it said.
     async fn run(&self, command: &str) -> Result<String, String> {
+        self.run_with(command, Command::new("sh")).await
+    }
+
+    async fn run_with(&self, command: &str, mut shell: Command) -> Result<String, String> {
         let mut said = self.paper().map_err(|e| format!("`{command}` cannot be run: {e}"))?;
         let (out, error) = (said.try_clone(), said.try_clone());
-        let mut shell = Command::new("sh");
         shell.args(["-c", command]).current_dir(&self.folder).process_group(0).kill_on_drop(true);
         shell.stdin(Stdio::null());
         shell.stdout(out.map_err(|e| e.to_string())?).stderr(error.map_err(|e| e.to_string())?);
@@ -113,6 +117,7 @@ pub(super) struct Orders {
     shell: Shell,
     /// None where all that is broken ends with this process.
     journal: Option<Journal>,
+    switch: Option<Arc<SwitchNetwork>>,
     http: ProbeClient,
     states: Mutex<BTreeMap<NodeName, ProcessState>>,
     /// How long the logs were when their nodes were last started.
@@ -124,12 +129,18 @@ pub(super) struct Orders {
 }
 
 impl Orders {
-    pub(super) fn new(file: &Arc<ClusterFile>, shell: Shell, journal: Option<Journal>) -> Self {
+    pub(super) fn new(
+        file: &Arc<ClusterFile>,
+        shell: Shell,
+        journal: Option<Journal>,
+        switch: Option<Arc<SwitchNetwork>>,
+    ) -> Self {
         Self {
             file: Arc::clone(file),
             shell,
             journal,
-            http: ProbeClient::new(),
+            http: ProbeClient::new(switch.as_ref().map(|_| SwitchNetwork::CONTROL.into())),
+            switch,
             states: Mutex::default(),
             logged: Mutex::default(),
             away: Mutex::default(),
@@ -174,7 +185,15 @@ impl Orders {
     /// Whether something is so now: what was said, or why it is not.
     pub(super) async fn holds(&self, what: &str, place: &Place, is: &Condition) -> Result<String, String> {
         match is {
-            Condition::Command(command) => self.run(what, place, command).await,
+            Condition::Command(command) => {
+                let command = place.fill(command).map_err(|e| format!("{what}: {e:#}"))?;
+                let mut shell = Command::new("sh");
+                // A node's own probes must reach it also while it is cut off.
+                if let (Some(switch), "ready" | "leads") = (&self.switch, what) {
+                    switch.run_on(&place.node, shell.as_std_mut());
+                }
+                self.shell.run_with(&command, shell).await.map_err(|e| format!("{what}: {e}"))
+            }
             Condition::Page(page) => self.page_says(place, page).await.map_err(|e| format!("{what}: {e}")),
             Condition::Log(text) => {
                 let from = self.logged.lock().get(&place.node).copied().unwrap_or(0);

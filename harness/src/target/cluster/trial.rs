@@ -51,7 +51,7 @@ impl OwnCluster {
                 trials.push(Trial { fault: name, works: true, reason });
                 continue;
             }
-            trials.push(match file.lacks(kind) {
+            trials.push(match file.lacks(kind).or_else(|| Some(file.unavailable(kind)?.to_string())) {
                 Some(reason) => Trial { fault: name, works: false, reason },
                 None => self.try_one(kind, name, first, detail, file.failover).await,
             });

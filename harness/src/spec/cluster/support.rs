@@ -1,0 +1,73 @@
+//! Which faults a cluster can take: what a fault needs, against what the file grants and the machine allows.
+
+use growler_nemesis::cluster::Unavailable;
+use growler_nemesis::stage::Capability;
+
+use super::{ClusterFile, Kept};
+use crate::mechanism::Mechanism;
+
+/// What a cluster must be capable of to take this kind of fault.
+pub(crate) fn needs(kind: &str) -> &'static [Capability] {
+    growler_nemesis::faults().iter().find(|fault| fault.name == kind).map_or(&[], |fault| fault.needs)
+}
+
+impl ClusterFile {
+    /// The mechanisms that a run with these kinds of fault sets up. Nodes depend on their addresses, so namespaces are always among them.
+    pub(crate) fn mechanisms_for(&self, kinds: &[String]) -> Vec<Mechanism> {
+        let is_needed = |mechanism: &Mechanism| {
+            let mut needed = kinds.iter().flat_map(|kind| needs(kind));
+            *mechanism == Mechanism::Namespaces || needed.any(|need| Mechanism::of(*need) == Some(*mechanism))
+        };
+        self.mechanisms.iter().copied().filter(is_needed).collect()
+    }
+
+    /// Why this machine cannot inject this kind of fault, if it cannot.
+    pub(crate) fn unavailable(&self, kind: &str) -> Option<Unavailable> {
+        let mechanisms = needs(kind).iter().filter_map(|need| Mechanism::of(*need));
+        mechanisms.filter(|mechanism| self.uses(*mechanism)).find_map(|mechanism| mechanism.probe().err())
+    }
+
+    /// Why the file does not allow this kind of fault, if it does not.
+    pub(crate) fn lacks(&self, kind: &str) -> Option<String> {
+        let lacking = needs(kind).iter().find_map(|need| self.lacks_capability(kind, *need));
+        lacking.map(|why| format!("{}: {why}", self.path.display()))
+    }
+
+    fn lacks_capability(&self, kind: &str, need: Capability) -> Option<String> {
+        if let Some(mechanism) = Mechanism::of(need) {
+            let nodes = if self.is_ours() { "" } else { ", and nodes that growler starts with `run`" };
+            let setting = mechanism.setting();
+            return (!self.uses(mechanism)).then(|| format!("the fault {kind} needs `{setting}`{nodes}"));
+        }
+        match need {
+            Capability::Processes => self.lacks_process_control(matches!(kind, "pause" | "stutter")),
+            Capability::Upgrades => {
+                let (name, _) = self.nodes.iter().find(|(_, node)| node.upgrade.is_none())?;
+                Some(format!("the node {name} has no `upgrade`"))
+            }
+            Capability::Custom => self.faults.is_empty().then(|| "there is no [faults.NAME]".to_owned()),
+            Capability::Network if kind == "connection" && self.uses(Mechanism::Namespaces) => {
+                Some("the fault connection needs proxies; namespaces have the fault packet".to_owned())
+            }
+            _ => None,
+        }
+    }
+
+    fn lacks_process_control(&self, pauses: bool) -> Option<String> {
+        let is_able = |kept: &Kept| match kept {
+            Kept::Process(_) => true,
+            Kept::Commands(commands) => !pauses || commands.pause.is_some() && commands.resume.is_some(),
+            Kept::Attached => false,
+        };
+        if let Some((name, _)) = self.nodes.iter().find(|(_, node)| !is_able(&node.kept)) {
+            let needed = if pauses { "`pause` and `resume`" } else { "`run`, or `start` and `kill`" };
+            return Some(format!("the node {name} has no {needed}"));
+        }
+        (self.max_unavailable == 0).then(|| {
+            format!(
+                "a minority of {} nodes is zero nodes; set max-unavailable = 1 to let faults take one down",
+                self.nodes.len()
+            )
+        })
+    }
+}

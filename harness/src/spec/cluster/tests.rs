@@ -1,0 +1,99 @@
+//! Tests of reading cluster files.
+
+use super::*;
+
+const THREE: &str = r#"
+failover = "2s"
+[node]
+ports = ["client", "raft"]
+run = "server --listen {{ address.client }} {% for peer in peers %}--peer {{ peer.address.raft }} {% endfor %}"
+[nodes.a]
+[nodes.b]
+[nodes.c]
+env = { LEVEL = "debug" }
+"#;
+
+fn parse(text: &str) -> anyhow::Result<ClusterFile> {
+    ClusterFile::parse(Path::new("three.toml"), text)
+}
+
+fn wrong(text: &str) -> String {
+    format!("{:#}", parse(text).expect_err("it is wrong"))
+}
+
+#[test]
+fn what_holds_of_all_nodes_is_written_once() {
+    let cluster = parse(THREE).unwrap();
+    assert_eq!(
+        (&*cluster.name, cluster.failover, cluster.max_unavailable),
+        ("three", Duration::from_secs(2), 3)
+    );
+    assert!(cluster.is_ours() && cluster.nodes["c"].env["LEVEL"] == "debug");
+    assert_eq!(cluster.nodes["a"].endpoint, "http://{{ address.client }}");
+    assert_eq!(
+        (cluster.lacks("kill"), cluster.lacks("pause"), cluster.lacks("partition")),
+        (None, None, None)
+    );
+    assert!(cluster.lacks("clock").is_some() && cluster.lacks("custom").is_some());
+}
+
+#[test]
+fn a_mistake_is_told_with_its_line() {
+    assert!(wrong(&THREE.replace("address.raft", "address.rft")).starts_with("three.toml:5: run: "));
+    assert!(wrong(&THREE.replace("LEVEL =", "LEVEL")).starts_with("three.toml:9: "));
+    assert!(wrong(&THREE.replace("ports", "prots")).contains("three.toml:4: unknown field `prots`"));
+    assert!(wrong(&THREE.replace("[nodes.b]", "[nodes.clients]")).starts_with("three.toml:7: "));
+    for name in ["", "..", "-rf", "a b"] {
+        assert!(wrong(&THREE.replace("nodes.b", &format!("nodes.'{name}'"))).contains("cannot be called"));
+    }
+    assert!(wrong("[nodes.a]\nstart = 'x'\nendpoint = 'http://a'").contains("needs both"));
+    assert!(wrong("[nodes.a]").contains("no `endpoint`"));
+    let proof =
+        "[faults.split]\nbegin = 'b'\nend = 'e'\nproof = { log = 'split' }\n[nodes.a]\nendpoint = 'http://a'";
+    assert!(
+        wrong(proof).contains("faults.split: a log probe needs a node that growler starts"),
+        "{}",
+        wrong(proof)
+    );
+    assert!(wrong("[nodes]").contains("at least one node"));
+}
+
+#[test]
+fn of_nodes_elsewhere_a_minority_may_go() {
+    let by_commands = "[node]\nstart = 's'\nkill = 'k'\nendpoint = 'http://{{ node }}:8000'\n";
+    let three = parse(&format!("{by_commands}[nodes.a]\n[nodes.b]\n[nodes.c]")).unwrap();
+    assert_eq!((three.max_unavailable, three.lacks("kill")), (1, None));
+    assert!(three.lacks("pause").unwrap().contains("`pause` and `resume`"));
+    assert!(
+        parse(&format!("{by_commands}[nodes.a]"))
+            .unwrap()
+            .lacks("kill")
+            .unwrap()
+            .contains("max-unavailable = 1")
+    );
+}
+
+#[test]
+fn clocks_disks_and_packets_are_opt_in() {
+    let opted = parse(&format!("network = 'namespaces'\nclocks = true\ndisks = true\n{THREE}")).unwrap();
+    for (kind, setting) in
+        [("clock", "clocks = true"), ("power-loss", "disks = true"), ("packet", "namespaces")]
+    {
+        assert!(parse(THREE).unwrap().lacks(kind).unwrap().contains(setting), "{kind}");
+        assert_eq!(opted.lacks(kind), None);
+    }
+    assert!(opted.lacks("connection").unwrap().contains("needs proxies"));
+    assert_eq!(opted.mechanisms_for(&[]), [Mechanism::Namespaces]);
+    assert_eq!(opted.mechanisms_for(&["corrupt".to_owned()]), [Mechanism::Namespaces, Mechanism::Disks]);
+    let attached = wrong("disks = true\n[nodes.a]\nendpoint = 'http://a'");
+    assert!(attached.contains("`disks = true` needs `run`"), "{attached}");
+}
+
+#[test]
+fn fixed_ports_need_namespaces() {
+    let fixed = THREE.replace(r#"["client", "raft"]"#, "{ client = 2379, raft = 2380 }");
+    assert!(wrong(&fixed).contains("fixed ports need `network = \"namespaces\"`"), "{}", wrong(&fixed));
+    let cluster = parse(&format!("network = 'namespaces'\n{fixed}")).unwrap();
+    assert_eq!(cluster.nodes["b"].ports["raft"], Some(2380));
+    assert!(wrong(&format!("network = 'bridge'\n{THREE}")).starts_with("three.toml:1: "));
+}

@@ -1,0 +1,140 @@
+//! Where a cluster's nodes listen, how they see each other, and the commands that start them.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use growler_nemesis::cluster::{CLIENTS, NodeName};
+use growler_nemesis::network::switch::SwitchNetwork;
+use growler_nemesis::{Link, NodeCommand, ProxyNetwork};
+
+use super::paths::PlainPaths;
+use crate::mechanism::Mechanism;
+use crate::spec::{Addresses, ClusterFile, Kept, Member, Place};
+use crate::target::endpoints::resolve;
+use crate::target::ports::Ports;
+
+/// The first port that growler assigns inside a namespace, where all are free.
+const FIRST_PORT: u16 = 15_001;
+
+/// The IP address of the node with this number, from 1.
+fn ip(file: &ClusterFile, index: usize) -> Ipv4Addr {
+    if file.uses(Mechanism::Namespaces) { SwitchNetwork::address(index) } else { Ipv4Addr::LOCALHOST }
+}
+
+pub(super) fn choose_ports(
+    file: &ClusterFile,
+    ports: &mut Ports,
+) -> anyhow::Result<BTreeMap<NodeName, Addresses>> {
+    let mut all = BTreeMap::new();
+    for ((name, node), index) in file.nodes.iter().zip(1..) {
+        let mut own = Addresses::new();
+        for ((port, fixed), assigned) in node.ports.iter().zip(FIRST_PORT..) {
+            let address = match file.uses(Mechanism::Namespaces) {
+                true => SocketAddr::from((ip(file, index), fixed.unwrap_or(assigned))),
+                false => ports.free().context("no free port on loopback")?,
+            };
+            own.insert(port.clone(), address);
+        }
+        all.insert(name.clone(), own);
+    }
+    Ok(all)
+}
+
+/// The members as one of them sees them: its own addresses as they are, and those of the others through its links.
+pub(super) fn places(
+    file: &ClusterFile,
+    addresses: &BTreeMap<NodeName, Addresses>,
+    network: Option<&ProxyNetwork>,
+    logs: &BTreeMap<NodeName, PathBuf>,
+    data: &Path,
+    paths: &mut PlainPaths,
+) -> anyhow::Result<BTreeMap<NodeName, Place>> {
+    let program = std::env::current_exe().context("growler cannot find its own executable")?;
+    let mut places = BTreeMap::new();
+    for (index, own) in file.nodes.keys().enumerate() {
+        let seen = |(node, place): (&NodeName, usize)| {
+            let through =
+                |address: &SocketAddr| network.and_then(|n| n.way(own, node, *address)).unwrap_or(*address);
+            let there = addresses.get(node).into_iter().flatten();
+            let address = there.map(|(port, address)| (port.clone(), through(address))).collect();
+            Member::new(node, place, ip(file, place), address)
+        };
+        let folder = data.join(own);
+        std::fs::create_dir_all(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
+        let folders = [paths.of(&folder)?, paths.of(&logs[own])?, paths.of(data)?, paths.of(&program)?];
+        let members = file.nodes.keys().zip(1..).map(seen).collect();
+        places.insert(own.clone(), Place::of(members, index, folders));
+    }
+    Ok(places)
+}
+
+/// Where clients reach the nodes, past every proxy.
+pub(super) fn own_endpoints(
+    file: &ClusterFile,
+    places: &BTreeMap<NodeName, Place>,
+) -> anyhow::Result<Vec<(NodeName, String)>> {
+    let url = |(name, node): (&NodeName, &crate::spec::Node)| {
+        Ok((name.clone(), places[name].fill(&node.endpoint)?))
+    };
+    file.nodes.iter().map(url).collect()
+}
+
+/// A link from every node to all that listens of every other one, and from the clients to every endpoint.
+pub(super) async fn links(
+    addresses: &BTreeMap<NodeName, Addresses>,
+    endpoints: &[(NodeName, String)],
+) -> anyhow::Result<Vec<Link>> {
+    let mut links = Vec::new();
+    for (to, url) in endpoints {
+        links.push(Link { from: CLIENTS.to_owned(), to: to.clone(), target: resolve(url).await? });
+        for from in addresses.keys().filter(|from| *from != to) {
+            let all = addresses.get(to).into_iter().flatten();
+            links.extend(all.map(|(_, target)| Link { from: from.clone(), to: to.clone(), target: *target }));
+        }
+    }
+    Ok(links)
+}
+
+/// How the nodes are started that growler starts.
+pub(super) async fn commands(
+    file: &ClusterFile,
+    places: &BTreeMap<NodeName, Place>,
+    logs: &BTreeMap<NodeName, PathBuf>,
+    endpoints: &[(NodeName, String)],
+) -> anyhow::Result<Vec<NodeCommand>> {
+    let mut commands = Vec::new();
+    for ((name, node), (_, url)) in file.nodes.iter().zip(endpoints) {
+        let Kept::Process(run) = &node.kept else { continue };
+        let (place, log) = (&places[name], logs[name].clone());
+        if let Some(folder) = log.parent() {
+            std::fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
+        }
+        let folder = file.folder().canonicalize().unwrap_or_else(|_| file.folder().to_owned());
+        let run = match &node.upgrade {
+            None => format!("cd \"$GROWLER_FOLDER\" || exit\n{}", place.fill(run)?),
+            Some(other) => format!(
+                "cd \"$GROWLER_FOLDER\" || exit\nif [ -e '{}' ]; then\n{}\nelse\n{}\nfi",
+                place.upgraded().display(),
+                place.fill(other)?,
+                place.fill(run)?
+            ),
+        };
+        let mut env = vec![("GROWLER_FOLDER".into(), folder.into_os_string())];
+        for (name, value) in &node.env {
+            env.push((name.into(), place.fill(value)?.into()));
+        }
+        commands.push(NodeCommand {
+            node: name.clone(),
+            program: "sh".into(),
+            args: [OsString::from("-c"), run.into()].to_vec(),
+            env,
+            log,
+            ready: resolve(url).await?,
+            start_timeout: file.deadline,
+        });
+    }
+    Ok(commands)
+}

@@ -1,0 +1,83 @@
+//! What a cluster file can put around its nodes: network namespaces, clocks and disks.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::{Context, anyhow};
+use growler_nemesis::clock::process::ProcessClocks;
+use growler_nemesis::cluster::NodeName;
+use growler_nemesis::disk::FuseDisks;
+use growler_nemesis::network::switch::SwitchNetwork;
+use growler_nemesis::{LocalProcesses, NodeCommand, ProxyNetwork};
+
+use crate::mechanism::Mechanism;
+
+/// The mechanisms in use.
+#[derive(Debug, Default)]
+pub(super) struct Sandbox {
+    pub(super) switch: Option<Arc<SwitchNetwork>>,
+    pub(super) clocks: Option<ProcessClocks>,
+    pub(super) disks: Option<FuseDisks>,
+}
+
+/// Moves this process into the namespaces that these mechanisms need. It must not have started a thread yet.
+pub(crate) fn enter_namespaces(mechanisms: &[Mechanism]) -> anyhow::Result<()> {
+    let mut needing = [Mechanism::Namespaces, Mechanism::Disks].into_iter();
+    let Some(mechanism) = needing.find(|mechanism| mechanisms.contains(mechanism)) else { return Ok(()) };
+    let entered = growler_nemesis::namespace::enter(mechanism == Mechanism::Namespaces);
+    entered.with_context(|| unusable(mechanism))
+}
+
+fn unusable(mechanism: Mechanism) -> anyhow::Error {
+    anyhow!("`{}` does not work on this machine", mechanism.setting())
+}
+
+impl Sandbox {
+    /// Sets the mechanisms up. Each node has an empty directory of its name in `data`.
+    pub(super) async fn create(
+        mechanisms: &[Mechanism],
+        nodes: &[NodeName],
+        data: &Path,
+        seed: u64,
+    ) -> anyhow::Result<Self> {
+        let mut sandbox = Self::default();
+        for mechanism in mechanisms {
+            let created = match mechanism {
+                Mechanism::Namespaces => {
+                    let switch = SwitchNetwork::create(nodes, seed).await;
+                    switch.map(|switch| sandbox.switch = Some(Arc::new(switch)))
+                }
+                Mechanism::Clocks => {
+                    ProcessClocks::create(data, nodes).map(|clocks| sandbox.clocks = Some(clocks))
+                }
+                Mechanism::Disks => {
+                    let directories: BTreeMap<_, _> =
+                        nodes.iter().map(|node| (node.clone(), data.join(node))).collect();
+                    FuseDisks::mount(&directories).map(|disks| sandbox.disks = Some(disks))
+                }
+            };
+            created.with_context(|| unusable(*mechanism))?;
+        }
+        Ok(sandbox)
+    }
+
+    /// The nodes' processes inside it; none is started yet.
+    pub(super) fn processes(
+        &self,
+        mut commands: Vec<NodeCommand>,
+        proxies: Option<Arc<ProxyNetwork>>,
+    ) -> anyhow::Result<Arc<LocalProcesses>> {
+        if let Some(clocks) = &self.clocks {
+            commands = commands.into_iter().map(|command| clocks.wrap(command)).collect();
+        }
+        let processes = Arc::new(match &self.switch {
+            Some(switch) => LocalProcesses::in_namespaces(commands, switch)?,
+            None => LocalProcesses::followed_by(commands, proxies)?,
+        });
+        if let Some(clocks) = &self.clocks {
+            clocks.follow(&processes);
+        }
+        Ok(processes)
+    }
+}
