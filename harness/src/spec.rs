@@ -25,7 +25,9 @@ use growler_nemesis::{Plan, Recipe};
 use growler_workloads::workload::Description;
 
 pub(crate) use bounds::Bounds;
-pub(crate) use cluster::{Addresses, ClusterFile, Commands, Condition, Kept, Member, Node, Page, Place};
+pub(crate) use cluster::{
+    Addresses, ClusterFile, Commands, Condition, Kept, Member, Node, Page, Place, needs,
+};
 pub(crate) use names::{What, proposal};
 pub(crate) use options::{AwsOptions, TestOptions};
 pub(crate) use resolve::check_anomalies;

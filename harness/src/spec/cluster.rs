@@ -25,7 +25,7 @@ use super::{Endpoints, written};
 use crate::mechanism::Mechanism;
 pub(crate) use condition::{Condition, Page};
 pub(crate) use place::{Addresses, Member, Place, Ports};
-pub(super) use support::needs;
+pub(crate) use support::needs;
 
 /// How long it takes until another node leads, where the file does not say.
 const FAILOVER: Duration = Duration::from_secs(3);

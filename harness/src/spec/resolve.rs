@@ -11,10 +11,9 @@ use growler_nemesis::{DEFAULT_FAULTS, Plan, Recipe, TOLD, recipes};
 use growler_store::node::Style;
 use growler_workloads::workload::Description;
 
-use super::cluster::needs;
 use super::{
     ClusterFile, Demands, Endpoints, Faults, Load, Seeds, Store, Target, TestOptions, TestSpec, What,
-    any_seed,
+    any_seed, needs,
 };
 use crate::error::CommandError;
 

@@ -1,19 +1,29 @@
 //! Tries a cluster out: each node is started, and each kind of fault that the cluster can take is made once.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use growler_nemesis::cluster::{CLIENTS, Cluster, NodeName};
+use growler_nemesis::cluster::{CLIENTS, ClockSetting, Cluster, NodeName};
 use growler_nemesis::network::grudge::{complete, isolate, merge};
+use growler_nemesis::stage::Capability;
 use growler_nemesis::{Nemesis, Outcome, Plan, PlannedFault, faults};
 use serde_json::{Value, json};
+use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 use super::OwnCluster;
-use crate::spec::ClusterFile;
+use crate::spec::{ClusterFile, needs};
+use crate::target::endpoints::resolve;
 
 /// Between two requests of those who show that a link is cut.
 const ASK_EVERY: Duration = Duration::from_millis(50);
+
+/// The jump of the trial of clocks.
+const SKEW: ClockSetting = ClockSetting { offset_ns: 30_000_000_000, drift_ppm: 0 };
+
+/// A write that a full or failing disk must reject. An idle node may make none.
+const WRITE: &str = "cd {{ data }} && echo probe > .growler-probe; rm -f {{ data }}/.growler-probe";
 
 /// What came of one kind of fault.
 #[derive(Debug, serde::Serialize)]
@@ -40,23 +50,58 @@ impl OwnCluster {
             "partition" => vec![(kind.name, json!({ "grudge": cut }))],
             "delay" => vec![(kind.name, json!({ "links": cut, "delay_ms": 20 }))],
             "connection" => vec![(kind.name, json!({ "links": cut, "flaw": "reset" }))],
+            "packet" => vec![(kind.name, json!({ "links": cut, "loss": 0.5 }))],
+            "clock" => vec![(kind.name, json!({ "clocks": { &nodes[0]: SKEW } }))],
             "custom" => file.faults.keys().map(|name| (kind.name, json!({ "name": name }))).collect(),
             _ => vec![(kind.name, Value::Null)],
         });
+        // Before the trials' own writes are counted.
+        let unused_disk = self.unused_disk(&nodes[0]);
         for (kind, detail) in details {
             let name =
                 detail["name"].as_str().map_or_else(|| kind.to_owned(), |name| format!("{kind} {name}"));
             if kind == "request" {
-                let reason = "growler's own clients make it, whatever the cluster is".to_owned();
-                trials.push(Trial { fault: name, works: true, reason });
+                let works = file.client.is_none();
+                let reason = match works {
+                    true => "growler's own clients make it, whatever the cluster is",
+                    false => "only growler's own clients can make it, and the file has a `client`",
+                };
+                trials.push(Trial { fault: name, works, reason: reason.to_owned() });
                 continue;
             }
-            trials.push(match file.lacks(kind).or_else(|| Some(file.unavailable(kind)?.to_string())) {
+            let obstacle = file.lacks(kind).or_else(|| Some(file.unavailable(kind)?.to_string()));
+            let unused = unused_disk.clone().filter(|_| needs(kind).contains(&Capability::Disks));
+            trials.push(match obstacle.or(unused) {
                 Some(reason) => Trial { fault: name, works: false, reason },
                 None => self.try_one(kind, name, first, detail, file.failover).await,
             });
         }
         trials
+    }
+
+    /// Why disk faults would miss the node's data, if they would.
+    fn unused_disk(&self, node: &str) -> Option<String> {
+        let written = self.nodes.disks()?.counters(node).get("bytes_written").copied().unwrap_or(0);
+        (written == 0).then(|| format!("{node} has written nothing to its directory `{{{{ data }}}}`"))
+    }
+
+    /// Gives a fault something to hit, until this is dropped.
+    async fn provoke(&self, kind: &str, node: &str) -> Infallible {
+        let client = crate::target::probe_client::direct();
+        loop {
+            if let (true, Ok(place)) = (matches!(kind, "disk-full" | "disk-error"), self.nodes.place(node)) {
+                let _ = self.nodes.orders.run(kind, place, WRITE).await;
+            }
+            for endpoint in &self.endpoints {
+                if let Some(proxy) = endpoint.connect_to {
+                    let _ = client.get(format!("http://{proxy}/")).timeout(ASK_EVERY).send().await;
+                } else if let Ok(address) = resolve(&endpoint.url).await {
+                    // A handshake is packets enough, in any protocol.
+                    let _ = tokio::time::timeout(ASK_EVERY, TcpStream::connect(address)).await;
+                }
+            }
+            tokio::time::sleep(ASK_EVERY).await;
+        }
     }
 
     async fn try_one(
@@ -80,13 +125,10 @@ impl OwnCluster {
         let plan = Plan { seed: 0, faults: vec![fault] };
         let (_go_on, stop) = watch::channel(false);
         let nemesis = Nemesis::new(plan, self.cluster(), clock, Arc::new(|_| ()));
-        let asking = tokio::spawn(ask(self
-            .endpoints()
-            .into_iter()
-            .filter_map(|endpoint| endpoint.connect_to)
-            .collect()));
-        let report = nemesis.run(stop).await;
-        asking.abort();
+        let report = tokio::select! {
+            report = nemesis.run(stop) => report,
+            never = self.provoke(kind, &targets[0]) => match never {},
+        };
         let wrong = report.heal_errors.iter().chain(&report.crashed).next().map(ToString::to_string);
         let fault = report.plan.faults.into_iter().next();
         let (outcome, why, evidence) =
@@ -106,16 +148,5 @@ impl OwnCluster {
             }
             tokio::time::sleep(ASK_EVERY).await;
         }
-    }
-}
-
-/// Sends bytes to the nodes, so that there is something to be swallowed.
-async fn ask(addresses: Vec<std::net::SocketAddr>) {
-    let client = crate::target::probe_client::direct();
-    loop {
-        for address in &addresses {
-            let _ = client.get(format!("http://{address}/")).timeout(ASK_EVERY).send().await;
-        }
-        tokio::time::sleep(ASK_EVERY).await;
     }
 }
