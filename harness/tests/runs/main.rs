@@ -22,6 +22,7 @@ mod hostile_files;
 mod main_job;
 mod memory_limit;
 mod mutated_responses;
+mod namespaces;
 mod observations;
 mod quorum_store;
 mod recheck;
