@@ -37,4 +37,5 @@ mod store;
 mod suite;
 #[path = "../support/mod.rs"]
 mod support;
+mod systems;
 mod waiting;
