@@ -63,5 +63,5 @@ for request in map(json.loads, sys.stdin):
     except (OSError, HTTPException) as error:
         signal.alarm(0)
         etcd.close()
-        response = {"type": "info" if may_apply else "fail", "error": str(error)}
+        response = {"type": "info" if may_apply else "fail", "error": f"{type(error).__name__} {error}"}
     print(json.dumps({"id": request["id"], **response}), flush=True)

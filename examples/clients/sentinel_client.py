@@ -9,7 +9,7 @@ import sys
 from typing import Any
 from urllib.parse import urlsplit
 
-from redis import Connection, ReadOnlyError, RedisError
+from redis import Connection, ReadOnlyError, RedisError, TimeoutError
 
 CAS = "if (redis.call('GET', KEYS[1]) or '') ~= ARGV[1] then return 0 end redis.call('SET', KEYS[1], ARGV[2]) return 1"
 COMMANDS = {"read": "GET", "write": "SET", "add": "SADD", "members": "SMEMBERS", "increment": "INCRBY"}
@@ -45,7 +45,7 @@ def apply(f: str, key: str, value: Any) -> dict[str, Any]:
 
 
 def expire(*_: object) -> None:
-    raise RedisError("timeout")
+    raise TimeoutError("timeout")
 
 
 signal.signal(signal.SIGALRM, expire)
@@ -62,6 +62,6 @@ for request in map(json.loads, sys.stdin):
         signal.alarm(0)
         sentinel.disconnect()
         primary.disconnect()
-        # A replica rejects a write before executing it.
-        response = {"type": "info" if may_apply and not isinstance(error, ReadOnlyError) else "fail", "error": str(error)}
+        may_apply &= not isinstance(error, ReadOnlyError)  # a replica rejects a write before executing it
+        response = {"type": "info" if may_apply else "fail", "error": f"{type(error).__name__} {error}"}
     print(json.dumps({"id": request["id"], **response}), flush=True)
