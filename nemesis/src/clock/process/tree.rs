@@ -1,0 +1,160 @@
+//! The processes of a node: the one that growler started, its process group, and their descendants. A process stays a member
+//! when it leaves the group or loses its parent.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File, OpenOptions};
+use std::io;
+use std::os::fd::AsRawFd;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use nix::libc::ESRCH;
+use nix::unistd::Pid;
+
+/// A process, held by its directory in `/proc`, which never comes to mean another one with the same id.
+#[derive(Debug)]
+pub(super) struct Process {
+    pub(super) pid: u32,
+    directory: File,
+    patched: AtomicBool,
+}
+
+impl Process {
+    pub(super) fn open(pid: u32) -> io::Result<Self> {
+        Ok(Self { pid, directory: File::open(format!("/proc/{pid}"))?, patched: AtomicBool::new(false) })
+    }
+
+    pub(super) fn path(&self, file: &str) -> PathBuf {
+        format!("/proc/self/fd/{}/{file}", self.directory.as_raw_fd()).into()
+    }
+
+    pub(super) fn memory(&self) -> io::Result<File> {
+        OpenOptions::new().read(true).write(true).open(self.path("mem"))
+    }
+
+    pub(super) fn threads(&self) -> io::Result<Vec<Pid>> {
+        Ok(ids(&self.path("task"))?.into_iter().map(|id| Pid::from_raw(id.cast_signed())).collect())
+    }
+
+    /// Whether it was patched when its memory was last read.
+    pub(super) fn was_patched(&self) -> bool {
+        self.patched.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_patched(&self, patched: bool) {
+        self.patched.store(patched, Ordering::Relaxed);
+    }
+
+    /// Its name for messages, unless it has ended.
+    pub(super) fn name_if_alive(&self) -> Option<String> {
+        match Stat::read(&self.path("stat")) {
+            Ok(stat) => (!stat.ended).then(|| format!("process {} ({})", self.pid, stat.name.escape_debug())),
+            Err(e) => (!is_gone(&e)).then(|| format!("process {}", self.pid)),
+        }
+    }
+}
+
+/// What `/proc/PID/stat` says.
+#[derive(Debug)]
+struct Stat {
+    name: String,
+    parent: u32,
+    group: u32,
+    ended: bool,
+}
+
+impl Stat {
+    fn read(path: &Path) -> io::Result<Self> {
+        let bytes = fs::read(path)?;
+        let text = String::from_utf8_lossy(&bytes);
+        let parse = || {
+            let (name, rest) = text.split_once('(')?.1.rsplit_once(") ")?;
+            let fields: Vec<&str> = rest.split(' ').collect();
+            let number = |at: usize| fields.get(at)?.parse::<u32>().ok();
+            // Without memory, and without other threads.
+            let ended = *fields.get(20)? == "0" && number(17)? <= 1;
+            Some(Self { name: name.to_owned(), parent: number(1)?, group: number(2)?, ended })
+        };
+        // A process that is being reaped has the group -1.
+        parse().ok_or_else(|| io::ErrorKind::NotFound.into())
+    }
+}
+
+/// All visible processes, as they were when first seen.
+#[derive(Debug, Default)]
+pub(super) struct ProcessTable(BTreeMap<u32, Stat>);
+
+impl ProcessTable {
+    pub(super) fn refresh(&mut self) -> io::Result<()> {
+        let pids = ids(Path::new("/proc"))?;
+        let mut known = std::mem::take(&mut self.0);
+        for pid in pids {
+            let stat = known.remove(&pid).or_else(|| Stat::read(Path::new(&format!("/proc/{pid}/stat"))).ok());
+            self.0.extend(stat.map(|stat| (pid, stat)));
+        }
+        Ok(())
+    }
+}
+
+/// The processes of one node, parents before their children.
+#[derive(Debug, Default)]
+pub(super) struct Tree {
+    root: Option<(u32, Instant)>,
+    members: Vec<Process>,
+}
+
+impl Tree {
+    pub(super) fn members(&self) -> &[Process] {
+        &self.members
+    }
+
+    /// How long the node has been running, unless it is down.
+    pub(super) fn age(&self) -> Option<Duration> {
+        self.root.map(|(_, since)| since.elapsed())
+    }
+
+    pub(super) fn refresh(&mut self, root: Option<u32>, table: &ProcessTable) -> io::Result<()> {
+        if self.root.map(|(pid, _)| pid) != root {
+            self.root = root.map(|pid| (pid, Instant::now()));
+        }
+        self.members.retain(|member| !fs::metadata(member.path("stat")).is_err_and(|e| is_gone(&e)));
+        loop {
+            let before = self.members.len();
+            for (&pid, stat) in &table.0 {
+                if self.belongs(pid, stat) && !self.contains(pid) {
+                    // The table may describe an earlier process with this id.
+                    match Process::open(pid).and_then(|p| Ok((Stat::read(&p.path("stat"))?, p))) {
+                        Ok((stat, process)) if self.belongs(pid, &stat) => self.members.push(process),
+                        Err(e) if !is_gone(&e) => return Err(e),
+                        _ => (),
+                    }
+                }
+            }
+            if self.members.len() == before {
+                return Ok(());
+            }
+        }
+    }
+
+    fn belongs(&self, pid: u32, stat: &Stat) -> bool {
+        self.root.is_some_and(|(root, _)| root == pid || root == stat.group) || self.contains(stat.parent)
+    }
+
+    fn contains(&self, pid: u32) -> bool {
+        self.members.iter().any(|member| member.pid == pid)
+    }
+}
+
+fn is_gone(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::NotFound || error.raw_os_error() == Some(ESRCH)
+}
+
+/// The entries of a directory that are numbers.
+fn ids(directory: &Path) -> io::Result<Vec<u32>> {
+    let mut ids = Vec::new();
+    for entry in fs::read_dir(directory)? {
+        ids.extend(entry?.file_name().to_str().and_then(|name| name.parse::<u32>().ok()));
+    }
+    Ok(ids)
+}
