@@ -88,7 +88,7 @@ pub struct Stage {
     clock: RunClock,
     links: tokio::sync::Mutex<Links>,
     lives: BTreeMap<NodeName, tokio::sync::Mutex<Life>>,
-    clocks: BTreeMap<NodeName, tokio::sync::Mutex<Bent>>,
+    clocks: BTreeMap<NodeName, Arc<tokio::sync::Mutex<Bent>>>,
     requests: tokio::sync::Mutex<BTreeMap<FaultId, Mishaps>>,
     /// Whom each fault met that was injected.
     met: Mutex<BTreeMap<FaultId, Vec<NodeName>>>,
@@ -111,7 +111,7 @@ impl Stage {
             clock,
             links: tokio::sync::Mutex::default(),
             lives: nodes.iter().map(|n| (n.clone(), tokio::sync::Mutex::default())).collect(),
-            clocks: nodes.iter().map(|n| (n.clone(), tokio::sync::Mutex::default())).collect(),
+            clocks: nodes.iter().map(|n| (n.clone(), Arc::default())).collect(),
             requests: tokio::sync::Mutex::default(),
             met: Mutex::default(),
             crashed: Mutex::default(),
