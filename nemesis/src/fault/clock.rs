@@ -1,15 +1,15 @@
-//! Clocks that jump or drift. Evidence: the node itself says that its wall clock is off by what it should
-//! be.
+//! Clocks that jump, drift or strobe. Evidence: the node itself says that its wall clock is off by what it should
+//! be; under a strobe, in both phases.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{Draws, Evidence, Fault, FaultKind, Injected, parse};
-use crate::clock::MAX_DRIFT_PPM;
+use crate::clock::{MAX_DRIFT_PPM, Strobe};
 use crate::cluster::{ClockSetting, ClusterError, NodeName};
 use crate::plan::PlannedFault;
 use crate::stage::{Capability, ClockReading, FaultId, Stage};
@@ -17,33 +17,85 @@ use crate::stage::{Capability, ClockReading, FaultId, Stage};
 pub(crate) const KIND: FaultKind = FaultKind {
     name: "clock",
     heal: "reset-clock",
-    about: "skews clocks on one, several or all nodes: wall-clock jumps, and drift of up to 50,000 ppm",
+    about: "skews clocks on one, several or all nodes: jumps, strobes, and drift of up to 50,000 ppm",
     needs: &[Capability::Clocks],
     draws: Draws::Clocks,
     build: |id, planned| Ok(Box::new(Clock::new(id, planned)?)),
 };
 
+/// The shortest period of a strobe. Timers have a resolution of one millisecond.
+const MIN_PERIOD_MS: u64 = 2;
+
 #[derive(Debug, Deserialize)]
 struct Fields {
-    clocks: BTreeMap<NodeName, ClockSetting>,
+    clocks: Option<BTreeMap<NodeName, ClockSetting>>,
+    #[serde(default)]
+    strobes: BTreeMap<NodeName, Strobe>,
+}
+
+/// A reading from each phase of a strobe.
+#[derive(Debug, Clone, Copy, Default, Serialize)]
+struct Phases {
+    on: Option<ClockReading>,
+    off: Option<ClockReading>,
+}
+
+impl Phases {
+    fn is_complete(&self) -> bool {
+        self.on.is_some() && self.off.is_some()
+    }
 }
 
 pub(super) struct Clock {
     id: FaultId,
     clocks: BTreeMap<NodeName, ClockSetting>,
+    strobes: BTreeMap<NodeName, Strobe>,
     detail: Value,
     readings: BTreeMap<NodeName, ClockReading>,
+    phases: BTreeMap<NodeName, Phases>,
+    /// Why nodes gave no reading.
+    errors: BTreeMap<NodeName, String>,
     in_force: bool,
 }
 
 impl Clock {
     pub(super) fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
-        let Fields { clocks } = parse(planned)?;
-        if let Some((node, _)) = clocks.iter().find(|(_, c)| c.drift_ppm.abs() > MAX_DRIFT_PPM) {
+        let Fields { clocks, strobes } = parse(planned)?;
+        if clocks.is_none() && strobes.is_empty() {
+            return Err("invalid detail for the clock fault: missing field `clocks` or `strobes`".to_owned());
+        }
+        let clocks = clocks.unwrap_or_default();
+        if let Some((node, _)) = strobes.iter().find(|(_, s)| s.period_ms < MIN_PERIOD_MS || s.offset_ns == 0) {
+            return Err(format!("the strobe of {node} needs an offset and a period of at least {MIN_PERIOD_MS} ms"));
+        }
+        if let Some((node, _)) = clocks.iter().find(|(_, c)| c.drift_ppm.saturating_abs() > MAX_DRIFT_PPM) {
             return Err(format!("the clock drift of {node} exceeds {MAX_DRIFT_PPM} ppm"));
         }
         let detail = planned.detail.clone();
-        Ok(Self { id, clocks, detail, readings: BTreeMap::new(), in_force: false })
+        let (readings, phases, errors) = Default::default();
+        Ok(Self { id, clocks, strobes, detail, readings, phases, errors, in_force: false })
+    }
+
+    fn targets(&self) -> BTreeSet<&NodeName> {
+        self.clocks.keys().chain(self.strobes.keys()).collect()
+    }
+
+    async fn read_phases(&mut self, stage: &Stage) {
+        let open = self.strobes.iter().filter(|(node, _)| !self.phases.get(*node).is_some_and(Phases::is_complete));
+        let asked = open.map(|(node, strobe)| async move {
+            // Half a period apart, since regular readings could all fall into the same phase.
+            let first = stage.read_strobes(node).await;
+            tokio::time::sleep(strobe.half_period()).await;
+            (node, strobe, [first, stage.read_strobes(node).await])
+        });
+        for (node, strobe, readings) in join_all(asked).await {
+            for (reading, on) in readings.into_iter().flatten() {
+                if reading.is_as_expected() && reading.tolerance_ns < strobe.offset_ns.unsigned_abs() / 2 {
+                    let phases = self.phases.entry(node.clone()).or_default();
+                    *(if on.contains(&self.id) { &mut phases.on } else { &mut phases.off }) = Some(reading);
+                }
+            }
+        }
     }
 }
 
@@ -53,7 +105,9 @@ impl Fault for Clock {
         self.in_force = true;
         let bends = self.clocks.iter().map(|(node, setting)| stage.bend(self.id, node, *setting));
         join_all(bends).await.into_iter().collect::<Result<(), _>>()?;
-        Ok(Injected { targets: self.clocks.keys().cloned().collect(), detail: self.detail.clone() })
+        let strobes = self.strobes.iter().map(|(node, strobe)| stage.strobe(self.id, node, *strobe));
+        join_all(strobes).await.into_iter().collect::<Result<(), _>>()?;
+        Ok(Injected { targets: self.targets().into_iter().cloned().collect(), detail: self.detail.clone() })
     }
 
     async fn evidence(&mut self, stage: &Stage) -> Evidence {
@@ -65,19 +119,31 @@ impl Fault for Clock {
             let asked = open.map(|node| async move { (node.clone(), stage.read_clock(node).await) });
             // A node that does not answer may be dead or paused at the moment: it is asked again.
             for (node, reading) in join_all(asked).await {
-                self.readings.extend(reading.ok().map(|reading| (node, reading)));
+                match reading {
+                    Ok(reading) => _ = self.readings.insert(node, reading),
+                    Err(e) => _ = self.errors.insert(node, e.reason),
+                }
             }
+            self.errors.retain(|node, _| !self.readings.contains_key(node));
+            self.read_phases(stage).await;
+        }
+        let mut value = json!({ "clocks": self.readings });
+        if !self.strobes.is_empty() {
+            value["strobes"] = json!(self.phases);
+        }
+        if !self.errors.is_empty() {
+            value["errors"] = json!(self.errors);
         }
         Evidence {
-            shows: self.readings.values().any(ClockReading::shows_the_fault),
-            value: json!({ "clocks": self.readings }),
+            shows: self.readings.values().any(ClockReading::shows_the_fault) || self.phases.values().any(Phases::is_complete),
+            value,
             missing: "no target reported the expected clock offset",
         }
     }
 
     async fn heal(&mut self, stage: &Stage) -> Vec<ClusterError> {
         self.in_force = false;
-        let resets = self.clocks.keys().map(|node| stage.straighten(self.id, node));
+        let resets = self.targets().into_iter().map(|node| stage.straighten(self.id, node));
         join_all(resets).await.into_iter().filter_map(Result::err).collect()
     }
 }

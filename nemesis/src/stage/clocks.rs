@@ -2,11 +2,13 @@
 //! of what a clock should therefore show, so that what the node says of its clock can be judged.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use serde::Serialize;
+use tokio::task::AbortHandle;
 
 use super::{Capability, FaultId, Stage};
-use crate::clock::MAX_DRIFT_PPM;
+use crate::clock::{MAX_DRIFT_PPM, Strobe};
 use crate::cluster::{ClockSetting, Clocks, ClusterError};
 
 /// How exactly a clock can be read at best, in nanoseconds: nodes may read their page a little late.
@@ -16,19 +18,36 @@ const READING_ERROR_NS: u64 = 2_000_000;
 #[derive(Debug, Default)]
 pub(super) struct Bent {
     settings: BTreeMap<FaultId, ClockSetting>,
+    strobes: BTreeMap<FaultId, Strobing>,
     in_force: ClockSetting,
     /// When the drift in force began, and what the ones before it had gained.
     since_ns: u64,
     gained_ns: i64,
 }
 
+/// A strobe in force. Its task flips it while it holds the clock's lock, so dropping this never interrupts a flip.
+#[derive(Debug)]
+struct Strobing {
+    offset_ns: i64,
+    on: bool,
+    task: AbortHandle,
+}
+
+impl Drop for Strobing {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
 impl Bent {
     pub(super) fn is_free(&self) -> bool {
-        self.settings.is_empty()
+        self.settings.is_empty() && self.strobes.is_empty()
     }
 
     fn together(&self) -> ClockSetting {
-        self.settings.values().fold(ClockSetting::default(), |all, one| ClockSetting {
+        let strobes = self.strobes.values().filter(|strobe| strobe.on);
+        let strobes = strobes.map(|strobe| ClockSetting { offset_ns: strobe.offset_ns, drift_ppm: 0 });
+        self.settings.values().copied().chain(strobes).fold(ClockSetting::default(), |all, one| ClockSetting {
             offset_ns: all.offset_ns.saturating_add(one.offset_ns),
             drift_ppm: all.drift_ppm.saturating_add(one.drift_ppm).clamp(-MAX_DRIFT_PPM, MAX_DRIFT_PPM),
         })
@@ -42,6 +61,16 @@ impl Bent {
 
     fn expected_at(&self, now: u64) -> i64 {
         self.in_force.offset_ns.saturating_add(self.gain_at(now))
+    }
+
+    /// What the clock should have shown, and the strobe, if any, that has flipped since `reported` was read.
+    fn nearest(&self, reported: i64, now: u64) -> (i64, Option<FaultId>) {
+        let current = (self.expected_at(now), None);
+        let flipped = self.strobes.iter().map(|(id, strobe)| {
+            let flip = if strobe.on { strobe.offset_ns.saturating_neg() } else { strobe.offset_ns };
+            (current.0.saturating_add(flip), Some(*id))
+        });
+        flipped.chain([current]).min_by_key(|(expected, _)| expected.abs_diff(reported)).unwrap_or(current)
     }
 
     async fn apply(&mut self, node: &str, clocks: &dyn Clocks, now: u64) -> Result<(), ClusterError> {
@@ -70,8 +99,11 @@ impl ClockReading {
     /// Whether the node follows: its clock is where it should be, and that is not where the host's is.
     #[must_use]
     pub fn shows_the_fault(&self) -> bool {
+        self.is_as_expected() && self.reported_offset_ns.unsigned_abs() > self.tolerance_ns
+    }
+
+    pub(crate) fn is_as_expected(&self) -> bool {
         self.reported_offset_ns.abs_diff(self.expected_offset_ns) <= self.tolerance_ns
-            && self.reported_offset_ns.unsigned_abs() > self.tolerance_ns
     }
 }
 
@@ -87,6 +119,28 @@ impl Stage {
         clock.apply(node, self.node_clocks(node)?, self.now()).await
     }
 
+    /// Strobes a clock, until [`Stage::straighten`].
+    pub(crate) async fn strobe(&self, id: FaultId, node: &str, strobe: Strobe) -> Result<(), ClusterError> {
+        let clock = self.clocks.get(node).ok_or_else(|| Self::missing("strobe", node, "such node"))?;
+        let (weak, name) = (Arc::downgrade(clock), node.to_owned());
+        let (cluster, now) = (Arc::clone(&self.cluster), Arc::clone(&self.clock));
+        let mut clock = clock.lock().await;
+        let flips = tokio::spawn(async move {
+            loop {
+                tokio::time::sleep(strobe.half_period()).await;
+                let (Some(clock), Some(clocks)) = (weak.upgrade(), cluster.clocks()) else { return };
+                let mut clock = clock.lock().await;
+                let Some(strobing) = clock.strobes.get_mut(&id) else { return };
+                strobing.on = !strobing.on;
+                if let Err(e) = clock.apply(&name, clocks, now()).await {
+                    return tracing::warn!("a clock strobe cannot continue: {e}");
+                }
+            }
+        });
+        clock.strobes.insert(id, Strobing { offset_ns: strobe.offset_ns, on: true, task: flips.abort_handle() });
+        clock.apply(node, self.node_clocks(node)?, self.now()).await
+    }
+
     /// Gives back what this fault did to the clock.
     ///
     /// # Errors
@@ -94,9 +148,9 @@ impl Stage {
     pub async fn straighten(&self, id: FaultId, node: &str) -> Result<(), ClusterError> {
         let Some(clock) = self.clocks.get(node) else { return Ok(()) };
         let mut clock = clock.lock().await;
-        match clock.settings.remove(&id) {
-            Some(_) => clock.apply(node, self.node_clocks(node)?, self.now()).await,
-            None => Ok(()),
+        match (clock.settings.remove(&id), clock.strobes.remove(&id).is_some()) {
+            (None, false) => Ok(()),
+            _ => clock.apply(node, self.node_clocks(node)?, self.now()).await,
         }
     }
 
@@ -107,6 +161,7 @@ impl Stage {
             return Ok(());
         }
         clock.settings.clear();
+        clock.strobes.clear();
         clock.apply(node, self.node_clocks(node)?, self.now()).await
     }
 
@@ -115,6 +170,11 @@ impl Stage {
     /// # Errors
     /// When the node does not answer.
     pub async fn read_clock(&self, node: &str) -> Result<ClockReading, ClusterError> {
+        Ok(self.read_strobes(node).await?.0)
+    }
+
+    /// The same, with the faults whose strobes were on at the time of the reading.
+    pub(crate) async fn read_strobes(&self, node: &str) -> Result<(ClockReading, Vec<FaultId>), ClusterError> {
         let clocks = self.node_clocks(node)?;
         let before = self.now();
         let reported_offset_ns = clocks.reported_offset_ns(node).await?;
@@ -122,11 +182,11 @@ impl Stage {
         let clock =
             self.clocks.get(node).ok_or_else(|| Self::missing("read the clock of", node, "such node"))?;
         let took = after - before;
-        Ok(ClockReading {
-            reported_offset_ns,
-            expected_offset_ns: clock.lock().await.expected_at(before + took / 2),
-            tolerance_ns: took / 2 + READING_ERROR_NS,
-        })
+        let clock = clock.lock().await;
+        let (expected_offset_ns, flipped) = clock.nearest(reported_offset_ns, before + took / 2);
+        let on = clock.strobes.iter().filter(|(id, strobe)| strobe.on != (flipped == Some(**id)));
+        let tolerance_ns = took / 2 + READING_ERROR_NS;
+        Ok((ClockReading { reported_offset_ns, expected_offset_ns, tolerance_ns }, on.map(|(id, _)| *id).collect()))
     }
 
     fn node_clocks(&self, node: &str) -> Result<&dyn Clocks, ClusterError> {
