@@ -6,6 +6,7 @@
 mod draw;
 pub mod recipes;
 mod schedule;
+mod strobes;
 
 use rand::RngExt;
 use rand::rngs::ChaCha8Rng;

@@ -10,7 +10,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use serde_json::{Value, json};
 
-use super::{PlanRequest, at_leader};
+use super::{PlanRequest, at_leader, strobes};
 use crate::clock::MAX_DRIFT_PPM;
 use crate::cluster::{CLIENTS, ClockSetting, Flaw, Grudge, Mishap, NodeName};
 use crate::fault::{Draws, FaultKind};
@@ -268,7 +268,9 @@ impl<'a> Draw<'a> {
             }
             _ => ("jump", jumps(some, rng)),
         };
-        (clocks.keys().cloned().collect(), json!({ "shape": shape, "clocks": clocks }))
+        let targets: Vec<_> = clocks.keys().cloned().collect();
+        let detail = strobes::add(json!({ "shape": shape, "clocks": clocks }), &targets, rng);
+        (targets, detail)
     }
 
     fn delay(&self, rng: &mut ChaCha8Rng) -> (Vec<NodeName>, Value) {
