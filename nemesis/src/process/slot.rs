@@ -94,7 +94,9 @@ impl Slot {
     fn reap(&self, child: &mut Child, pid: Pid) -> (ExitStatus, bool) {
         use nix::sys::wait::{Id, WaitPidFlag, waitid};
         let end = WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT;
-        while waitid(Id::Pid(pid), end) == Err(Errno::EINTR) {}
+        while is_alive(pid, waitid(Id::Pid(pid), end)) {
+            thread::sleep(Duration::from_millis(1));
+        }
         let mut life = self.life.lock();
         // Whatever the node itself had started goes with it; until the next line its id is nobody else's.
         let _ = killpg(pid, Signal::SIGKILL);
@@ -188,6 +190,17 @@ impl Slot {
         while !waiter.is_finished() && Instant::now() < deadline {
             thread::sleep(Duration::from_millis(1));
         }
+    }
+}
+
+/// Whether a wait for a child's end returned for another reason. It also returns for the ptrace stops of a clock skew.
+#[cfg(target_os = "linux")]
+fn is_alive(pid: Pid, waited: nix::Result<nix::sys::wait::WaitStatus>) -> bool {
+    match waited {
+        Ok(nix::sys::wait::WaitStatus::PtraceEvent(..)) | Err(Errno::EINTR) => true,
+        // nix cannot represent a real-time signal, whether it stopped the child or killed it.
+        Err(Errno::EINVAL) => std::fs::read_link(format!("/proc/{pid}/exe")).is_ok(),
+        _ => false,
     }
 }
 
