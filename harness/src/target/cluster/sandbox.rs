@@ -49,7 +49,7 @@ impl Sandbox {
                     switch.map(|switch| sandbox.switch = Some(Arc::new(switch)))
                 }
                 Mechanism::Clocks => {
-                    ProcessClocks::create(data, nodes).map(|clocks| sandbox.clocks = Some(clocks))
+                    ProcessClocks::create(nodes).map(|clocks| sandbox.clocks = Some(clocks))
                 }
                 Mechanism::Disks => {
                     let directories: BTreeMap<_, _> =
@@ -65,12 +65,9 @@ impl Sandbox {
     /// The nodes' processes inside it; none is started yet.
     pub(super) fn processes(
         &self,
-        mut commands: Vec<NodeCommand>,
+        commands: Vec<NodeCommand>,
         proxies: Option<Arc<ProxyNetwork>>,
     ) -> anyhow::Result<Arc<LocalProcesses>> {
-        if let Some(clocks) = &self.clocks {
-            commands = commands.into_iter().map(|command| clocks.wrap(command)).collect();
-        }
         let processes = Arc::new(match &self.switch {
             Some(switch) => LocalProcesses::in_namespaces(commands, switch)?,
             None => LocalProcesses::followed_by(commands, proxies)?,
