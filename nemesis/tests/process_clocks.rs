@@ -80,7 +80,8 @@ impl Nodes {
             ready: ready.local_addr().unwrap(),
             start_timeout: SOON,
         };
-        let processes = Arc::new(LocalProcesses::followed_by(names.iter().map(command).collect(), None).unwrap());
+        let processes =
+            Arc::new(LocalProcesses::followed_by(names.iter().map(command).collect(), None).unwrap());
         let clocks = ProcessClocks::create(&names).unwrap();
         clocks.follow(&processes);
         processes.start("n1").await.unwrap();
@@ -161,7 +162,9 @@ impl Cluster for Nodes {
 async fn all_wall_clock_functions_jump_and_the_monotonic_clock_does_not() {
     let Some(nodes) = Nodes::start(C, "exec ./program").await else { return };
     for (offset, line) in nodes.assert_jumps("n1").await {
-        let [before, _, coarse, timeofday, time, real_monotonic, monotonic, after] = line[..] else { panic!() };
+        let [before, _, coarse, timeofday, time, real_monotonic, monotonic, after] = line[..] else {
+            panic!()
+        };
         for (reading, resolution) in [(coarse, SECOND), (timeofday, 1_000), (time, 2 * SECOND)] {
             assert!((before - resolution..=after).contains(&(reading - offset)), "{offset}: {line:?}");
         }
@@ -301,7 +304,10 @@ async fn what_cannot_be_skewed_is_an_error_with_the_reason() {
     let pid = nodes.processes.pid("n1").unwrap();
     ptrace::seize(Pid::from_raw(pid.cast_signed()), ptrace::Options::empty()).unwrap();
     let error = set(SECOND).await.unwrap_err();
-    assert!(error.reason.contains(&format!("process {pid} (program)")) && error.reason.contains("debugger"), "{error}");
+    assert!(
+        error.reason.contains(&format!("process {pid} (program)")) && error.reason.contains("debugger"),
+        "{error}"
+    );
     assert!(nodes.clocks.reported_offset_ns("n1").await.is_err());
     set(0).await.unwrap();
 }
@@ -312,10 +318,12 @@ async fn a_strobe_alternates_until_the_heal() {
     let (nodes, offset) = (Arc::new(nodes), -900 * SECOND);
     nodes.next("n1").await;
     let detail = json!({ "strobes": { "n1": { "offset_ns": offset, "period_ms": 20 } } });
-    let strobe = PlannedFault { fault: "clock".to_owned(), detail, planned: [0, u64::MAX], ..PlannedFault::default() };
+    let strobe =
+        PlannedFault { fault: "clock".to_owned(), detail, planned: [0, u64::MAX], ..PlannedFault::default() };
     let begun = Instant::now();
     let clock = Arc::new(move || begun.elapsed().as_nanos() as u64);
-    let nemesis = Nemesis::new(Plan { seed: 1, faults: vec![strobe] }, nodes.clone(), clock, Arc::new(|_| ()));
+    let nemesis =
+        Nemesis::new(Plan { seed: 1, faults: vec![strobe] }, nodes.clone(), clock, Arc::new(|_| ()));
     let (stop, stopped) = tokio::sync::watch::channel(false);
     let watch = async {
         let mut since = 0;
@@ -326,8 +334,13 @@ async fn a_strobe_alternates_until_the_heal() {
     };
     let (report, ()) = tokio::join!(nemesis.run(stopped), watch);
     let strobe = &report.plan.faults[0];
-    assert_eq!((strobe.outcome, &strobe.targets[..]), (Some(Outcome::Installed), &["n1".to_owned()][..]), "{strobe:?}");
-    let expected = ["on", "off"].map(|phase| strobe.evidence["strobes"]["n1"][phase]["expected_offset_ns"].as_i64());
+    assert_eq!(
+        (strobe.outcome, &strobe.targets[..]),
+        (Some(Outcome::Installed), &["n1".to_owned()][..]),
+        "{strobe:?}"
+    );
+    let expected =
+        ["on", "off"].map(|phase| strobe.evidence["strobes"]["n1"][phase]["expected_offset_ns"].as_i64());
     assert_eq!(expected, [Some(offset), Some(0)]);
     for _ in 0..10 {
         nodes.assert_offset("n1", 0).await;

@@ -65,8 +65,11 @@ impl Clock {
             return Err("invalid detail for the clock fault: missing field `clocks` or `strobes`".to_owned());
         }
         let clocks = clocks.unwrap_or_default();
-        if let Some((node, _)) = strobes.iter().find(|(_, s)| s.period_ms < MIN_PERIOD_MS || s.offset_ns == 0) {
-            return Err(format!("the strobe of {node} needs an offset and a period of at least {MIN_PERIOD_MS} ms"));
+        if let Some((node, _)) = strobes.iter().find(|(_, s)| s.period_ms < MIN_PERIOD_MS || s.offset_ns == 0)
+        {
+            return Err(format!(
+                "the strobe of {node} needs an offset and a period of at least {MIN_PERIOD_MS} ms"
+            ));
         }
         if let Some((node, _)) = clocks.iter().find(|(_, c)| c.drift_ppm.saturating_abs() > MAX_DRIFT_PPM) {
             return Err(format!("the clock drift of {node} exceeds {MAX_DRIFT_PPM} ppm"));
@@ -81,7 +84,8 @@ impl Clock {
     }
 
     async fn read_phases(&mut self, stage: &Stage) {
-        let open = self.strobes.iter().filter(|(node, _)| !self.phases.get(*node).is_some_and(Phases::is_complete));
+        let open =
+            self.strobes.iter().filter(|(node, _)| !self.phases.get(*node).is_some_and(Phases::is_complete));
         let asked = open.map(|(node, strobe)| async move {
             // Half a period apart, since regular readings could all fall into the same phase.
             let first = stage.read_strobes(node).await;
@@ -135,7 +139,8 @@ impl Fault for Clock {
             value["errors"] = json!(self.errors);
         }
         Evidence {
-            shows: self.readings.values().any(ClockReading::shows_the_fault) || self.phases.values().any(Phases::is_complete),
+            shows: self.readings.values().any(ClockReading::shows_the_fault)
+                || self.phases.values().any(Phases::is_complete),
             value,
             missing: "no target reported the expected clock offset",
         }

@@ -47,9 +47,11 @@ impl Bent {
     fn together(&self) -> ClockSetting {
         let strobes = self.strobes.values().filter(|strobe| strobe.on);
         let strobes = strobes.map(|strobe| ClockSetting { offset_ns: strobe.offset_ns, drift_ppm: 0 });
-        self.settings.values().copied().chain(strobes).fold(ClockSetting::default(), |all, one| ClockSetting {
-            offset_ns: all.offset_ns.saturating_add(one.offset_ns),
-            drift_ppm: all.drift_ppm.saturating_add(one.drift_ppm).clamp(-MAX_DRIFT_PPM, MAX_DRIFT_PPM),
+        self.settings.values().copied().chain(strobes).fold(ClockSetting::default(), |all, one| {
+            ClockSetting {
+                offset_ns: all.offset_ns.saturating_add(one.offset_ns),
+                drift_ppm: all.drift_ppm.saturating_add(one.drift_ppm).clamp(-MAX_DRIFT_PPM, MAX_DRIFT_PPM),
+            }
         })
     }
 
@@ -137,7 +139,9 @@ impl Stage {
                 }
             }
         });
-        clock.strobes.insert(id, Strobing { offset_ns: strobe.offset_ns, on: true, task: flips.abort_handle() });
+        clock
+            .strobes
+            .insert(id, Strobing { offset_ns: strobe.offset_ns, on: true, task: flips.abort_handle() });
         clock.apply(node, self.node_clocks(node)?, self.now()).await
     }
 
@@ -174,7 +178,10 @@ impl Stage {
     }
 
     /// The same, with the faults whose strobes were on at the time of the reading.
-    pub(crate) async fn read_strobes(&self, node: &str) -> Result<(ClockReading, Vec<FaultId>), ClusterError> {
+    pub(crate) async fn read_strobes(
+        &self,
+        node: &str,
+    ) -> Result<(ClockReading, Vec<FaultId>), ClusterError> {
         let clocks = self.node_clocks(node)?;
         let before = self.now();
         let reported_offset_ns = clocks.reported_offset_ns(node).await?;
@@ -186,7 +193,10 @@ impl Stage {
         let (expected_offset_ns, flipped) = clock.nearest(reported_offset_ns, before + took / 2);
         let on = clock.strobes.iter().filter(|(id, strobe)| strobe.on != (flipped == Some(**id)));
         let tolerance_ns = took / 2 + READING_ERROR_NS;
-        Ok((ClockReading { reported_offset_ns, expected_offset_ns, tolerance_ns }, on.map(|(id, _)| *id).collect()))
+        Ok((
+            ClockReading { reported_offset_ns, expected_offset_ns, tolerance_ns },
+            on.map(|(id, _)| *id).collect(),
+        ))
     }
 
     fn node_clocks(&self, node: &str) -> Result<&dyn Clocks, ClusterError> {

@@ -48,9 +48,7 @@ impl Sandbox {
                     let switch = SwitchNetwork::create(nodes, seed).await;
                     switch.map(|switch| sandbox.switch = Some(Arc::new(switch)))
                 }
-                Mechanism::Clocks => {
-                    ProcessClocks::create(nodes).map(|clocks| sandbox.clocks = Some(clocks))
-                }
+                Mechanism::Clocks => ProcessClocks::create(nodes).map(|clocks| sandbox.clocks = Some(clocks)),
                 Mechanism::Disks => {
                     let directories: BTreeMap<_, _> =
                         nodes.iter().map(|node| (node.clone(), data.join(node))).collect();

@@ -48,7 +48,9 @@ fn skew_a_child() -> Result<String, Unavailable> {
     if (before..=host_ns()).contains(&reading.saturating_sub(OFFSET_NS)) {
         Ok(format!("a child process whose clock was moved by an hour read a time {ahead}"))
     } else {
-        Err(Unavailable::new(format!("a child process's clock was moved by an hour, but it read a time {ahead}")))
+        Err(Unavailable::new(format!(
+            "a child process's clock was moved by an hour, but it read a time {ahead}"
+        )))
     }
 }
 
@@ -57,7 +59,10 @@ fn remedy(ptrace_scope: &str, command_line: &str) -> &'static str {
     match ptrace_scope.trim() {
         "2" => "run `sudo sysctl -w kernel.yama.ptrace_scope=1`",
         "3" => "set kernel.yama.ptrace_scope to 1 in /etc/sysctl.d, and reboot",
-        _ if ["never", "ptrace"].iter().any(|v| command_line.contains(&format!("proc_mem.force_override={v}"))) => {
+        _ if ["never", "ptrace"]
+            .iter()
+            .any(|v| command_line.contains(&format!("proc_mem.force_override={v}"))) =>
+        {
             "boot with the kernel parameter proc_mem.force_override=always"
         }
         _ => {

@@ -71,7 +71,8 @@ fn wait_until_stopped(process: &Process, thread: Pid, deadline: Instant) -> io::
         let late = Instant::now() >= deadline;
         // Either `running`, or the number of the system call first and the instruction pointer last.
         let line = fs::read_to_string(process.path(&format!("task/{thread}/syscall")))?;
-        let pointer = line.trim_end().rsplit_once(" 0x").and_then(|(_, hex)| u64::from_str_radix(hex, 16).ok());
+        let pointer =
+            line.trim_end().rsplit_once(" 0x").and_then(|(_, hex)| u64::from_str_radix(hex, 16).ok());
         let creating = line.split(' ').next().is_some_and(|call| CREATING_CALLS.contains(&call));
         match pointer {
             Some(pointer) if !creating => return Ok(pointer),

@@ -90,7 +90,8 @@ impl ProcessTable {
         let pids = ids(Path::new("/proc"))?;
         let mut known = std::mem::take(&mut self.0);
         for pid in pids {
-            let stat = known.remove(&pid).or_else(|| Stat::read(Path::new(&format!("/proc/{pid}/stat"))).ok());
+            let stat =
+                known.remove(&pid).or_else(|| Stat::read(Path::new(&format!("/proc/{pid}/stat"))).ok());
             self.0.extend(stat.map(|stat| (pid, stat)));
         }
         Ok(())

@@ -128,7 +128,8 @@ impl Patch {
         if image != self.original || word != [0; 8] {
             return Err(io::Error::other("its vDSO or its stack is not as the kernel made it"));
         }
-        let replaced = |at: &u64| self.functions.iter().any(|f| (base + f + 1..base + f + JUMP_LENGTH).contains(at));
+        let replaced =
+            |at: &u64| self.functions.iter().any(|f| (base + f + 1..base + f + JUMP_LENGTH).contains(at));
         if stopped_at.iter().any(replaced) {
             return Err(io::ErrorKind::WouldBlock.into());
         }
@@ -175,12 +176,15 @@ fn functions(image: &[u8], stub_at: u64) -> Result<Vec<u64>, Box<dyn std::error:
     let text = |e: elf::ParseError| e.to_string();
     let file = ElfBytes::<LittleEndian>::minimal_parse(image).map_err(text)?;
     let mut loaded = file.segments().ok_or("it has no segments")?.iter().filter(|s| s.p_type == PT_LOAD);
-    if !loaded.all(|segment| segment.p_vaddr == segment.p_offset && segment.p_vaddr + segment.p_memsz <= stub_at) {
+    if !loaded
+        .all(|segment| segment.p_vaddr == segment.p_offset && segment.p_vaddr + segment.p_memsz <= stub_at)
+    {
         return Err(format!("it has no {LENGTH} free bytes at its end").into());
     }
     let (symbols, names) = file.dynamic_symbol_table().map_err(text)?.ok_or("it has no symbols")?;
     let find = |name: &&str| {
-        let symbol = symbols.iter().find(|symbol| names.get(symbol.st_name as usize).is_ok_and(|n| n == *name));
+        let symbol =
+            symbols.iter().find(|symbol| names.get(symbol.st_name as usize).is_ok_and(|n| n == *name));
         let symbol = symbol.filter(|symbol| symbol.st_size >= JUMP_LENGTH);
         symbol.map(|symbol| symbol.st_value).ok_or_else(|| format!("{name} is missing or too short").into())
     };
@@ -201,5 +205,7 @@ fn mapping(maps: &str, name: &str) -> io::Result<Range<u64>> {
 fn vdso_address(auxv: &[u8]) -> io::Result<u64> {
     let words: Vec<u64> = auxv.as_chunks().0.iter().copied().map(u64::from_le_bytes).collect();
     let entry = words.as_chunks().0.iter().find(|[key, _]| *key == AT_SYSINFO_EHDR);
-    entry.map(|[_, address]| *address).ok_or_else(|| io::Error::new(io::ErrorKind::Unsupported, "it has no 64-bit vDSO"))
+    entry
+        .map(|[_, address]| *address)
+        .ok_or_else(|| io::Error::new(io::ErrorKind::Unsupported, "it has no 64-bit vDSO"))
 }
