@@ -39,7 +39,7 @@ struct Nodes {
 }
 
 fn skipped<T>(reason: impl std::fmt::Display) -> Option<T> {
-    writeln!(std::io::stderr(), "skipped: {reason}").unwrap();
+    let _ = writeln!(std::io::stderr(), "skipped: {reason}");
     None
 }
 
