@@ -6,6 +6,7 @@
 //! endpoint all look alike from here.
 
 mod disks;
+mod impairment;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub use disks::{Corruption, DiskErrors, Disks};
+pub use impairment::{Impairment, Impairments};
 
 /// The name of a node. [`CLIENTS`] stands for all workers together: links between clients and nodes can be
 /// cut like any other.
@@ -216,7 +218,7 @@ pub enum Flaw {
 #[async_trait]
 pub trait Network: Send + Sync {
     /// Replaces what is cut by this grudge: bytes on the named directions are swallowed, without FIN or RST.
-    /// Links that lost bytes and are no longer cut are reset.
+    /// Links that lost bytes and are no longer cut are reset, unless the network sees packets.
     ///
     /// # Errors
     /// When a link could not be switched.
@@ -243,13 +245,26 @@ pub trait Network: Send + Sync {
         })
     }
 
+    /// Replaces what happens to single packets; directions that are not named are healed.
+    ///
+    /// # Errors
+    /// When a link could not be switched, or this network cannot do it.
+    async fn set_impairments(&self, all: &Impairments) -> Result<(), ClusterError> {
+        let _ = all;
+        Err(ClusterError {
+            action: "impair",
+            node: "links".to_owned(),
+            reason: "this network does not control individual packets".to_owned(),
+        })
+    }
+
     /// Whether it forwards packets rather than the bytes of connections.
     fn sees_packets(&self) -> bool {
         false
     }
 
     /// Counters since the start, per direction `"from->to"`: `bytes_dropped`, `bytes_delayed`,
-    /// `connects_held`, `connections_reset`.
+    /// and either `connects_held` and `connections_reset`, or `packets_*` where it sees packets.
     fn counters(&self) -> BTreeMap<String, BTreeMap<String, u64>>;
 }
 

@@ -11,11 +11,13 @@ mod custom;
 mod delay;
 mod kill;
 mod links;
+mod packet;
 mod partition;
 mod pause;
 mod request;
 mod restart;
 mod stutter;
+mod traffic;
 mod upgrade;
 
 use async_trait::async_trait;
@@ -115,6 +117,8 @@ pub(crate) enum Draws {
     Clocks,
     /// Slow links, and how slow they are.
     Delay,
+    /// Links whose packets go wrong, and how.
+    Packets,
     /// Links whose connections break, and how.
     Connections,
     /// Nodes whose requests go wrong, and how.
@@ -139,6 +143,7 @@ const KINDS: &[FaultKind] = &[
     clock::KIND,
     delay::KIND,
     connection::KIND,
+    packet::KIND,
     restart::KIND,
     stutter::KIND,
     request::KIND,

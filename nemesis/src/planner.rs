@@ -4,6 +4,7 @@
 //! faults that have a name. The same request gives the same plan, on every machine.
 
 mod draw;
+mod packets;
 pub mod recipes;
 mod schedule;
 mod strobes;

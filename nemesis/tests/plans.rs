@@ -282,7 +282,7 @@ fn what_cannot_be_planned_is_refused_in_words() {
     );
     assert_eq!(
         refuse(&request(1, &["earthquake"], 3, 30.0)),
-        "unknown fault `earthquake`; available: partition, kill, pause, clock, delay, connection, \
+        "unknown fault `earthquake`; available: partition, kill, pause, clock, delay, connection, packet, \
          restart, stutter, request, upgrade, custom"
     );
     assert_eq!(refuse(&request(1, &["kill"], 0, 30.0)), "faults were requested, but the cluster has no node");

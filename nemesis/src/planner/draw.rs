@@ -81,6 +81,7 @@ impl<'a> Draw<'a> {
             Draws::Partition => self.partition(kind, pair, rng),
             Draws::Clocks => self.clock(kind, pair, rng),
             Draws::Delay => self.delay(rng),
+            Draws::Packets => super::packets::draw(self.links(rng), rng),
             Draws::Processes => self.processes(kind, pair, rng),
             Draws::Connections => self.connections(rng),
             Draws::Requests => self.requests(rng),
