@@ -1,12 +1,12 @@
-//! Links that swallow bytes. Evidence: bytes that were swallowed, connects that hung.
-
-use std::collections::BTreeMap;
+//! Links that swallow bytes. Evidence: bytes that were swallowed, connects that hung. Where links between nodes
+//! are cut, it must come from those.
 
 use async_trait::async_trait;
 use serde::Deserialize;
 use serde_json::json;
 
 use super::aim::Aim;
+use super::traffic::{Tally, Traffic};
 use super::{Draws, Evidence, Fault, FaultKind, Injected, parse, with};
 use crate::cluster::{CLIENTS, ClusterError, Grudge};
 use crate::network::grudge::{complete, isolate, merge};
@@ -34,10 +34,7 @@ pub(super) struct Partition {
     id: FaultId,
     aim: Aim,
     fields: Fields,
-    before: BTreeMap<String, u64>,
-    swallowed: BTreeMap<String, u64>,
-    /// What is cut now.
-    grudge: Option<Grudge>,
+    traffic: Traffic,
 }
 
 impl Partition {
@@ -46,8 +43,7 @@ impl Partition {
         if fields.grudge.is_none() && !aim.is_open() {
             return Err("the detail of the partition has neither a grudge nor a role".to_owned());
         }
-        let (before, swallowed) = (BTreeMap::new(), BTreeMap::new());
-        Ok(Self { id, aim, fields, before, swallowed, grudge: None })
+        Ok(Self { id, aim, fields, traffic: Traffic::default() })
     }
 
     /// What to cut, and how the plan should tell of it.
@@ -66,40 +62,41 @@ impl Partition {
         found.detail = with(&found.detail, "grudge", &grudge);
         Ok((grudge, found))
     }
-
-    fn look(&mut self, stage: &Stage) {
-        let Some(grudge) = &self.grudge else { return };
-        for (name, now) in stage.counters(grudge) {
-            let before = self.before.get(&name).copied().unwrap_or(0);
-            self.swallowed.insert(name, now.saturating_sub(before));
-        }
-    }
 }
 
 #[async_trait]
 impl Fault for Partition {
     async fn inject(&mut self, stage: &Stage) -> Result<Injected, ClusterError> {
         let (grudge, found) = self.grudge(stage).await?;
-        self.before = stage.counters(&grudge);
-        self.grudge = Some(grudge.clone());
+        self.traffic = Traffic::from_now(stage, &grudge);
         stage.cut(self.id, &grudge).await?;
         Ok(found)
     }
 
     async fn evidence(&mut self, stage: &Stage) -> Evidence {
-        self.look(stage);
-        let [dropped, held] =
-            ["bytes_dropped", "connects_held"].map(|name| self.swallowed.get(name).copied().unwrap_or(0));
-        Evidence {
+        self.traffic.look(stage);
+        let counts = |tally: &Tally| (tally.risen("bytes_dropped"), tally.risen("connects_held"));
+        let (dropped, held) = counts(&self.traffic.all);
+        let mut evidence = Evidence {
             shows: dropped + held > 0,
             value: json!({ "bytes_dropped": dropped, "connects_held": held }),
             missing: "no bytes were sent and no connection was attempted over a cut link",
+        };
+        if let Some(peers) = self.traffic.between_nodes.as_ref().filter(|_| evidence.shows) {
+            let (dropped, held) = counts(peers);
+            // Nodes that were just restarted or cut off only try to connect. On a link that nothing has ever crossed, that proves nothing.
+            let used = ["bytes_dropped", "bytes_delayed", "connections_reset"]
+                .iter()
+                .any(|name| peers.before(name) > 0);
+            evidence.shows = dropped > 0 || (held > 0 && used);
+            evidence.value["bytes_dropped_between_nodes"] = json!(dropped);
+            evidence.missing = "no bytes were sent over a cut link between nodes: they were silent, or reach each other by another route";
         }
+        evidence
     }
 
     async fn heal(&mut self, stage: &Stage) -> Vec<ClusterError> {
-        self.look(stage);
-        self.grudge = None;
+        self.traffic.finish(stage);
         stage.uncut(self.id).await.err().into_iter().collect()
     }
 }

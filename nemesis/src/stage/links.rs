@@ -1,10 +1,10 @@
 //! Holds on links: what is cut is what any fault cuts; what is slow is as slow as the slowest fault asks; and
-//! connections break as the last fault wants that breaks any.
+//! connections break as the last fault wants that breaks any. Packets fare as the worst fault on their link asks.
 
 use std::collections::BTreeMap;
 
 use super::{Capability, FaultId, Stage};
-use crate::cluster::{ClusterError, Flaw, Grudge, Network};
+use crate::cluster::{ClusterError, Flaw, Grudge, Impairment, Impairments, Network};
 use crate::network::grudge::{directions, merge};
 
 /// Who holds which directions.
@@ -13,11 +13,12 @@ pub(super) struct Links {
     cuts: BTreeMap<FaultId, Grudge>,
     delays: BTreeMap<FaultId, (Grudge, u64)>,
     flaws: BTreeMap<FaultId, (Grudge, Flaw)>,
+    impairments: BTreeMap<FaultId, (Grudge, Impairment)>,
 }
 
 impl Links {
     pub(super) fn is_free(&self) -> bool {
-        self.cuts.is_empty() && self.delays.is_empty() && self.flaws.is_empty()
+        self.cuts.is_empty() && self.delays.is_empty() && self.flaws.is_empty() && self.impairments.is_empty()
     }
 
     async fn apply_cuts(&self, network: &dyn Network) -> Result<(), ClusterError> {
@@ -28,6 +29,17 @@ impl Links {
     async fn apply_flaws(&self, network: &dyn Network) -> Result<(), ClusterError> {
         let flaw = self.flaws.values().next_back().map(|(_, flaw)| *flaw);
         network.set_flaw(&merge(self.flaws.values().map(|(on, _)| on)), flaw).await
+    }
+
+    async fn apply_impairments(&self, network: &dyn Network) -> Result<(), ClusterError> {
+        let mut all = Impairments::new();
+        for (on, impairment) in self.impairments.values() {
+            for (from, to) in directions(on) {
+                let worst = all.entry((from.clone(), to.clone())).or_default();
+                *worst = worst.max(*impairment);
+            }
+        }
+        network.set_impairments(&all).await
     }
 
     async fn apply_delays(&self, network: &dyn Network) -> Result<(), ClusterError> {
@@ -111,15 +123,35 @@ impl Stage {
         }
     }
 
+    /// Impairs the packets in these directions, until [`Stage::unimpair`].
+    pub(crate) async fn impair(&self, id: FaultId, on: &Grudge, how: Impairment) -> Result<(), ClusterError> {
+        let network = self.network()?;
+        let mut links = self.links.lock().await;
+        links.impairments.insert(id, (on.clone(), how));
+        links.apply_impairments(network).await
+    }
+
+    /// Gives back what this fault impaired.
+    pub(crate) async fn unimpair(&self, id: FaultId) -> Result<(), ClusterError> {
+        let mut links = self.links.lock().await;
+        match links.impairments.remove(&id) {
+            Some(_) => links.apply_impairments(self.network()?).await,
+            None => Ok(()),
+        }
+    }
+
     pub(super) async fn release_links(&self) -> Result<(), ClusterError> {
         let mut links = self.links.lock().await;
         if links.is_free() {
             return Ok(());
         }
-        let had_flaws = !links.flaws.is_empty();
+        let (had_flaws, had_impairments) = (!links.flaws.is_empty(), !links.impairments.is_empty());
         *links = Links::default();
         if had_flaws {
             links.apply_flaws(self.network()?).await?;
+        }
+        if had_impairments {
+            links.apply_impairments(self.network()?).await?;
         }
         links.apply_cuts(self.network()?).await?;
         links.apply_delays(self.network()?).await

@@ -1,0 +1,63 @@
+//! What the network counted on a fault's links while it was in force.
+
+use std::collections::BTreeMap;
+
+use crate::cluster::{CLIENTS, Grudge};
+use crate::stage::Stage;
+
+/// The counters of some links, at the start and at the latest look.
+#[derive(Debug, Default)]
+pub(super) struct Tally {
+    links: Grudge,
+    before: BTreeMap<String, u64>,
+    latest: BTreeMap<String, u64>,
+}
+
+impl Tally {
+    fn from_now(stage: &Stage, links: Grudge) -> Self {
+        Self { before: stage.counters(&links), latest: BTreeMap::new(), links }
+    }
+
+    pub(super) fn before(&self, counter: &str) -> u64 {
+        self.before.get(counter).copied().unwrap_or(0)
+    }
+
+    pub(super) fn risen(&self, counter: &str) -> u64 {
+        self.latest.get(counter).map_or(0, |latest| latest.saturating_sub(self.before(counter)))
+    }
+}
+
+/// The traffic of one fault.
+#[derive(Debug, Default)]
+pub(super) struct Traffic {
+    pub(super) all: Tally,
+    /// The links between nodes, if the fault has any. Clients always use their links, but nodes can go around a proxy.
+    pub(super) between_nodes: Option<Tally>,
+    in_force: bool,
+}
+
+impl Traffic {
+    pub(super) fn from_now(stage: &Stage, links: &Grudge) -> Self {
+        let mut peers = links.clone();
+        peers.retain(|to, senders| {
+            senders.remove(CLIENTS);
+            to != CLIENTS && !senders.is_empty()
+        });
+        let between_nodes = (!peers.is_empty()).then(|| Tally::from_now(stage, peers));
+        Self { all: Tally::from_now(stage, links.clone()), between_nodes, in_force: true }
+    }
+
+    pub(super) fn look(&mut self, stage: &Stage) {
+        if self.in_force {
+            for tally in self.between_nodes.iter_mut().chain([&mut self.all]) {
+                tally.latest = stage.counters(&tally.links);
+            }
+        }
+    }
+
+    /// The last look: what is counted later is another fault's.
+    pub(super) fn finish(&mut self, stage: &Stage) {
+        self.look(stage);
+        self.in_force = false;
+    }
+}

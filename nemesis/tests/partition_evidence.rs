@@ -1,0 +1,76 @@
+//! Held connects as evidence of a partition, with real proxies.
+
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use growler_nemesis::cluster::{CLIENTS, Cluster, Network, NodeName};
+use growler_nemesis::stage::Stage;
+use growler_nemesis::{Link, PlannedFault, ProxyNetwork, fault};
+use serde_json::json;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+
+struct Proxied(ProxyNetwork);
+
+impl Cluster for Proxied {
+    fn nodes(&self) -> Vec<NodeName> {
+        vec!["n1".to_owned(), "n2".to_owned()]
+    }
+
+    fn network(&self) -> Option<&dyn Network> {
+        Some(&self.0)
+    }
+}
+
+impl Proxied {
+    async fn connect(&self, from: &str) -> TcpStream {
+        TcpStream::connect(self.0.address(from, "n2").unwrap()).await.unwrap()
+    }
+
+    async fn counts(&self, link: &str, counter: &str, at_least: u64) {
+        let counted = async {
+            while self.0.counters()[link][counter] < at_least {
+                tokio::time::sleep(Duration::from_millis(2)).await;
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(30), counted).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn held_connects_count_only_between_nodes_that_have_used_their_link() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let target = listener.local_addr().unwrap();
+    let links = [CLIENTS, "n1"].map(|from| Link { from: from.to_owned(), to: "n2".to_owned(), target });
+    let cluster = Arc::new(Proxied(ProxyNetwork::bind(links.into()).await.unwrap()));
+    cluster.0.node_up("n2").unwrap();
+    let stage = Stage::new(cluster.clone(), Arc::new(|| 0));
+    let detail = json!({ "grudge": { "n2": ["n1", CLIENTS] } });
+    let planned = PlannedFault { fault: "partition".to_owned(), detail, ..PlannedFault::default() };
+    let mut established = cluster.connect("n1").await;
+    let (mut accepted, _) = listener.accept().await.unwrap();
+    established.write_u8(1).await.unwrap();
+    accepted.read_u8().await.unwrap();
+
+    let (_, mut first) = fault::build(0, &planned).unwrap();
+    first.inject(&stage).await.unwrap();
+    let _held = (cluster.connect(CLIENTS).await, cluster.connect("n1").await);
+    cluster.counts("clients->n2", "connects_held", 1).await;
+    cluster.counts("n1->n2", "connects_held", 1).await;
+    let evidence = first.evidence(&stage).await;
+    assert!(!evidence.shows && evidence.missing.contains("between nodes"), "{evidence:?}");
+    established.write_all(b"ping").await.unwrap();
+    cluster.counts("n1->n2", "bytes_dropped", 4).await;
+    assert!(first.evidence(&stage).await.shows);
+
+    let (_, mut second) = fault::build(1, &planned).unwrap();
+    second.inject(&stage).await.unwrap();
+    let _client = cluster.connect(CLIENTS).await;
+    cluster.counts("clients->n2", "connects_held", 2).await;
+    assert!(!second.evidence(&stage).await.shows);
+    let _peer = cluster.connect("n1").await;
+    cluster.counts("n1->n2", "connects_held", 2).await;
+    assert!(second.evidence(&stage).await.shows);
+}
