@@ -4,12 +4,15 @@
 //! and signals reach whatever a node started. What a node prints is appended to its log. Nothing may be left
 //! behind: children are killed and reaped by [`LocalProcesses::shutdown`] and on drop, and the kernel kills
 //! them when this process dies of anything at all, also of `kill -9` and also while they are stopped
-//! ([`death`]).
+//! ([`death`]). Only a PID namespace ([`container`]) also holds processes that detach themselves.
 //!
 //! A node that ends without being asked is remembered ([`LocalProcesses::unexpected_exits`]) and never
 //! started again on its own account.
 
+#[cfg(target_os = "linux")]
+mod container;
 mod death;
+mod family;
 mod slot;
 mod spawner;
 
@@ -21,7 +24,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
-use std::process::{Command, ExitStatus, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -33,10 +36,13 @@ use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 pub use self::death::die_with_parent;
+use self::family::Family;
 use self::slot::{Ended, Slot};
 use self::spawner::{Spawner, put_down};
 use crate::cluster::{ClusterError, NodeName, ProcessState, Processes};
 use crate::network::ProxyNetwork;
+#[cfg(target_os = "linux")]
+use crate::network::switch::SwitchNetwork;
 
 /// How long the kernel may take to end, stop or resume a process.
 const SIGNAL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -91,6 +97,8 @@ pub struct LocalProcesses {
     exits: Arc<Mutex<Vec<Exit>>>,
     on_up: NodeCallback,
     on_down: NodeCallback,
+    #[cfg(target_os = "linux")]
+    switch: Option<Arc<SwitchNetwork>>,
     /// Last, so that it goes last: the children die with its thread.
     spawner: Spawner,
 }
@@ -114,7 +122,15 @@ impl LocalProcesses {
     ) -> Result<Self, ProcessError> {
         let spawner = Spawner::start().map_err(ProcessError::Thread)?;
         let slots = commands.into_iter().map(|c| (c.node.clone(), Arc::new(Slot::new(c)))).collect();
-        Ok(Self { slots, exits: Arc::default(), on_up, on_down, spawner })
+        Ok(Self {
+            slots,
+            exits: Arc::default(),
+            on_up,
+            on_down,
+            #[cfg(target_os = "linux")]
+            switch: None,
+            spawner,
+        })
     }
 
     /// The same, with proxies that listen while their nodes do.
@@ -146,9 +162,11 @@ impl LocalProcesses {
     #[cfg(target_os = "linux")]
     pub fn in_namespaces(
         commands: Vec<NodeCommand>,
-        _network: &Arc<crate::network::switch::SwitchNetwork>,
+        network: &Arc<SwitchNetwork>,
     ) -> Result<Self, ProcessError> {
-        Self::followed_by(commands, None)
+        let mut processes = Self::followed_by(commands, None)?;
+        processes.switch = Some(Arc::clone(network));
+        Ok(processes)
     }
 
     /// Processes that ended without being asked, so far. One that ends before it listens is not among them:
@@ -207,7 +225,7 @@ impl LocalProcesses {
         let command = build(&slot.command).map_err(|e| {
             error("start", node, &format!("cannot write its log {}: {e}", slot.command.log.display()))
         })?;
-        let child = self.spawner.spawn(command).await.map_err(|e| {
+        let started = self.launch(node, command).await.map_err(|e| {
             error("start", node, &format!("cannot run {}: {e}", slot.command.program.display()))
         })?;
         let (exits, on_down, name) = (Arc::clone(&self.exits), Arc::clone(&self.on_down), node.clone());
@@ -215,10 +233,38 @@ impl LocalProcesses {
             exits.lock().extend(unexpected);
             on_down(&name);
         });
-        slot.occupy(child, ended).map_err(|mut unwanted| {
-            put_down(&mut unwanted);
-            error("start", node, "the cluster is being shut down")
-        })
+        slot.occupy(started, ended).ok_or_else(|| error("start", node, "the cluster is being shut down"))
+    }
+
+    #[cfg_attr(not(target_os = "linux"), allow(unused_variables))]
+    async fn launch(&self, node: &str, mut command: Command) -> io::Result<(Child, Family)> {
+        #[cfg(target_os = "linux")]
+        if let Some(switch) = &self.switch {
+            switch.run_on(node, &mut command);
+            return container::spawn(command).await;
+        }
+        die_with_parent(&mut command);
+        let child = self.spawner.spawn(command).await?;
+        let family = Family::new(&child, None);
+        Ok((child, family))
+    }
+
+    /// Waits until a connection is accepted.
+    async fn listens(&self, address: SocketAddr) {
+        while self.connect(address).await.is_err() {
+            sleep(LOOK_EVERY).await;
+        }
+    }
+
+    async fn connect(&self, address: SocketAddr) -> io::Result<TcpStream> {
+        #[cfg(target_os = "linux")]
+        if self.switch.is_some() {
+            // A node may be started while it is cut off. TCP would repeat an unanswered SYN only after a second.
+            let socket = tokio::net::TcpSocket::new_v4()?;
+            socket.bind((SwitchNetwork::CONTROL, 0).into())?;
+            return timeout(Duration::from_millis(250), socket.connect(address)).await?;
+        }
+        TcpStream::connect(address).await
     }
 }
 
@@ -227,7 +273,8 @@ impl Processes for LocalProcesses {
     async fn kill(&self, node: &str) -> Result<(), ClusterError> {
         let slot = self.slot(node, "kill")?;
         let sent = slot.signal(Signal::SIGKILL).map_err(|e| error("kill", node, e.desc()))?;
-        let Some(mut ended) = sent else { return Ok(()) };
+        // The processes of a node that has just ended may not all be gone yet.
+        let Some(mut ended) = sent.or_else(|| slot.latest()) else { return Ok(()) };
         match timeout(SIGNAL_TIMEOUT, ended.wait_for(Option::is_some)).await {
             // An error means that the waiting thread is gone, and with it the process.
             Ok(_) => Ok(()),
@@ -257,7 +304,7 @@ impl Processes for LocalProcesses {
                 let how = status.ok().and_then(|s| *s).map_or_else(String::new, |s| format!(" ({s})"));
                 Err(format!("it exited before it started listening{how}; see {}", command.log.display()))
             }
-            listening = timeout(command.start_timeout, listens(command.ready)) => listening.map_err(|_| {
+            listening = timeout(command.start_timeout, self.listens(command.ready)) => listening.map_err(|_| {
                 let (ready, limit, log) = (command.ready, command.start_timeout, command.log.display());
                 format!("nothing listens on {ready} after {limit:?}; see {log}")
             }),
@@ -312,7 +359,6 @@ fn build(node: &NodeCommand) -> io::Result<Command> {
         .stdout(log.try_clone()?)
         .stderr(log)
         .process_group(0);
-    die_with_parent(&mut command);
     Ok(command)
 }
 
@@ -337,13 +383,6 @@ pub(crate) async fn nodes_die_with_us() -> Result<(), String> {
                 return Err("a child outlived the thread that had forked it".to_owned());
             }
         }
-    }
-}
-
-/// Waits until a connection is accepted.
-async fn listens(address: SocketAddr) {
-    while TcpStream::connect(address).await.is_err() {
-        sleep(LOOK_EVERY).await;
     }
 }
 

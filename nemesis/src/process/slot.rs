@@ -10,11 +10,12 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
-use nix::sys::signal::{Signal, killpg};
+use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use super::family::Family;
 use super::{Exit, NodeCommand};
 use crate::cluster::ProcessState;
 
@@ -42,6 +43,7 @@ struct Life {
 #[derive(Debug)]
 struct Running {
     pid: Pid,
+    family: Family,
     /// It has listened. Before, its end is the start's own failure.
     up: bool,
     /// We asked for its end.
@@ -56,24 +58,25 @@ impl Slot {
         Self { command, starting: tokio::sync::Mutex::default(), life: Mutex::default() }
     }
 
-    /// Moves a fresh process in. Gives it back if the slot is closed.
+    /// Moves a fresh process in. Puts it down if the slot is closed.
     pub(super) fn occupy(
         self: &Arc<Self>,
-        child: Child,
+        (mut child, family): (Child, Family),
         ended: Arc<dyn Fn(Option<Exit>) + Send + Sync>,
-    ) -> Result<Ended, Child> {
+    ) -> Option<Ended> {
         let mut life = self.life.lock();
         if life.closed {
-            return Err(child);
+            family.put_down(&mut child);
+            return None;
         }
         let pid = Pid::from_raw(child.id().cast_signed());
         let (over, has_ended) = watch::channel(None);
         life.running =
-            Some(Running { pid, up: false, killed: false, stopped: false, ended: has_ended.clone() });
+            Some(Running { pid, family, up: false, killed: false, stopped: false, ended: has_ended.clone() });
         life.latest = Some(has_ended.clone());
         let slot = Arc::clone(self);
         life.waiter = Some(thread::spawn(move || slot.wait_for(child, pid, &over, &*ended)));
-        Ok(has_ended)
+        Some(has_ended)
     }
 
     fn wait_for(
@@ -83,34 +86,39 @@ impl Slot {
         over: &watch::Sender<Option<ExitStatus>>,
         ended: &(dyn Fn(Option<Exit>) + Send + Sync),
     ) {
-        let (status, expected) = self.reap(&mut child, pid);
+        let (status, running) = self.reap(&mut child, pid);
         let time = Instant::now();
+        let expected = running.as_ref().is_none_or(|r| r.killed || !r.up);
         ended((!expected).then(|| Exit { node: self.command.node.clone(), status, time }));
+        if let Some(running) = running {
+            running.family.wait();
+        }
         over.send_replace(Some(status));
     }
 
-    /// Waits for the end, and tells whether it was expected.
+    /// Waits for the end, and empties the slot.
     #[cfg(target_os = "linux")]
-    fn reap(&self, child: &mut Child, pid: Pid) -> (ExitStatus, bool) {
+    fn reap(&self, child: &mut Child, pid: Pid) -> (ExitStatus, Option<Running>) {
         use nix::sys::wait::{Id, WaitPidFlag, waitid};
         let end = WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT;
         while is_alive(pid, waitid(Id::Pid(pid), end)) {
             thread::sleep(Duration::from_millis(1));
         }
         let mut life = self.life.lock();
-        // Whatever the node itself had started goes with it; until the next line its id is nobody else's.
-        let _ = killpg(pid, Signal::SIGKILL);
-        let status = child.wait().unwrap_or_default();
-        (status, life.running.take().is_none_or(|r| r.killed || !r.up))
+        // Whatever the node itself had started goes with it; until it is reaped its id is nobody else's.
+        if let Some(running) = &mut life.running {
+            let _ = running.family.signal(Signal::SIGKILL);
+        }
+        (child.wait().unwrap_or_default(), life.running.take())
     }
 
     /// The same where one cannot wait without reaping.
     #[cfg(not(target_os = "linux"))]
-    fn reap(&self, child: &mut Child, _pid: Pid) -> (ExitStatus, bool) {
+    fn reap(&self, child: &mut Child, _pid: Pid) -> (ExitStatus, Option<Running>) {
         loop {
             let mut life = self.life.lock();
             if let Some(status) = child.try_wait().unwrap_or_else(|_| Some(ExitStatus::default())) {
-                return (status, life.running.take().is_none_or(|r| r.killed || !r.up));
+                return (status, life.running.take());
             }
             drop(life);
             thread::sleep(Duration::from_millis(10));
@@ -139,10 +147,15 @@ impl Slot {
             .map(|running| running.ended.clone())
     }
 
+    /// The end of the latest process, unless another runs.
+    pub(super) fn latest(&self) -> Option<Ended> {
+        let life = self.life.lock();
+        life.latest.clone().filter(|_| life.running.is_none())
+    }
+
     /// Waits until everyone was told of the end of the process before.
     pub(super) async fn settled(&self) {
-        let latest = self.life.lock().latest.clone();
-        if let Some(mut ended) = latest {
+        if let Some(mut ended) = self.latest() {
             let _ = ended.wait_for(Option::is_some).await;
         }
     }
@@ -171,7 +184,7 @@ impl Slot {
             Signal::SIGCONT => running.stopped = false,
             _ => (),
         }
-        killpg(running.pid, signal)?;
+        running.family.signal(signal)?;
         Ok(Some(running.ended.clone()))
     }
 

@@ -1,0 +1,151 @@
+//! All processes of a node: the one that growler started, its process group, and their descendants.
+//!
+//! A signal to the group misses processes that left it, as PostgreSQL's do, so those are looked up in /proc. One that has also lost
+//! its parent can be found only in a PID namespace ([`super::container`]), where the init adopts it.
+
+use std::fs;
+use std::process::Child;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use nix::errno::Errno;
+use nix::sys::signal::{Signal, kill, killpg};
+use nix::unistd::Pid;
+
+use super::death::Tripwire;
+
+/// How often to look for processes that were forked while their parents were being stopped.
+const MAX_ROUNDS: usize = 16;
+/// How long to wait for killed processes that are not our children.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The processes of one start of a node.
+#[derive(Debug)]
+pub(super) struct Family {
+    leader: Pid,
+    init: Option<Child>,
+    killed: Vec<Pid>,
+    _tripwire: Option<Tripwire>,
+}
+
+impl Family {
+    /// `leader` leads a process group; `init` is that of its PID namespace, if it has one.
+    pub(super) fn new(leader: &Child, init: Option<Child>) -> Self {
+        let leader = pid(leader);
+        let tripwire = init.is_none().then(|| Tripwire::arm(leader)).flatten();
+        Self { leader, init, killed: Vec::new(), _tripwire: tripwire }
+    }
+
+    /// Signals all of them. The leader must not have been reaped.
+    pub(super) fn signal(&mut self, signal: Signal) -> Result<(), Errno> {
+        if signal == Signal::SIGCONT {
+            killpg(self.leader, signal)?;
+            signal_each(&self.others(), signal);
+            return Ok(());
+        }
+        // A kill stops them first, so that none escapes by losing its parent, or reacts to another's death.
+        let stopped = self.stop()?;
+        if signal == Signal::SIGKILL {
+            signal_each(&stopped, signal);
+            self.killed.extend(stopped);
+            killpg(self.leader, signal)?;
+        }
+        Ok(())
+    }
+
+    fn stop(&self) -> Result<Vec<Pid>, Errno> {
+        killpg(self.leader, Signal::SIGSTOP)?;
+        let mut stopped = Vec::new();
+        for _ in 0..MAX_ROUNDS {
+            let mut found = self.others();
+            found.retain(|pid| !stopped.contains(pid));
+            if found.is_empty() {
+                break;
+            }
+            signal_each(&found, Signal::SIGSTOP);
+            stopped.extend(found);
+        }
+        Ok(stopped)
+    }
+
+    /// All but the leader and the init.
+    fn others(&self) -> Vec<Pid> {
+        let mut rest = all_processes();
+        let mut found: Vec<Pid> = [self.leader].into_iter().chain(self.init.as_ref().map(pid)).collect();
+        let roots = found.len();
+        rest.retain(|process| !found.contains(&process.pid));
+        loop {
+            let related =
+                |process: &mut Stat| process.group == self.leader || found.contains(&process.parent);
+            let more: Vec<Pid> = rest.extract_if(.., related).map(|process| process.pid).collect();
+            if more.is_empty() {
+                return found.split_off(roots);
+            }
+            found.extend(more);
+        }
+    }
+
+    /// Waits until the killed processes have let go of their ports and files. The leader must have been reaped.
+    pub(super) fn wait(mut self) {
+        if let Some(init) = &mut self.init {
+            // An init ends only after everything else in its namespace.
+            let _ = init.kill();
+            let _ = init.wait();
+            return;
+        }
+        let deadline = Instant::now() + EXIT_TIMEOUT;
+        while self.killed.iter().any(|pid| Stat::read(*pid).is_some_and(|process| !process.exited))
+            && Instant::now() < deadline
+        {
+            thread::sleep(Duration::from_millis(1));
+        }
+    }
+
+    /// Ends a node that nobody wants.
+    pub(super) fn put_down(mut self, leader: &mut Child) {
+        let _ = self.signal(Signal::SIGKILL);
+        let _ = leader.wait();
+        self.wait();
+    }
+}
+
+fn pid(child: &Child) -> Pid {
+    Pid::from_raw(child.id().cast_signed())
+}
+
+/// Any of them may have ended by now.
+fn signal_each(pids: &[Pid], signal: Signal) {
+    for pid in pids.iter().rev() {
+        let _ = kill(*pid, signal);
+    }
+}
+
+/// None where /proc is missing, or shows the ids of another PID namespace.
+fn all_processes() -> Vec<Stat> {
+    if !fs::read_link("/proc/self").is_ok_and(|own| own.as_os_str() == &*std::process::id().to_string()) {
+        return Vec::new();
+    }
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(|entry| Stat::read(Pid::from_raw(entry.file_name().to_str()?.parse().ok()?))).collect()
+}
+
+/// From `/proc/PID/stat`.
+struct Stat {
+    pid: Pid,
+    parent: Pid,
+    group: Pid,
+    /// Only a zombie is left of all its threads.
+    exited: bool,
+}
+
+impl Stat {
+    fn read(pid: Pid) -> Option<Self> {
+        let line = fs::read(format!("/proc/{pid}/stat")).ok()?;
+        // The program's name comes first, in parentheses, and may contain any byte.
+        let after_name = line.rsplit(|byte| *byte == b')').next()?;
+        let fields: Vec<&str> = str::from_utf8(after_name).ok()?.split_ascii_whitespace().take(18).collect();
+        let [state, parent, group, .., threads] = fields[..] else { return None };
+        let id = |field: &str| field.parse().ok().map(Pid::from_raw);
+        Some(Self { pid, parent: id(parent)?, group: id(group)?, exited: state == "Z" && threads == "1" })
+    }
+}
