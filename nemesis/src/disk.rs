@@ -1,23 +1,98 @@
 //! Data directories on a FUSE file system that can lose unsynced writes and fail.
+//!
+//! ```text
+//! node ──► kernel ──► server ──► device ──► volume ──► tree, undo, backing
+//! ```
+//!
+//! [`volume`] is the durability model. Threads of this process serve the mounts, so only other processes should use them: a thread that
+//! is killed while it waits for its own process's reply can never exit.
+
+mod backing;
+mod corruption;
+mod device;
+mod mount;
+mod server;
+mod tree;
+mod undo;
+mod volume;
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Duration;
 
 use async_trait::async_trait;
+use nix::unistd::mkdtemp;
+use tokio::process::Command;
 
+use self::device::Device;
+use self::mount::Mount;
 use crate::cluster::{ClusterError, Corruption, DiskErrors, Disks, NodeName, Unavailable};
 
-/// One file system for each node. Needs [`crate::namespace::enter`]. Dropping it unmounts them.
+/// How long a command of the probe may take.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// One file system for each node. Needs [`crate::namespace::enter`]. Dropping it unmounts them and removes their data.
 #[derive(Debug)]
-pub struct FuseDisks;
+pub struct FuseDisks {
+    mounts: BTreeMap<NodeName, Mount>,
+}
 
 impl FuseDisks {
     /// Mounts a file system over each node's directory, which exists and is empty.
     ///
     /// # Errors
     /// When the machine forbids it.
-    pub fn mount(_directories: &BTreeMap<NodeName, PathBuf>) -> Result<Self, Unavailable> {
-        Err(Unavailable::new("not built"))
+    pub fn mount(directories: &BTreeMap<NodeName, PathBuf>) -> Result<Self, Unavailable> {
+        let mounts = directories
+            .iter()
+            .zip(0..)
+            .map(|((node, path), seed)| Ok((node.clone(), Mount::new(path, seed)?)));
+        Ok(Self { mounts: mounts.collect::<Result<_, Unavailable>>()? })
+    }
+
+    async fn change<T: Send + 'static>(
+        &self,
+        action: &'static str,
+        node: &str,
+        change: impl FnOnce(&mut Device) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, ClusterError> {
+        let failed = |reason: String| ClusterError { action, node: node.to_owned(), reason };
+        let shared = self.mounts.get(node).ok_or_else(|| failed("it has no disk".to_owned()))?.shared.clone();
+        let changed = tokio::task::spawn_blocking(move || {
+            let result = shared.with(change);
+            shared.changed.notify_all();
+            result
+        });
+        changed.await.map_err(|error| failed(error.to_string()))?.map_err(|error| failed(error.to_string()))
+    }
+}
+
+#[async_trait]
+impl Disks for FuseDisks {
+    async fn set_errors(&self, node: &str, errors: DiskErrors) -> Result<(), ClusterError> {
+        let set = move |device: &mut Device| {
+            device.errors = errors;
+            Ok(())
+        };
+        self.change("set the disk errors of", node, set).await
+    }
+
+    async fn lose_unsynced(&self, node: &str, tear: Option<u64>) -> Result<(), ClusterError> {
+        self.change("discard the unsynced writes of", node, move |device| device.lose_unsynced(tear)).await
+    }
+
+    async fn corrupt(&self, node: &str, how: Corruption, seed: u64) -> Result<Vec<String>, ClusterError> {
+        self.change("corrupt", node, move |device| device.corrupt(how, seed)).await.map(Vec::from_iter)
+    }
+
+    fn counters(&self, node: &str) -> BTreeMap<String, u64> {
+        let counters = self
+            .mounts
+            .get(node)
+            .and_then(|mount| mount.shared.with(|device| Ok(device.counters.clone())).ok());
+        counters.into_iter().flatten().map(|(name, count)| (name.to_owned(), count)).collect()
     }
 }
 
@@ -26,24 +101,43 @@ impl FuseDisks {
 /// # Errors
 /// When that does not work here.
 pub async fn probe() -> Result<String, Unavailable> {
-    Err(Unavailable::new("not built"))
+    let directory = mkdtemp(&std::env::temp_dir().join("growler-doctor-XXXXXX"))
+        .map_err(|error| Unavailable::new(format!("cannot create a temporary directory: {error}")))?;
+    let seen = lose_a_write(&directory).await;
+    let _ = std::fs::remove_dir(&directory);
+    seen
 }
 
-#[async_trait]
-impl Disks for FuseDisks {
-    async fn set_errors(&self, _node: &str, _errors: DiskErrors) -> Result<(), ClusterError> {
-        Ok(())
+async fn lose_a_write(directory: &Path) -> Result<String, Unavailable> {
+    let disks = FuseDisks::mount(&BTreeMap::from([("probe".to_owned(), directory.to_owned())]))?;
+    let before =
+        shell(directory, "printf synced | dd of=file conv=fsync && printf ' unsynced' >> file && cat file")
+            .await?;
+    disks.lose_unsynced("probe", None).await.map_err(|error| Unavailable::new(error.to_string()))?;
+    let after = shell(directory, "cat file").await?;
+    if before != "synced unsynced" || after != "synced" {
+        return Err(Unavailable::new(format!(
+            "a file held {before:?} before a power loss and {after:?} after it"
+        )));
     }
+    Ok("a FUSE mount kept a synced write and lost an unsynced one".to_owned())
+}
 
-    async fn lose_unsynced(&self, _node: &str, _tear: Option<u64>) -> Result<(), ClusterError> {
-        Ok(())
+/// What a script prints when it runs in `directory`.
+async fn shell(directory: &Path, script: &str) -> Result<String, Unavailable> {
+    let failed = |reason: &str| Unavailable::new(format!("cannot use a FUSE mount: {reason}"));
+    let mut command = Command::new("sh");
+    command
+        .args(["-c", &format!("cd \"$0\" && {script}")])
+        .arg(directory)
+        .stdin(Stdio::null())
+        .kill_on_drop(true);
+    let output = tokio::time::timeout(PROBE_TIMEOUT, command.output())
+        .await
+        .map_err(|_| failed("timed out"))?
+        .map_err(|error| failed(&format!("sh: {error}")))?;
+    if !output.status.success() {
+        return Err(failed(String::from_utf8_lossy(&output.stderr).trim()));
     }
-
-    async fn corrupt(&self, _node: &str, _how: Corruption, _seed: u64) -> Result<Vec<String>, ClusterError> {
-        Ok(Vec::new())
-    }
-
-    fn counters(&self, _node: &str) -> BTreeMap<String, u64> {
-        BTreeMap::new()
-    }
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

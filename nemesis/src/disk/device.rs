@@ -1,0 +1,183 @@
+//! A volume as the kernel sees it: node IDs, injected errors and counters.
+//!
+//! After a power loss the kernel's caches must not show what was lost. Invalidating them would make growler wait for its own file
+//! system. Instead, every file gets a new node ID, and so a new inode with an empty cache; names are never cached, so the next lookup
+//! finds it. Requests for the old ID fail. Directories have no cached contents, and keep their IDs.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::time::Duration;
+
+use fuser::{FileAttr, FileType, INodeNo};
+use nix::errno::Errno;
+use nix::libc::{S_IFDIR, S_IFIFO, S_IFLNK, S_IFMT, S_IFSOCK};
+use rand::rngs::ChaCha8Rng;
+use rand::{RngExt, SeedableRng};
+
+use super::backing::BLOCK;
+use super::corruption::corrupt;
+use super::volume::Volume;
+use crate::cluster::{Corruption, DiskErrors};
+
+/// A node ID has the inode's number in this many bits, and the epoch above them.
+const NUMBER_BITS: u32 = 40;
+
+const COUNTERS: [&str; 8] =
+    ["bytes_written", "syncs", "bytes_lost", "writes_torn", "entries_lost", "enospc", "eio", "syncs_delayed"];
+
+/// One node's disk.
+#[derive(Debug)]
+pub(super) struct Device {
+    pub(super) volume: Volume,
+    pub(super) errors: DiskErrors,
+    pub(super) counters: BTreeMap<&'static str, u64>,
+    /// How often files were changed without the kernel.
+    epoch: u64,
+    /// Chooses what fails. A fixed period could always hit the same step of a write-and-sync loop.
+    rng: ChaCha8Rng,
+}
+
+impl Device {
+    pub(super) fn new(volume: Volume, seed: u64) -> Self {
+        let counters = COUNTERS.into_iter().map(|name| (name, 0)).collect();
+        Self {
+            volume,
+            errors: DiskErrors::default(),
+            counters,
+            epoch: 0,
+            rng: ChaCha8Rng::seed_from_u64(seed),
+        }
+    }
+
+    fn count(&mut self, counter: &'static str, amount: u64) {
+        *self.counters.entry(counter).or_default() += amount;
+    }
+
+    /// The number of the inode that the kernel means.
+    pub(super) fn resolve(&self, node: INodeNo) -> io::Result<u64> {
+        let id = node.0 & ((1 << NUMBER_BITS) - 1);
+        if self.attributes(id)?.ino == node { Ok(id) } else { Err(Errno::ESTALE.into()) }
+    }
+
+    pub(super) fn attributes(&self, id: u64) -> io::Result<FileAttr> {
+        let inode = self.volume.tree.get(id)?;
+        Ok(FileAttr {
+            ino: INodeNo(if inode.is_directory() { id } else { (self.epoch << NUMBER_BITS) | id }),
+            size: if inode.is_directory() { BLOCK } else { inode.len },
+            blocks: inode.len.max(inode.reserved).div_ceil(512),
+            atime: inode.modified,
+            mtime: inode.modified,
+            ctime: inode.modified,
+            crtime: inode.modified,
+            kind: match inode.mode & S_IFMT {
+                S_IFDIR => FileType::Directory,
+                S_IFLNK => FileType::Symlink,
+                S_IFIFO => FileType::NamedPipe,
+                S_IFSOCK => FileType::Socket,
+                _ => FileType::RegularFile,
+            },
+            perm: (inode.mode & 0o7777) as u16,
+            nlink: inode.links,
+            uid: inode.uid,
+            gid: inode.gid,
+            rdev: 0,
+            blksize: BLOCK as u32,
+            flags: 0,
+        })
+    }
+
+    /// The attributes, for a reply that gives the kernel a reference.
+    pub(super) fn reference(&mut self, id: u64) -> io::Result<FileAttr> {
+        self.volume.tree.get_mut(id)?.references += 1;
+        self.attributes(id)
+    }
+
+    /// Fails if the disk is full.
+    pub(super) fn claim_space(&mut self) -> io::Result<()> {
+        if self.errors.full {
+            self.count("enospc", 1);
+            return Err(Errno::ENOSPC.into());
+        }
+        Ok(())
+    }
+
+    fn claim_range(&mut self, id: u64, start: u64, end: u64) -> io::Result<()> {
+        if self.errors.full && self.volume.needs_space(id, start, end)? { self.claim_space() } else { Ok(()) }
+    }
+
+    fn inject_eio(&mut self) -> io::Result<()> {
+        if self.errors.eio_every > 0 && self.rng.random_range(0..self.errors.eio_every) == 0 {
+            self.count("eio", 1);
+            return Err(Errno::EIO.into());
+        }
+        Ok(())
+    }
+
+    pub(super) fn read(&mut self, node: INodeNo, offset: u64, size: u32) -> io::Result<Vec<u8>> {
+        let id = self.resolve(node)?;
+        self.inject_eio()?;
+        self.volume.read(id, offset, size.into())
+    }
+
+    /// A write by a program or, if `mapped`, the writeback of pages that it changed in memory.
+    pub(super) fn write(&mut self, node: INodeNo, offset: u64, bytes: &[u8], mapped: bool) -> io::Result<()> {
+        let id = match self.resolve(node) {
+            // Dirty pages from before a power loss. An error would be reported to whoever calls `syncfs` next.
+            Err(_) if mapped => return Ok(()),
+            id => id?,
+        };
+        // The kernel drops a page whose writeback failed, and the program may never hear of it.
+        if !mapped {
+            self.claim_range(id, offset, offset + bytes.len() as u64)?;
+            self.inject_eio()?;
+        }
+        self.volume.write(id, offset, bytes)?;
+        self.count("bytes_written", bytes.len() as u64);
+        Ok(())
+    }
+
+    /// `fallocate`. The backing file stays sparse.
+    pub(super) fn allocate(
+        &mut self,
+        node: INodeNo,
+        start: u64,
+        end: u64,
+        keep_size: bool,
+    ) -> io::Result<()> {
+        let id = self.resolve(node)?;
+        self.claim_range(id, start, end)?;
+        if !keep_size && end > self.volume.tree.get(id)?.len {
+            self.volume.resize(id, end)?;
+        }
+        let inode = self.volume.tree.get_mut(id)?;
+        inode.reserved = inode.reserved.max(end);
+        Ok(())
+    }
+
+    /// Syncs a file or a directory, and says how long the reply must wait.
+    pub(super) fn sync(&mut self, node: INodeNo) -> io::Result<Duration> {
+        let id = self.resolve(node)?;
+        self.inject_eio()?;
+        self.volume.sync(id);
+        self.count("syncs", 1);
+        self.count("syncs_delayed", u64::from(!self.errors.sync_delay.is_zero()));
+        Ok(self.errors.sync_delay)
+    }
+
+    pub(super) fn lose_unsynced(&mut self, tear: Option<u64>) -> io::Result<()> {
+        self.epoch += 1;
+        let loss = self.volume.lose_unsynced(tear)?;
+        self.count("bytes_lost", loss.bytes);
+        self.count("writes_torn", loss.writes_torn);
+        self.count("entries_lost", loss.entries);
+        Ok(())
+    }
+
+    pub(super) fn corrupt(&mut self, how: Corruption, seed: u64) -> io::Result<Option<String>> {
+        self.epoch += 1;
+        let damage = corrupt(&mut self.volume, how, seed);
+        // A later power loss must not repair it.
+        self.volume.close_files();
+        damage
+    }
+}

@@ -1,0 +1,436 @@
+//! Answers the kernel's FUSE requests.
+//!
+//! The kernel does the rest: permissions, locks, FIFOs and sockets. It sends each `write` at once, and an `fsync` request for
+//! `fdatasync`, `msync`, `O_SYNC` and `O_DSYNC` too.
+
+use std::collections::BTreeMap;
+use std::ffi::{OsStr, OsString};
+use std::io;
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, Instant, SystemTime};
+
+use fuser::{
+    BsdFileFlags, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo,
+    LockOwner, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty,
+    ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
+};
+use nix::libc::{EINVAL, ENODEV, ENOENT, EOPNOTSUPP, FALLOC_FL_KEEP_SIZE, S_IFDIR, S_IFLNK, S_IFMT};
+use parking_lot::{Condvar, Mutex};
+
+use super::device::Device;
+use super::tree::Inode;
+
+/// How long the kernel keeps attributes. Every lookup renews them.
+const ATTRIBUTES_TTL: Duration = Duration::from_secs(3600);
+/// Names are not cached: see [`super::device`].
+const NAMES_TTL: Duration = Duration::ZERO;
+const OPEN: FopenFlags = FopenFlags::FOPEN_KEEP_CACHE.union(FopenFlags::FOPEN_NOFLUSH);
+
+/// What the server shares with those who inject faults.
+#[derive(Debug)]
+pub(super) struct Shared {
+    /// `None` once it is unmounted.
+    pub(super) device: Mutex<Option<Device>>,
+    /// Wakes delayed syncs when the device's errors change.
+    pub(super) changed: Condvar,
+}
+
+impl Shared {
+    pub(super) fn with<T>(&self, action: impl FnOnce(&mut Device) -> io::Result<T>) -> io::Result<T> {
+        action(self.device.lock().as_mut().ok_or_else(|| error(ENODEV))?)
+    }
+}
+
+type Listing = Vec<(INodeNo, FileType, OsString)>;
+
+/// The file system of one mount.
+#[derive(Debug)]
+pub(super) struct Server {
+    shared: Arc<Shared>,
+    /// By handle, the entries of each open directory when reading began. Offsets stay valid while entries are removed.
+    listings: Mutex<BTreeMap<u64, Listing>>,
+}
+
+fn error(code: i32) -> io::Error {
+    io::Error::from_raw_os_error(code)
+}
+
+fn reply_empty(reply: ReplyEmpty, result: io::Result<()>) {
+    match result {
+        Ok(()) => reply.ok(),
+        Err(error) => reply.error(error.into()),
+    }
+}
+
+fn reply_entry(reply: ReplyEntry, result: io::Result<FileAttr>) {
+    match result {
+        Ok(attributes) => reply.entry_with_ttls(&ATTRIBUTES_TTL, &NAMES_TTL, &attributes, Generation(0)),
+        Err(error) => reply.error(error.into()),
+    }
+}
+
+fn reply_attributes(reply: ReplyAttr, result: io::Result<FileAttr>) {
+    match result {
+        Ok(attributes) => reply.attr(&ATTRIBUTES_TTL, &attributes),
+        Err(error) => reply.error(error.into()),
+    }
+}
+
+fn reply_data(reply: ReplyData, result: io::Result<Vec<u8>>) {
+    match result {
+        Ok(bytes) => reply.data(&bytes),
+        Err(error) => reply.error(error.into()),
+    }
+}
+
+impl Server {
+    pub(super) fn new(shared: Arc<Shared>) -> Self {
+        Self { shared, listings: Mutex::default() }
+    }
+
+    fn with<T>(
+        &self,
+        node: INodeNo,
+        action: impl FnOnce(&mut Device, u64) -> io::Result<T>,
+    ) -> io::Result<T> {
+        self.shared.with(|device| {
+            let id = device.resolve(node)?;
+            action(device, id)
+        })
+    }
+
+    fn make(&self, parent: INodeNo, name: &OsStr, inode: Inode) -> io::Result<FileAttr> {
+        self.with(parent, |device, parent| {
+            device.claim_space()?;
+            let id = device.volume.create(parent, name, inode)?;
+            device.reference(id)
+        })
+    }
+
+    fn sync(&self, node: INodeNo, reply: ReplyEmpty) {
+        let delay = match self.shared.with(|device| device.sync(node)) {
+            Ok(delay) if !delay.is_zero() => delay,
+            result => return reply_empty(reply, result.map(drop)),
+        };
+        let (shared, start) = (self.shared.clone(), Instant::now());
+        // One for each of the node's waiting threads. If it cannot start, the dropped reply is an `EIO`.
+        let _ = std::thread::Builder::new().name("slow-sync".to_owned()).spawn(move || {
+            let is_slow = |device: &mut Option<Device>| {
+                device.as_ref().is_some_and(|device| !device.errors.sync_delay.is_zero())
+            };
+            shared.changed.wait_while_for(
+                &mut shared.device.lock(),
+                is_slow,
+                delay.saturating_sub(start.elapsed()),
+            );
+            reply.ok();
+        });
+    }
+
+    fn list(&self, node: INodeNo) -> io::Result<Listing> {
+        self.with(node, |device, id| {
+            let mut listing = Vec::from([".", ".."].map(|name| (node, FileType::Directory, name.into())));
+            for (name, id) in &device.volume.tree.get(id)?.entries {
+                let attributes = device.attributes(*id)?;
+                listing.push((attributes.ino, attributes.kind, name.clone()));
+            }
+            Ok(listing)
+        })
+    }
+}
+
+impl Filesystem for Server {
+    fn lookup(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
+        let found = self.with(parent, |device, parent| {
+            let id = device.volume.tree.find(parent, name)?.ok_or_else(|| error(ENOENT))?;
+            device.reference(id)
+        });
+        reply_entry(reply, found);
+    }
+
+    fn forget(&self, _: &Request, node: INodeNo, count: u64) {
+        // References from before a power loss have been dropped already.
+        let _ = self.with(node, |device, id| {
+            let inode = device.volume.tree.get_mut(id)?;
+            inode.references = inode.references.saturating_sub(count);
+            device.volume.collect(id);
+            Ok(())
+        });
+    }
+
+    fn getattr(&self, _: &Request, node: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
+        reply_attributes(reply, self.with(node, |device, id| device.attributes(id)));
+    }
+
+    fn setattr(
+        &self,
+        _: &Request,
+        node: INodeNo,
+        mode: Option<u32>,
+        uid: Option<u32>,
+        gid: Option<u32>,
+        size: Option<u64>,
+        _: Option<TimeOrNow>,
+        modified: Option<TimeOrNow>,
+        _: Option<SystemTime>,
+        _: Option<FileHandle>,
+        _: Option<SystemTime>,
+        _: Option<SystemTime>,
+        _: Option<SystemTime>,
+        _: Option<BsdFileFlags>,
+        _: bool,
+        reply: ReplyAttr,
+    ) {
+        let changed = self.with(node, |device, id| {
+            if let Some(size) = size {
+                device.volume.resize(id, size)?;
+            }
+            let inode = device.volume.tree.get_mut(id)?;
+            inode.mode = mode.map_or(inode.mode, |mode| (inode.mode & S_IFMT) | (mode & !S_IFMT));
+            inode.uid = uid.unwrap_or(inode.uid);
+            inode.gid = gid.unwrap_or(inode.gid);
+            inode.modified = match modified {
+                Some(TimeOrNow::SpecificTime(time)) => time,
+                Some(TimeOrNow::Now) => SystemTime::now(),
+                None => inode.modified,
+            };
+            device.attributes(id)
+        });
+        reply_attributes(reply, changed);
+    }
+
+    fn readlink(&self, _: &Request, node: INodeNo, reply: ReplyData) {
+        reply_data(
+            reply,
+            self.with(node, |device, id| Ok(device.volume.tree.get(id)?.target.as_bytes().to_vec())),
+        );
+    }
+
+    fn mknod(
+        &self,
+        _: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        mode: u32,
+        _: u32,
+        _: u32,
+        owner: Owner,
+        reply: ReplyEntry,
+    ) {
+        reply_entry(reply, self.make(parent, name, Inode::new(mode, owner.uid, owner.gid)));
+    }
+
+    fn mkdir(
+        &self,
+        _: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        mode: u32,
+        _: u32,
+        owner: Owner,
+        reply: ReplyEntry,
+    ) {
+        reply_entry(reply, self.make(parent, name, Inode::new(S_IFDIR | mode, owner.uid, owner.gid)));
+    }
+
+    fn symlink(
+        &self,
+        _: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        target: &Path,
+        owner: Owner,
+        reply: ReplyEntry,
+    ) {
+        let (link, target) =
+            (Inode::new(S_IFLNK | 0o777, owner.uid, owner.gid), target.as_os_str().to_owned());
+        reply_entry(reply, self.make(parent, name, Inode { len: target.len() as u64, target, ..link }));
+    }
+
+    fn create(
+        &self,
+        _: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        mode: u32,
+        _: u32,
+        _: i32,
+        _: bool,
+        owner: Owner,
+        reply: ReplyCreate,
+    ) {
+        match self.make(parent, name, Inode::new(mode, owner.uid, owner.gid)) {
+            Ok(file) => reply.created_with_ttls(
+                &ATTRIBUTES_TTL,
+                &NAMES_TTL,
+                &file,
+                Generation(0),
+                FileHandle(0),
+                OPEN,
+            ),
+            Err(error) => reply.error(error.into()),
+        }
+    }
+
+    fn link(&self, _: &Request, node: INodeNo, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
+        let linked = self.with(node, |device, id| {
+            let parent = device.resolve(parent)?;
+            device.volume.link(id, parent, name)?;
+            device.reference(id)
+        });
+        reply_entry(reply, linked);
+    }
+
+    fn unlink(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        reply_empty(reply, self.with(parent, |device, parent| device.volume.remove(parent, name)));
+    }
+
+    fn rmdir(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        self.unlink(request, parent, name, reply);
+    }
+
+    fn rename(
+        &self,
+        _: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        new_parent: INodeNo,
+        new_name: &OsStr,
+        flags: RenameFlags,
+        _: Option<Owner>,
+        reply: ReplyEmpty,
+    ) {
+        // The kernel enforces `RENAME_NOREPLACE`.
+        let renamed = self.with(parent, |device, parent| {
+            if flags.contains(RenameFlags::RENAME_WHITEOUT) {
+                return Err(error(EINVAL));
+            }
+            let to = (device.resolve(new_parent)?, new_name);
+            device.volume.rename((parent, name), to, flags.contains(RenameFlags::RENAME_EXCHANGE))
+        });
+        reply_empty(reply, renamed);
+    }
+
+    fn open(&self, _: &Request, node: INodeNo, _: OpenFlags, _: bool, reply: ReplyOpen) {
+        match self.shared.with(|device| device.resolve(node)) {
+            Ok(_) => reply.opened(FileHandle(0), OPEN),
+            Err(error) => reply.error(error.into()),
+        }
+    }
+
+    fn read(
+        &self,
+        _: &Request,
+        node: INodeNo,
+        _: FileHandle,
+        offset: u64,
+        size: u32,
+        _: OpenFlags,
+        _: Option<LockOwner>,
+        reply: ReplyData,
+    ) {
+        reply_data(reply, self.shared.with(|device| device.read(node, offset, size)));
+    }
+
+    fn write(
+        &self,
+        _: &Request,
+        node: INodeNo,
+        _: FileHandle,
+        offset: u64,
+        bytes: &[u8],
+        flags: WriteFlags,
+        _: OpenFlags,
+        _: Option<LockOwner>,
+        reply: ReplyWrite,
+    ) {
+        let mapped = flags.contains(WriteFlags::FUSE_WRITE_CACHE);
+        match self.shared.with(|device| device.write(node, offset, bytes, mapped)) {
+            Ok(()) => reply.written(bytes.len() as u32),
+            Err(error) => reply.error(error.into()),
+        }
+    }
+
+    fn fallocate(
+        &self,
+        _: &Request,
+        node: INodeNo,
+        _: FileHandle,
+        offset: u64,
+        len: u64,
+        mode: i32,
+        reply: ReplyEmpty,
+    ) {
+        let allocated = self.shared.with(|device| match mode {
+            0 | FALLOC_FL_KEEP_SIZE => device.allocate(node, offset, offset + len, mode != 0),
+            _ => Err(error(EOPNOTSUPP)),
+        });
+        reply_empty(reply, allocated);
+    }
+
+    fn fsync(&self, _: &Request, node: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
+        self.sync(node, reply);
+    }
+
+    fn fsyncdir(&self, _: &Request, node: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
+        self.sync(node, reply);
+    }
+
+    fn opendir(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {
+        let mut listings = self.listings.lock();
+        let handle = listings.last_key_value().map_or(0, |(last, _)| last + 1);
+        listings.insert(handle, Listing::new());
+        reply.opened(FileHandle(handle), FopenFlags::empty());
+    }
+
+    fn readdir(
+        &self,
+        _: &Request,
+        node: INodeNo,
+        handle: FileHandle,
+        offset: u64,
+        mut reply: ReplyDirectory,
+    ) {
+        let mut listings = self.listings.lock();
+        let Some(listing) = listings.get_mut(&handle.0) else { return reply.error(Errno::EBADF) };
+        if offset == 0 || listing.is_empty() {
+            match self.list(node) {
+                Ok(entries) => *listing = entries,
+                Err(error) => return reply.error(error.into()),
+            }
+        }
+        for (at, (node, kind, name)) in listing.iter().enumerate().skip(offset as usize) {
+            if reply.add(*node, at as u64 + 1, *kind, name) {
+                break;
+            }
+        }
+        reply.ok();
+    }
+
+    fn releasedir(&self, _: &Request, _: INodeNo, handle: FileHandle, _: OpenFlags, reply: ReplyEmpty) {
+        self.listings.lock().remove(&handle.0);
+        reply.ok();
+    }
+
+    fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {
+        match self.shared.with(|device| Ok((device.volume.backing.space()?, device.errors.full))) {
+            Ok((real, full)) => {
+                let free = if full { 0 } else { real.blocks_available() };
+                let (block, fragment) = (real.block_size() as u32, real.fragment_size() as u32);
+                reply.statfs(
+                    real.blocks(),
+                    free,
+                    free,
+                    real.files(),
+                    real.files_free(),
+                    block,
+                    255,
+                    fragment,
+                );
+            }
+            Err(error) => reply.error(error.into()),
+        }
+    }
+}

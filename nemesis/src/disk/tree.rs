@@ -1,0 +1,131 @@
+//! A volume's inodes and directory entries, which live in memory.
+
+use std::collections::BTreeMap;
+use std::ffi::{OsStr, OsString};
+use std::io;
+use std::path::PathBuf;
+use std::time::SystemTime;
+
+use nix::errno::Errno;
+use nix::libc::{S_IFDIR, S_IFMT, S_IFREG};
+
+/// The number of the root directory.
+pub(super) const ROOT: u64 = 1;
+
+/// A file of any type.
+#[derive(Debug)]
+pub(super) struct Inode {
+    /// Type and permissions, as in `st_mode`.
+    pub(super) mode: u32,
+    pub(super) uid: u32,
+    pub(super) gid: u32,
+    pub(super) modified: SystemTime,
+    pub(super) len: u64,
+    /// The offset up to which `fallocate` has promised space.
+    pub(super) reserved: u64,
+    /// Entries that name it.
+    pub(super) links: u32,
+    /// References that the kernel holds. They keep a file that is unlinked but open.
+    pub(super) references: u64,
+    /// Whether a power loss could give it a name back.
+    pub(super) restorable: bool,
+    /// Of a directory.
+    pub(super) entries: BTreeMap<OsString, u64>,
+    /// Of a symbolic link.
+    pub(super) target: OsString,
+}
+
+impl Inode {
+    pub(super) fn new(mode: u32, uid: u32, gid: u32) -> Self {
+        Self {
+            mode,
+            uid,
+            gid,
+            modified: SystemTime::now(),
+            len: 0,
+            reserved: 0,
+            links: 0,
+            references: 0,
+            restorable: false,
+            entries: BTreeMap::new(),
+            target: OsString::new(),
+        }
+    }
+
+    pub(super) fn is_directory(&self) -> bool {
+        self.mode & S_IFMT == S_IFDIR
+    }
+}
+
+/// A name in a directory, and the inode that it stands for, if any.
+#[derive(Debug)]
+pub(super) struct Entry {
+    pub(super) directory: u64,
+    pub(super) name: OsString,
+    pub(super) inode: Option<u64>,
+}
+
+/// Inodes by number. Numbers are never reused.
+#[derive(Debug)]
+pub(super) struct Tree {
+    pub(super) inodes: BTreeMap<u64, Inode>,
+    last: u64,
+}
+
+impl Tree {
+    pub(super) fn new(root: Inode) -> Self {
+        Self { inodes: BTreeMap::from([(ROOT, Inode { links: 1, ..root })]), last: ROOT }
+    }
+
+    pub(super) fn get(&self, id: u64) -> io::Result<&Inode> {
+        self.inodes.get(&id).ok_or_else(|| Errno::ESTALE.into())
+    }
+
+    pub(super) fn get_mut(&mut self, id: u64) -> io::Result<&mut Inode> {
+        self.inodes.get_mut(&id).ok_or_else(|| Errno::ESTALE.into())
+    }
+
+    pub(super) fn find(&self, directory: u64, name: &OsStr) -> io::Result<Option<u64>> {
+        if name.len() > 255 {
+            return Err(Errno::ENAMETOOLONG.into());
+        }
+        Ok(self.get(directory)?.entries.get(name).copied())
+    }
+
+    pub(super) fn add(&mut self, inode: Inode) -> u64 {
+        self.last += 1;
+        self.inodes.insert(self.last, inode);
+        self.last
+    }
+
+    /// Sets or removes an entry, and returns it as it was.
+    pub(super) fn set(&mut self, entry: Entry) -> io::Result<Entry> {
+        let directory = self.get_mut(entry.directory)?;
+        directory.modified = SystemTime::now();
+        let before = match entry.inode {
+            Some(id) => directory.entries.insert(entry.name.clone(), id),
+            None => directory.entries.remove(&entry.name),
+        };
+        if let Some(id) = entry.inode {
+            self.get_mut(id)?.links += 1;
+        }
+        if let Some(id) = before {
+            self.get_mut(id)?.links -= 1;
+        }
+        Ok(Entry { inode: before, ..entry })
+    }
+
+    /// Every name of a regular file.
+    pub(super) fn files(&self) -> Vec<(PathBuf, u64, &Inode)> {
+        let mut files = Vec::new();
+        let mut pending = vec![(PathBuf::new(), ROOT)];
+        while let Some((path, id)) = pending.pop() {
+            let Some(inode) = self.inodes.get(&id) else { continue };
+            pending.extend(inode.entries.iter().map(|(name, id)| (path.join(name), *id)));
+            if inode.mode & S_IFMT == S_IFREG {
+                files.push((path, id, inode));
+            }
+        }
+        files
+    }
+}

@@ -1,0 +1,110 @@
+//! Unsynced changes to a file, and what a power loss leaves of them.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::io;
+
+use rand::RngExt;
+use rand::rngs::ChaCha8Rng;
+
+use super::backing::Backing;
+
+/// The unit that a disk writes atomically.
+pub(super) const SECTOR: u64 = 512;
+
+/// A write or a change of size, with what it takes to undo it.
+#[derive(Debug)]
+pub(super) struct Change {
+    /// Its position among all changes to the volume.
+    pub(super) sequence: u64,
+    pub(super) len_before: u64,
+    pub(super) offset: u64,
+    /// The bytes from `offset` on that it overwrote or cut off.
+    pub(super) old: Vec<u8>,
+    /// The length of the write; 0 for a change of size.
+    pub(super) written: u64,
+}
+
+/// Chooses which unsynced changes survive.
+#[derive(Debug)]
+pub(super) struct Tear {
+    /// The last change of which anything survives.
+    pub(super) last: u64,
+    pub(super) rng: ChaCha8Rng,
+}
+
+/// What a power loss took.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Loss {
+    pub(super) bytes: u64,
+    pub(super) writes_torn: u64,
+    pub(super) entries: u64,
+}
+
+impl Change {
+    /// The memory that it takes.
+    pub(super) fn cost(&self) -> usize {
+        size_of::<Self>() + self.old.len()
+    }
+
+    pub(super) fn undo(&self, backing: &mut Backing, id: u64) -> io::Result<()> {
+        backing.set_len(id, self.len_before)?;
+        backing.write(id, self.offset, &self.old)
+    }
+}
+
+/// Undoes a file's changes, the newest first. Returns its length, if that changed.
+///
+/// With `tear`, the file grows and shrinks as it did up to [`Tear::last`], whose appended bytes may end at any sector: ext4 and XFS
+/// record a size after the data. Overwritten sectors survive independently. Each holds a version that it once had, because the page
+/// cache cannot write a later change to a sector without the earlier ones.
+pub(super) fn roll_back(
+    backing: &mut Backing,
+    id: u64,
+    changes: &VecDeque<Change>,
+    mut tear: Option<&mut Tear>,
+    loss: &mut Loss,
+) -> io::Result<Option<u64>> {
+    let mut len = None;
+    let mut survivors = BTreeSet::new();
+    for change in changes.iter().rev() {
+        let Some(tear) = tear.as_deref_mut().filter(|tear| change.sequence <= tear.last) else {
+            change.undo(backing, id)?;
+            len = Some(change.len_before);
+            loss.bytes += change.written;
+            continue;
+        };
+        if change.written == 0 {
+            // A change of size that survives keeps everything before it.
+            break;
+        }
+        let (overwritten, end) = (change.offset + change.old.len() as u64, change.offset + change.written);
+        let mut kept = end;
+        if overwritten < end && change.sequence == tear.last {
+            let sector = tear.rng.random_range(overwritten / SECTOR..=end.div_ceil(SECTOR));
+            kept = (sector * SECTOR).clamp(overwritten, end);
+            let new_len = if kept == overwritten { change.len_before } else { kept };
+            backing.set_len(id, new_len)?;
+            len = Some(new_len);
+        }
+        if kept > overwritten {
+            // No earlier write reaches beyond this sector.
+            survivors.insert(overwritten / SECTOR);
+        }
+        let mut lost = end - kept;
+        let mut start = change.offset;
+        while start < overwritten {
+            let (sector, stop) = (start / SECTOR, (start + 1).next_multiple_of(SECTOR).min(overwritten));
+            if survivors.contains(&sector) || tear.rng.random_bool(0.5) {
+                survivors.insert(sector);
+            } else {
+                let old = &change.old[(start - change.offset) as usize..(stop - change.offset) as usize];
+                backing.write(id, start, old)?;
+                lost += stop - start;
+            }
+            start = stop;
+        }
+        loss.bytes += lost;
+        loss.writes_torn += u64::from(0 < lost && lost < change.written);
+    }
+    Ok(len)
+}

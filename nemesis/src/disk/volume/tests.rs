@@ -1,0 +1,253 @@
+//! The durability model against an oracle that keeps a copy of every state.
+
+use std::collections::BTreeMap;
+use std::ffi::OsStr;
+use std::fs::File;
+
+use nix::libc::{S_IFDIR, S_IFREG};
+use proptest::prelude::*;
+use tempfile::TempDir;
+
+use super::super::tree::ROOT;
+use super::{Backing, Inode, MAX_OPERATIONS, Volume};
+
+const NAMES: [&str; 3] = ["a", "b", "c"];
+
+#[derive(Debug, Clone)]
+enum Step {
+    /// Creates the file if there is none.
+    Write(usize, usize, usize),
+    Append(usize, usize),
+    Resize(usize, usize),
+    Sync(usize),
+    SyncDirectory,
+    Link(usize, usize),
+    Rename(usize, usize, bool),
+    Remove(usize),
+    PowerLoss(Option<u64>),
+}
+
+fn step() -> impl Strategy<Value = Step> {
+    let name = || 0..NAMES.len();
+    prop_oneof![
+        8 => (name(), 0..2500_usize, 1..1500_usize).prop_map(|(name, at, len)| Step::Write(name, at, len)),
+        4 => (name(), 1..1200_usize).prop_map(|(name, len)| Step::Append(name, len)),
+        2 => (name(), 0..3000_usize).prop_map(|(name, len)| Step::Resize(name, len)),
+        3 => name().prop_map(Step::Sync),
+        1 => Just(Step::SyncDirectory),
+        1 => (name(), name()).prop_map(|(from, to)| Step::Link(from, to)),
+        2 => (name(), name(), any::<bool>()).prop_map(|(from, to, swap)| Step::Rename(from, to, swap)),
+        1 => name().prop_map(Step::Remove),
+        2 => any::<Option<u64>>().prop_map(Step::PowerLoss),
+    ]
+}
+
+type Names = [Option<u64>; 3];
+
+/// Every state since the last sync, the synced one first.
+struct Oracle {
+    names: Vec<Names>,
+    files: BTreeMap<u64, Vec<Vec<u8>>>,
+}
+
+impl Oracle {
+    fn names(&self) -> Names {
+        *self.names.last().unwrap()
+    }
+
+    fn rename(&mut self, change: impl FnOnce(&mut Names)) {
+        let mut names = self.names();
+        change(&mut names);
+        self.names.push(names);
+    }
+
+    fn content(&self, id: u64) -> Vec<u8> {
+        self.files[&id].last().unwrap().clone()
+    }
+}
+
+fn volume() -> (Volume, TempDir) {
+    let directory = tempfile::tempdir().unwrap();
+    let backing = Backing::new(File::open(directory.path()).unwrap());
+    (Volume::new(backing, Inode::new(S_IFDIR | 0o700, 0, 0)), directory)
+}
+
+fn name(at: usize) -> &'static OsStr {
+    OsStr::new(NAMES[at])
+}
+
+fn create(volume: &mut Volume, name: &OsStr) -> u64 {
+    volume.create(ROOT, name, Inode::new(S_IFREG | 0o600, 0, 0)).unwrap()
+}
+
+fn names(volume: &Volume) -> Names {
+    [0, 1, 2].map(|at| volume.tree.find(ROOT, name(at)).unwrap())
+}
+
+fn content(volume: &mut Volume, id: u64) -> Vec<u8> {
+    volume.read(id, 0, u64::MAX).unwrap()
+}
+
+fn write(volume: &mut Volume, oracle: &mut Oracle, file: usize, offset: Option<usize>, bytes: &[u8]) {
+    let id = oracle.names()[file].unwrap_or_else(|| {
+        let id = create(volume, name(file));
+        oracle.rename(|names| names[file] = Some(id));
+        oracle.files.insert(id, vec![Vec::new()]);
+        id
+    });
+    let mut content = oracle.content(id);
+    let offset = offset.unwrap_or(content.len());
+    volume.write(id, offset as u64, bytes).unwrap();
+    content.resize(content.len().max(offset + bytes.len()), 0);
+    content[offset..offset + bytes.len()].copy_from_slice(bytes);
+    oracle.files.get_mut(&id).unwrap().push(content);
+}
+
+fn lose_power(volume: &mut Volume, oracle: &mut Oracle, tear: Option<u64>, writes_back: bool) {
+    volume.lose_unsynced(tear).unwrap();
+    let allowed = if tear.is_some() || writes_back { usize::MAX } else { 1 };
+    let names = names(volume);
+    assert!(oracle.names.iter().take(allowed).any(|state| *state == names));
+    let mut files = BTreeMap::new();
+    for id in names.into_iter().flatten() {
+        let (found, versions) = (content(volume, id), &oracle.files[&id]);
+        if tear.is_none() {
+            assert!(versions.iter().take(allowed).any(|version| *version == found));
+        }
+        let len = found.len();
+        let ends_in_an_append =
+            len % 512 == 0 && versions.windows(2).any(|pair| (pair[0].len()..pair[1].len()).contains(&len));
+        assert!(ends_in_an_append || versions.iter().any(|version| version.len() == len));
+        for (at, sector) in found.chunks(512).enumerate() {
+            let held = |version: &Vec<u8>| {
+                let padded = version.iter().skip(at * 512).chain(std::iter::repeat(&0));
+                version.len() > at * 512 && sector.iter().zip(padded).all(|(found, held)| found == held)
+            };
+            assert!(versions.iter().any(held), "sector {at} never held this");
+        }
+        files.insert(id, vec![found]);
+    }
+    assert_eq!(volume.tree.inodes.len(), files.len() + 1);
+    *oracle = Oracle { names: vec![names], files };
+}
+
+fn run(steps: Vec<Step>, limit: Option<usize>) {
+    let (mut volume, directory) = volume();
+    volume.max_undo_bytes = limit.unwrap_or(volume.max_undo_bytes);
+    let mut oracle = Oracle { names: vec![[None; 3]], files: BTreeMap::new() };
+    for (step, byte) in steps.into_iter().zip(1..) {
+        let now = oracle.names();
+        match step {
+            Step::Write(file, at, len) => write(&mut volume, &mut oracle, file, Some(at), &vec![byte; len]),
+            Step::Append(file, len) => write(&mut volume, &mut oracle, file, None, &vec![byte; len]),
+            Step::Resize(file, len) => {
+                let Some(id) = now[file] else { continue };
+                volume.resize(id, len as u64).unwrap();
+                let mut content = oracle.content(id);
+                content.resize(len, 0);
+                oracle.files.get_mut(&id).unwrap().push(content);
+            }
+            Step::Sync(file) => {
+                let Some(id) = now[file] else { continue };
+                volume.sync(id);
+                oracle.files.insert(id, vec![oracle.content(id)]);
+                oracle.names = vec![now];
+            }
+            Step::SyncDirectory => {
+                volume.sync(ROOT);
+                oracle.names = vec![now];
+            }
+            Step::Link(from, to) => {
+                let Some(id) = now[from] else { continue };
+                assert_eq!(volume.link(id, ROOT, name(to)).is_ok(), now[to].is_none());
+                oracle.rename(|names| names[to] = names[to].or(Some(id)));
+            }
+            Step::Rename(from, to, swap) => {
+                assert_eq!(
+                    volume.rename((ROOT, name(from)), (ROOT, name(to)), swap).is_ok(),
+                    now[from].is_some()
+                );
+                if now[from].is_some() && now[from] != now[to] {
+                    oracle.rename(|names| (names[from], names[to]) = (now[to].filter(|_| swap), now[from]));
+                }
+            }
+            Step::Remove(file) => {
+                assert_eq!(volume.remove(ROOT, name(file)).is_ok(), now[file].is_some());
+                oracle.rename(|names| names[file] = None);
+            }
+            Step::PowerLoss(tear) => lose_power(&mut volume, &mut oracle, tear, limit.is_some()),
+        }
+        assert_eq!(names(&volume), oracle.names());
+        for id in oracle.names().into_iter().flatten() {
+            assert!(content(&mut volume, id) == oracle.content(id));
+        }
+        let held: usize = volume.unsynced.values().flatten().map(super::Change::cost).sum();
+        assert!(held == volume.undo_bytes && held <= volume.max_undo_bytes);
+    }
+    lose_power(&mut volume, &mut oracle, None, limit.is_some());
+    drop(volume);
+    assert_eq!(directory.path().read_dir().unwrap().count(), 0);
+}
+
+proptest! {
+    #[test]
+    fn a_power_loss_leaves_what_the_oracle_allows(steps in prop::collection::vec(step(), 0..60)) {
+        run(steps, None);
+    }
+
+    #[test]
+    fn writeback_bounds_memory_and_loses_nothing_synced(steps in prop::collection::vec(step(), 0..60)) {
+        run(steps, Some(2000));
+    }
+}
+
+/// What is left of four sectors written at `offset` after four synced ones, as the first byte of each sector.
+fn torn(offset: u64, seed: u64) -> Vec<u8> {
+    let (mut volume, _directory) = volume();
+    let id = create(&mut volume, name(0));
+    volume.write(id, 0, &[1; 2048]).unwrap();
+    volume.sync(id);
+    volume.write(id, offset, &[2; 2048]).unwrap();
+    let loss = volume.lose_unsynced(Some(seed)).unwrap();
+    let sectors: Vec<u8> = content(&mut volume, id).into_iter().step_by(512).collect();
+    let kept = sectors.iter().filter(|byte| **byte == 2).count() as u64;
+    assert_eq!((loss.bytes, loss.writes_torn), (2048 - kept * 512, u64::from(kept % 4 != 0)));
+    sectors
+}
+
+#[test]
+fn an_overwrite_tears_into_any_subset_and_an_append_into_any_prefix() {
+    let outcomes =
+        |offset| (0..150).map(|seed| torn(offset, seed)).collect::<std::collections::BTreeSet<_>>();
+    assert_eq!(outcomes(0).len(), 16);
+    let prefixes = (0..=4).map(|kept| [vec![1; 4], vec![2; kept]].concat());
+    assert_eq!(outcomes(2048), prefixes.collect());
+    assert_eq!(torn(0, 7), torn(0, 7));
+}
+
+#[test]
+fn a_truncation_never_survives_without_the_rename_before_it() {
+    let mut outcomes = std::collections::BTreeSet::new();
+    for seed in 0..40 {
+        let (mut volume, _directory) = volume();
+        let log = create(&mut volume, name(0));
+        volume.write(log, 0, b"log").unwrap();
+        volume.sync(log);
+        create(&mut volume, name(1));
+        volume.rename((ROOT, name(1)), (ROOT, name(2)), false).unwrap();
+        volume.resize(log, 0).unwrap();
+        volume.lose_unsynced(Some(seed)).unwrap();
+        outcomes.insert((names(&volume)[2].is_some(), content(&mut volume, log).is_empty()));
+    }
+    assert_eq!(outcomes, [(false, false), (true, false), (true, true)].into());
+}
+
+#[test]
+fn removed_files_do_not_pile_up_without_syncs() {
+    let (mut volume, _directory) = volume();
+    for _ in 0..MAX_OPERATIONS {
+        create(&mut volume, name(0));
+        volume.remove(ROOT, name(0)).unwrap();
+    }
+    assert!(volume.tree.inodes.len() <= MAX_OPERATIONS / 2 + 1);
+}

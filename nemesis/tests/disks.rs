@@ -1,0 +1,278 @@
+//! The FUSE disks, through real mounts.
+#![cfg(target_os = "linux")]
+#![allow(clippy::unwrap_used)]
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::Write;
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::Duration;
+
+use growler_nemesis::cluster::{Corruption, DiskErrors, Disks};
+use growler_nemesis::disk::{FuseDisks, probe};
+use nix::errno::Errno;
+use nix::fcntl::{FallocateFlags, fallocate};
+use nix::sys::mman::{MapFlags, MsFlags, ProtFlags, mmap, msync, munmap};
+use nix::sys::statvfs::statvfs;
+use tempfile::TempDir;
+
+const INSIDE: &str = "GROWLER_TEST_IN_NAMESPACE";
+
+/// Whether this process has a mount namespace of its own. If not, runs the calling test in one that has.
+fn in_namespace() -> bool {
+    if std::env::var_os(INSIDE).is_some() {
+        return true;
+    }
+    let allowed = Command::new("unshare").args(["-Urm", "sh", "-c", ": <> /dev/fuse"]).output();
+    if !fs::exists("/dev/fuse").unwrap() || !allowed.is_ok_and(|output| output.status.success()) {
+        writeln!(std::io::stderr(), "skipped: needs user namespaces and /dev/fuse").unwrap();
+        return false;
+    }
+    let test = std::thread::current().name().unwrap().to_owned();
+    let mut command = Command::new("unshare");
+    command.arg("-Urm").arg(std::env::current_exe().unwrap()).args(["--exact", &test]).env(INSIDE, "1");
+    let output = command.output().unwrap();
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(text.contains("ok. 1 passed"), "{text}{}", String::from_utf8_lossy(&output.stderr));
+    false
+}
+
+struct Disk {
+    disks: FuseDisks,
+    directory: TempDir,
+}
+
+impl Disk {
+    fn mount() -> Option<Self> {
+        in_namespace().then(|| {
+            let directory = tempfile::tempdir().unwrap();
+            let disks = FuseDisks::mount(&BTreeMap::from([("n1".to_owned(), directory.path().to_owned())]));
+            Self { disks: disks.unwrap(), directory }
+        })
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.directory.path().join(name)
+    }
+
+    fn open(&self, name: &str) -> File {
+        File::options().read(true).write(true).create(true).truncate(false).open(self.path(name)).unwrap()
+    }
+
+    fn synced(&self, name: &str, bytes: &[u8]) -> File {
+        let file = self.open(name);
+        file.write_all_at(bytes, 0).unwrap();
+        file.sync_data().unwrap();
+        file
+    }
+
+    fn read(&self, name: &str) -> Vec<u8> {
+        fs::read(self.path(name)).unwrap()
+    }
+
+    fn counter(&self, name: &str) -> u64 {
+        self.disks.counters("n1")[name]
+    }
+
+    async fn lose_power(&self) {
+        self.disks.lose_unsynced("n1", None).await.unwrap();
+    }
+
+    async fn set_errors(&self, set: impl FnOnce(&mut DiskErrors)) {
+        let mut errors = DiskErrors::default();
+        set(&mut errors);
+        self.disks.set_errors("n1", errors).await.unwrap();
+    }
+}
+
+fn errno<T: std::fmt::Debug>(result: std::io::Result<T>) -> Errno {
+    Errno::from_raw(result.unwrap_err().raw_os_error().unwrap())
+}
+
+#[tokio::test]
+async fn the_probe_loses_a_write() {
+    if in_namespace() {
+        assert!(probe().await.unwrap().contains("lost an unsynced one"));
+    }
+}
+
+#[tokio::test]
+async fn a_power_loss_keeps_what_was_synced_and_no_cache_shows_the_rest() {
+    let Some(disk) = Disk::mount() else { return };
+    fs::create_dir_all(disk.path("a/b")).unwrap();
+    let old = disk.synced("a/b/log", b"synced");
+    disk.synced("removed", b"back");
+    disk.synced("truncated", b"whole").set_len(1).unwrap();
+    let mut dsync = File::options();
+    dsync.write(true).create(true).custom_flags(nix::libc::O_DSYNC);
+    dsync.open(disk.path("dsync")).unwrap().write_all(b"durable").unwrap();
+    old.write_all_at(b"LOST, and longer", 2).unwrap();
+    assert_eq!(disk.read("a/b/log"), b"syLOST, and longer");
+    fs::remove_file(disk.path("removed")).unwrap();
+    fs::write(disk.path("new"), b"lost").unwrap();
+    fs::rename(disk.path("a"), disk.path("moved")).unwrap();
+    assert!(!disk.path("removed").exists() && disk.path("moved/b/log").exists());
+
+    disk.lose_power().await;
+    assert_eq!(fs::metadata(disk.path("a/b/log")).unwrap().len(), 6);
+    for (name, bytes) in
+        [("a/b/log", "synced"), ("removed", "back"), ("truncated", "whole"), ("dsync", "durable")]
+    {
+        assert_eq!(disk.read(name), bytes.as_bytes());
+    }
+    assert!(!disk.path("new").exists() && !disk.path("moved").exists());
+    assert_eq!((disk.counter("bytes_lost"), disk.counter("entries_lost")), (20, 3));
+    assert_eq!(errno(old.write_at(b"late", 0)), Errno::ESTALE);
+    assert!(old.sync_all().is_err());
+}
+
+#[tokio::test]
+#[allow(unsafe_code)]
+async fn mapped_pages_are_durable_after_msync_only() {
+    let Some(disk) = Disk::mount() else { return };
+    let file = disk.synced("mapped", &[0; 4096]);
+    let protection = ProtFlags::PROT_READ | ProtFlags::PROT_WRITE;
+    // SAFETY: a new mapping of one page, which is used only within that page and until it is unmapped.
+    unsafe {
+        let page = mmap(None, 4096.try_into().unwrap(), protection, MapFlags::MAP_SHARED, &file, 0).unwrap();
+        page.cast::<u8>().write_volatile(1);
+        msync(page, 4096, MsFlags::MS_SYNC).unwrap();
+        page.cast::<u8>().write_volatile(2);
+        disk.lose_power().await;
+        munmap(page, 4096).unwrap();
+    }
+    drop(file);
+    assert_eq!(disk.read("mapped")[0], 1);
+}
+
+#[tokio::test]
+async fn it_behaves_as_a_file_system() {
+    let Some(disk) = Disk::mount() else { return };
+    let file = disk.synced("file", b"data");
+    file.set_permissions(fs::Permissions::from_mode(0o640)).unwrap();
+    fs::hard_link(disk.path("file"), disk.path("hard")).unwrap();
+    std::os::unix::fs::symlink("hard", disk.path("soft")).unwrap();
+    let metadata = fs::metadata(disk.path("soft")).unwrap();
+    assert_eq!((metadata.nlink(), metadata.mode(), metadata.len()), (2, 0o100_640, 4));
+    file.lock().unwrap();
+    assert!(disk.open("hard").try_lock().is_err());
+
+    fs::remove_file(disk.path("file")).unwrap();
+    fs::remove_file(disk.path("hard")).unwrap();
+    File::open(disk.path("")).unwrap().sync_all().unwrap();
+    file.write_all_at(b"more", 4).unwrap();
+    assert_eq!(std::io::read_to_string(&file).unwrap(), "datamore");
+
+    let _listener = UnixListener::bind(disk.path("socket")).unwrap();
+    UnixStream::connect(disk.path("socket")).unwrap();
+
+    let descriptors = || fs::read_dir("/proc/self/fd").unwrap().count();
+    let before = descriptors();
+    fs::create_dir(disk.path("many")).unwrap();
+    for number in 0..300 {
+        fs::write(disk.path(&format!("many/{number:0100}")), b"x").unwrap();
+    }
+    assert!(descriptors() <= before + 16);
+    assert_eq!(fs::read_dir(disk.path("many")).unwrap().count(), 300);
+    assert_eq!(errno(fs::remove_dir(disk.path("many"))), Errno::ENOTEMPTY);
+    fs::remove_dir_all(disk.path("many")).unwrap();
+
+    // A file is still open.
+    drop(disk.disks);
+    assert_eq!(fs::read_dir(disk.directory.path()).unwrap().count(), 0);
+}
+
+#[tokio::test]
+async fn a_full_disk_refuses_only_what_needs_space() {
+    let Some(disk) = Disk::mount() else { return };
+    let (log, allocated, sparse) =
+        (disk.synced("log", &[1; 100]), disk.open("allocated"), disk.open("sparse"));
+    fallocate(&allocated, FallocateFlags::empty(), 0, 64 << 20).unwrap();
+    sparse.set_len(1 << 20).unwrap();
+    disk.set_errors(|errors| errors.full = true).await;
+    assert_eq!(statvfs(disk.directory.path()).unwrap().blocks_available(), 0);
+    log.write_all_at(&[2; 4096], 0).unwrap();
+    allocated.write_all_at(b"reserved", 1 << 20).unwrap();
+    assert_eq!(errno(log.write_at(b"x", 4096)), Errno::ENOSPC);
+    assert_eq!(errno(sparse.write_at(b"x", 1 << 20)), Errno::ENOSPC);
+    assert_eq!(errno(fs::create_dir(disk.path("new"))), Errno::ENOSPC);
+    assert_eq!(fallocate(&log, FallocateFlags::empty(), 0, 8192), Err(Errno::ENOSPC));
+    fs::remove_file(disk.path("sparse")).unwrap();
+    assert_eq!(disk.counter("enospc"), 4);
+    disk.set_errors(|_| {}).await;
+    log.write_all_at(b"x", 4096).unwrap();
+}
+
+#[tokio::test]
+async fn a_failed_sync_makes_nothing_durable() {
+    let Some(disk) = Disk::mount() else { return };
+    let file = disk.synced("file", b"old");
+    file.write_all_at(b"new", 0).unwrap();
+    disk.set_errors(|errors| errors.eio_every = 1).await;
+    assert_eq!(errno(file.sync_all()), Errno::EIO);
+    assert_eq!(errno(file.write_at(b"bad", 0)), Errno::EIO);
+    assert_eq!(disk.counter("eio"), 2);
+    disk.lose_power().await;
+    assert_eq!(errno(fs::read(disk.path("file"))), Errno::EIO);
+    disk.set_errors(|_| {}).await;
+    assert_eq!(disk.read("file"), b"old");
+}
+
+#[tokio::test]
+async fn a_delayed_sync_blocks_nothing_else_and_ends_with_the_fault() {
+    let Some(disk) = Disk::mount() else { return };
+    let file = disk.open("slow");
+    disk.set_errors(|errors| errors.sync_delay = Duration::from_millis(20)).await;
+    let start = std::time::Instant::now();
+    file.sync_all().unwrap();
+    assert!(start.elapsed() >= Duration::from_millis(20));
+
+    disk.set_errors(|errors| errors.sync_delay = Duration::from_secs(3600)).await;
+    let syncing = std::thread::spawn(move || file.sync_all());
+    while disk.counter("syncs_delayed") < 2 {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+    fs::write(disk.path("other"), b"served").unwrap();
+    assert!(!syncing.is_finished());
+    disk.set_errors(|_| {}).await;
+    syncing.join().unwrap().unwrap();
+}
+
+#[tokio::test]
+async fn corruption_hits_data_and_is_durable() {
+    let Some(disk) = Disk::mount() else { return };
+    disk.synced("zeros", &[0; 5000]);
+    assert!(disk.disks.corrupt("n1", Corruption::BitFlip, 0).await.unwrap().is_empty());
+    disk.synced("wal", &[7; 2000]).set_len(100_000).unwrap();
+    let before = disk.read("wal");
+
+    let lines = disk.disks.corrupt("n1", Corruption::BitFlip, 1).await.unwrap();
+    disk.lose_power().await;
+    let after = disk.read("wal");
+    let flipped: Vec<_> = (0..before.len()).filter(|at| before[*at] != after[*at]).collect();
+    assert!(flipped.iter().all(|at| *at < 2000 && (before[*at] ^ after[*at]).count_ones() == 1));
+    assert_eq!(lines, [format!("wal: flipped a bit at byte {}, {}, {}", flipped[0], flipped[1], flipped[2])]);
+
+    let lines = disk.disks.corrupt("n1", Corruption::Truncate, 2).await.unwrap();
+    let len = disk.read("wal").len();
+    assert!(len < 2000);
+    assert_eq!(lines, [format!("wal: truncated from 100000 to {len} bytes")]);
+    assert!(disk.disks.corrupt("n2", Corruption::Truncate, 2).await.is_err());
+}
+
+#[test]
+fn a_missing_device_is_reported_with_a_remedy() {
+    if in_namespace() {
+        nix::mount::mount(Some("none"), "/dev", Some("tmpfs"), nix::mount::MsFlags::empty(), None::<&str>)
+            .unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let error =
+            FuseDisks::mount(&BTreeMap::from([("n1".to_owned(), directory.path().to_owned())])).unwrap_err();
+        assert!(
+            error.reason.starts_with("cannot open /dev/fuse") && error.remedy.unwrap().contains("modprobe")
+        );
+    }
+}
