@@ -12,6 +12,7 @@ mod corruption;
 mod device;
 mod mount;
 mod server;
+mod syncfs;
 mod tree;
 mod undo;
 mod volume;

@@ -130,6 +130,17 @@ async fn a_power_loss_keeps_what_was_synced_and_no_cache_shows_the_rest() {
 }
 
 #[tokio::test]
+async fn syncfs_in_a_child_makes_everything_durable() {
+    let Some(disk) = Disk::mount() else { return };
+    fs::write(disk.path("before"), b"kept").unwrap();
+    assert!(Command::new("sync").arg("-f").arg(disk.directory.path()).status().unwrap().success());
+    fs::write(disk.path("after"), b"lost").unwrap();
+    disk.lose_power().await;
+    assert_eq!(disk.read("before"), b"kept");
+    assert!(!disk.path("after").exists());
+}
+
+#[tokio::test]
 #[allow(unsafe_code)]
 async fn mapped_pages_are_durable_after_msync_only() {
     let Some(disk) = Disk::mount() else { return };

@@ -33,6 +33,9 @@ pub(super) struct Device {
     pub(super) counters: BTreeMap<&'static str, u64>,
     /// How often files were changed without the kernel.
     epoch: u64,
+    /// Whether `syncfs` was called since the last power loss. The kernel writes mapped pages back after we hear of the call, so those
+    /// are then durable when they arrive.
+    syncs_mapped_pages: bool,
     /// Chooses what fails. A fixed period could always hit the same step of a write-and-sync loop.
     rng: ChaCha8Rng,
 }
@@ -45,6 +48,7 @@ impl Device {
             errors: DiskErrors::default(),
             counters,
             epoch: 0,
+            syncs_mapped_pages: false,
             rng: ChaCha8Rng::seed_from_u64(seed),
         }
     }
@@ -132,6 +136,9 @@ impl Device {
             self.inject_eio()?;
         }
         self.volume.write(id, offset, bytes)?;
+        if mapped && self.syncs_mapped_pages {
+            self.volume.sync(id);
+        }
         self.count("bytes_written", bytes.len() as u64);
         Ok(())
     }
@@ -164,7 +171,15 @@ impl Device {
         Ok(self.errors.sync_delay)
     }
 
+    /// `sync` or `syncfs`.
+    pub(super) fn sync_all(&mut self) {
+        self.volume.sync_all();
+        self.syncs_mapped_pages = true;
+        self.count("syncs", 1);
+    }
+
     pub(super) fn lose_unsynced(&mut self, tear: Option<u64>) -> io::Result<()> {
+        self.syncs_mapped_pages = false;
         self.epoch += 1;
         let loss = self.volume.lose_unsynced(tear)?;
         self.count("bytes_lost", loss.bytes);

@@ -16,6 +16,7 @@ use parking_lot::{Condvar, Mutex};
 use super::backing::Backing;
 use super::device::Device;
 use super::server::{Server, Shared};
+use super::syncfs;
 use super::tree::Inode;
 use super::volume::Volume;
 use crate::cluster::Unavailable;
@@ -58,6 +59,7 @@ impl Mount {
             .map_err(failed)?;
         // It ends when the kernel closes the connection.
         std::thread::Builder::new().name("disk".to_owned()).spawn(move || session.run()).map_err(failed)?;
+        syncfs::watch(&mounted.shared);
         Ok(mounted)
     }
 }
