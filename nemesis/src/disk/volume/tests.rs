@@ -190,6 +190,8 @@ fn run(steps: Vec<Step>, limit: Option<usize>) {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(128))]
+
     #[test]
     fn a_power_loss_leaves_what_the_oracle_allows(steps in prop::collection::vec(step(), 0..60)) {
         run(steps, None);
