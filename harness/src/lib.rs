@@ -78,9 +78,9 @@ fn start_logging(verbose: u8) {
     use tracing_subscriber::layer::{Layer, SubscriberExt};
     use tracing_subscriber::util::SubscriberInitExt;
     let default = match verbose {
-        0 => "warn,openraft=error,rustls_platform_verifier=off",
-        1 => "info,openraft=error,rustls_platform_verifier=off",
-        2 => "debug,openraft=warn",
+        0 => "warn,openraft=error,fuser=error,rustls_platform_verifier=off",
+        1 => "info,openraft=error,fuser=error,rustls_platform_verifier=off",
+        2 => "debug,openraft=warn,fuser=warn",
         _ => "trace",
     };
     // A filter that cannot be read is as none.
