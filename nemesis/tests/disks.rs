@@ -28,7 +28,7 @@ fn in_namespace() -> bool {
     }
     let allowed = Command::new("unshare").args(["-Urm", "sh", "-c", ": <> /dev/fuse"]).output();
     if !fs::exists("/dev/fuse").unwrap() || !allowed.is_ok_and(|output| output.status.success()) {
-        writeln!(std::io::stderr(), "skipped: needs user namespaces and /dev/fuse").unwrap();
+        let _ = writeln!(std::io::stderr(), "skipped: needs user namespaces and /dev/fuse");
         return false;
     }
     let test = std::thread::current().name().unwrap().to_owned();

@@ -213,7 +213,7 @@ fn torn(offset: u64, seed: u64) -> Vec<u8> {
     let loss = volume.lose_unsynced(Some(seed)).unwrap();
     let sectors: Vec<u8> = content(&mut volume, id).into_iter().step_by(512).collect();
     let kept = sectors.iter().filter(|byte| **byte == 2).count() as u64;
-    assert_eq!((loss.bytes, loss.writes_torn), (2048 - kept * 512, u64::from(kept % 4 != 0)));
+    assert_eq!((loss.bytes, loss.writes_torn), (2048 - kept * 512, u64::from(!kept.is_multiple_of(4))));
     sectors
 }
 
