@@ -45,6 +45,8 @@ pub fn enter(network: bool) -> Result<(), Unavailable> {
         single_thread()?;
         unshare(CloneFlags::CLONE_NEWNET).map_err(|e| refused("create a network namespace", e))?;
         loopback_up().map_err(|e| refused("bring up the loopback of a network namespace", e))?;
+        // System V shared memory, such as PostgreSQL's, would outlive a killed node on the host.
+        unshare(CloneFlags::CLONE_NEWIPC).map_err(|e| refused("create an IPC namespace", e))?;
         HAS_NETWORK.store(true, Ordering::SeqCst);
     }
     Ok(())
