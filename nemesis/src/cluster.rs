@@ -14,7 +14,7 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-pub use disks::{Corruption, DiskErrors, Disks};
+pub use disks::{Corruption, DiskErrors, DiskEvent, Disks};
 pub use impairment::{Impairment, Impairments};
 
 /// The name of a node. [`CLIENTS`] stands for all workers together: links between clients and nodes can be
@@ -175,6 +175,11 @@ pub trait Processes: Send + Sync {
     fn is_ours(&self, node: &str) -> bool {
         let _ = node;
         true
+    }
+
+    /// Tells whoever watches the node for crashes what a disk fault excuses.
+    fn note_disk(&self, node: &str, event: DiskEvent) {
+        let _ = (node, event);
     }
 }
 

@@ -7,13 +7,17 @@
 mod aim;
 mod clock;
 mod connection;
+mod corrupt;
 mod custom;
 mod delay;
+mod disk_counters;
+mod disk_errors;
 mod kill;
 mod links;
 mod packet;
 mod partition;
 mod pause;
+mod power_loss;
 mod request;
 mod restart;
 mod stutter;
@@ -82,7 +86,7 @@ pub struct Evidence {
 /// A kind of fault: all that is known of it apart from any plan.
 ///
 /// To add one, write a module with its [`Fault`] and its kind, and put that into [`KINDS`]. That is all for a fault of links,
-/// processes or clocks. What a cluster cannot be asked for yet (a disk that fills) is first a trait in `cluster.rs`, which
+/// processes, clocks or disks. What a cluster cannot be asked for yet is first a trait in `cluster.rs`, which
 /// `harness/src/target/bundled.rs` implements, and a `Capability` in `stage.rs`. A fault that a node's log could blame on the
 /// machine must also be known to `harness/src/target/shortage.rs`.
 #[derive(Debug, Clone, Copy, Serialize)]
@@ -123,6 +127,12 @@ pub(crate) enum Draws {
     Connections,
     /// Nodes whose requests go wrong, and how.
     Requests,
+    /// Nodes as for [`Draws::Processes`], and whether writes are torn.
+    PowerLoss,
+    /// Nodes as for [`Draws::Processes`], and how their disks fail.
+    DiskError,
+    /// Nodes of the run's fixed minority, and how their files are damaged.
+    Corruption,
     /// All nodes.
     Upgrade,
     /// One of those that the cluster has of its own.
@@ -149,11 +159,17 @@ const KINDS: &[FaultKind] = &[
     request::KIND,
     upgrade::KIND,
     custom::KIND,
+    power_loss::KIND,
+    disk_errors::FULL,
+    disk_errors::ERROR,
+    // Last: `doctor` tries them in this order, and the node may not come back.
+    corrupt::KIND,
 ];
 
 /// Kinds that others single out.
 pub(crate) mod kinds {
     pub(crate) use super::clock::KIND as CLOCK;
+    pub(crate) use super::corrupt::KIND as CORRUPT;
     pub(crate) use super::delay::KIND as DELAY;
     pub(crate) use super::kill::KIND as KILL;
     pub(crate) use super::partition::KIND as PARTITION;

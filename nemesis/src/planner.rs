@@ -3,6 +3,7 @@
 //! [`schedule`] decides when something is in force, [`draw`] what that is, whom it meets, and how hard. [`recipes`] are sequences of
 //! faults that have a name. The same request gives the same plan, on every machine.
 
+mod disks;
 mod draw;
 mod packets;
 pub mod recipes;

@@ -6,9 +6,11 @@
 //! cut, this node down, this clock bent by so much), and the stage brings the cluster to what all holds
 //! together ask for. Giving back a hold that one does not have does nothing, so every heal can be repeated.
 //!
-//! The stage also notices nodes that died although no fault held them down, and never starts those again.
+//! The stage also notices nodes that died although no fault held them down, and never starts those again, unless a bad
+//! disk excuses the death.
 
 mod clocks;
+mod disks;
 mod links;
 mod lives;
 mod requests;
@@ -23,6 +25,8 @@ use serde::Serialize;
 
 use self::clocks::Bent;
 pub use self::clocks::ClockReading;
+use self::disks::DiskHolds;
+pub(crate) use self::disks::minority;
 use self::links::Links;
 pub use self::lives::Hold;
 use self::lives::Life;
@@ -90,6 +94,7 @@ pub struct Stage {
     lives: BTreeMap<NodeName, tokio::sync::Mutex<Life>>,
     clocks: BTreeMap<NodeName, Arc<tokio::sync::Mutex<Bent>>>,
     requests: tokio::sync::Mutex<BTreeMap<FaultId, Mishaps>>,
+    disks: DiskHolds,
     /// Whom each fault met that was injected.
     met: Mutex<BTreeMap<FaultId, Vec<NodeName>>>,
     crashed: Mutex<Vec<ClusterError>>,
@@ -113,6 +118,7 @@ impl Stage {
             lives: nodes.iter().map(|n| (n.clone(), tokio::sync::Mutex::default())).collect(),
             clocks: nodes.iter().map(|n| (n.clone(), Arc::default())).collect(),
             requests: tokio::sync::Mutex::default(),
+            disks: DiskHolds::default(),
             met: Mutex::default(),
             crashed: Mutex::default(),
         }
@@ -181,6 +187,7 @@ impl Stage {
     #[must_use]
     pub fn holds_anything(&self) -> bool {
         self.links.try_lock().map_or(true, |links| !links.is_free())
+            || !self.disks.is_free()
             || self.lives.values().any(|life| life.try_lock().map_or(true, |life| !life.is_free()))
             || self.requests.try_lock().map_or(true, |requests| !requests.is_empty())
             || self.clocks.values().any(|clock| clock.try_lock().map_or(true, |clock| !clock.is_free()))
@@ -191,6 +198,7 @@ impl Stage {
         let mut errors = Vec::new();
         errors.extend(self.release_links().await.err());
         errors.extend(self.release_requests().await.err());
+        errors.extend(self.release_disks().await);
         for node in self.lives.keys() {
             errors.extend(self.release_life(node).await.err());
             errors.extend(self.release_clock(node).await.err());

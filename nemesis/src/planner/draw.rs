@@ -10,7 +10,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use serde_json::{Value, json};
 
-use super::{PlanRequest, at_leader, strobes};
+use super::{PlanRequest, at_leader, disks, strobes};
 use crate::clock::MAX_DRIFT_PPM;
 use crate::cluster::{CLIENTS, ClockSetting, Flaw, Grudge, Mishap, NodeName};
 use crate::fault::{Draws, FaultKind};
@@ -83,6 +83,9 @@ impl<'a> Draw<'a> {
             Draws::Delay => self.delay(rng),
             Draws::Packets => super::packets::draw(self.links(rng), rng),
             Draws::Processes => self.processes(kind, pair, rng),
+            Draws::PowerLoss => disks::power_loss(self.processes(kind, pair, rng), rng),
+            Draws::DiskError => disks::disk_error(self.processes(kind, pair, rng), rng),
+            Draws::Corruption => disks::corruption(self.request, rng),
             Draws::Connections => self.connections(rng),
             Draws::Requests => self.requests(rng),
             Draws::Upgrade => (self.request.nodes.clone(), json!({ "shape": "rolling" })),
@@ -141,7 +144,7 @@ impl<'a> Draw<'a> {
     /// The zones that a fault of this kind may meet as a whole, where there is more than one.
     fn zones(&self, kind: &FaultKind) -> Vec<&[NodeName]> {
         let most = match kind.draws {
-            Draws::Processes => self.request.can.most_away,
+            Draws::Processes | Draws::PowerLoss | Draws::DiskError => self.request.can.most_away,
             _ => usize::MAX,
         };
         let zones = self.request.zones.iter().filter(|_| self.request.zones.len() > 1);

@@ -54,6 +54,7 @@ pub(super) fn random(request: &PlanRequest) -> Result<Plan, PlanError> {
     if kinds.is_empty() {
         return Ok(Plan { seed: request.seed, faults: Vec::new() });
     }
+    let request = &super::disks::allow_for_corruption(request)?;
     let mut rng = ChaCha8Rng::seed_from_u64(request.seed);
     let schedule = Schedule::make(request, &kinds, &mut rng)?;
     let mut draw = Draw::new(request);
