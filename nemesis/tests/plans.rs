@@ -121,6 +121,7 @@ proptest! {
                 request.window[1] = request.window[0] + (needed_s * 1e9).ceil() as u64;
                 check_rules(&request, &Plan::random(&request).unwrap());
             }
+            Err(PlanError::TooFewNodes { .. }) => prop_assert!(nodes < 3 && kinds.contains(&"corrupt")),
             Err(e) => panic!("{e}"),
         }
     }
@@ -283,7 +284,7 @@ fn what_cannot_be_planned_is_refused_in_words() {
     assert_eq!(
         refuse(&request(1, &["earthquake"], 3, 30.0)),
         "unknown fault `earthquake`; available: partition, kill, pause, clock, delay, connection, packet, \
-         restart, stutter, request, upgrade, custom"
+         restart, stutter, request, upgrade, custom, power-loss, disk-full, disk-error, corrupt"
     );
     assert_eq!(refuse(&request(1, &["kill"], 0, 30.0)), "faults were requested, but the cluster has no node");
     let mut covers_all = request(1, &["kill"], 3, 30.0);

@@ -31,6 +31,20 @@ pub enum Corruption {
     Truncate,
 }
 
+/// What a disk fault means for a node's process: see [`super::Processes::note_disk`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum DiskEvent {
+    /// Its disk is about to fail. Until [`DiskEvent::Repaired`], the node may exit or log alarms.
+    Failing,
+    /// Its disk works again, and any process that got an error is dead.
+    Repaired,
+    /// Its files were damaged. It may exit, log alarms or stop serving for the rest of the run.
+    Corrupted,
+    /// It did not start, for this reason, and one of the above excuses that.
+    StartFailed(String),
+}
+
 /// Control of the nodes' data directories.
 #[async_trait]
 pub trait Disks: Send + Sync {

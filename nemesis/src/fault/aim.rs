@@ -30,12 +30,19 @@ pub(super) struct Aim {
     fields: Fields,
     targets: Vec<NodeName>,
     detail: Value,
+    /// No other node may replace a lost target.
+    fixed: bool,
 }
 
 impl Aim {
     pub(super) fn new(planned: &PlannedFault) -> Result<Self, String> {
         let fields: Fields = parse(planned)?;
-        Ok(Self { fields, targets: planned.targets.clone(), detail: planned.detail.clone() })
+        Ok(Self { fields, targets: planned.targets.clone(), detail: planned.detail.clone(), fixed: false })
+    }
+
+    /// The same, never moved to another node.
+    pub(super) fn fixed(self) -> Self {
+        Self { fixed: true, ..self }
     }
 
     /// Whether only the injection tells whom it meets.
@@ -49,8 +56,21 @@ impl Aim {
     }
 
     /// Finds the nodes. Where nobody knows of a leader, `pick` chooses among all nodes, and the detail says
-    /// so.
+    /// so. If all were lost to corruption the fault would touch nothing, so it moves to another node; the detail says that too.
     pub(super) async fn find(&self, stage: &Stage) -> Result<Injected, ClusterError> {
+        let found = self.resolve(stage).await?;
+        if self.fixed || !found.targets.iter().all(|node| stage.is_lost(node)) {
+            return Ok(found);
+        }
+        Ok(match stage.cluster().nodes().into_iter().find(|node| !stage.is_lost(node)) {
+            Some(other) => {
+                Injected { targets: vec![other], detail: with(&found.detail, "instead_of", &found.targets) }
+            }
+            None => found,
+        })
+    }
+
+    async fn resolve(&self, stage: &Stage) -> Result<Injected, ClusterError> {
         if let Some(other) = self.fields.like {
             let met =
                 stage.met(other).ok_or_else(|| no_node("?", "the fault that it follows hit no node"))?;

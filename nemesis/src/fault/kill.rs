@@ -42,7 +42,16 @@ pub(super) struct Kill {
 
 impl Kill {
     pub(super) fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
-        Ok(Self { id, aim: Aim::new(planned)?, seen: BTreeMap::new(), healed: false })
+        Ok(Self::of(id, Aim::new(planned)?))
+    }
+
+    pub(super) fn of(id: FaultId, aim: Aim) -> Self {
+        Self { id, aim, seen: BTreeMap::new(), healed: false }
+    }
+
+    /// Whether the evidence so far shows this node alive before and dead after.
+    pub(super) fn killed(&self, node: &str) -> bool {
+        self.seen.get(node).is_some_and(|seen| seen.alive_before && seen.dead)
     }
 }
 
@@ -74,7 +83,7 @@ impl Fault for Kill {
             }
         }
         Evidence {
-            shows: self.seen.values().any(|seen| seen.alive_before && seen.dead),
+            shows: self.seen.keys().any(|node| self.killed(node)),
             value: json!({ "processes": self.seen }),
             missing: "no target was seen alive before and dead after",
         }

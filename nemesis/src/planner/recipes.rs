@@ -9,7 +9,7 @@ use rand::rngs::ChaCha8Rng;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{PlanError, PlanRequest, at_leader};
+use super::{PlanError, PlanRequest, at_leader, disks};
 use crate::cluster::{CLIENTS, Grudge, NodeName};
 use crate::network::grudge::{complete, halves, isolate, majorities_ring, one_way};
 use crate::plan::{Plan, PlannedFault};
@@ -84,6 +84,20 @@ const RECIPES: &[Recipe] = &[
         round: |round| {
             let most = round.request.can.most_away.clamp(1, round.request.nodes.len());
             round.add("kill", round.request.nodes[..most].to_vec(), json!({ "shape": "all" }), [0.0, 1.0]);
+        },
+    },
+    Recipe {
+        name: "power-loss-all",
+        about: "cuts the power of all nodes at once",
+        faults: &["power-loss"],
+        nodes: 1,
+        links: false,
+        round: |round| {
+            let most = round.request.can.most_away.clamp(1, round.request.nodes.len());
+            let all = (round.request.nodes[..most].to_vec(), json!({ "shape": "all" }));
+            let (targets, detail) = disks::power_loss(all, round.rng);
+            // Only what was written just before is at risk, so the cluster first gets time to serve again.
+            round.add("power-loss", targets, detail, [1.0, 1.5]);
         },
     },
     Recipe {

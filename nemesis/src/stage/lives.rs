@@ -4,9 +4,11 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
+use tokio::sync::MutexGuard;
 
+use super::disks::Damage;
 use super::{Capability, FaultId, Stage};
-use crate::cluster::{ClusterError, NodeName, ProcessState, Processes};
+use crate::cluster::{ClusterError, DiskEvent, NodeName, ProcessState, Processes};
 
 /// How a fault holds a process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,10 +24,11 @@ pub enum Hold {
 pub(super) struct Life {
     down: BTreeSet<FaultId>,
     paused: BTreeSet<FaultId>,
-    /// It is dead because we killed it.
-    killed: bool,
+    /// It is dead because we killed it, or broke its disk.
+    pub(super) killed: bool,
     /// It was reported dead.
-    reported: bool,
+    pub(super) reported: bool,
+    pub(super) damage: Damage,
 }
 
 impl Life {
@@ -108,14 +111,17 @@ impl Stage {
     async fn change(&self, node: &str, change: impl FnOnce(&mut Life)) -> Result<(), ClusterError> {
         let missing = || Self::missing("hold", node, Capability::Processes.name());
         let processes = self.cluster.processes().ok_or_else(missing)?;
-        let life = self.lives.get(node).ok_or_else(|| Self::missing("hold", node, "such node"))?;
-        let mut life = life.lock().await;
+        let mut life = self.life(node).await?;
         change(&mut life);
         self.reconcile(&mut life, node, processes).await
     }
 
+    pub(super) async fn life(&self, node: &str) -> Result<MutexGuard<'_, Life>, ClusterError> {
+        Ok(self.lives.get(node).ok_or_else(|| Self::missing("hold", node, "such node"))?.lock().await)
+    }
+
     /// Brings the process to what all holds together ask for.
-    async fn reconcile(
+    pub(super) async fn reconcile(
         &self,
         life: &mut Life,
         node: &str,
@@ -133,9 +139,17 @@ impl Stage {
         }
         if life.killed {
             match processes.start(node).await {
-                Ok(()) => life.killed = false,
+                Ok(()) => (life.killed, life.damage.recovers_from) = (false, None),
                 Err(e) if !processes.is_ours(node) => return Err(e),
-                Err(e) => {
+                Err(e) if life.damage.excuse_failure() => {
+                    processes.note_disk(node, DiskEvent::StartFailed(e.reason));
+                    // It may be running without being ready.
+                    return processes.kill(node).await;
+                }
+                Err(mut e) => {
+                    if let Some(cause) = life.damage.recovers_from {
+                        e.reason = format!("no recovery after {cause}: {}", e.reason);
+                    }
                     life.reported = true;
                     self.crashed.lock().push(e);
                     return Ok(());
@@ -149,10 +163,14 @@ impl Stage {
         }
     }
 
-    /// Whether the node is dead and not by us; reports it once.
-    fn note_death(&self, life: &mut Life, node: &str, state: ProcessState) -> bool {
+    /// Whether the node has failed and is to be left alone. Reports that once, unless a disk fault excuses it.
+    pub(super) fn note_death(&self, life: &mut Life, node: &str, state: ProcessState) -> bool {
         if state != ProcessState::Dead || life.killed {
-            return life.reported;
+            return life.reported || life.damage.keeps_down();
+        }
+        if !life.reported && life.damage.excuse_failure() {
+            life.killed = true;
+            return true;
         }
         if !life.reported {
             life.reported = true;

@@ -1,5 +1,7 @@
 //! A cluster that is only an account of what was done to it, with traffic on every link.
 
+mod disks;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -7,8 +9,8 @@ use std::time::Instant;
 
 use async_trait::async_trait;
 use growler_nemesis::cluster::{
-    ClockSetting, Clocks, Cluster, ClusterError, Grudge, Mishap, Mishaps, Network, NodeName, ProcessState,
-    Processes, Requests, Roles,
+    ClockSetting, Clocks, Cluster, ClusterError, DiskErrors, DiskEvent, Disks, Grudge, Mishap, Mishaps,
+    Network, NodeName, ProcessState, Processes, Requests, Roles,
 };
 use parking_lot::Mutex;
 
@@ -23,6 +25,8 @@ pub(crate) struct Broken {
     pub(crate) no_heal: AtomicBool,
     /// Nodes ignore their clock page.
     pub(crate) deaf_clocks: AtomicBool,
+    /// A node exits when its disk returns an error, and does not start on such a disk.
+    pub(crate) fail_stop: AtomicBool,
     /// The cluster has no processes to control.
     pub(crate) no_processes: AtomicBool,
 }
@@ -37,6 +41,8 @@ pub(crate) struct Fake {
     pub(crate) settings: Mutex<BTreeMap<NodeName, ClockSetting>>,
     pub(crate) leader: Mutex<Option<NodeName>>,
     pub(crate) mishaps: Mutex<Vec<Mishaps>>,
+    pub(crate) disks: Mutex<BTreeMap<NodeName, disks::Disk>>,
+    pub(crate) disk_events: Mutex<Vec<DiskEvent>>,
     bytes: AtomicU64,
     pids: AtomicU64,
 }
@@ -71,6 +77,7 @@ impl Fake {
         self.states.lock().values().all(|state| *state == ProcessState::Running)
             && self.grudge.lock().is_empty()
             && self.delayed.lock().is_empty()
+            && self.disks.lock().values().all(|disk| disk.errors == DiskErrors::default())
             && self.mishaps.lock().is_empty()
             && self.settings.lock().values().all(|setting| *setting == ClockSetting::default())
     }
@@ -98,6 +105,10 @@ impl Cluster for Fake {
         Some(self)
     }
 
+    fn disks(&self) -> Option<&dyn Disks> {
+        Some(self)
+    }
+
     fn roles(&self) -> Option<&dyn Roles> {
         Some(self)
     }
@@ -115,7 +126,7 @@ impl Processes for Fake {
     }
 
     async fn start(&self, node: &str) -> Result<(), ClusterError> {
-        if self.is(|b| &b.no_start) {
+        if self.is(|b| &b.no_start) || self.disk_prevents_start(node) {
             let reason = "its data folder is unreadable".to_owned();
             return Err(ClusterError { action: "start", node: node.to_owned(), reason });
         }
@@ -136,6 +147,10 @@ impl Processes for Fake {
 
     fn state(&self, node: &str) -> ProcessState {
         self.states.lock()[node]
+    }
+
+    fn note_disk(&self, _node: &str, event: DiskEvent) {
+        self.disk_events.lock().push(event);
     }
 
     fn can_upgrade(&self) -> bool {

@@ -1,0 +1,107 @@
+//! Nodes that are killed and find their files damaged when they start again. Only one minority of the nodes is ever corrupted in a
+//! run: more could destroy every copy of a write, which no system survives. Evidence: the changes to the files.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use async_trait::async_trait;
+use serde::Deserialize;
+
+use super::aim::Aim;
+use super::kill::Kill;
+use super::{Draws, Evidence, Fault, FaultKind, Injected, parse, with};
+use crate::cluster::{ClusterError, Corruption, NodeName};
+use crate::plan::{Plan, PlannedFault};
+use crate::stage::{Capability, FaultId, Stage, minority};
+
+pub(crate) const KIND: FaultKind = FaultKind {
+    name: "corrupt",
+    heal: "start-corrupted",
+    about: "kills nodes of one fixed minority, flips bits in their files or truncates them, and restarts \
+            them; needs `disks` in the cluster file",
+    needs: &[Capability::Processes, Capability::Disks],
+    draws: Draws::Corruption,
+    build: |id, planned| Ok(Box::new(Corrupt::new(id, planned)?)),
+};
+
+#[derive(Debug, Deserialize)]
+struct Fields {
+    damage: Option<Corruption>,
+    #[serde(default)]
+    seed: u64,
+}
+
+struct Corrupt {
+    kill: Kill,
+    targets: Vec<NodeName>,
+    damage: Corruption,
+    seed: u64,
+    changes: BTreeMap<NodeName, Vec<String>>,
+}
+
+impl Corrupt {
+    fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
+        let Fields { damage, seed } = parse(planned)?;
+        let aim = Aim::new(planned)?;
+        if aim.is_open() {
+            return Err(
+                "corrupt needs named targets: `role` and `like` could hit more than a minority".to_owned()
+            );
+        }
+        Ok(Self {
+            kill: Kill::of(id, aim.fixed()),
+            targets: planned.targets.clone(),
+            damage: damage.unwrap_or(Corruption::BitFlip),
+            seed,
+            changes: BTreeMap::new(),
+        })
+    }
+}
+
+#[async_trait]
+impl Fault for Corrupt {
+    async fn inject(&mut self, stage: &Stage) -> Result<Injected, ClusterError> {
+        stage.admit_corruption(&self.targets)?;
+        let found = self.kill.inject(stage).await?;
+        for (node, place) in found.targets.iter().zip(0..) {
+            let changes = stage.corrupt(node, self.damage, self.seed.wrapping_add(place)).await?;
+            self.changes.insert(node.clone(), changes);
+        }
+        Ok(found)
+    }
+
+    async fn evidence(&mut self, stage: &Stage) -> Evidence {
+        let processes = self.kill.evidence(stage).await;
+        let lost: Vec<_> = self.targets.iter().filter(|node| stage.is_lost(node)).collect();
+        Evidence {
+            shows: self.changes.values().any(|changes| !changes.is_empty()),
+            value: with(&with(&processes.value, "files", &self.changes), "lost", &lost),
+            missing: "no file was changed: the targets had no data, or had already failed for good",
+        }
+    }
+
+    async fn heal(&mut self, stage: &Stage) -> Vec<ClusterError> {
+        self.kill.heal(stage).await
+    }
+}
+
+impl Plan {
+    /// Checks that its `corrupt` faults, taken together, name at most a minority of so many nodes.
+    ///
+    /// # Errors
+    /// A sentence that says what is wrong.
+    pub fn check_corruption(&self, nodes: usize) -> Result<(), String> {
+        let mut victims = BTreeSet::new();
+        for (id, planned) in self.faults.iter().enumerate().filter(|(_, planned)| planned.fault == KIND.name)
+        {
+            victims.extend(Corrupt::new(id, planned)?.targets);
+        }
+        if victims.len() <= minority(nodes) {
+            return Ok(());
+        }
+        Err(format!(
+            "the plan corrupts {}, but only a minority may be corrupted in a run: at most {} of {nodes} nodes",
+            Vec::from_iter(victims).join(", "),
+            minority(nodes)
+        ))
+    }
+}

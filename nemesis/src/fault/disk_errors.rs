@@ -1,0 +1,132 @@
+//! Disks that are full, fail or are slow under a running node. Evidence: the disk failed or delayed a call.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use futures_util::future::join_all;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::aim::Aim;
+use super::disk_counters::{self, Counts};
+use super::{Draws, Evidence, Fault, FaultKind, Injected, parse};
+use crate::cluster::{ClusterError, DiskErrors, NodeName, ProcessState};
+use crate::plan::PlannedFault;
+use crate::stage::{Capability, FaultId, Stage};
+
+pub(crate) const FULL: FaultKind = FaultKind {
+    name: "disk-full",
+    heal: "free-disk",
+    about: "fails writes that need space with ENOSPC, then restarts the nodes that got one; needs `disks` in \
+            the cluster file",
+    needs: &[Capability::Processes, Capability::Disks],
+    draws: Draws::Processes,
+    build: |id, planned| BadDisk::build(id, planned, DiskErrors { full: true, ..DiskErrors::default() }),
+};
+
+pub(crate) const ERROR: FaultKind = FaultKind {
+    name: "disk-error",
+    heal: "repair-disk",
+    about: "delays fsync, or fails disk I/O with EIO and then restarts the nodes that got one; needs `disks` \
+            in the cluster file",
+    needs: &[Capability::Processes, Capability::Disks],
+    draws: Draws::DiskError,
+    build: |id, planned| BadDisk::build(id, planned, parse::<Fields>(planned)?.errors()?),
+};
+
+/// A process cannot be killed during a delayed sync, so the delay stays below the time that a kill may take.
+const MAX_SYNC_DELAY_MS: u64 = 5_000;
+
+#[derive(Debug, Deserialize)]
+struct Fields {
+    eio_every: Option<u64>,
+    sync_delay_ms: Option<u64>,
+}
+
+impl Fields {
+    /// With neither field, every call fails.
+    fn errors(self) -> Result<DiskErrors, String> {
+        let eio_every = self.eio_every.unwrap_or(u64::from(self.sync_delay_ms.is_none()));
+        match self.sync_delay_ms.unwrap_or(0) {
+            0 if eio_every == 0 => Err("disk-error needs a positive eio_every or sync_delay_ms".to_owned()),
+            ms if ms > MAX_SYNC_DELAY_MS => Err(format!("sync_delay_ms exceeds {MAX_SYNC_DELAY_MS}")),
+            ms => Ok(DiskErrors { full: false, eio_every, sync_delay: Duration::from_millis(ms) }),
+        }
+    }
+}
+
+/// What was seen of one node.
+#[derive(Debug, Default, Serialize)]
+struct Seen {
+    #[serde(skip)]
+    before: Counts,
+    #[serde(flatten)]
+    counts: Counts,
+    /// It was dead at some time during the fault.
+    down: bool,
+    /// The heal restarted it.
+    restarted: bool,
+}
+
+struct BadDisk {
+    id: FaultId,
+    aim: Aim,
+    errors: DiskErrors,
+    seen: BTreeMap<NodeName, Seen>,
+    healed: bool,
+}
+
+impl BadDisk {
+    fn build(id: FaultId, planned: &PlannedFault, errors: DiskErrors) -> Result<Box<dyn Fault>, String> {
+        Ok(Box::new(Self { id, aim: Aim::new(planned)?, errors, seen: BTreeMap::new(), healed: false }))
+    }
+
+    /// The counters that this fault moves. The others may be the work of an overlapping one.
+    fn counters(&self) -> Vec<&'static str> {
+        let DiskErrors { full, eio_every, sync_delay } = self.errors;
+        let all = [("enospc", full), ("eio", eio_every > 0), ("syncs_delayed", !sync_delay.is_zero())];
+        all.into_iter().filter_map(|(name, moves)| moves.then_some(name)).collect()
+    }
+
+    fn look(&mut self, stage: &Stage) {
+        let Some(processes) = stage.cluster().processes().filter(|_| !self.healed) else { return };
+        for (node, seen) in &mut self.seen {
+            seen.counts = disk_counters::since(stage, node, &seen.before);
+            seen.down |= processes.state(node) == ProcessState::Dead;
+        }
+    }
+}
+
+#[async_trait]
+impl Fault for BadDisk {
+    async fn inject(&mut self, stage: &Stage) -> Result<Injected, ClusterError> {
+        let found = self.aim.find(stage).await?;
+        for node in &found.targets {
+            let before = disk_counters::read(stage, node, &self.counters());
+            self.seen.insert(node.clone(), Seen { before, ..Seen::default() });
+        }
+        let breaks = found.targets.iter().map(|node| stage.break_disk(self.id, node, self.errors));
+        join_all(breaks).await.into_iter().collect::<Result<(), _>>()?;
+        Ok(found)
+    }
+
+    async fn evidence(&mut self, stage: &Stage) -> Evidence {
+        self.look(stage);
+        Evidence {
+            shows: self.seen.values().flat_map(|seen| seen.counts.values()).any(|count| *count > 0),
+            value: json!({ "disks": self.seen }),
+            missing: "no target made a call to its data directory that failed or was delayed",
+        }
+    }
+
+    async fn heal(&mut self, stage: &Stage) -> Vec<ClusterError> {
+        self.look(stage);
+        self.healed = true;
+        let id = self.id;
+        let repairs = self.seen.iter_mut().map(|(node, seen)| async move {
+            stage.repair_disk(id, node).await.map(|restarted| seen.restarted |= restarted)
+        });
+        join_all(repairs).await.into_iter().filter_map(Result::err).collect()
+    }
+}

@@ -1,0 +1,79 @@
+//! Nodes that are killed and lose what they had not synced. Evidence: a process died whose disk had seen writes, or writes were
+//! lost. A program that syncs everything rightly loses 0 bytes.
+
+use std::collections::BTreeMap;
+
+use async_trait::async_trait;
+use futures_util::future::join_all;
+use serde::Deserialize;
+
+use super::disk_counters::{self, Counts};
+use super::kill::Kill;
+use super::{Draws, Evidence, Fault, FaultKind, Injected, parse, with};
+use crate::cluster::{ClusterError, NodeName};
+use crate::stage::{Capability, Stage};
+
+pub(crate) const KIND: FaultKind = FaultKind {
+    name: "power-loss",
+    heal: "power-on",
+    about: "kills nodes, discards or tears their unsynced writes, and restarts them; needs `disks` in the \
+            cluster file",
+    needs: &[Capability::Processes, Capability::Disks],
+    draws: Draws::PowerLoss,
+    build: |id, planned| {
+        let Fields { tear } = parse(planned)?;
+        Ok(Box::new(PowerLoss { kill: Kill::new(id, planned)?, tear, disks: BTreeMap::new() }))
+    },
+};
+
+const LOSSES: [&str; 3] = ["bytes_lost", "writes_torn", "entries_lost"];
+const WRITTEN: &str = "bytes_written";
+
+#[derive(Debug, Deserialize)]
+struct Fields {
+    /// Chooses the unsynced writes that survive, whole or in part. Without it none does.
+    tear: Option<u64>,
+}
+
+struct PowerLoss {
+    kill: Kill,
+    tear: Option<u64>,
+    /// For each disk that lost power: its losses, and the bytes ever written to it.
+    disks: BTreeMap<NodeName, Counts>,
+}
+
+#[async_trait]
+impl Fault for PowerLoss {
+    async fn inject(&mut self, stage: &Stage) -> Result<Injected, ClusterError> {
+        // All die before any disk is rolled back: that takes time, in which the others could sync.
+        let found = self.kill.inject(stage).await?;
+        let cuts = found.targets.iter().zip(0..).map(|(node, place)| {
+            let tear = self.tear.map(|seed| seed.wrapping_add(place));
+            async move {
+                let before = disk_counters::read(stage, node, &LOSSES);
+                stage.cut_power(node, tear).await?;
+                let mut counts = disk_counters::since(stage, node, &before);
+                counts.extend(disk_counters::read(stage, node, &[WRITTEN]));
+                Ok((node.clone(), counts))
+            }
+        });
+        self.disks = join_all(cuts).await.into_iter().collect::<Result<_, ClusterError>>()?;
+        Ok(found)
+    }
+
+    async fn evidence(&mut self, stage: &Stage) -> Evidence {
+        let processes = self.kill.evidence(stage).await;
+        let affected = |(node, counts): (&NodeName, &Counts)| {
+            (self.kill.killed(node) && counts[WRITTEN] > 0) || LOSSES.iter().any(|loss| counts[loss] > 0)
+        };
+        Evidence {
+            shows: self.disks.iter().any(affected),
+            value: with(&processes.value, "disks", &self.disks),
+            missing: "no target lost a write, or died after writing to its data directory",
+        }
+    }
+
+    async fn heal(&mut self, stage: &Stage) -> Vec<ClusterError> {
+        self.kill.heal(stage).await
+    }
+}
