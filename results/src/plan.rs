@@ -130,10 +130,10 @@ impl FaultEntry {
     }
 
     /// Which of its kind it is, where the kind does not say enough: the name of one of the user's own, what was told, how
-    /// connections break.
+    /// connections break, how files are damaged.
     #[must_use]
     pub fn particular(&self) -> Option<&str> {
-        ["text", "name", "flaw"].iter().find_map(|field| self.detail.get(field)?.as_str())
+        ["text", "name", "flaw", "damage"].iter().find_map(|field| self.detail.get(field)?.as_str())
     }
 
     /// Its kind, and which of that kind it is: `custom split`.

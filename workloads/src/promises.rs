@@ -200,7 +200,9 @@ impl System<'_> {
     #[must_use]
     pub fn has(&self, when: When) -> bool {
         let (n, r, w) = (self.number("n"), self.number("r"), self.number("w"));
-        let injected = |fault: &str| self.faults.iter().any(|kind| kind == fault);
+        // A power loss is a kill, and more.
+        let is = |kind: &str, fault: &str| kind == fault || (kind, fault) == ("power-loss", "kill");
+        let injected = |fault: &str| self.faults.iter().any(|kind| is(kind, fault));
         match when {
             When::Set(name, value) => self.setting(name) == value,
             When::Overlap => r + w > n,

@@ -90,6 +90,7 @@ fn without_repair_nothing_is_promised_once_something_breaks() {
     let no_anti_entropy = [("anti-entropy", "off")];
     assert_eq!(quorum("register", &no_anti_entropy, &["partition", "pause"]), Some("eventual"));
     assert_eq!(quorum("register", &no_anti_entropy, &["kill"]), None);
+    assert_eq!(quorum("register", &no_anti_entropy, &["power-loss"]), None);
     let no_hints = [("hints", "off"), ("read-repair", "off")];
     assert_eq!(quorum("register", &no_hints, ALL_FAULTS), Some("eventual"));
 }
