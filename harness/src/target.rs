@@ -9,6 +9,7 @@ mod bundled;
 mod cluster;
 mod connector;
 mod endpoints;
+mod excuses;
 mod ports;
 mod probe_client;
 mod scratch;
@@ -19,6 +20,7 @@ pub(crate) use bundled::{Bundled, BundledOptions};
 pub(crate) use cluster::{OwnCluster, Trial, enter_namespaces};
 pub(crate) use connector::Connector;
 pub(crate) use endpoints::Endpoints;
+pub(crate) use excuses::Excuses;
 pub(crate) use scratch::{Scratch, remove_abandoned_scratch};
 pub(crate) use shortage::told_of_start;
 
@@ -113,6 +115,22 @@ impl System {
             node: exit.node,
         };
         exits.into_iter().map(crash).chain(alarms.into_iter().map(alarm)).collect()
+    }
+
+    /// What disk faults excuse.
+    pub(crate) fn excuses(&self) -> Arc<Excuses> {
+        match self {
+            Self::Cluster(cluster) => cluster.excuses(),
+            Self::Bundled(_) | Self::Endpoints(_) => Arc::default(),
+        }
+    }
+
+    /// The failures that [`System::crashes`] leaves out because a disk fault excuses them, as notes.
+    pub(crate) fn excused(&self) -> Vec<String> {
+        match self {
+            Self::Cluster(cluster) => cluster.excused(),
+            Self::Bundled(_) | Self::Endpoints(_) => Vec::new(),
+        }
     }
 
     /// Waits until the run must not go on: why. None where nothing says so.

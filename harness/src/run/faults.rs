@@ -1,6 +1,6 @@
 //! From the spec to the plan of faults.
 
-use growler_nemesis::{Plan, PlanError, PlanRequest};
+use growler_nemesis::{Plan, PlanRequest};
 
 use crate::clock::nanoseconds;
 use crate::spec::TestSpec;
@@ -9,8 +9,9 @@ use crate::spec::TestSpec;
 const COVER: f64 = 0.4;
 
 /// The fault plan of a run whose main phase begins at `main_start_ns`.
-pub(super) fn plan(spec: &TestSpec, main_start_ns: u64) -> Result<Plan, PlanError> {
+pub(super) fn plan(spec: &TestSpec, main_start_ns: u64) -> anyhow::Result<Plan> {
     if let Some(plan) = &spec.faults.plan {
+        plan.check_corruption(spec.target.nodes().len()).map_err(|why| anyhow::anyhow!("--plan: {why}"))?;
         return Ok(plan.clone());
     }
     let main = nanoseconds(spec.load.time - spec.load.warm_up);
@@ -25,5 +26,5 @@ pub(super) fn plan(spec: &TestSpec, main_start_ns: u64) -> Result<Plan, PlanErro
         custom: spec.target.own_faults(),
         zones: spec.target.zones(),
     };
-    spec.faults.recipe.map_or_else(|| Plan::random(&request), |recipe| recipe.plan(&request))
+    Ok(spec.faults.recipe.map_or_else(|| Plan::random(&request), |recipe| recipe.plan(&request))?)
 }

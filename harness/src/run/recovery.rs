@@ -6,6 +6,8 @@
 //! after the last heal of the run is cut short only where the run itself is (Ctrl-C, `--fail-fast`): when the
 //! deadline passes before every probe has been answered, the system has *not recovered*.
 //!
+//! A corrupted node need not recover, so it is left out.
+//!
 //! The canary items live in a table of their own and are no part of the history.
 
 use std::sync::Arc;
@@ -22,9 +24,13 @@ use tokio::task::JoinSet;
 use super::control::EarlyEnd;
 use super::overload::Refusals;
 use crate::clock::{RunClock, nanoseconds};
+use crate::target::Excuses;
 
 /// Pause between two requests of a probe that was not served.
 const RETRY: Duration = Duration::from_millis(50);
+
+/// How long a corrupted node may take to serve, once the others do, before the final reads avoid it.
+const CORRUPTED_WAIT: Duration = Duration::from_secs(3);
 
 /// One canary key for each partition that the system told of.
 #[derive(Debug, Clone)]
@@ -36,6 +42,7 @@ pub(crate) struct Probes {
     /// What the workload asks for.
     pub(crate) services: &'static [Service],
     pub(crate) nodes: Vec<String>,
+    pub(crate) excuses: Arc<Excuses>,
     pub(crate) clock: RunClock,
     pub(crate) deadline: Duration,
     /// What the requests of the latest measurement met that were not served.
@@ -80,11 +87,32 @@ impl Probes {
     /// Measures one recovery from `healed_ns` on, until everything has been served, the deadline has passed,
     /// or `cut_short` ends.
     pub(crate) async fn measure(&self, healed_ns: u64, cut_short: impl Future<Output = ()>) -> Recovery {
+        self.measure_through(|node| !self.excuses.is_corrupted(node), healed_ns, cut_short).await
+    }
+
+    /// The indexes of the corrupted nodes that do not serve.
+    pub(crate) async fn lost_nodes(&self) -> Vec<usize> {
+        let mut lost = Vec::new();
+        for (index, name) in self.nodes.iter().enumerate().filter(|(_, name)| self.excuses.is_corrupted(name))
+        {
+            let patience = tokio::time::sleep(CORRUPTED_WAIT);
+            let recovery = self.measure_through(|node| node == name, self.clock.now_ns(), patience).await;
+            lost.extend(recovery.recovered_ns.is_none().then_some(index));
+        }
+        lost
+    }
+
+    async fn measure_through(
+        &self,
+        asked: impl Fn(&str) -> bool,
+        healed_ns: u64,
+        cut_short: impl Future<Output = ()>,
+    ) -> Recovery {
         let deadline_ns = healed_ns.saturating_add(nanoseconds(self.deadline));
         *self.refusals.lock() = Refusals::default();
         let mut pending = JoinSet::new();
         let mut per = Vec::new();
-        for (node, key, service, part) in self.parts() {
+        for (node, key, service, part) in self.parts().into_iter().filter(|(.., part)| asked(&part.node)) {
             let (slot, probe) = (per.len(), self.clone());
             per.push(part);
             pending.spawn(async move { (slot, probe.until_served(node, &key, service).await) });

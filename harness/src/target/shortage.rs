@@ -32,7 +32,7 @@ pub(crate) fn of_descriptors() -> Option<String> {
     })
 }
 
-/// Whether the disk of this folder is full.
+/// Whether the disk of this folder is full. Not for a node's own directory, which `disk-full` may make look so.
 pub(crate) fn of_room(folder: &Path) -> Option<String> {
     let disk = statvfs(folder).ok()?;
     let free = disk.blocks_available().saturating_mul(disk.fragment_size());
@@ -58,9 +58,14 @@ pub(crate) fn told_in(log: &Path, node: &str) -> Option<String> {
 
 /// Whether a node could not be started for want of something that this process, and not the node, had asked for.
 pub(crate) fn told_of_start(reason: &str) -> Option<String> {
-    let wanting = SHORT.into_iter().chain([Errno::EAGAIN, Errno::ENOMEM]);
-    let errno =
-        wanting.into_iter().find(|errno| reason.contains(&format!("(os error {})", *errno as i32)))?;
+    // The output of a failed `ready` command may repeat an injected ENOSPC. [`of_room`] sees a disk that is really full.
+    let own_words = reason.split_once("` failed (").map_or(reason, |(own, _)| own);
+    let told = |errno: &Errno| {
+        let text = if *errno == Errno::ENOSPC { own_words } else { reason };
+        text.contains(&format!("(os error {})", *errno as i32))
+    };
+    let mut wanting = SHORT.into_iter().chain([Errno::EAGAIN, Errno::ENOMEM]);
+    let errno = wanting.find(told)?;
     Some(format!("growler could not start a node ({}): {reason}", errno.desc()))
 }
 
@@ -98,6 +103,8 @@ mod tests {
         let refused = told_of_start("cannot run growler: Resource temporarily unavailable (os error 11)");
         assert!(refused.is_some_and(|said| said.starts_with("growler could not start a node")));
         assert_eq!(told_of_start("it ended before it listened (exit status: 4); see node.log"), None);
+        assert_eq!(told_of_start("ready: `check` failed (exit status: 1): no space (os error 28)"), None);
+        assert!(told_of_start("cannot write its log node.log: no space (os error 28)").is_some());
         assert_eq!((of_room(folder.path()), of_descriptors()), (None, None));
     }
 }
