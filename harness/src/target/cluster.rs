@@ -20,13 +20,14 @@ use anyhow::Context;
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use growler_nemesis::cluster::{
-    CLIENTS, Clocks, Cluster, ClusterError, CustomFaults, Disks, Network, NodeName, ProcessState, Processes,
-    Roles,
+    CLIENTS, Clocks, Cluster, ClusterError, CustomFaults, DiskEvent, Disks, Network, NodeName, ProcessState,
+    Processes, Roles,
 };
 use growler_nemesis::{Exit, LocalProcesses, ProxyNetwork};
 use growler_results::test_file::SystemUnderTest;
 use growler_workloads::dynamodb::Endpoint;
 
+use super::Excuses;
 use super::ports::Ports;
 use super::scratch::{Scratch, remove_abandoned_links};
 use crate::spec::{ClusterFile, Kept, Place};
@@ -48,7 +49,6 @@ const HALTS_WITHIN: Duration = Duration::from_secs(1);
 pub(crate) struct OwnCluster {
     nodes: Arc<Nodes>,
     endpoints: Vec<Endpoint>,
-    logs: BTreeMap<NodeName, PathBuf>,
     data: PathBuf,
     /// Removed once the processes are gone.
     _scratch: Scratch,
@@ -65,6 +65,7 @@ struct Nodes {
     /// Those that are kept by commands, and whatever else commands do.
     orders: Orders,
     network: Option<Arc<ProxyNetwork>>,
+    excuses: Arc<Excuses>,
     /// Last, so that the processes end before their disks and links do.
     sandbox: Sandbox,
 }
@@ -100,13 +101,15 @@ impl OwnCluster {
         let orders = Orders::new(file, Shell::of(file, &data), journal, sandbox.switch.clone());
         orders.mend().await?;
         remove_abandoned_links();
-        let nodes = Arc::new(Nodes { file: Arc::clone(file), places, processes, orders, network, sandbox });
+        let excuses = Arc::new(Excuses::new(logs));
+        let nodes =
+            Arc::new(Nodes { file: Arc::clone(file), places, processes, orders, network, excuses, sandbox });
         let connect_to = |node: &NodeName| nodes.network.as_ref()?.address(CLIENTS, node);
         let endpoints = endpoints
             .into_iter()
             .map(|(name, url)| Endpoint { connect_to: connect_to(&name), name, url })
             .collect();
-        let cluster = Self { nodes, endpoints, logs, data, _scratch: scratch, _ports: ports, _paths: paths };
+        let cluster = Self { nodes, endpoints, data, _scratch: scratch, _ports: ports, _paths: paths };
         if let Err(e) = cluster.nodes.begin().await {
             let left = cluster.shut_down().await;
             return Err(left.into_iter().fold(e, anyhow::Error::context));
@@ -132,21 +135,31 @@ impl OwnCluster {
         Arc::clone(&self.nodes) as Arc<dyn Cluster>
     }
 
-    /// Nodes that died unasked so far.
+    /// Nodes that died unasked so far, with no disk fault to excuse it.
     pub(crate) fn exits(&self) -> Vec<Exit> {
-        self.nodes.processes.unexpected_exits()
+        let exits = self.nodes.processes.unexpected_exits();
+        exits.into_iter().filter(|exit| !self.nodes.excuses.covers(exit)).collect()
     }
 
-    /// Nodes whose logs have a line that says that they are broken, and that line.
+    /// Nodes whose logs have a line that says that they are broken, with no disk fault to excuse it, and that line.
     pub(crate) fn alarms(&self) -> Vec<(NodeName, String)> {
-        let told = |(node, log): (&NodeName, &PathBuf)| {
-            let alarms = &self.nodes.file.nodes.get(node)?.alarms;
-            let log = std::fs::read(log).ok().filter(|_| !alarms.is_empty())?;
-            let log = String::from_utf8_lossy(&log);
-            let line = log.lines().find(|line| alarms.iter().any(|alarm| line.contains(alarm)))?;
-            Some((node.clone(), line.trim().chars().take(300).collect()))
-        };
-        self.logs.iter().filter_map(told).collect()
+        let Nodes { file, excuses, .. } = &*self.nodes;
+        let nodes = file.nodes.iter();
+        nodes
+            .filter_map(|(name, node)| Some((name.clone(), excuses.alarms(name, &node.alarms).unexcused?)))
+            .collect()
+    }
+
+    /// What disk faults excuse.
+    pub(crate) fn excuses(&self) -> Arc<Excuses> {
+        Arc::clone(&self.nodes.excuses)
+    }
+
+    /// The failures that disk faults have excused, a note for each node.
+    pub(crate) fn excused(&self) -> Vec<String> {
+        let Nodes { file, excuses, processes, .. } = &*self.nodes;
+        let exits = processes.unexpected_exits();
+        file.nodes.iter().filter_map(|(name, node)| excuses.summary(name, &exits, &node.alarms)).collect()
     }
 
     /// Waits until the file's own condition says that the run must not go on: why. None where it has none.
@@ -314,6 +327,10 @@ impl Processes for Nodes {
 
     fn pid(&self, node: &str) -> Option<u32> {
         self.processes.pid(node)
+    }
+
+    fn note_disk(&self, node: &str, event: DiskEvent) {
+        self.excuses.note(node, event);
     }
 
     fn can_upgrade(&self) -> bool {
