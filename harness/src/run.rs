@@ -18,6 +18,7 @@ mod arrivals;
 mod clients;
 mod control;
 mod descriptors;
+mod detour;
 mod end;
 mod exchanges;
 mod fail_fast;

@@ -20,6 +20,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
 use super::arrivals::Arrivals;
+use super::detour::Detour;
 use super::exchanges::ExchangeRecorder;
 use super::fail_fast::EventFeed;
 use super::later::Later;
@@ -54,6 +55,7 @@ pub struct Counters {
 struct Source {
     generator: Box<dyn Generator>,
     later: Later,
+    detour: Detour,
 }
 
 /// What all workers share.
@@ -85,7 +87,7 @@ impl Load {
         mode: watch::Receiver<Mode>,
     ) -> Self {
         Self {
-            source: Mutex::new(Source { generator, later: Later::default() }),
+            source: Mutex::new(Source { generator, later: Later::default(), detour: Detour::default() }),
             recorder,
             clock,
             nodes: nodes.into_iter().map(Name::from).collect(),
@@ -109,6 +111,11 @@ impl Load {
     #[must_use]
     pub(super) fn logging_to(self, exchanges: ExchangeRecorder) -> Self {
         Self { exchanges: Some(exchanges), ..self }
+    }
+
+    /// Sends nothing more to the nodes with these indexes.
+    pub(super) fn avoid(&self, lost: &[usize]) {
+        self.source.lock().detour = Detour::around(lost, self.nodes.len());
     }
 
     /// From now on only final reads come, as fast as the workers can send them.
@@ -202,7 +209,8 @@ impl Load {
     fn begin(&self, client: u64, processes: &mut Processes, home: usize, intended: Option<u64>) -> Begun {
         let context = Context { time: self.clock.elapsed(), client, nodes: self.nodes.len() };
         let mut source = self.source.lock();
-        match source.generator.next(&context) {
+        let Source { generator, detour, .. } = &mut *source;
+        match detour.next(&mut **generator, &context) {
             Next::Done => Begun::Done,
             Next::Wait(longest) => Begun::Wait(longest.max(Duration::from_millis(1))),
             Next::Op(mut op) => {

@@ -92,6 +92,7 @@ impl Run {
         going &= !self.interrupt.requested();
         let alarmed = self.heed(&control);
         if going && (alarmed || self.still_there(scene).await) {
+            self.avoid_lost_nodes(&load, scene.probes).await;
             let lagging = lagging(scene.workload.description());
             let wait = lagging.map_or(Duration::ZERO, |_| self.spec.deadlines.catch_up.wait);
             let detail = lagging.map(|what| format!("waiting up to {wait:?} for {what} to catch up"));
@@ -262,6 +263,19 @@ impl Run {
             true => recovery::unserved(&missed, &refusals),
         });
         false
+    }
+
+    /// Keeps the final reads away from corrupted nodes that do not serve, and says so.
+    async fn avoid_lost_nodes(&mut self, load: &Load, probes: &Probes) {
+        let lost = probes.lost_nodes().await;
+        load.avoid(&lost);
+        let note = |node: &usize| {
+            format!(
+                "{} does not serve since it was corrupted: the final reads leave it out",
+                probes.nodes[*node]
+            )
+        };
+        self.notes.warnings.extend(lost.iter().map(note));
     }
 
     async fn final_reads(&mut self, workers: &mut JoinSet<()>, within: Duration) {

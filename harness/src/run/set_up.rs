@@ -40,6 +40,7 @@ impl Run {
                 self.notes.crashes.push(crash);
             }
         }
+        self.notes.warnings.extend(system.excused());
         self.notes.shortage = self.notes.shortage.take().or_else(|| system.shortage_told());
         self.notes.environment.extend(system.shut_down().await);
     }
@@ -81,7 +82,7 @@ impl Run {
             Ok((keys, not_offered)) => {
                 self.end_phase(SET_UP, began);
                 self.notes.warnings.extend(not_offered);
-                let probes = self.probes(&canary, &clients, keys, workload.as_ref(), nodes);
+                let probes = self.probes(&canary, &clients, keys, workload.as_ref(), system);
                 let scene = Scene {
                     system,
                     clients: &clients,
@@ -108,14 +109,15 @@ impl Run {
         clients: &ClientFactory,
         keys: Vec<(String, String)>,
         workload: &dyn Workload,
-        nodes: Vec<String>,
+        system: &System,
     ) -> Probes {
         Probes {
             canary: Arc::clone(canary),
             clients: clients.clone(),
             keys,
             services: workload.services(),
-            nodes,
+            nodes: system.nodes(),
+            excuses: system.excuses(),
             clock: self.clock,
             deadline: self.spec.recovery,
             refusals: Arc::default(),
