@@ -10,6 +10,7 @@ mod clean;
 mod clusters;
 mod completions;
 mod credentials;
+mod disk_faults;
 mod endpoints;
 mod existing_table;
 mod fail_fast;
