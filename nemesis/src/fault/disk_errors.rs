@@ -116,7 +116,8 @@ impl Fault for BadDisk {
         Evidence {
             shows: self.seen.values().flat_map(|seen| seen.counts.values()).any(|count| *count > 0),
             value: json!({ "disks": self.seen }),
-            missing: "no target made a call to its data directory that failed or was delayed",
+            missing: "no disk call of a target failed or was delayed; a program that preallocates its files \
+                      meets a full disk only under more load or a longer --fault-window",
         }
     }
 
