@@ -53,7 +53,7 @@ pub(crate) static BANK: Description = Description {
 const BRANCHES: [&str; 3] = ["branch0", "branch1", "branch2"];
 
 /// What every account holds at the start.
-const INITIAL_BALANCE: i64 = 100;
+pub(crate) const INITIAL_BALANCE: i64 = 100;
 
 /// A total is one transaction, and DynamoDB's transactions have their limits: so many accounts at most.
 const MOST_ACCOUNTS: usize = 25;
@@ -111,7 +111,7 @@ impl Bank {
             branches: BRANCHES.iter().map(|branch| table.partition(branch).into_owned()).collect(),
             tokens: RequestTokens::new(&table),
             table,
-            accounts: (0..shape.keys.clamp(2, MOST_ACCOUNTS)).map(|n| format!("a{n}")).collect(),
+            accounts: accounts(shape),
         }
     }
 
@@ -198,6 +198,11 @@ impl Bank {
         let answer = self.transfer(client, client.home(), &self.accounts[0], &self.accounts[1], 0).await;
         answer.outcome.failure().cloned()
     }
+}
+
+/// The names of the accounts.
+pub(crate) fn accounts(shape: &Shape) -> Vec<String> {
+    (0..shape.keys.clamp(2, MOST_ACCOUNTS)).map(|n| format!("a{n}")).collect()
 }
 
 /// `{account: balance}`, as the history records a total.

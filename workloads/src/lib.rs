@@ -2,7 +2,7 @@
 //!
 //! A [`workload::Workload`] is what the driver runs; [`create`] makes one by name. Workloads share the
 //! pure parts in [`generator`], and send their requests through [`dynamodb`]. [`promises`] says what a system
-//! is held to, and [`probe`] shows when it serves again.
+//! is held to, and [`probe`] shows when it serves again. [`external`] has the workloads of clients in other languages.
 
 mod append;
 pub mod audit;
@@ -12,6 +12,7 @@ mod counter;
 mod deprecated;
 pub mod dynamodb;
 mod expiry;
+pub mod external;
 mod features;
 pub mod generator;
 mod indexes;

@@ -150,6 +150,25 @@ pub trait Executor: Send + Sync {
     fn arrives_again(&self, op: &Invocation) -> bool;
 }
 
+#[async_trait]
+impl Executor for Box<dyn Executor> {
+    fn home(&self) -> usize {
+        (**self).home()
+    }
+
+    async fn prepare(&self) {
+        (**self).prepare().await;
+    }
+
+    async fn invoke(&self, op: &Invocation) -> Completion {
+        (**self).invoke(op).await
+    }
+
+    fn arrives_again(&self, op: &Invocation) -> bool {
+        (**self).arrives_again(op)
+    }
+}
+
 /// The executor of a workload's operations: a client that speaks DynamoDB's protocol.
 pub struct Sender {
     /// Knows how its operations are sent.

@@ -1,0 +1,273 @@
+//! The workloads that an external client serves (`docs/clients.md`): generators and checks, without DynamoDB's requests.
+//!
+//! Nothing here does I/O. An [`ExternalWorkload`] turns an operation into a [`Call`] of the [`protocol`], and the
+//! client's [`Reply`] into a completion.
+
+mod portable;
+pub mod protocol;
+mod transactions;
+
+use growler_checker::history::{CONDITION_FAILED, EventType};
+use growler_checker::verdict::Check;
+use serde_json::{Value, json};
+
+use crate::append::LIST_APPEND;
+use crate::bank::{self, BANK};
+use crate::counter::COUNTER;
+use crate::items::RW_REGISTER;
+use crate::register::{CAS_REGISTER, REGISTER};
+use crate::registry::{UnknownWorkload, create};
+use crate::set::SET;
+use crate::workload::{Completion, Description, Generator, Invocation, Mode, Service, Shape, Workload};
+use portable::Portable;
+use protocol::{Call, Reply, Returns};
+use transactions::TransactionGenerator;
+
+/// Every isolation level, the default first.
+const ISOLATION: &[&str] = &[
+    "serializable",
+    "read-uncommitted",
+    "strong-session-read-uncommitted",
+    "strong-read-uncommitted",
+    "read-committed",
+    "strong-session-read-committed",
+    "strong-read-committed",
+    "read-atomic",
+    "causal",
+    "snapshot-isolation",
+    "strong-session-snapshot-isolation",
+    "strong-snapshot-isolation",
+    "strong-session-serializable",
+    "dynamodb-region",
+    "strict-serializable",
+];
+
+static WORKLOADS: [Description; 7] = [
+    Description { needs: &["read", "write"], ..REGISTER },
+    Description { needs: &["read", "write", "cas"], ..CAS_REGISTER },
+    Description { needs: &["add", "members"], promises: &["eventual", "linearizable"], ..SET },
+    Description {
+        needs: &["increment", "read"],
+        promises: &["linearizable", "dynamodb-region", "bounded"],
+        ..COUNTER
+    },
+    Description { needs: &["write", "transfer", "balances"], ..BANK },
+    Description { needs: &["txn"], promises: ISOLATION, ..LIST_APPEND },
+    Description { needs: &["txn"], promises: ISOLATION, ..RW_REGISTER.description },
+];
+
+/// The characters of a client's error that the history keeps.
+const LONGEST_ERROR: usize = 200;
+
+/// The characters of its first word that name it.
+const LONGEST_NAME: usize = 48;
+
+/// The workloads that an external client can serve. `needs` are functions of the protocol, and the first of `promises`
+/// is the default.
+#[must_use]
+pub fn workloads() -> &'static [Description] {
+    &WORKLOADS
+}
+
+/// A workload whose operations an external client carries out.
+pub struct ExternalWorkload {
+    description: &'static Description,
+    shape: Shape,
+    /// The DynamoDB workload of the same name. It sends nothing, and lends its generator and checks.
+    native: Box<dyn Workload>,
+}
+
+impl ExternalWorkload {
+    /// The workload of this name.
+    ///
+    /// # Errors
+    /// When it is not one of [`workloads`].
+    pub fn new(name: &str, shape: &Shape) -> Result<Self, UnknownWorkload> {
+        let description = WORKLOADS.iter().find(|description| description.name == name);
+        let description = description.ok_or_else(|| UnknownWorkload { name: name.to_owned() })?;
+        // The protocol has no old images, so more reads make up for them.
+        let shape = Shape { distrusts_images: true, ..shape.clone() };
+        Ok(Self { description, native: create(name, &shape)?, shape })
+    }
+
+    /// The source of operations.
+    #[must_use]
+    pub fn generator(&self) -> Box<dyn Generator> {
+        match self.description.name {
+            "list-append" | "rw-register" => Box::new(TransactionGenerator::new(&self.shape, self.has_lists())),
+            _ => Box::new(Portable::new(self.native.generator(), self.shape.mode)),
+        }
+    }
+
+    /// The checks of a history against `promise`.
+    #[must_use]
+    pub fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
+        match self.description.name {
+            "bank" => self.native.checks(promise),
+            _ => self.description.checks(promise, &self.shape.terms),
+        }
+    }
+
+    /// As [`Workload::functions`].
+    #[must_use]
+    pub fn functions(&self) -> Vec<&str> {
+        self.native.functions()
+    }
+
+    /// As [`Workload::races`].
+    #[must_use]
+    pub fn races(&self) -> bool {
+        self.native.races()
+    }
+
+    /// What recovery probes ask for.
+    #[must_use]
+    pub fn services(&self) -> &'static [Service] {
+        match self.shape.mode {
+            Mode::Eventual if self.description.needs != ["txn"] => &[Service::Write, Service::EventualRead],
+            _ => &[Service::Write, Service::StrongRead],
+        }
+    }
+
+    /// The idempotent writes that must succeed before the load.
+    #[must_use]
+    pub fn initial_writes(&self) -> Vec<Call> {
+        let open = |account| Call::new("write", Some(account), json!(bank::INITIAL_BALANCE), Returns::Nothing);
+        match self.description.name {
+            "bank" => bank::accounts(&self.shape).into_iter().map(open).collect(),
+            _ => Vec::new(),
+        }
+    }
+
+    /// A recovery probe of `key`, which the load must not use.
+    #[must_use]
+    pub fn probe(&self, service: Service, key: String) -> Call {
+        let write = |f, key| Call::new(f, Some(key), json!(1), Returns::Nothing);
+        match (self.description.name, service) {
+            ("list-append", Service::Write) => self.transaction(json!([["append", key, 1]])),
+            ("rw-register", Service::Write) => self.transaction(json!([["w", key, 1]])),
+            ("list-append" | "rw-register", _) => self.transaction(json!([["r", key, null]])),
+            ("set", Service::Write) => write("add", key),
+            ("counter", Service::Write) => write("increment", key),
+            (_, Service::Write) => write("write", key),
+            ("set", _) => Call::new("members", Some(key), Value::Null, Returns::Members),
+            ("bank", _) => Call::new("balances", None, json!([key]), Returns::Balances),
+            _ => Call::new("read", Some(key), Value::Null, Returns::Integer),
+        }
+    }
+
+    /// The call that carries out `op`. None if the protocol cannot express it.
+    #[must_use]
+    pub fn call(&self, op: &Invocation) -> Option<Call> {
+        let call = |f, returns| Call::new(f, op.key.as_ref().map(ToString::to_string), op.value.clone(), returns);
+        Some(match (self.description.name, op.f.as_str()) {
+            _ if !op.with.is_empty() => return None,
+            ("set", "read") => call("members", Returns::Members),
+            ("set", "add") => call("add", Returns::Nothing),
+            ("counter", "add") => call("increment", Returns::Nothing),
+            ("bank", "read") => Call::new("balances", None, json!(bank::accounts(&self.shape)), Returns::Balances),
+            (_, "read") => call("read", Returns::Integer),
+            (_, "write") if op.value.is_i64() => call("write", Returns::Nothing),
+            (_, "cas") if op.value[1].is_i64() => call("cas", Returns::Nothing),
+            (_, "transfer") => call("transfer", Returns::Nothing),
+            (_, "txn") => self.transaction(op.value.clone()),
+            _ => return None,
+        })
+    }
+
+    /// What the history records for the client's reply to `op`.
+    #[must_use]
+    pub fn completion(&self, op: &Invocation, reply: Reply) -> Completion {
+        let is_conditional = op.f == "cas" || op.f == "transfer";
+        let value = match reply {
+            Reply::Fail(error) if is_conditional && error == CONDITION_FAILED => {
+                return unsuccessful(op, EventType::Fail, CONDITION_FAILED, "");
+            }
+            Reply::Fail(error) => return unsuccessful(op, EventType::Fail, &error_name(&error), &error),
+            Reply::Info(error) => return unsuccessful(op, EventType::Info, &error_name(&error), &error),
+            Reply::Ok(None) => op.value.clone(),
+            Reply::Ok(Some(Value::Null)) if self.description.name == "counter" => json!(0),
+            Reply::Ok(Some(result)) => result,
+        };
+        completion(EventType::Ok, value, None)
+    }
+
+    fn has_lists(&self) -> bool {
+        self.description.name == "list-append"
+    }
+
+    fn transaction(&self, steps: Value) -> Call {
+        Call::new("txn", None, steps, Returns::Steps { lists: self.has_lists() })
+    }
+}
+
+/// The name under which a client's error is counted: its first word. The prefix keeps it apart from the names that have
+/// a meaning to checks and verdicts.
+#[must_use]
+pub fn error_name(error: &str) -> String {
+    let word = error.chars().take_while(|c| c.is_ascii_alphanumeric() || "_-.".contains(*c));
+    let word: String = word.take(LONGEST_NAME).collect();
+    format!("client:{}", if word.is_empty() { "error" } else { &word })
+}
+
+/// A `fail` or `info` completion of `op`.
+#[must_use]
+pub fn unsuccessful(op: &Invocation, kind: EventType, name: &str, message: &str) -> Completion {
+    let message: String = message.chars().take(LONGEST_ERROR).collect();
+    let error = if name.ends_with(&message) { json!(name) } else { json!([name, message]) };
+    completion(kind, op.value.clone(), Some(error))
+}
+
+fn completion(kind: EventType, value: Value, error: Option<Value>) -> Completion {
+    let (observed, partition, versioning, sent) = (None, None, None, None);
+    Completion { kind, value, observed, error, partition, versioning, sent, with: Vec::new() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::generator::invocation;
+    use crate::registry::tests::shape;
+    use crate::workload::{Context, Next};
+
+    #[test]
+    fn every_promise_has_checks_and_transactions_have_every_level() {
+        for description in workloads() {
+            let workload = ExternalWorkload::new(description.name, &shape()).unwrap();
+            for promise in description.promises {
+                assert!(!workload.checks(promise).is_empty(), "{} {promise}", description.name);
+            }
+        }
+        for level in growler_checker::transactions::LEVELS {
+            assert!(ISOLATION.contains(&level.name), "{}", level.name);
+        }
+    }
+
+    #[test]
+    fn every_generated_operation_is_a_call_of_a_needed_function() {
+        for description in workloads() {
+            for promise in description.promises {
+                let shape = Shape { mode: Mode::of(promise), ..shape() };
+                let workload = ExternalWorkload::new(description.name, &shape).unwrap();
+                let mut generator = workload.generator();
+                let context = Context { time: std::time::Duration::ZERO, client: 0, nodes: 3 };
+                for _ in 0..500 {
+                    let Next::Op(op) = generator.next(&context) else { continue };
+                    let call = workload.call(&op).unwrap_or_else(|| panic!("{op:?}"));
+                    assert!(description.needs.contains(&call.function()) && op.via.is_none(), "{op:?}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn only_a_condition_can_fail() {
+        let workload = ExternalWorkload::new("cas-register", &shape()).unwrap();
+        let error = |f: &str, reply| workload.completion(&invocation(f, json!(1)), reply).error.unwrap();
+        let failed = || CONDITION_FAILED.to_owned();
+        assert_eq!(error("cas", Reply::Fail(failed())), CONDITION_FAILED);
+        assert_eq!(error("cas", Reply::Info(failed())), "client:condition-failed");
+        assert_eq!(error("write", Reply::Fail(failed())), "client:condition-failed");
+        assert_eq!(error("read", Reply::Fail("Busy: later".into())), json!(["client:Busy", "Busy: later"]));
+    }
+}

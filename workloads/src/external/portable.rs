@@ -1,0 +1,54 @@
+//! Restricts a generator to what the client protocol can express, before anything is recorded.
+
+use growler_checker::history::{Consistency, Event};
+use serde_json::Value;
+
+use crate::workload::{Context, Generator, Invocation, Mode, Next};
+
+/// Values that replace deletes start here: above those of the generators, and within 32 bits.
+const FIRST_VALUE: i64 = 1_000_000_000;
+
+/// A generator without deletes, and with one way to send each function.
+pub(super) struct Portable {
+    inner: Box<dyn Generator>,
+    mode: Mode,
+    last_value: i64,
+}
+
+impl Portable {
+    pub(super) fn new(inner: Box<dyn Generator>, mode: Mode) -> Self {
+        Self { inner, mode, last_value: FIRST_VALUE }
+    }
+
+    fn restrict(&mut self, mut op: Invocation) -> Invocation {
+        let written = match op.f.as_str() {
+            "write" => Some(&mut op.value),
+            "cas" => op.value.get_mut(1),
+            _ => None,
+        };
+        if let Some(deleted) = written.filter(|value| value.is_null()) {
+            self.last_value += 1;
+            *deleted = Value::from(self.last_value);
+        }
+        // A client has one kind of read, and the promise says which.
+        let consistency = (self.mode == Mode::Eventual && op.f == "read").then_some(Consistency::Eventual);
+        Invocation { via: None, context: None, consistency, ..op }
+    }
+}
+
+impl Generator for Portable {
+    fn next(&mut self, context: &Context) -> Next {
+        match self.inner.next(context) {
+            Next::Op(op) => Next::Op(self.restrict(op)),
+            other => other,
+        }
+    }
+
+    fn update(&mut self, event: &Event) {
+        self.inner.update(event);
+    }
+
+    fn finish(&mut self) {
+        self.inner.finish();
+    }
+}

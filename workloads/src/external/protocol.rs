@@ -1,0 +1,213 @@
+//! The lines that growler and an external client exchange (`docs/clients.md`). Whatever a client sends is validated
+//! here, so that a malformed result never reaches the history.
+
+use serde_json::{Map, Value, json};
+
+/// The version of the protocol.
+pub const VERSION: u64 = 1;
+
+/// The first line to a client. `nodes` are the names and URLs of all nodes, and `node` is the index of its own.
+#[must_use]
+pub fn init(workload: &str, name: &str, nodes: &[(String, String)], node: usize, timeout_ms: u64) -> String {
+    let all: Map<_, _> = nodes.iter().map(|(name, url)| (name.clone(), json!(url))).collect();
+    let (node, endpoint) = &nodes[node];
+    let init = json!({
+        "type": "init", "protocol": VERSION, "workload": workload, "name": name,
+        "node": node, "endpoint": endpoint, "nodes": all, "timeout_ms": timeout_ms,
+    });
+    format!("{init}\n")
+}
+
+/// Why a client's first line is not accepted.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum NotReady {
+    /// It speaks this other version.
+    Version(u64),
+    /// The line is no `ready` message.
+    Malformed,
+}
+
+/// The functions that a client offers in its first line.
+///
+/// # Errors
+/// When the line is not a `ready` message of this version.
+pub fn ready(line: &[u8]) -> Result<Vec<String>, NotReady> {
+    let ready: Value = serde_json::from_slice(line).map_err(|_| NotReady::Malformed)?;
+    match ready["protocol"].as_u64() {
+        Some(VERSION) if ready["type"] == "ready" => {
+            serde_json::from_value(ready["functions"].clone()).map_err(|_| NotReady::Malformed)
+        }
+        Some(VERSION) | None => Err(NotReady::Malformed),
+        Some(other) => Err(NotReady::Version(other)),
+    }
+}
+
+/// The type of a function's result.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Returns {
+    Nothing,
+    Integer,
+    Members,
+    Balances,
+    Steps { lists: bool },
+}
+
+/// One request to a client.
+#[derive(Debug, Clone)]
+pub struct Call {
+    f: &'static str,
+    key: Option<String>,
+    value: Value,
+    returns: Returns,
+}
+
+/// A client's response.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Reply {
+    /// It took effect; with the result, if the function has one.
+    Ok(Option<Value>),
+    /// It certainly had no effect.
+    Fail(String),
+    /// Its outcome is unknown.
+    Info(String),
+}
+
+impl Call {
+    pub(super) fn new(f: &'static str, key: Option<String>, value: Value, returns: Returns) -> Self {
+        Self { f, key, value, returns }
+    }
+
+    /// A call without key, argument or result, such as `set-up`.
+    #[must_use]
+    pub fn bare(f: &'static str) -> Self {
+        Self::new(f, None, Value::Null, Returns::Nothing)
+    }
+
+    /// The name of its function.
+    #[must_use]
+    pub fn function(&self) -> &'static str {
+        self.f
+    }
+
+    /// The line to send.
+    #[must_use]
+    pub fn line(&self, id: u64) -> String {
+        format!("{}\n", json!({"id": id, "f": self.f, "key": self.key, "value": self.value}))
+    }
+
+    /// Reads the response to the line with this id.
+    ///
+    /// # Errors
+    /// What is wrong with it.
+    pub fn reply(&self, id: u64, line: &[u8]) -> Result<Reply, String> {
+        let mut reply: Map<String, Value> = serde_json::from_slice(line).map_err(|_| "not a JSON object")?;
+        if reply.get("id").and_then(Value::as_u64) != Some(id) {
+            return Err(format!("expected the id {id}"));
+        }
+        let error = match reply.remove("error") {
+            Some(Value::String(text)) => text,
+            None | Some(Value::Null) => String::new(),
+            Some(other) => other.to_string(),
+        };
+        let value = reply.remove("value");
+        match reply.get("type").and_then(Value::as_str) {
+            Some("ok") => self.result(value).map(Reply::Ok),
+            Some("fail") => Ok(Reply::Fail(error)),
+            Some("info") => Ok(Reply::Info(error)),
+            _ => Err("expected the type ok, fail or info".to_owned()),
+        }
+    }
+
+    /// A result as the history records it.
+    fn result(&self, value: Option<Value>) -> Result<Option<Value>, String> {
+        let (result, expected) = match self.returns {
+            Returns::Nothing => return Ok(None),
+            Returns::Integer => (value.as_ref().and_then(integer), "an integer or null"),
+            Returns::Members => (value.as_ref().and_then(members), "a list of integers"),
+            Returns::Balances => {
+                (value.and_then(|value| balances(&self.value, &value)), "an integer or null for each account")
+            }
+            Returns::Steps { lists } => (
+                value.and_then(|value| steps(&self.value, &value, lists)),
+                "the same steps, with the reads filled in",
+            ),
+        };
+        result.map(Some).ok_or_else(|| format!("the value of `{}` must be {expected}", self.f))
+    }
+}
+
+fn integer(value: &Value) -> Option<Value> {
+    (value.is_i64() || value.is_null()).then(|| value.clone())
+}
+
+/// Null is the empty list.
+fn integers(value: &Value) -> Option<Vec<i64>> {
+    if value.is_null() { Some(Vec::new()) } else { value.as_array()?.iter().map(Value::as_i64).collect() }
+}
+
+fn members(value: &Value) -> Option<Value> {
+    let mut members = integers(value)?;
+    members.sort_unstable();
+    Some(members.into())
+}
+
+fn balances(accounts: &Value, value: &Value) -> Option<Value> {
+    let accounts = accounts.as_array()?;
+    let is_valid = |(name, balance): (&String, &Value)| {
+        integer(balance).is_some() && accounts.iter().any(|account| account == name)
+    };
+    value.as_object()?.iter().all(is_valid).then(|| value.clone())
+}
+
+fn steps(sent: &Value, value: &Value, lists: bool) -> Option<Value> {
+    let (sent, returned) = (sent.as_array()?, value.as_array()?);
+    let step = |(sent, returned): (&Value, &Value)| match returned.as_array()?.as_slice() {
+        [f, key, read] if sent[0] == "r" && *f == sent[0] && *key == sent[1] => {
+            Some(json!([f, key, if lists { integers(read)?.into() } else { integer(read)? }]))
+        }
+        _ => (sent == returned).then(|| sent.clone()),
+    };
+    (sent.len() == returned.len()).then(|| sent.iter().zip(returned).map(step).collect())?
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn result(returns: Returns, argument: Value, value: &str) -> Option<Value> {
+        let line = format!("{{\"id\":7,\"type\":\"ok\",\"value\":{value}}}\r\n");
+        match Call::new("f", None, argument, returns).reply(7, line.as_bytes()) {
+            Ok(Reply::Ok(result)) => result,
+            _ => None,
+        }
+    }
+
+    #[test]
+    fn a_result_has_the_type_of_its_function() {
+        for wrong in ["\"1\"", "1.5", "true", "[1]", "9223372036854775808"] {
+            assert_eq!(result(Returns::Integer, Value::Null, wrong), None, "{wrong}");
+        }
+        assert_eq!(result(Returns::Integer, Value::Null, "null"), Some(Value::Null));
+        assert_eq!(result(Returns::Members, Value::Null, "[2,1,2]"), Some(json!([1, 2, 2])));
+        assert_eq!(result(Returns::Members, Value::Null, "[\"1\"]"), None);
+        assert_eq!(result(Returns::Balances, json!(["a"]), r#"{"a":null}"#), Some(json!({"a": null})));
+        assert_eq!(result(Returns::Balances, json!(["a"]), r#"{"b":1}"#), None);
+        let read = Call::new("read", None, Value::Null, Returns::Integer);
+        assert!(read.reply(7, br#"{"id":7,"type":"ok"}"#).is_err(), "a missing value is not null");
+    }
+
+    #[test]
+    fn a_transaction_comes_back_with_only_its_reads_changed() {
+        let sent = json!([["append", "a", 1], ["r", "b", null]]);
+        let lists = |value| result(Returns::Steps { lists: true }, sent.clone(), value);
+        assert_eq!(lists(r#"[["append","a",1],["r","b",null]]"#), Some(json!([sent[0], ["r", "b", []]])));
+        for wrong in [
+            r#"[["append","a",1]]"#,
+            r#"[["append","a",2],["r","b",[]]]"#,
+            r#"[["append","a",1],["r","a",[]]]"#,
+            r#"[["append","a",1],["r","b",3]]"#,
+        ] {
+            assert_eq!(lists(wrong), None, "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! General transactions that mix reads and writes, as Elle generates them. DynamoDB's either read or write.
+//!
+//! Every value is written once. A transaction reads a register before it writes it, which orders the versions. Writes go
+//! in key order, so that a database with row locks does not spend the run waiting for its deadlock detector.
+
+use growler_checker::history::Event;
+use rand::rngs::ChaCha8Rng;
+use rand::{RngExt, SeedableRng};
+use serde_json::{Value, json};
+
+use crate::generator::{FinalReads, Sampler, invocation};
+use crate::workload::{Context, Generator, Next, Shape};
+
+/// The most keys of one transaction.
+const MOST: usize = 4;
+
+/// The most writes of one key: each read of a list returns them all.
+const LIFE: u64 = 32;
+
+/// Keys in one final read.
+const PAGE: usize = 10;
+
+/// The generator of `list-append` and `rw-register` for external clients.
+pub(super) struct TransactionGenerator {
+    rng: ChaCha8Rng,
+    sampler: Sampler,
+    lists: bool,
+    /// The active keys, each with its number of writes.
+    active: Vec<(usize, u64)>,
+    life: u64,
+    /// How many keys there have been.
+    keys: usize,
+    last_value: i64,
+    final_reads: Option<FinalReads>,
+}
+
+impl TransactionGenerator {
+    pub(super) fn new(shape: &Shape, lists: bool) -> Self {
+        let keys = shape.keys.max(1);
+        Self {
+            rng: ChaCha8Rng::seed_from_u64(shape.seed),
+            sampler: Sampler::new(shape.popularity, keys),
+            lists,
+            active: (0..keys).map(|key| (key, 0)).collect(),
+            life: shape.ops_per_key.min(LIFE),
+            keys,
+            last_value: 0,
+            final_reads: None,
+        }
+    }
+
+    fn pick(&mut self, to_write: bool) -> usize {
+        let (key, writes) = &mut self.active[self.sampler.sample(&mut self.rng)];
+        if *writes >= self.life {
+            (*key, *writes) = (self.keys, 0);
+            self.keys += 1;
+        }
+        *writes += u64::from(to_write);
+        *key
+    }
+
+    fn transaction(&mut self) -> Vec<Value> {
+        let length = self.rng.random_range(1..=MOST);
+        let is_write: Vec<bool> = (0..length).map(|_| self.rng.random()).collect();
+        let mut written: Vec<usize> = is_write.iter().filter(|write| **write).map(|_| self.pick(true)).collect();
+        written.sort_unstable();
+        let (mut written, mut steps) = (written.into_iter(), Vec::<Value>::new());
+        for is_write in is_write {
+            let Some(key) = is_write.then(|| written.next()).flatten() else {
+                steps.push(read(self.pick(false)));
+                continue;
+            };
+            if !self.lists && steps.iter().all(|step| step[1] != name(key)) {
+                steps.push(read(key));
+            }
+            self.last_value += 1;
+            steps.push(json!([if self.lists { "append" } else { "w" }, name(key), self.last_value]));
+        }
+        steps
+    }
+}
+
+fn name(key: usize) -> String {
+    format!("k{key}")
+}
+
+fn read(key: usize) -> Value {
+    json!(["r", name(key), null])
+}
+
+impl Generator for TransactionGenerator {
+    fn next(&mut self, context: &Context) -> Next {
+        match &mut self.final_reads {
+            Some(reads) => reads.next(context),
+            None => Next::Op(invocation("txn", self.transaction().into())),
+        }
+    }
+
+    fn update(&mut self, event: &Event) {
+        if let Some(reads) = &mut self.final_reads {
+            reads.update(event);
+        }
+    }
+
+    fn finish(&mut self) {
+        if self.final_reads.is_none() {
+            let reads: Vec<Value> = (0..self.keys).map(read).collect();
+            let pages = reads.chunks(PAGE).map(|page| invocation("txn", page.into()));
+            self.final_reads = Some(FinalReads::new(pages.collect()));
+        }
+    }
+}
