@@ -15,10 +15,10 @@
 
 mod adaptation;
 mod arrivals;
-mod clients;
 mod control;
 mod descriptors;
 mod detour;
+mod driver;
 mod end;
 mod exchanges;
 mod fail_fast;
@@ -36,7 +36,7 @@ mod record;
 mod recovery;
 mod requests;
 mod set_up;
-mod tear_down;
+mod shape;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,8 +46,6 @@ use growler_results::history::Recorder;
 use growler_results::run::RunFolder;
 use growler_results::test_file::{Phase, TestFile};
 use growler_results::verdict::Crash;
-use growler_workloads::dynamodb::CapReached;
-use growler_workloads::workload::Workload;
 
 pub(crate) use descriptors::raise as raise_descriptors;
 pub(crate) use end::Finished;
@@ -56,6 +54,7 @@ pub(crate) use marks::{Mark, Part, tell};
 pub(crate) use outlook::{outlook, outlook_of_all};
 pub(crate) use record::arguments;
 
+use self::driver::{CapReached, Driver};
 use self::exchanges::ExchangeRecorder;
 use self::fail_fast::Alarm;
 use self::progress::Progress;
@@ -75,7 +74,8 @@ const NOTABLE_WAIT: Duration = Duration::from_secs(5);
 /// A run that has a folder and a clock.
 struct Run {
     spec: TestSpec,
-    connector: Connector,
+    /// The AWS settings; none with an external client.
+    connector: Option<Arc<Connector>>,
     folder: RunFolder,
     clock: RunClock,
     recorder: Recorder,
@@ -85,7 +85,7 @@ struct Run {
     test: TestFile,
     notes: Notes,
     /// What is done to the system; none before it has been set up.
-    workload: Option<Arc<dyn Workload>>,
+    driver: Option<Arc<dyn Driver>>,
 }
 
 /// What happened in a run besides the history.
@@ -130,7 +130,11 @@ pub(crate) fn run_test(spec: TestSpec) -> Result<Finished, CommandError> {
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().environment()?;
     let finished = runtime.block_on(async {
-        let connector = Connector::new(&spec.target.access().cloned().unwrap_or_default()).await.usage()?;
+        let access = spec.target.access().cloned().unwrap_or_default();
+        let connector = match spec.client {
+            Some(_) => None,
+            None => Some(Arc::new(Connector::new(&access).await.usage()?)),
+        };
         Ok(Run::begin(spec, connector)?.finish().await)
     });
     // Tasks that are still waiting for an answer have nothing left to say.
@@ -140,7 +144,7 @@ pub(crate) fn run_test(spec: TestSpec) -> Result<Finished, CommandError> {
 
 impl Run {
     /// Makes the folder and starts the clock.
-    fn begin(spec: TestSpec, connector: Connector) -> Result<Self, CommandError> {
+    fn begin(spec: TestSpec, connector: Option<Arc<Connector>>) -> Result<Self, CommandError> {
         let interrupt = Interrupt::install().environment()?;
         let progress = Progress::new();
         let started = jiff::Timestamp::now();
@@ -167,7 +171,7 @@ impl Run {
             progress,
             test,
             notes,
-            workload: None,
+            driver: None,
         })
     }
 

@@ -29,6 +29,8 @@ const PER_PEER: u64 = 4;
 const PER_LINK: u64 = 2;
 /// A proxied connection comes from somewhere and goes somewhere.
 const PER_PROXIED: u64 = 2;
+/// An external client has four pipes, and two processes to wait for.
+const PER_CLIENT_PROCESS: u64 = 6;
 
 /// Takes all that this process may have.
 pub(crate) fn raise() {
@@ -70,6 +72,7 @@ struct Load {
     nodes: u64,
     bundled: bool,
     proxied: bool,
+    external: bool,
     /// Keys that a probe asks for.
     probed: u64,
     /// So often a client may give up and connect anew while a node holds what it was sent.
@@ -87,6 +90,7 @@ impl Load {
             nodes: spec.target.nodes().len() as u64,
             bundled: store.is_some(),
             proxied: store.is_some() || !spec.faults.kinds.is_empty(),
+            external: spec.client.is_some(),
             probed: partitions.min(KEYS_TRIED as u64),
             given_up: longest_hold(plan).as_millis().div_ceil(timeout) as u64,
         }
@@ -110,6 +114,9 @@ impl Load {
             let between = if self.bundled { nodes * (nodes - 1) * PER_PEER * PER_PROXIED } else { 0 };
             let held = clients * self.given_up * PER_PROXIED;
             parts.push(("the links".to_owned(), links * PER_LINK + between + held));
+        }
+        if self.external {
+            parts.push(("client processes".to_owned(), (clients + nodes) * PER_CLIENT_PROCESS));
         }
         parts.push(("itself".to_owned(), OF_A_PROCESS + nodes));
         parts
@@ -137,7 +144,7 @@ fn longest_hold(plan: &Plan) -> Duration {
 mod tests {
     use super::*;
 
-    const LOAD: Load = Load { clients: 24, nodes: 3, bundled: true, proxied: true, probed: 3, given_up: 2 };
+    const LOAD: Load = Load { clients: 24, nodes: 3, bundled: true, proxied: true, external: false, probed: 3, given_up: 2 };
 
     #[test]
     fn each_client_costs_a_socket_of_its_own_and_two_of_a_proxy_at_each_node() {

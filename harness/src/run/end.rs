@@ -10,9 +10,10 @@ use growler_results::verdict::{
     Coverage, Cut, Ending, Exposure, FailureReason, Judgement, OPEN_MIN, OpCounts, RecoveryMiss, Refused,
     Results, RunEnd, Verdict,
 };
+use growler_results::visible::without_secrets;
 use growler_workloads::dynamodb::outcome::is_refusal;
-use growler_workloads::workload::Workload;
 
+use super::driver::Driver;
 use super::overload::Refusals;
 use super::{FINAL_READS, Run, SET_UP, fail_fast};
 use crate::clock::nanoseconds;
@@ -74,8 +75,8 @@ fn read_back(run: &mut Run) -> &'static History<'static> {
 }
 
 /// The workload's checks, and those that its recorded calls allow.
-fn checks_of(run: &Run, workload: &dyn Workload, history: &History<'_>) -> Vec<Box<dyn Check>> {
-    let mut checks = workload.checks(&run.spec.promise);
+fn checks_of(run: &Run, driver: &dyn Driver, history: &History<'_>) -> Vec<Box<dyn Check>> {
+    let mut checks = driver.checks(&run.spec.promise);
     growler_checker::dynamodb::add_checks(&mut checks, history, run.spec.demands.bounds.strict_indexes);
     checks
 }
@@ -89,9 +90,9 @@ fn push_once(sentences: &mut Vec<String>, sentence: String) {
 /// Runs the checks. When the time for the end of the run is over, or the user insists, those that have not answered are
 /// *unknown*.
 async fn check(run: &Run, history: &'static History<'static>, pace: &Pace) -> Checked {
-    let Some(workload) = &run.workload else { return Checked::default() };
+    let Some(driver) = &run.driver else { return Checked::default() };
     let checks = Checks {
-        checks: checks_of(run, &**workload, history),
+        checks: checks_of(run, &**driver, history),
         model: run.spec.workload.model.to_owned(),
         history,
         file: run.folder.history(),
@@ -133,6 +134,10 @@ fn end(run: &mut Run, history: &History<'_>, checked: &Checked) -> RunEnd {
     if !run.spec.target.runs_nodes() {
         run.notes.warnings.push(RunEnd::UNWATCHED.to_owned());
     }
+    if run.spec.client.is_some() {
+        // Only then may an endpoint's URL hold a password, and messages about the target quote it.
+        run.notes.environment.iter_mut().for_each(|why| *why = without_secrets(why));
+    }
     RunEnd {
         coverage: coverage(run, history, checked),
         not_recovered,
@@ -163,11 +168,11 @@ async fn measure_sensitivity(
     pace: &Pace,
 ) {
     let over = run.interrupt.requested() || run.notes.interrupted.is_some();
-    let Some(workload) = run.workload.as_ref().filter(|_| !over && sensitivity::matters(judgement)) else {
+    let Some(driver) = run.driver.as_ref().filter(|_| !over && sensitivity::matters(judgement)) else {
         return;
     };
     run.progress.phase("sensitivity", "");
-    let checks = checks_of(run, &**workload, history);
+    let checks = checks_of(run, &**driver, history);
     let found =
         judgement.checks.iter().map(|(name, check)| (name.clone(), check.anomalies.clone())).collect();
     let (seed, until) = (run.spec.seeds.stream("sensitivity"), pace.measured_by());
@@ -191,7 +196,7 @@ fn coverage(run: &Run, history: &History<'_>, checked: &Checked) -> Coverage {
     let before = set_up.map_or(events.len(), |phase| events.partition_point(|e| e.time < phase.end_ns));
     let of_load = &operations[operations.partition_point(|operation| operation.call < before)..];
     let events = &events[before..];
-    let functions = run.workload.as_ref().map_or_else(Vec::new, |workload| workload.functions());
+    let functions = run.driver.as_ref().map_or_else(Vec::new, |driver| driver.functions());
     let functions: Vec<String> = functions.iter().map(|f| (*f).to_owned()).collect();
     // The plan as it was written down: what is judged is what was kept.
     let plan = run.folder.read_json::<PlanFile>(&run.folder.plan_json()).ok().flatten().unwrap_or_default();
@@ -214,7 +219,7 @@ fn coverage(run: &Run, history: &History<'_>, checked: &Checked) -> Coverage {
 fn can_race(run: &Run, covered: &Coverage) -> bool {
     let load = &run.spec.load;
     let met = || covered.exposure.as_ref().is_some_and(|exposure| exposure.open >= OPEN_MIN);
-    let by_design = run.workload.as_ref().is_some_and(|workload| workload.races());
+    let by_design = run.driver.as_ref().is_some_and(|driver| driver.races());
     by_design && load.concurrency > 1 && (load.rate.is_none() || met())
 }
 
@@ -234,7 +239,7 @@ fn cut(run: &Run) -> Option<Cut> {
 fn ending(run: &Run, operations: &[Operation<'_>]) -> Option<Ending> {
     let from_ns = run.test.timings.phases.iter().find(|phase| phase.name == FINAL_READS)?.start_ns;
     let unhindered = run.test.timings.stopped_early.is_none() && run.notes.shortage.is_none();
-    let ours = run.spec.target.store().is_some() && unhindered;
+    let ours = run.spec.target.store().is_some() && run.spec.client.is_none() && unhindered;
     Some(Ending::of(operations, from_ns, ours))
 }
 
@@ -264,13 +269,15 @@ fn write_down(run: &mut Run, mut judgement: Judgement, history: &History<'_>) ->
     run.progress.phase("report", "");
     // The log is discarded before the verdict is written, and the exchanges are written after it: on a full disk the
     // verdict gets the space.
-    let exchanges = exchanges::collect(
-        &run.exchanges.log,
-        &Results::new(&judgement, &growler_checker::anomaly::admits),
-        history.operations(),
-        &run.test.nodes,
-        &run.connector.credentials.secrets(),
-    );
+    let exchanges = run.connector.as_ref().and_then(|connector| {
+        exchanges::collect(
+            &run.exchanges.log,
+            &Results::new(&judgement, &growler_checker::anomaly::admits),
+            history.operations(),
+            &run.test.nodes,
+            &connector.credentials.secrets(),
+        )
+    });
     let mut results = keep(run, &judgement);
     if let Some(exchanges) = exchanges
         && let Err(e) = run.folder.write_json(&run.folder.exchanges_json(), &exchanges)

@@ -33,8 +33,7 @@ use growler_checker::linearizability::online::Monitor as RegisterMonitor;
 use growler_checker::promise::EVENTUAL;
 use growler_checker::transactions::Isolation;
 use growler_checker::transactions::online::{GENERATION, Monitor};
-use growler_checker::verdict::{CheckResult, Validity};
-use growler_workloads::workload::Workload;
+use growler_checker::verdict::{Check, CheckResult, Validity};
 use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
 
@@ -63,7 +62,7 @@ pub(super) enum Watching {
 
 impl Watching {
     /// How this test is; not at all, if nobody asked.
-    pub(super) fn of(spec: &TestSpec, workload: &dyn Workload) -> Option<Self> {
+    pub(super) fn of(spec: &TestSpec, checks: impl FnOnce() -> Vec<Box<dyn Check>>) -> Option<Self> {
         if !spec.demands.fail_fast {
             return None;
         }
@@ -74,7 +73,7 @@ impl Watching {
         let judge = match Isolation::of(spec.workload.model, &spec.promise) {
             Some(isolation) => Judge::Isolation(Monitor::new(isolation, GENERATION)),
             None => {
-                let mut checks = workload.checks(&spec.promise);
+                let mut checks = checks();
                 // Who was served enough is known at the end.
                 checks.retain(|check| check.name() != AVAILABILITY);
                 Judge::Whole(checks, Vec::new())

@@ -12,7 +12,7 @@ use growler_workloads::permissions::{Policy, actions};
 
 use crate::clock::nanoseconds;
 use crate::error::{Blame, CommandError};
-use crate::spec::{Endpoints, Target, TestSpec};
+use crate::spec::{Endpoints, Target, TestSpec, redacted};
 use crate::terminal::is_verbose;
 use estimate::{Spending, estimate};
 
@@ -36,6 +36,7 @@ pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
         ),
         format!("checked against: {}", spec.promise),
     ];
+    lines.extend(spec.client.as_ref().map(|client| format!("client: {}", redacted(&client.command))));
     match &spec.target {
         Target::Bundled(store) => {
             let (style, nodes) = (store.style, store.nodes);
@@ -44,6 +45,10 @@ pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
         Target::Cluster(file) => {
             let (file, nodes) = (file.path.display(), file.nodes.len());
             lines.push(format!("target: the cluster of {file}, {nodes} nodes"));
+        }
+        Target::Endpoints(endpoints) if spec.client.is_some() => {
+            let urls: Vec<_> = endpoints.urls.iter().map(|url| redacted(url)).collect();
+            lines.push(format!("target: {}", urls.join(", ")));
         }
         Target::Endpoints(endpoints) => {
             lines.push(format!("target: {}", endpoints.urls.join(", ")));

@@ -9,17 +9,16 @@ use growler_nemesis::cluster::NemesisEvent;
 use growler_nemesis::{Nemesis, NemesisReport, Plan};
 use growler_results::test_file::{Recovery, StoppedEarly};
 use growler_results::verdict::Crash;
-use growler_workloads::dynamodb::{CapReached, ClientFactory};
-use growler_workloads::workload::{Description, Sender, Workload};
+use growler_workloads::workload::Description;
 use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
 
 use super::control::Control;
+use super::driver::{CapReached, Driver};
 use super::fail_fast::Watching;
 use super::load::{Load, Mode};
 use super::marks::Marks;
 use super::recovery::{self, Probes};
-use super::requests::WithClients;
 use super::{FINAL_READS, NOTABLE_WAIT, Run, faults};
 use crate::clock::nanoseconds;
 use crate::target::{System, told_of_start};
@@ -33,12 +32,10 @@ const READING: Duration = Duration::from_secs(60);
 pub(super) struct Scene<'a> {
     /// The system under test.
     pub(super) system: &'a System,
-    /// Those who use it.
-    pub(super) clients: &'a ClientFactory,
+    /// The workload and its clients.
+    pub(super) driver: &'a Arc<dyn Driver>,
     /// What was recorded before the load.
     pub(super) before: Vec<Event>,
-    /// What is done to it.
-    pub(super) workload: &'a Arc<dyn Workload>,
     /// Who asks whether it serves.
     pub(super) probes: &'a Probes,
 }
@@ -46,7 +43,7 @@ pub(super) struct Scene<'a> {
 impl Run {
     /// Warm-up, main phase with the nemesis, heal, recovery, final reads.
     pub(super) async fn under_load(&mut self, scene: &Scene<'_>) -> anyhow::Result<()> {
-        let watching = Watching::of(&self.spec, &**scene.workload);
+        let watching = Watching::of(&self.spec, || scene.driver.checks(&self.spec.promise));
         let control = Control::new(self.interrupt.clone(), watching).context("cannot start a thread")?;
         let load = Arc::new(self.new_load(scene, &control));
         let mut workers = start(&load, scene, self.spec.load.concurrency)?;
@@ -93,11 +90,11 @@ impl Run {
         let alarmed = self.heed(&control);
         if going && (alarmed || self.still_there(scene).await) {
             self.avoid_lost_nodes(&load, scene.probes).await;
-            let lagging = lagging(scene.workload.description());
+            let lagging = lagging(self.spec.workload);
             let wait = lagging.map_or(Duration::ZERO, |_| self.spec.deadlines.catch_up.wait);
             let detail = lagging.map(|what| format!("waiting up to {wait:?} for {what} to catch up"));
             let began = self.begin_phase(FINAL_READS, &detail.unwrap_or_default());
-            scene.clients.caps().begin_end();
+            scene.driver.begin_final_reads();
             load.begin_final_reads();
             control.tell_workers(Mode::Go);
             let beyond = if alarmed { Duration::ZERO } else { READING.saturating_add(wait) };
@@ -108,7 +105,6 @@ impl Run {
         control.tell_workers(Mode::Stop);
         self.join(&mut workers).await;
         self.note_marks(marks);
-        self.note_credentials();
         display.abort();
         let watched = control.finish().await;
         self.notes.alarm = self.notes.alarm.take().or(watched.alarm);
@@ -135,12 +131,12 @@ impl Run {
                 self.notes.environment.push(failure.to_string());
                 return false;
             }
-            if let Some(shortage) = scene.system.shortage().or_else(|| self.connector.credentials.lapse()) {
+            if let Some(shortage) = scene.system.shortage().or_else(|| scene.driver.lapse()) {
                 self.notes.environment.push(shortage.clone());
                 self.notes.shortage = Some(shortage);
                 return false;
             }
-            if let Some(cap) = scene.clients.caps().reached() {
+            if let Some(cap) = scene.driver.cap_reached() {
                 self.note_cap(cap);
                 return true;
             }
@@ -173,7 +169,7 @@ impl Run {
     fn new_load(&self, scene: &Scene<'_>, control: &Control) -> Load {
         let seed = self.spec.seeds.stream("arrivals");
         let load = Load::new(
-            scene.workload.generator_until(self.spec.deadlines.catch_up),
+            scene.driver.generator(),
             self.recorder.clone(),
             self.clock,
             scene.system.nodes(),
@@ -193,8 +189,8 @@ impl Run {
         let sink = move |event: NemesisEvent| {
             recorder.record(Event::new(Process::Nemesis, EventType::Info, event.f, event.value));
         };
-        let cluster = WithClients { cluster: scene.system.cluster(), clients: scene.clients.clone() };
-        Nemesis::new(plan, Arc::new(cluster), self.clock.as_function(), Arc::new(sink))
+        let cluster = scene.driver.with_faults(scene.system.cluster());
+        Nemesis::new(plan, cluster, self.clock.as_function(), Arc::new(sink))
     }
 
     fn note_faults(&mut self, report: Result<NemesisReport, JoinError>) {
@@ -317,9 +313,8 @@ fn lagging(workload: &Description) -> Option<&'static str> {
 fn start(load: &Arc<Load>, scene: &Scene<'_>, concurrency: usize) -> anyhow::Result<JoinSet<()>> {
     let (mut workers, nodes) = (JoinSet::new(), scene.system.nodes().len());
     for client in 0..concurrency {
-        let (load, workload) = (Arc::clone(load), Arc::clone(scene.workload));
-        let sender = Sender { workload, client: scene.clients.client(client % nodes)? };
-        workers.spawn(async move { load.work(client as u64, sender).await });
+        let (load, executor) = (Arc::clone(load), scene.driver.executor(client % nodes)?);
+        workers.spawn(async move { load.work(client as u64, executor).await });
     }
     Ok(workers)
 }

@@ -46,8 +46,8 @@ impl Probing {
     }
 
     /// All that was recorded.
-    pub(super) fn into_events(self) -> Vec<Event> {
-        self.events.into_inner()
+    pub(super) fn take_events(&self) -> Vec<Event> {
+        std::mem::take(&mut *self.events.lock())
     }
 
     fn record(&self, event: Event) -> Event {

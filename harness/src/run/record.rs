@@ -7,7 +7,7 @@ use growler_results::test_file::{SystemUnderTest, TestFile, Timings};
 use growler_results::visible::without_secrets;
 use serde_json::{Map, Value, json};
 
-use crate::spec::{Target, TestSpec};
+use crate::spec::{Target, TestSpec, redacted};
 
 /// What is known before anything has been started.
 pub(super) fn test_file(spec: &TestSpec, started: jiff::Timestamp) -> TestFile {
@@ -47,6 +47,7 @@ fn options(spec: &TestSpec) -> Map<String, Value> {
             Target::Cluster(file) => Some(file.path.display().to_string()),
             Target::Bundled(_) | Target::Endpoints(_) => None,
         },
+        "client": spec.client.as_ref().map(|client| redacted(&client.command)),
         "table": target.access().and_then(|access| access.table.as_ref()),
         "profile": aws.and_then(|aws| aws.profile.as_ref()),
         "region": aws.and_then(|aws| aws.region.as_ref()),
@@ -93,7 +94,13 @@ fn time(time: Duration) -> String {
 
 /// This process's own arguments, as far as they may be kept.
 pub(crate) fn arguments() -> Vec<String> {
-    std::env::args_os().skip(1).map(|argument| without_secrets(&argument.to_string_lossy())).collect()
+    let mut follows_client = false;
+    let keep = |argument: std::ffi::OsString| {
+        let argument = argument.to_string_lossy();
+        let is_command = std::mem::replace(&mut follows_client, argument == "--client");
+        if is_command || argument.starts_with("--client=") { redacted(&argument) } else { without_secrets(&argument) }
+    };
+    std::env::args_os().skip(1).map(keep).collect()
 }
 
 /// The arguments that run this test again: those that were given, and the seed.

@@ -15,13 +15,13 @@ use std::time::Duration;
 
 use growler_nemesis::ActiveFault;
 use growler_results::test_file::{PartRecovery, Recovery};
-use growler_workloads::dynamodb::ClientFactory;
-use growler_workloads::probe::{Canary, Service};
+use growler_workloads::probe::Service;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::control::EarlyEnd;
+use super::driver::Driver;
 use super::overload::Refusals;
 use crate::clock::{RunClock, nanoseconds};
 use crate::target::Excuses;
@@ -33,10 +33,9 @@ const RETRY: Duration = Duration::from_millis(50);
 const CORRUPTED_WAIT: Duration = Duration::from_secs(3);
 
 /// One canary key for each partition that the system told of.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub(crate) struct Probes {
-    pub(crate) canary: Arc<Canary>,
-    pub(crate) clients: ClientFactory,
+    pub(crate) driver: Arc<dyn Driver>,
     /// (key, partition)
     pub(crate) keys: Vec<(String, String)>,
     /// What the workload asks for.
@@ -158,11 +157,9 @@ impl Probes {
 
     async fn until_served(&self, node: usize, key: &str, service: Service) -> u64 {
         loop {
-            // A fresh client each time: what an earlier connection met must not stand in the way.
-            let Ok(client) = self.clients.client(node) else { return std::future::pending().await };
-            match self.canary.ask(&client, node, key, service).await {
+            match self.driver.probe(node, key, service).await {
                 Ok(()) => return self.clock.now_ns(),
-                Err(failure) => self.refusals.lock().note(&failure.error),
+                Err(error) => self.refusals.lock().note(&error),
             }
             tokio::time::sleep(RETRY).await;
         }

@@ -1,20 +1,13 @@
-//! What comes around the load: the system is brought up, the workload's tables are made, and all of it goes again.
+//! What comes around the load: the system is brought up, the driver sets the workload up, and all of it goes again.
 
 use std::sync::Arc;
 
-use growler_workloads::Observer;
-use growler_workloads::dynamodb::{ClientFactory, exchange};
-use growler_workloads::probe::Canary;
-use growler_workloads::tables::Tables;
-use growler_workloads::workload::{SetUpError, Workload};
-use tokio::task::JoinSet;
+use anyhow::Context;
 
-use super::clients::{clients, shape};
+use super::driver::{Driver, DynamoDb, External, Prepared, SetUpFailure};
 use super::phases::Scene;
-use super::probing::Probing;
 use super::recovery::Probes;
-use super::{Run, SET_UP, adaptation};
-use crate::clean::{keep_marking, table_prefix};
+use super::{Run, SET_UP};
 use crate::target::System;
 
 impl Run {
@@ -31,7 +24,7 @@ impl Run {
         };
         self.test.system = system.describe();
         self.test.nodes = system.nodes();
-        if let Err(e) = self.with_tables(&system, began).await {
+        if let Err(e) = self.with_driver(&system, began).await {
             self.notes.environment.push(format!("{e:#}"));
         }
         for crash in system.crashes(&self.clock) {
@@ -45,82 +38,60 @@ impl Run {
         self.notes.environment.extend(system.shut_down().await);
     }
 
-    /// Makes the workload's tables, runs the load, and removes the tables.
-    async fn with_tables(&mut self, system: &System, began: u64) -> anyhow::Result<()> {
-        let clients = clients(&self.spec, system, &self.connector)?;
-        let client = Arc::new(clients.client(0)?);
-        let existing = self.spec.target.access().and_then(|access| access.table.clone());
-        let tables = Tables { prefix: table_prefix(self.folder.path()), existing };
-        let canary = Arc::new(Canary::new(&tables));
-        let mut workload = growler_workloads::create(self.spec.workload.name, &shape(&self.spec, tables))?;
-        self.exchanges.observer = Observer::new(&*workload, &clients);
-        let nodes = system.nodes();
-        // Ends with this scope, also in the middle of a mark.
-        let mut marks = JoinSet::new();
-        let journal =
-            Probing::new(&self.recorder, &self.exchanges, nodes.first(), self.spec.load.concurrency);
-        let set_up = exchange::capturing(async {
-            workload.set_up(&client).await?;
-            canary.set_up(&client).await?;
-            marks.spawn(keep_marking(Arc::clone(&canary), Arc::clone(&client)));
-            let keys = canary.discover(&client, nodes.len()).await?;
-            let not_offered = workload.probe(&client, &journal).await?;
-            self.exchanges.record_set_up(exchange::take());
-            Ok((keys, not_offered))
-        });
-        let tracker = self.table_tracker();
-        let found = tokio::select! {
-            found = tracker.track(set_up) => found,
-            () = self.interrupt.wait() => Ok(Default::default()),
+    /// Sets the workload up, runs the load, and tears the workload down.
+    async fn with_driver(&mut self, system: &System, began: u64) -> anyhow::Result<()> {
+        let mut driver = self.new_driver(system)?;
+        let prepared = tokio::select! {
+            prepared = driver.set_up() => Some(prepared),
+            () = self.interrupt.wait() => None,
         };
-        let workload: Arc<dyn Workload> = Arc::from(workload);
-        self.workload = Some(Arc::clone(&workload));
-        match found {
-            Err(e @ SetUpError::Unsupported { .. }) => self.notes.usage.push(e.to_string()),
-            Err(e) => self.notes.environment.push(e.to_string()),
-            Ok(_) if self.interrupt.requested() => self.end_phase(SET_UP, began),
-            Ok((keys, not_offered)) => {
+        let driver: Arc<dyn Driver> = Arc::from(driver);
+        self.driver = Some(Arc::clone(&driver));
+        match prepared {
+            Some(Err(SetUpFailure::Usage(why))) => self.notes.usage.push(why),
+            Some(Err(SetUpFailure::Environment(why))) => self.notes.environment.push(why),
+            Some(Ok(Prepared { keys, services, before, notes })) if !self.interrupt.requested() => {
                 self.end_phase(SET_UP, began);
-                self.notes.warnings.extend(not_offered);
-                let probes = self.probes(&canary, &clients, keys, workload.as_ref(), system);
-                let scene = Scene {
-                    system,
-                    clients: &clients,
-                    workload: &workload,
-                    probes: &probes,
-                    before: journal.into_events(),
+                self.notes.warnings.extend(notes);
+                let probes = Probes {
+                    driver: Arc::clone(&driver),
+                    keys,
+                    services,
+                    nodes: system.nodes(),
+                    excuses: system.excuses(),
+                    clock: self.clock,
+                    deadline: self.spec.recovery,
+                    refusals: Arc::default(),
                 };
+                let scene = Scene { system, driver: &driver, probes: &probes, before };
                 if let Err(e) = self.under_load(&scene).await {
                     self.notes.environment.push(format!("{e:#}"));
                 }
+                self.note_client_trouble(&*driver);
             }
+            Some(Ok(_)) | None => self.end_phase(SET_UP, began),
         }
-        clients.caps().begin_clean_up();
-        marks.shutdown().await;
-        self.tear_down(&tracker, workload.as_ref(), &canary, &client).await;
-        self.notes.warnings.extend(adaptation::odd_shapes(&clients.odd_shapes()));
+        let detail = if self.spec.client.is_some() { "stopping clients" } else { "removing tables" };
+        let began = self.begin_phase("tear-down", detail);
+        self.notes.warnings.extend(driver.tear_down().await);
+        self.end_phase("tear-down", began);
         Ok(())
     }
 
-    /// Who asks after each heal whether the system serves again.
-    fn probes(
-        &self,
-        canary: &Arc<Canary>,
-        clients: &ClientFactory,
-        keys: Vec<(String, String)>,
-        workload: &dyn Workload,
-        system: &System,
-    ) -> Probes {
-        Probes {
-            canary: Arc::clone(canary),
-            clients: clients.clone(),
-            keys,
-            services: workload.services(),
-            nodes: system.nodes(),
-            excuses: system.excuses(),
-            clock: self.clock,
-            deadline: self.spec.recovery,
-            refusals: Arc::default(),
+    fn new_driver(&mut self, system: &System) -> anyhow::Result<Box<dyn Driver>> {
+        if let Some(client) = &self.spec.client {
+            return Ok(Box::new(External::new(self, system, client)?));
         }
+        let connector = self.connector.clone().context("the run has no AWS settings")?;
+        Ok(Box::new(DynamoDb::new(self, system, &connector)?))
+    }
+
+    /// Notes what the load suffered from its own clients, so that the system is not blamed for it.
+    fn note_client_trouble(&mut self, driver: &dyn Driver) {
+        let lapse = driver.lapse().filter(|lapse| !self.notes.environment.contains(lapse));
+        self.notes.environment.extend(lapse);
+        let missed = self.test.timings.recoveries.iter().filter(|recovery| recovery.missed());
+        let hindrances: Option<Vec<_>> = missed.map(|recovery| driver.hindrance(recovery)).collect();
+        self.notes.shortage = self.notes.shortage.take().or_else(|| hindrances?.pop());
     }
 }

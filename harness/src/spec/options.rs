@@ -35,6 +35,14 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = TARGET)]
     pub(crate) cluster: Option<PathBuf>,
 
+    /// Send operations through this external client: see docs/clients.md
+    ///
+    /// `sh -c` runs the command once for each concurrent client, which exchanges JSON lines with growler. An
+    /// endpoint may then have any scheme. Overrides `client` in a cluster file.
+    #[arg(long, value_name = "COMMAND")]
+    #[arg(help_heading = TARGET)]
+    pub(crate) client: Option<String>,
+
     /// Wait this long for the endpoint to accept connections
     #[arg(long, default_value = "0s", value_parser = duration, value_name = "TIME", requires = "endpoint")]
     #[arg(help_heading = TARGET)]

@@ -2,33 +2,18 @@
 
 use std::time::Duration;
 
-use growler_workloads::dynamodb::Client;
-use growler_workloads::probe::Canary;
-use growler_workloads::tables::Tracker;
-use growler_workloads::workload::Workload;
-
-use super::{NOTABLE_WAIT, Run};
-use crate::clean::{self, table_prefix};
+use super::DynamoDb;
+use crate::clean;
+use crate::run::NOTABLE_WAIT;
 
 /// How long the removal may take beyond `--table-wait`: longer than any request is retried.
 const TEAR_DOWN: Duration = Duration::from_secs(45);
 
-impl Run {
-    /// Follows the run's tables, and shows the waits for them.
-    pub(super) fn table_tracker(&self) -> Tracker {
-        let progress = self.progress.clone();
-        Tracker::new(self.spec.deadlines.tables, move |line| progress.phase("waiting", line))
-    }
-
-    /// Removes the tables. One that stays says nothing against the system, so it is a note.
-    pub(super) async fn tear_down(
-        &mut self,
-        tracker: &Tracker,
-        workload: &dyn Workload,
-        canary: &Canary,
-        client: &Client,
-    ) {
-        let began = self.begin_phase("tear-down", "removing tables");
+impl DynamoDb {
+    /// Removes the tables, and returns notes. A table that stays says nothing against the system.
+    pub(super) async fn remove_tables(&self) -> Vec<String> {
+        let Self { tracker, workload, canary, client, prefix, .. } = self;
+        let mut notes = Vec::new();
         let table_wait = self.spec.deadlines.tables;
         // The bundled store's tables go with its processes.
         if let Some(endpoints) = &self.spec.target.outliving() {
@@ -43,7 +28,6 @@ impl Run {
                 () = self.interrupt.wait_insisted() => vec!["interrupted twice".to_owned()],
                 () = tokio::time::sleep(limit) => vec![format!("no response within {limit:?}")],
             };
-            let prefix = table_prefix(self.folder.path());
             let left = match table {
                 None => tables_left(&tracker.remaining(), &errors),
                 Some(table) => (!errors.is_empty()).then(|| {
@@ -55,17 +39,17 @@ impl Run {
             };
             if let Some(left) = left {
                 let url = endpoints.urls.first().map(String::as_str).unwrap_or_default();
-                let command = clean::command(url, table, &prefix);
+                let command = clean::command(url, table, prefix);
                 // With `--json` the note does not reach the terminal.
                 self.progress.say(&format!("tear-down is incomplete; to finish it: {command}"));
-                self.notes.warnings.push(format!("{left}; to clean up: {command}"));
+                notes.push(format!("{left}; to clean up: {command}"));
             }
         }
         if tracker.waited() >= NOTABLE_WAIT {
             let seconds = tracker.waited().as_secs();
-            self.notes.warnings.push(format!("waited {seconds} s for tables (deadline {table_wait:?} each)"));
+            notes.push(format!("waited {seconds} s for tables (deadline {table_wait:?} each)"));
         }
-        self.end_phase("tear-down", began);
+        notes
     }
 }
 

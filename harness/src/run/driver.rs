@@ -1,0 +1,88 @@
+//! How a run talks to the system under test: through growler's own [`dynamodb`] client, or an [`external`] one.
+//!
+//! The phases see only a [`Driver`]. It supplies the workload, and everything that depends on the protocol.
+
+mod dynamodb;
+mod external;
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use growler_checker::history::Event;
+use growler_checker::verdict::Check;
+use growler_nemesis::cluster::Cluster;
+use growler_results::test_file::Recovery;
+pub(super) use growler_workloads::dynamodb::CapReached;
+use growler_workloads::workload::{Executor, Generator, Service};
+
+pub(super) use dynamodb::DynamoDb;
+pub(super) use external::External;
+
+/// What a successful set-up found.
+pub(crate) struct Prepared {
+    /// One probe key for each partition, as `(key, partition)`.
+    pub(super) keys: Vec<(String, String)>,
+    /// What recovery probes ask for.
+    pub(super) services: &'static [Service],
+    /// The events that the set-up recorded.
+    pub(super) before: Vec<Event>,
+    /// What the system lacks and the workload does without, as sentences.
+    pub(super) notes: Vec<String>,
+}
+
+/// Why a set-up failed.
+pub(crate) enum SetUpFailure {
+    /// The workload cannot run this way: exit code 254.
+    Usage(String),
+    /// Something did not work: exit code 4.
+    Environment(String),
+}
+
+/// A workload, and the clients that carry it out.
+#[async_trait]
+pub(crate) trait Driver: Send + Sync {
+    /// Prepares the system for the load. Called once, and may be cancelled.
+    async fn set_up(&mut self) -> Result<Prepared, SetUpFailure>;
+
+    /// Opens an executor whose home is `node`.
+    fn executor(&self, node: usize) -> anyhow::Result<Box<dyn Executor>>;
+
+    /// Asks `node` for one service, once, outside the history. The error is the name of the failure.
+    async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), String>;
+
+    /// Undoes the set-up, also a partial one, and returns notes for the report.
+    async fn tear_down(&self) -> Vec<String>;
+
+    /// The source of operations. Called once, after the set-up.
+    fn generator(&self) -> Box<dyn Generator>;
+
+    /// The checks of the history against `promise`.
+    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>>;
+
+    /// Functions that must succeed at least once.
+    fn functions(&self) -> Vec<&str>;
+
+    /// Whether the workload contends for keys on purpose.
+    fn races(&self) -> bool;
+
+    /// Why the clients, and not the system, may have caused this missed recovery.
+    fn hindrance(&self, missed: &Recovery) -> Option<String>;
+
+    /// The cluster, with the faults that the clients add to it.
+    fn with_faults(&self, cluster: Arc<dyn Cluster>) -> Arc<dyn Cluster> {
+        cluster
+    }
+
+    /// Why the clients cannot go on.
+    fn lapse(&self) -> Option<String> {
+        None
+    }
+
+    /// The spending cap that ends the load.
+    fn cap_reached(&self) -> Option<CapReached> {
+        None
+    }
+
+    /// Releases what the caps reserve for the final reads.
+    fn begin_final_reads(&self) {}
+}

@@ -1,0 +1,170 @@
+//! The driver of growler's own DynamoDB client: tables, the canary, spending caps, request faults and credentials.
+
+mod tear_down;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use growler_checker::verdict::Check;
+use growler_nemesis::cluster::Cluster;
+use growler_results::test_file::Recovery;
+use growler_workloads::Observer;
+use growler_workloads::dynamodb::{CapReached, Caps, Client, ClientFactory, CredentialCache, exchange};
+use growler_workloads::generator::final_reads;
+use growler_workloads::probe::Canary;
+use growler_workloads::tables::{Tables, Tracker};
+use growler_workloads::workload::{Executor, Generator, Mode, Sender, Service, SetUpError, Workload};
+use tokio::sync::Mutex;
+use tokio::task::JoinSet;
+
+use super::{Driver, Prepared, SetUpFailure};
+use crate::clean::{keep_marking, table_prefix};
+use crate::interrupt::Interrupt;
+use crate::run::exchanges::ExchangeRecorder;
+use crate::run::probing::Probing;
+use crate::run::progress::Progress;
+use crate::run::requests::WithClients;
+use crate::run::shape::shape;
+use crate::run::{Run, adaptation};
+use crate::spec::TestSpec;
+use crate::target::{Connector, System};
+
+/// A wait for credentials that is long enough to be reported.
+const LONG_WAIT: Duration = Duration::from_secs(1);
+
+/// A workload that is sent in DynamoDB's protocol.
+pub(crate) struct DynamoDb {
+    spec: TestSpec,
+    /// Not shared before the set-up has ended.
+    workload: Arc<dyn Workload>,
+    clients: ClientFactory,
+    /// Sets up and tears down.
+    client: Arc<Client>,
+    credentials: Arc<CredentialCache>,
+    canary: Arc<Canary>,
+    tracker: Tracker,
+    /// The task that marks the run as alive.
+    marks: Mutex<JoinSet<()>>,
+    journal: Probing,
+    exchanges: ExchangeRecorder,
+    prefix: String,
+    interrupt: Interrupt,
+    progress: Progress,
+}
+
+impl DynamoDb {
+    /// The driver of this run, whose exchanges are observed from now on.
+    pub(in crate::run) fn new(run: &mut Run, system: &System, connector: &Connector) -> anyhow::Result<Self> {
+        let (spec, endpoints) = (run.spec.clone(), system.endpoints());
+        let [requests, write_units, read_units] = spec.load.caps;
+        let reads = final_reads(Mode::of(&spec.promise), endpoints.len() as u64);
+        let caps = Caps::new(requests, write_units, read_units).keeping(reads * spec.load.keys as u64);
+        let clients = connector.factory(endpoints, spec.load.timeout, caps)?;
+        let existing = spec.target.access().and_then(|access| access.table.clone());
+        let prefix = table_prefix(run.folder.path());
+        let tables = Tables { prefix: prefix.clone(), existing };
+        let canary = Arc::new(Canary::new(&tables));
+        let workload = growler_workloads::create(spec.workload.name, &shape(&spec, tables))?;
+        run.exchanges.observer = Observer::new(&*workload, &clients);
+        let progress = run.progress.clone();
+        Ok(Self {
+            workload: Arc::from(workload),
+            client: Arc::new(clients.client(0)?),
+            clients,
+            credentials: Arc::clone(&connector.credentials),
+            canary,
+            tracker: Tracker::new(spec.deadlines.tables, move |line| progress.phase("waiting", line)),
+            marks: Mutex::default(),
+            journal: Probing::new(&run.recorder, &run.exchanges, system.nodes().first(), spec.load.concurrency),
+            exchanges: run.exchanges.clone(),
+            prefix,
+            interrupt: run.interrupt.clone(),
+            progress: run.progress.clone(),
+            spec,
+        })
+    }
+
+    /// A long wait for new credentials, as a sentence.
+    fn delay(&self) -> Option<String> {
+        let wait = self.credentials.longest_wait();
+        (wait >= LONG_WAIT)
+            .then(|| format!("requests waited up to {:.1} s for new AWS credentials", wait.as_secs_f64()))
+    }
+}
+
+#[async_trait]
+impl Driver for DynamoDb {
+    async fn set_up(&mut self) -> Result<Prepared, SetUpFailure> {
+        let Self { workload, client, canary, tracker, marks, journal, exchanges, .. } = self;
+        let workload = Arc::get_mut(workload).expect("no executor is opened before the set-up");
+        let set_up = exchange::capturing(async {
+            workload.set_up(client).await?;
+            canary.set_up(client).await?;
+            marks.get_mut().spawn(keep_marking(Arc::clone(canary), Arc::clone(client)));
+            let keys = canary.discover(client, client.nodes()).await?;
+            let notes = workload.probe(client, &*journal).await?;
+            exchanges.record_set_up(exchange::take());
+            Ok(Prepared { keys, services: workload.services(), before: journal.take_events(), notes })
+        });
+        tracker.track(set_up).await.map_err(|e: SetUpError| match e {
+            SetUpError::Unsupported { .. } => SetUpFailure::Usage(e.to_string()),
+            _ => SetUpFailure::Environment(e.to_string()),
+        })
+    }
+
+    fn executor(&self, node: usize) -> anyhow::Result<Box<dyn Executor>> {
+        Ok(Box::new(Sender { workload: Arc::clone(&self.workload), client: self.clients.client(node)? }))
+    }
+
+    async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), String> {
+        // A fresh client each time: what an earlier connection met must not stand in the way.
+        let Ok(client) = self.clients.client(node) else { return std::future::pending().await };
+        self.canary.ask(&client, node, key, service).await.map_err(|failure| failure.error)
+    }
+
+    async fn tear_down(&self) -> Vec<String> {
+        let mut notes = Vec::from_iter(self.delay().filter(|_| self.lapse().is_none()));
+        self.clients.caps().begin_clean_up();
+        self.marks.lock().await.shutdown().await;
+        notes.extend(self.remove_tables().await);
+        notes.extend(adaptation::odd_shapes(&self.clients.odd_shapes()));
+        notes
+    }
+
+    fn generator(&self) -> Box<dyn Generator> {
+        self.workload.generator_until(self.spec.deadlines.catch_up)
+    }
+
+    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
+        self.workload.checks(promise)
+    }
+
+    fn functions(&self) -> Vec<&str> {
+        self.workload.functions()
+    }
+
+    fn races(&self) -> bool {
+        self.workload.races()
+    }
+
+    fn hindrance(&self, _missed: &Recovery) -> Option<String> {
+        self.lapse().or_else(|| self.delay())
+    }
+
+    fn with_faults(&self, cluster: Arc<dyn Cluster>) -> Arc<dyn Cluster> {
+        Arc::new(WithClients { cluster, clients: self.clients.clone() })
+    }
+
+    fn lapse(&self) -> Option<String> {
+        self.credentials.lapse()
+    }
+
+    fn cap_reached(&self) -> Option<CapReached> {
+        self.clients.caps().reached()
+    }
+
+    fn begin_final_reads(&self) {
+        self.clients.caps().begin_end();
+    }
+}

@@ -1,0 +1,315 @@
+//! The driver of `--client`: processes of the user's own carry out the operations (`docs/clients.md`).
+//!
+//! Each worker has a [`client`] from the [`pool`], and each node one more for set-up and recovery probes. All are started
+//! before the load, so that no operation waits for an interpreter.
+
+mod client;
+mod log;
+mod pool;
+mod process;
+
+use std::collections::BTreeSet;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use futures_util::future::{join_all, try_join_all};
+use growler_checker::verdict::Check;
+use growler_results::test_file::Recovery;
+use growler_workloads::dynamodb::Endpoint;
+use growler_workloads::external::protocol::{Call, Reply};
+use growler_workloads::external::{ExternalWorkload, error_name};
+use growler_workloads::probe::WHOLE;
+use growler_workloads::tables::Tables;
+use growler_workloads::workload::{BACK_OFF, Executor, Generator, Service};
+use parking_lot::Mutex;
+use reqwest::Url;
+use tokio::time::Instant;
+
+use self::client::{Client, ClientError, Launcher, Trouble};
+use self::pool::{Pool, Shared, Worker};
+use super::{Driver, Prepared, SetUpFailure};
+use crate::clock::RunClock;
+use crate::run::Run;
+use crate::run::shape::shape;
+use crate::spec::{ClientCommand, Secrets};
+use crate::target::System;
+
+/// Starting a client, `set-up` and `tear-down` may each take so many times `--recovery`.
+const PATIENCE: u32 = 3;
+/// Clients that start at the same time.
+const AT_ONCE: usize = 8;
+/// The set-up gives up on a request that breaks the client so often.
+const MOST_BREACHES: u32 = 3;
+/// What the keys of probes begin with.
+const PROBE: &str = "probe";
+/// Schemes whose clients verify the host name.
+const TLS: [&str; 3] = ["https", "rediss", "wss"];
+const SECOND_NS: u64 = 1_000_000_000;
+
+/// A workload that external clients carry out.
+pub(crate) struct External {
+    pool: Arc<Pool>,
+    endpoints: Vec<Endpoint>,
+    concurrency: usize,
+    /// The clients that the set-up started, with their nodes and whether an executor has taken them.
+    started: Mutex<Vec<(usize, Shared, bool)>>,
+    /// Whether the client may have something to tear down.
+    is_set_up: bool,
+    probes: AtomicU64,
+    /// The seconds of the run in which a probe failed by its client's fault.
+    hindered: Mutex<BTreeSet<u64>>,
+    clock: RunClock,
+}
+
+impl External {
+    /// The driver of this run. Nothing is started yet.
+    pub(in crate::run) fn new(run: &Run, system: &System, command: &ClientCommand) -> anyhow::Result<Self> {
+        let (spec, endpoints) = (&run.spec, system.endpoints());
+        let texts = endpoints.iter().map(|endpoint| endpoint.url.as_str()).chain([command.command.as_str()]);
+        let launcher = Arc::new(Launcher {
+            command: command.clone(),
+            workload: spec.workload,
+            // Not from the seed: two runs with one seed must not share keys.
+            name: format!("growler_{:012x}", RandomState::new().hash_one(run.folder.path()) >> 16),
+            nodes: endpoints.iter().map(|endpoint| (endpoint.name.clone(), client_url(endpoint))).collect(),
+            timeout: spec.load.timeout,
+            patience: spec.recovery.saturating_mul(PATIENCE).max(spec.load.timeout),
+            logs: run.folder.path().join(log::DIRECTORY),
+            secrets: Arc::new(Secrets::of(texts)),
+            clients: AtomicU64::new(0),
+            troubles: Mutex::default(),
+        });
+        let prober = |node| Arc::new(tokio::sync::Mutex::new(Client::new(&launcher, node)));
+        let pool = Pool {
+            workload: ExternalWorkload::new(spec.workload.name, &shape(spec, Tables::own("")))?,
+            interrupt: run.interrupt.clone(),
+            probers: (0..endpoints.len()).map(prober).collect(),
+            workers: Mutex::default(),
+            launcher,
+        };
+        Ok(Self {
+            pool: Arc::new(pool),
+            endpoints,
+            concurrency: spec.load.concurrency,
+            started: Mutex::default(),
+            is_set_up: false,
+            probes: AtomicU64::new(0),
+            hindered: Mutex::default(),
+            clock: run.clock,
+        })
+    }
+
+    /// A probe of a key that nothing has used, so that no client sees a repeated write.
+    fn probe_call(&self, key: &str, service: Service) -> Call {
+        self.pool.workload.probe(service, format!("{key}{}", self.probes.fetch_add(1, Ordering::Relaxed)))
+    }
+
+    /// Repeats a call of the set-up until it succeeds, through these nodes in turn.
+    async fn insist(
+        &self,
+        nodes: &[usize],
+        within: Duration,
+        call: impl Fn() -> Call,
+    ) -> Result<(), SetUpFailure> {
+        let (launcher, began) = (&self.pool.launcher, Instant::now());
+        let (mut attempts, mut breaches) = (0, 0);
+        loop {
+            let (node, call) = (nodes[attempts % nodes.len()], call());
+            let is_late = || began.elapsed() >= launcher.patience;
+            match self.pool.probers[node].lock().await.call(&call, within).await {
+                Ok(Reply::Ok(_)) => return Ok(()),
+                Ok(Reply::Fail(error) | Reply::Info(error)) if is_late() => {
+                    let error: String = error.chars().take(500).collect();
+                    return Err(SetUpFailure::Environment(format!(
+                        "`{}` did not succeed within {:?}; the client of {} said: {error}",
+                        call.function(),
+                        launcher.patience,
+                        launcher.nodes[node].0,
+                    )));
+                }
+                Ok(_) => (),
+                Err(e) if is_late() || breaches + 1 == MOST_BREACHES => return Err(e.into()),
+                Err(_) => breaches += 1,
+            }
+            attempts += 1;
+            tokio::time::sleep(BACK_OFF).await;
+        }
+    }
+
+    /// Sends `tear-down`, if the client has it. Returns why it failed.
+    async fn remove_data(&self) -> Option<String> {
+        let (mut client, launcher) = (self.pool.probers[0].lock().await, &self.pool.launcher);
+        if !self.is_set_up || !client.offers("tear-down") {
+            return None;
+        }
+        let call = Call::bare("tear-down");
+        tokio::select! {
+            reply = client.call(&call, launcher.patience) => match reply {
+                Ok(Reply::Ok(_)) => None,
+                Ok(Reply::Fail(error) | Reply::Info(error)) => Some(error.chars().take(500).collect()),
+                Err(e) => Some(format!("the client {}", e.what)),
+            },
+            () = self.pool.interrupt.wait_insisted() => Some("interrupted twice".to_owned()),
+        }
+    }
+}
+
+impl From<ClientError> for SetUpFailure {
+    fn from(e: ClientError) -> Self {
+        match e.trouble {
+            Trouble::Incompatible => Self::Usage(format!("the client {}", e.what)),
+            Trouble::NotRunning | Trouble::Breach(_) => Self::Environment(e.report),
+        }
+    }
+}
+
+async fn start(client: &Shared) -> Result<(), ClientError> {
+    client.lock().await.start().await
+}
+
+#[async_trait]
+impl Driver for External {
+    async fn set_up(&mut self) -> Result<Prepared, SetUpFailure> {
+        if let Some(Endpoint { name, .. }) = self.endpoints.iter().find(|endpoint| hides_name(endpoint)) {
+            return Err(SetUpFailure::Usage(format!(
+                "faults put a local proxy before {name}, and an external client could not verify the endpoint's \
+                 TLS certificate through it; use --faults none, or an endpoint without TLS"
+            )));
+        }
+        let pool = Arc::clone(&self.pool);
+        let (nodes, deadline) = (Vec::from_iter(0..pool.probers.len()), pool.launcher.deadline());
+        // One first: it shows a mistake in the command once, and may have to compile.
+        start(&pool.probers[0]).await?;
+        self.is_set_up = true;
+        if pool.probers[0].lock().await.offers("set-up") {
+            self.insist(&nodes, pool.launcher.patience, || Call::bare("set-up")).await?;
+        }
+        for write in pool.workload.initial_writes() {
+            self.insist(&nodes, deadline, || write.clone()).await?;
+        }
+        let services = pool.workload.services();
+        for &node in &nodes {
+            for &service in services {
+                self.insist(&[node], deadline, || self.probe_call(PROBE, service)).await?;
+            }
+        }
+        let homes = (0..self.concurrency).map(|worker| worker % nodes.len());
+        let workers: Vec<_> = homes.map(|node| (node, pool.add(node), false)).collect();
+        for some in workers.chunks(AT_ONCE) {
+            try_join_all(some.iter().map(|(_, client, _)| start(client))).await?;
+        }
+        *self.started.get_mut() = workers;
+        let keys = vec![(PROBE.to_owned(), WHOLE.to_owned())];
+        Ok(Prepared { keys, services, before: Vec::new(), notes: Vec::new() })
+    }
+
+    fn executor(&self, node: usize) -> anyhow::Result<Box<dyn Executor>> {
+        let client = match self.started.lock().iter_mut().find(|(home, _, is_taken)| *home == node && !is_taken) {
+            Some((_, client, is_taken)) => {
+                *is_taken = true;
+                Arc::clone(client)
+            }
+            None => self.pool.add(node),
+        };
+        Ok(Box::new(Worker { pool: Arc::clone(&self.pool), home: node, client }))
+    }
+
+    async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), String> {
+        let mut client = Arc::clone(&self.pool.probers[node]).lock_owned().await;
+        let (call, deadline) = (self.probe_call(key, service), self.pool.launcher.deadline());
+        let hindered = || self.hindered.lock().insert(self.clock.now_ns() / SECOND_NS);
+        if !client.is_running() {
+            hindered();
+        }
+        // The next fault cancels a probe, which must not cost the client its process.
+        match tokio::spawn(async move { client.call(&call, deadline).await }).await {
+            Ok(Ok(Reply::Ok(_))) => Ok(()),
+            Ok(Ok(Reply::Fail(error) | Reply::Info(error))) => Err(error_name(&error)),
+            Ok(Err(e)) => {
+                hindered();
+                Err(e.trouble.name().to_owned())
+            }
+            Err(e) => Err(e.to_string()),
+        }
+    }
+
+    async fn tear_down(&self) -> Vec<String> {
+        let launcher = &self.pool.launcher;
+        // A failed set-up is the verdict's reason already.
+        let mut notes = if self.is_set_up { launcher.notes() } else { Vec::new() };
+        let left = self.remove_data().await;
+        notes.extend(left.map(|why| format!("`tear-down` failed, so {} may be left behind: {why}", launcher.name)));
+        let started = std::mem::take(&mut *self.started.lock());
+        let clients = self.pool.probers.iter().chain(started.iter().map(|(_, client, _)| client));
+        join_all(clients.map(|client| async { client.lock().await.close().await })).await;
+        notes
+    }
+
+    fn generator(&self) -> Box<dyn Generator> {
+        self.pool.workload.generator()
+    }
+
+    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
+        self.pool.workload.checks(promise)
+    }
+
+    fn functions(&self) -> Vec<&str> {
+        self.pool.workload.functions()
+    }
+
+    fn races(&self) -> bool {
+        self.pool.workload.races()
+    }
+
+    fn hindrance(&self, missed: &Recovery) -> Option<String> {
+        let seconds = missed.healed_ns / SECOND_NS..=missed.deadline_ns / SECOND_NS;
+        let is_hindered = self.hindered.lock().range(seconds).next().is_some();
+        is_hindered.then(|| "the client failed during recovery probes, so recovery was not measured".to_owned())
+    }
+}
+
+/// The URL that clients get: it leads through growler's proxy, if there is one.
+fn client_url(endpoint: &Endpoint) -> String {
+    let proxied = || {
+        let (proxy, mut url) = (endpoint.connect_to?, Url::parse(&endpoint.url).ok()?);
+        // A certificate may name `localhost`.
+        if !(TLS.contains(&url.scheme()) && url.host_str() == Some("localhost")) {
+            url.set_ip_host(proxy.ip()).ok()?;
+        }
+        url.set_port(Some(proxy.port())).ok()?;
+        // Parsing adds a slash to an empty path, and clients append their own.
+        let has_no_path = url.path() == "/" && !endpoint.url.ends_with('/');
+        Some(if has_no_path { url.as_str().trim_end_matches('/') } else { url.as_str() }.to_owned())
+    };
+    proxied().unwrap_or_else(|| endpoint.url.clone())
+}
+
+/// Whether the proxy replaces the host name that a TLS client verifies.
+fn hides_name(endpoint: &Endpoint) -> bool {
+    let urls = Url::parse(&endpoint.url).ok().zip(Url::parse(&client_url(endpoint)).ok());
+    urls.is_some_and(|(real, given)| TLS.contains(&real.scheme()) && real.host_str() != given.host_str())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clients_connect_through_the_proxy() {
+        for (url, given, hides) in [
+            ("http://localhost:8000", "http://127.0.0.1:4000", false),
+            ("postgres://me:pw@db.example:5432/app?a=b", "postgres://me:pw@127.0.0.1:4000/app?a=b", false),
+            ("redis://[::1]:6379", "redis://127.0.0.1:4000", false),
+            ("https://localhost:8443/", "https://localhost:4000/", false),
+            ("https://db.example", "https://127.0.0.1:4000", true),
+        ] {
+            let direct = Endpoint { name: "n1".into(), url: url.into(), connect_to: None };
+            assert_eq!((client_url(&direct).as_str(), hides_name(&direct)), (url, false));
+            let proxied = Endpoint { connect_to: "127.0.0.1:4000".parse().ok(), ..direct };
+            assert_eq!((client_url(&proxied).as_str(), hides_name(&proxied)), (given, hides));
+        }
+    }
+}

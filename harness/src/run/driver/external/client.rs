@@ -1,0 +1,231 @@
+//! One client of one node, over its restarts: the handshake, calls, and what follows when it breaks the protocol.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use growler_workloads::external::protocol::{self, Call, NotReady, Reply};
+use growler_workloads::workload::Description;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::log::Log;
+use super::process::{Breach, Process};
+use crate::spec::{ClientCommand, Secrets};
+
+/// The first pause before a restart, which doubles while the client keeps failing, and the longest.
+const BACK_OFF: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
+/// Characters that a message quotes of a bad line.
+const QUOTED: usize = 120;
+
+/// Why a call has no reply.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Trouble {
+    /// The call was sent, and its outcome is unknown.
+    Breach(Breach),
+    /// No process could be started, and nothing was sent.
+    NotRunning,
+    /// As `NotRunning`, because the client cannot serve this run.
+    Incompatible,
+}
+
+impl Trouble {
+    /// Its name in the history.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Breach(Breach::Silence) => "client-timeout",
+            Self::Breach(Breach::Exit) => "client-exit",
+            Self::Breach(Breach::Garbage) => "client-garbage",
+            Self::NotRunning => "client-not-running",
+            Self::Incompatible => "client-incompatible",
+        }
+    }
+}
+
+/// A [`Trouble`], described.
+#[derive(Debug, Clone)]
+pub(super) struct ClientError {
+    pub(super) trouble: Trouble,
+    /// What the client did, as a predicate: `exited (…)`.
+    pub(super) what: String,
+    /// The same as a sentence, with the end of its standard error.
+    pub(super) report: String,
+}
+
+/// What all clients of a run share.
+pub(super) struct Launcher {
+    pub(super) command: ClientCommand,
+    pub(super) workload: &'static Description,
+    /// The run's unique name.
+    pub(super) name: String,
+    /// Each node's name, and the URL that clients get.
+    pub(super) nodes: Vec<(String, String)>,
+    /// The client's own timeout.
+    pub(super) timeout: Duration,
+    /// How long starting, `set-up` and `tear-down` may take.
+    pub(super) patience: Duration,
+    pub(super) logs: PathBuf,
+    pub(super) secrets: Arc<Secrets>,
+    pub(super) clients: AtomicU64,
+    /// How often each trouble occurred, with its first report.
+    pub(super) troubles: Mutex<BTreeMap<Trouble, (u64, String)>>,
+}
+
+impl Launcher {
+    /// How long a call may take: well beyond the client's own timeout, so that a partition does not restart it.
+    pub(super) fn deadline(&self) -> Duration {
+        self.timeout.saturating_add(self.timeout.max(Duration::from_secs(1)))
+    }
+
+    /// A note for each kind of trouble.
+    pub(super) fn notes(&self) -> Vec<String> {
+        let note = |(trouble, (count, first)): (&Trouble, &(u64, String))| {
+            let effect = match trouble {
+                Trouble::Breach(_) => "the request is indeterminate, and the client was killed",
+                Trouble::NotRunning | Trouble::Incompatible => "the client did not start",
+            };
+            format!("{count} × {} ({effect}); the first time, {first}", trouble.name())
+        };
+        self.troubles.lock().iter().map(note).collect()
+    }
+}
+
+/// A client of one node. It has a process from [`Client::start`] until it breaks the protocol or a call is cancelled.
+pub(super) struct Client {
+    launcher: Arc<Launcher>,
+    node: usize,
+    log: Arc<Log>,
+    process: Option<Process>,
+    /// What it said that it offers.
+    functions: Vec<String>,
+    last_id: u64,
+    back_off: Duration,
+    /// No process is started before then.
+    pub(super) rests_until: Instant,
+}
+
+impl Client {
+    pub(super) fn new(launcher: &Arc<Launcher>, node: usize) -> Self {
+        let number = launcher.clients.fetch_add(1, Ordering::Relaxed);
+        let path = launcher.logs.join(format!("{}-{number}.log", launcher.nodes[node].0));
+        Self {
+            launcher: Arc::clone(launcher),
+            node,
+            log: Arc::new(Log::new(path, Arc::clone(&launcher.secrets))),
+            process: None,
+            functions: Vec::new(),
+            last_id: 0,
+            back_off: BACK_OFF.0,
+            rests_until: Instant::now(),
+        }
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        self.process.is_some()
+    }
+
+    /// Starts a process after the back-off, unless one is running.
+    pub(super) async fn start(&mut self) -> Result<(), ClientError> {
+        if self.is_running() {
+            return Ok(());
+        }
+        tokio::time::sleep_until(self.rests_until).await;
+        let launcher = Arc::clone(&self.launcher);
+        let mut process = match Process::spawn(&launcher.command, &self.log) {
+            Ok(process) => process,
+            Err(e) => return Err(self.failed(Trouble::NotRunning, format!("could not be run: {e}"))),
+        };
+        let Launcher { workload, name, nodes, timeout, patience, .. } = &*launcher;
+        let timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX).max(1);
+        let init = protocol::init(workload.name, name, nodes, self.node, timeout_ms);
+        let (trouble, what) = match process.exchange(&init, *patience).await {
+            Err((_, what)) => (Trouble::NotRunning, format!("{what} before it was ready")),
+            Ok(line) => match self.greet(&line) {
+                Err(refusal) => refusal,
+                Ok(()) => {
+                    self.process = Some(process);
+                    return Ok(());
+                }
+            },
+        };
+        process.kill().await;
+        Err(self.failed(trouble, what))
+    }
+
+    fn greet(&mut self, line: &[u8]) -> Result<(), (Trouble, String)> {
+        self.functions = protocol::ready(line).map_err(|e| match e {
+            NotReady::Malformed => (Trouble::NotRunning, format!("sent {} instead of `ready`", self.quote(line))),
+            NotReady::Version(theirs) => {
+                let ours = protocol::VERSION;
+                (Trouble::Incompatible, format!("speaks protocol {theirs}, and growler speaks protocol {ours}"))
+            }
+        })?;
+        let Description { name, needs, .. } = self.launcher.workload;
+        let missing: Vec<_> = needs.iter().copied().filter(|f| !self.offers(f)).collect();
+        match missing.join(", ") {
+            none if none.is_empty() => Ok(()),
+            missing => Err((Trouble::Incompatible, format!("lacks {missing}, which the {name} workload needs"))),
+        }
+    }
+
+    pub(super) fn offers(&self, f: &str) -> bool {
+        self.functions.iter().any(|offered| offered == f)
+    }
+
+    /// Sends one call, once. Starts a process first if there is none.
+    pub(super) async fn call(&mut self, call: &Call, within: Duration) -> Result<Reply, ClientError> {
+        self.start().await?;
+        // While the process is out of its place, a cancelled call kills it.
+        let mut process = self.process.take().expect("it was started");
+        self.last_id += 1;
+        let reply = process.exchange(&call.line(self.last_id), within).await.and_then(|line| {
+            let reply = call.reply(self.last_id, &line);
+            reply.map_err(|why| (Breach::Garbage, format!("sent {} ({why})", self.quote(&line))))
+        });
+        let reply = match reply {
+            Ok(reply) => reply,
+            Err((breach, what)) => {
+                process.kill().await;
+                return Err(self.failed(Trouble::Breach(breach), format!("{what} at `{}`", call.function())));
+            }
+        };
+        (self.process, self.back_off) = (Some(process), BACK_OFF.0);
+        Ok(match reply {
+            Reply::Fail(error) => Reply::Fail(self.redact(&error)),
+            Reply::Info(error) => Reply::Info(self.redact(&error)),
+            ok @ Reply::Ok(_) => ok,
+        })
+    }
+
+    /// Ends its process.
+    pub(super) async fn close(&mut self) {
+        if let Some(process) = self.process.take() {
+            process.close().await;
+        }
+    }
+
+    /// An error without secrets. One that has a meaning to the checks stays as it is, whatever the passwords are.
+    fn redact(&self, error: &str) -> String {
+        match error {
+            growler_checker::history::CONDITION_FAILED => error.to_owned(),
+            _ => self.launcher.secrets.redact(error),
+        }
+    }
+
+    fn quote(&self, line: &[u8]) -> String {
+        let text = self.launcher.secrets.redact(String::from_utf8_lossy(line).trim_end());
+        format!("`{}`", text.chars().take(QUOTED).collect::<String>())
+    }
+
+    /// Counts and logs a trouble, and begins the back-off.
+    fn failed(&mut self, trouble: Trouble, what: String) -> ClientError {
+        self.rests_until = Instant::now() + self.back_off;
+        self.back_off = (self.back_off * 2).min(BACK_OFF.1);
+        let report = format!("the client of {} {what}; {}", self.launcher.nodes[self.node].0, self.log.tail());
+        self.log.write(&format!("growler: the client {what}"));
+        self.launcher.troubles.lock().entry(trouble).or_insert_with(|| (0, report.clone())).0 += 1;
+        ClientError { trouble, what, report }
+    }
+}

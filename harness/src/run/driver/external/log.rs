@@ -1,0 +1,99 @@
+//! A client's standard error: a log file of limited size, and the last lines for messages.
+
+use std::collections::VecDeque;
+use std::fs::File;
+use std::io::{self, Write};
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
+use tokio::process::ChildStderr;
+
+use crate::spec::Secrets;
+
+/// The directory of the logs, in the run's.
+pub(super) const DIRECTORY: &str = "clients";
+/// Bytes of one log.
+const LARGEST: usize = 256 * 1024;
+/// Bytes that are read of one line. Half of them are kept, so that the cut does not split a secret before it is redacted.
+const LONGEST_LINE: usize = 8 * 1024;
+/// Lines that a message quotes, and characters of each.
+const TAIL: (usize, usize) = (5, 200);
+
+/// The log of one client, over all its restarts.
+pub(super) struct Log {
+    path: PathBuf,
+    secrets: Arc<Secrets>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    file: Option<File>,
+    size: usize,
+    tail: VecDeque<String>,
+}
+
+impl Log {
+    /// A log whose file is created with its first line.
+    pub(super) fn new(path: PathBuf, secrets: Arc<Secrets>) -> Self {
+        Self { path, secrets, state: Mutex::default() }
+    }
+
+    /// Reads until the stream ends, also when the log is full: a client must never block on it.
+    pub(super) async fn follow(self: Arc<Self>, stderr: ChildStderr) {
+        self.state.lock().tail.clear();
+        let (mut stderr, mut line, mut is_new_line) = (BufReader::new(stderr), Vec::new(), true);
+        while let Ok(1..) = (&mut stderr).take(LONGEST_LINE as u64).read_until(b'\n', &mut line).await {
+            if is_new_line {
+                let text = self.secrets.redact(String::from_utf8_lossy(&line).trim_end());
+                let text: String = text.chars().take(LONGEST_LINE / 2).collect();
+                self.remember(&text);
+                self.write(&text);
+            }
+            is_new_line = line.ends_with(b"\n");
+            line.clear();
+        }
+    }
+
+    fn remember(&self, line: &str) {
+        let tail = &mut self.state.lock().tail;
+        tail.extend((!line.is_empty()).then(|| line.trim().chars().take(TAIL.1).collect()));
+        if tail.len() > TAIL.0 {
+            tail.pop_front();
+        }
+    }
+
+    /// Appends a line. A full disk is noticed, and reported, by the history's writer.
+    pub(super) fn write(&self, line: &str) {
+        let mut state = self.state.lock();
+        if state.size <= LARGEST {
+            state.size += line.len() + 1;
+            let line = if state.size > LARGEST { "growler: this log is full; the rest is dropped" } else { line };
+            if let Err(e) = self.append(&mut state, line) {
+                tracing::info!("cannot write {}: {e}", self.path.display());
+            }
+        }
+    }
+
+    fn append(&self, state: &mut State, line: &str) -> io::Result<()> {
+        let file = match &mut state.file {
+            Some(file) => file,
+            none => {
+                self.path.parent().map(std::fs::create_dir_all).transpose()?;
+                none.insert(File::create(&self.path)?)
+            }
+        };
+        file.write_all(format!("{line}\n").as_bytes())
+    }
+
+    /// The last lines of the latest process, as the end of a sentence.
+    pub(super) fn tail(&self) -> String {
+        let name = self.path.file_name().unwrap_or_default().to_string_lossy();
+        match Vec::from(self.state.lock().tail.clone()).join(" | ") {
+            tail if tail.is_empty() => "its stderr was empty".to_owned(),
+            tail => format!("its stderr ({DIRECTORY}/{name}) ended with: {tail}"),
+        }
+    }
+}

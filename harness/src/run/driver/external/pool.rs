@@ -1,0 +1,115 @@
+//! The clients of each node, and the executors that own them.
+//!
+//! A client is bound to one node. An operation for another node, such as a final read, borrows a client there, so that a
+//! run needs one process for each worker, and not one for each worker and node.
+
+use std::sync::{Arc, Weak};
+
+use async_trait::async_trait;
+use futures_util::future::select_all;
+use growler_checker::history::EventType;
+use growler_workloads::external::{ExternalWorkload, unsuccessful};
+use growler_workloads::workload::{Completion, Executor, Invocation};
+use tokio::sync::{Mutex, OwnedMutexGuard};
+use tokio::time::{Instant, timeout};
+
+use super::client::{Client, Launcher, Trouble};
+use crate::interrupt::Interrupt;
+
+/// A client that serves one call at a time.
+pub(super) type Shared = Arc<Mutex<Client>>;
+
+/// All clients of a run.
+pub(super) struct Pool {
+    pub(super) launcher: Arc<Launcher>,
+    pub(super) workload: ExternalWorkload,
+    pub(super) interrupt: Interrupt,
+    /// For each node, the client of its recovery probes.
+    pub(super) probers: Vec<Shared>,
+    /// The executors' clients, with their nodes.
+    pub(super) workers: parking_lot::Mutex<Vec<(usize, Weak<Mutex<Client>>)>>,
+}
+
+impl Pool {
+    /// Adds a client, which lives as long as the caller keeps it.
+    pub(super) fn add(&self, node: usize) -> Shared {
+        let client = Arc::new(Mutex::new(Client::new(&self.launcher, node)));
+        let mut workers = self.workers.lock();
+        workers.retain(|(_, client)| client.strong_count() > 0);
+        workers.push((node, Arc::downgrade(&client)));
+        client
+    }
+
+    /// A client of `node`: an idle and running one, or else the first to become idle.
+    async fn borrow(&self, node: usize) -> OwnedMutexGuard<Client> {
+        let of_node = |(at, client): &(usize, Weak<_>)| client.upgrade().filter(|_| *at == node);
+        let mut clients: Vec<Shared> = self.workers.lock().iter().filter_map(of_node).collect();
+        if clients.is_empty() {
+            clients.push(Arc::clone(&self.probers[node]));
+        }
+        let mut busy = Vec::new();
+        for client in &clients {
+            match Arc::clone(client).try_lock_owned() {
+                Ok(idle) if idle.is_running() => return idle,
+                Ok(_) => (),
+                Err(_) => busy.push(Arc::clone(client)),
+            }
+        }
+        let awaited = if busy.is_empty() { clients } else { busy };
+        select_all(awaited.into_iter().map(|client| Box::pin(client.lock_owned()))).await.0
+    }
+}
+
+/// The executor of one worker.
+pub(super) struct Worker {
+    pub(super) pool: Arc<Pool>,
+    pub(super) home: usize,
+    pub(super) client: Shared,
+}
+
+#[async_trait]
+impl Executor for Worker {
+    fn home(&self) -> usize {
+        self.home
+    }
+
+    async fn prepare(&self) {
+        // Whoever has borrowed it finds it running, or starts it.
+        let Ok(mut client) = self.client.try_lock() else { return };
+        tokio::select! {
+            biased;
+            // A failure has been counted, and the next operation fails.
+            _ = client.start() => (),
+            () = self.pool.interrupt.wait() => (),
+        }
+    }
+
+    async fn invoke(&self, op: &Invocation) -> Completion {
+        let Pool { launcher, workload, .. } = &*self.pool;
+        let unsent = |name| unsuccessful(op, EventType::Fail, name, "");
+        let Some(call) = workload.call(op) else { return unsent("unsendable") };
+        let node = op.node.map_or(self.home, |node| node % launcher.nodes.len());
+        let own = (node == self.home).then(|| Arc::clone(&self.client).try_lock_owned().ok()).flatten();
+        let mut client = match own {
+            Some(own) => own,
+            None => match timeout(launcher.deadline(), self.pool.borrow(node)).await {
+                Ok(borrowed) => borrowed,
+                Err(_) => return unsent("client-busy"),
+            },
+        };
+        if !client.is_running() && Instant::now() < client.rests_until {
+            return unsent(Trouble::NotRunning.name());
+        }
+        match client.call(&call, launcher.deadline()).await {
+            Ok(reply) => workload.completion(op, reply),
+            Err(e) => {
+                let was_sent = matches!(e.trouble, Trouble::Breach(_));
+                unsuccessful(op, if was_sent { EventType::Info } else { EventType::Fail }, e.trouble.name(), &e.what)
+            }
+        }
+    }
+
+    fn arrives_again(&self, _op: &Invocation) -> bool {
+        false
+    }
+}

@@ -1,0 +1,61 @@
+//! `--client`: the command of an external client, and what a run with one cannot do.
+
+use std::path::PathBuf;
+
+use anyhow::{anyhow, bail};
+use growler_workloads::external;
+use growler_workloads::workload::Description;
+
+use super::cluster::ClusterFile;
+use super::options::TestOptions;
+
+/// How to start an external client.
+#[derive(Debug, Clone)]
+pub(crate) struct ClientCommand {
+    /// What `sh -c` runs. It may hold secrets.
+    pub(crate) command: String,
+    /// Where it runs.
+    pub(crate) folder: PathBuf,
+}
+
+impl ClientCommand {
+    /// The client of the option, or else of the cluster file.
+    pub(super) fn of(options: &TestOptions, file: Option<&ClusterFile>) -> anyhow::Result<Option<Self>> {
+        let given = options.client.clone().map(|command| Self { command, folder: ".".into() });
+        let of_file = || Some(Self { command: file?.client.clone()?, folder: file?.folder().to_owned() });
+        let Some(client) = given.or_else(of_file) else { return Ok(None) };
+        if client.command.trim().is_empty() {
+            bail!("the client's command is empty");
+        }
+        check_options(options)?;
+        Ok(Some(client))
+    }
+}
+
+/// Rejects the options that only growler's own client can honour.
+fn check_options(options: &TestOptions) -> anyhow::Result<()> {
+    const CAP: &str = "growler cannot count the client's requests; limit the run with --rate and --time";
+    const SETTING: &str = "it is a setting of growler's own DynamoDB client; configure your client instead";
+    let rejected = [
+        ("max-requests", options.max_requests.is_some(), CAP),
+        ("max-write-units", options.max_write_units.is_some(), CAP),
+        ("max-read-units", options.max_read_units.is_some(), CAP),
+        ("table", options.table.is_some(), SETTING),
+        ("cacert", options.cacert.is_some(), SETTING),
+        ("profile", options.aws.profile.is_some(), SETTING),
+        ("region", options.aws.region.is_some(), SETTING),
+        ("streams-endpoint", options.aws.streams_endpoint.is_some(), SETTING),
+    ];
+    match rejected.into_iter().find(|(_, is_given, _)| *is_given) {
+        Some((name, _, why)) => bail!("--{name} cannot be used with an external client: {why}"),
+        None => Ok(()),
+    }
+}
+
+/// The workload of this name, as an external client serves it.
+pub(super) fn find_workload(name: &str) -> anyhow::Result<&'static Description> {
+    external::workloads().iter().find(|workload| workload.name == name).ok_or_else(|| {
+        let names: Vec<_> = external::workloads().iter().map(|workload| workload.name).collect();
+        anyhow!("an external client cannot run the {name} workload; it can run: {}", names.join(", "))
+    })
+}
