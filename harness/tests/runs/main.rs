@@ -13,6 +13,7 @@ mod credentials;
 mod disk_faults;
 mod endpoints;
 mod existing_table;
+mod external_clients;
 mod fail_fast;
 mod faults;
 mod foresight;

@@ -1,0 +1,234 @@
+//! `--client`: correct, lying and misbehaving clients, whose database is a directory.
+
+use std::net::TcpListener;
+use std::path::{Path, PathBuf};
+
+use nix::sys::signal::Signal;
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::support::{Running, code, eventually, json, latest, processes_with, run, stderr, stdout};
+
+const CLIENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/file_client.py");
+const WORKLOADS: [&str; 7] = ["register", "cas-register", "set", "counter", "bank", "list-append", "rw-register"];
+
+/// A database, an output directory, and a port for the endpoint to name.
+struct Place {
+    data: TempDir,
+    out: TempDir,
+    listener: TcpListener,
+}
+
+impl Place {
+    fn new() -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        Self { data: tempfile::tempdir().unwrap(), out: tempfile::tempdir().unwrap(), listener }
+    }
+
+    fn client(&self, habit: &str) -> String {
+        format!("python3 -S {CLIENT} {} {habit}", self.data.path().display())
+    }
+
+    fn url(&self) -> String {
+        format!("files://me:hunter2@{}", self.listener.local_addr().unwrap())
+    }
+
+    /// The arguments of a short run on two nodes.
+    fn arguments(&self, client: &str, more: &str) -> Vec<String> {
+        let (url, out) = (self.url(), self.out.path().display());
+        let time = if more.contains("--time ") { "" } else { "--time 2s" };
+        let options = format!(
+            "test --endpoint {url} --endpoint {url} --out {out} --seed 1 --concurrency 3 --keys 4 --min-ok 20 \
+             --min-exposure 0 --min-sensitivity 0 --check-time 60s {time} {more} --client"
+        );
+        options.split_whitespace().chain([client]).map(str::to_owned).collect()
+    }
+
+    /// The exit code of a run, and all that it printed.
+    fn test(&self, client: &str, more: &str) -> (i32, String) {
+        outcome(&self.arguments(client, more).iter().map(String::as_str).collect::<Vec<_>>())
+    }
+
+    fn run_directory(&self) -> PathBuf {
+        latest(self.out.path())
+    }
+
+    fn history(&self) -> Vec<Value> {
+        let text = std::fs::read_to_string(self.run_directory().join("history.jsonl")).unwrap();
+        text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+    }
+
+    fn has_clients(&self) -> bool {
+        !processes_with(self.data.path().to_str().unwrap()).is_empty()
+    }
+}
+
+fn outcome(arguments: &[&str]) -> (i32, String) {
+    let output = run(arguments);
+    (code(output.status), stdout(&output) + &stderr(&output))
+}
+
+fn files(directory: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    entries.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
+}
+
+#[test]
+fn a_correct_client_passes_every_workload() {
+    for workload in WORKLOADS {
+        let place = Place::new();
+        let (code, said) = place.test(&place.client("honest"), &format!("--workload {workload}"));
+        assert!(code == 0 && !said.contains("client-"), "{workload}: {said}");
+        let names = files(place.data.path());
+        for f in ["set-up", "tear-down"] {
+            assert!(names.iter().any(|name| name.to_string_lossy().ends_with(f)), "{workload}: no {f}");
+        }
+        let is_mixed = |event: &Value| {
+            let steps = event["value"].as_array().unwrap();
+            steps.iter().any(|r| r[0] == "r" && steps.iter().any(|w| w[0] != "r" && w[1] != r[1]))
+        };
+        if ["list-append", "rw-register"].contains(&workload) {
+            assert!(place.history().iter().any(is_mixed), "{workload}: transactions read and write");
+            assert_eq!(json(&place.run_directory().join("test.json"))["promise"], "serializable");
+        }
+        let (code, said) = outcome(&["check", place.run_directory().to_str().unwrap()]);
+        assert!(code == 0 && !said.contains("API calls"), "{workload}: {said}");
+    }
+}
+
+#[test]
+fn a_client_that_loses_writes_is_caught_in_every_workload() {
+    for workload in WORKLOADS {
+        let place = Place::new();
+        let promise = if ["list-append", "rw-register"].contains(&workload) { "--promise strict-serializable" } else { "" };
+        let (code, said) = place.test(&place.client("lie"), &format!("--workload {workload} {promise}"));
+        assert_eq!(code, 1, "{workload}: {said}");
+        let (code, said) = outcome(&["repro", place.run_directory().to_str().unwrap()]);
+        assert!(code == 254 && said.contains("external client"), "{said}");
+    }
+}
+
+#[test]
+fn a_misbehaving_client_is_restarted_and_reported_without_its_secrets() {
+    for (habit, error, what) in [
+        ("crash", "client-exit", "exit status: 3"),
+        ("silence", "client-timeout", "did not respond within 2s"),
+        ("garbage", "client-garbage", "not a JSON object"),
+        ("wrong-id", "client-garbage", "expected the id"),
+        ("wrong-type", "client-garbage", "must be an integer or null"),
+        ("endless", "client-garbage", "more than 1 MiB"),
+        ("flood", "client-garbage", "not a JSON object"),
+    ] {
+        let place = Place::new();
+        // The shell stays between growler and the client.
+        let client = format!("{} --token swordfish; exit $?", place.client(habit));
+        let time = if habit == "silence" { "--time 4s" } else { "" };
+        let (code, said) = place.test(&client, &format!("--timeout 1s {time}"));
+        assert!(code == 0 && said.contains(&format!("× {error}")) && said.contains(what), "{habit}: {said}");
+        assert!(habit == "flood" || said.contains("about to misbehave"), "{habit}: {said}");
+        let history = place.history();
+        let at = history.iter().position(|event| event["error"][0] == error).unwrap();
+        assert_eq!(history[at]["type"], "info");
+        let is_served = |event: &Value| event["client"] == history[at]["client"] && event["type"] == "ok";
+        assert!(history[at..].iter().any(is_served), "{habit}: the worker goes on");
+        eventually("the clients are gone", || !place.has_clients());
+
+        let directory = place.run_directory();
+        let logs = files(&directory.join("clients"));
+        assert!(!logs.is_empty() && logs.iter().all(|log| log.metadata().unwrap().len() < 300_000), "{habit}");
+        let texts = files(&directory).into_iter().map(|file| std::fs::read(file).unwrap());
+        for text in texts.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).chain([said]) {
+            assert!(!text.contains("hunter2") && !text.contains("swordfish"), "{habit}: {text}");
+        }
+        let stored = client.replace("swordfish", "REDACTED");
+        assert_eq!(json(&directory.join("test.json"))["options"]["client"], stored);
+        assert!(std::fs::read_to_string(directory.join("summary.md")).unwrap().contains(&stored));
+    }
+}
+
+#[test]
+fn a_client_that_cannot_serve_ends_the_run() {
+    let place = Place::new();
+    for (client, more, expected, why) in [
+        ("echo no such module >&2; exit 7".to_owned(), "", 4, "no such module"),
+        ("no-such-growler-client".to_owned(), "", 4, "not found"),
+        ("sleep 600".to_owned(), "--recovery 100ms --timeout 100ms", 4, "before it was ready"),
+        ("cat".to_owned(), "", 4, "instead of `ready`"),
+        (place.client("only-garbage"), "", 4, "sent `garbage`"),
+        (place.client("garbage-from-load"), "--recovery 3s", 4, "client-garbage"),
+        (place.client("newer"), "", 254, "speaks protocol 2"),
+        (place.client("no-write"), "", 254, "lacks write"),
+    ] {
+        let _ = std::fs::remove_file(place.data.path().join("done"));
+        let (code, said) = place.test(&client, more);
+        assert!(code == expected && said.contains(why), "{client}: {code}: {said}");
+    }
+}
+
+#[test]
+fn a_broken_client_is_not_blamed_on_the_store() {
+    let place = Place::new();
+    let (client, out) = (place.client("garbage-from-load"), place.out.path().to_str().unwrap());
+    let options = "test --nodes 1 --faults none --time 1s --concurrency 1 --recovery 3s".split(' ');
+    let (code, said) = outcome(&options.chain(["--out", out, "--client", &client]).collect::<Vec<_>>());
+    assert!(code == 4 && said.contains("recovery was not measured"), "{code}: {said}");
+}
+
+#[test]
+fn what_needs_growlers_own_client_is_refused() {
+    let place = Place::new();
+    for (more, why) in [
+        ("--faults request", "own client"),
+        ("--max-requests 9", "cannot count"),
+        ("--table t", "configure your client"),
+        ("--workload ttl", "it can run: register"),
+        ("--workload counter --promise serializable", "cannot be checked"),
+        ("--endpoint redis://db.invalid:6379 --dry-run", "--allow-remote"),
+        ("--endpoint redis://127.0.0.1 --dry-run", "port"),
+    ] {
+        let (code, said) = place.test("true", more);
+        assert!(code == 254 && said.contains(why), "{more}: {said}");
+    }
+    let (code, said) = outcome(&["audit", "--client", "true", "--dry-run"]);
+    assert!(code == 254 && said.contains("external client"), "{said}");
+    assert!(files(place.out.path()).is_empty());
+    let (code, said) = place.test("true", "--dry-run");
+    assert!(code == 0 && said.contains("client: true") && !said.contains("hunter2") && !said.contains("IAM"), "{said}");
+}
+
+#[test]
+fn clients_end_with_growler() {
+    for signal in [Signal::SIGKILL, Signal::SIGINT] {
+        let place = Place::new();
+        let arguments = place.arguments(&format!("{}; true", place.client("silence")), "--time 10m");
+        let running = Running::start(&arguments.iter().map(String::as_str).collect::<Vec<_>>());
+        eventually("a client ignores its input", || place.data.path().join("silent").exists());
+        assert!(place.has_clients());
+        running.signal(signal);
+        assert!(!running.wait().0.success());
+        eventually("the clients are gone", || !place.has_clients());
+    }
+}
+
+#[test]
+fn a_cluster_file_and_a_suite_name_a_client() {
+    let place = Place::new();
+    let (data, out) = (place.data.path(), place.out.path().to_str().unwrap());
+    let (cluster, suite) = (data.join("cluster.toml"), data.join("suite.toml"));
+    let text = format!("client = \"python3 -S {CLIENT} .\"\n[nodes.n1]\nendpoint = \"{}\"\n", place.url());
+    std::fs::write(&cluster, text).unwrap();
+    let text = format!(
+        "name = \"s\"\n[defaults]\ncluster = {cluster:?}\ntime = \"1s\"\nconcurrency = 2\nmin-ok = 1\n\
+         min-exposure = 0\nmin-sensitivity = 0\n[[test]]\nname = \"file\"\n[[test]]\nname = \"option\"\n\
+         expect-verdict = \"environment\"\nmatrix.client = [\"false --token swordfish\"]\n"
+    );
+    std::fs::write(&suite, text).unwrap();
+    let (code, said) = outcome(&["suite", suite.to_str().unwrap(), "--out", out]);
+    assert!(code == 0 && data.join("lock").exists(), "{said}");
+    for file in files(place.out.path()) {
+        let text = String::from_utf8_lossy(&std::fs::read(&file).unwrap()).into_owned();
+        assert!(!text.contains("swordfish") && !text.contains("hunter2"), "{}", file.display());
+    }
+    let (code, said) = outcome(&["audit", "--cluster", cluster.to_str().unwrap(), "--dry-run"]);
+    assert!(code == 254 && said.contains("external client"), "{said}");
+}
