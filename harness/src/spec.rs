@@ -7,11 +7,13 @@
 //! Nothing here may start or send anything.
 
 mod bounds;
+mod client;
 mod cluster;
 mod names;
 mod options;
 mod planted;
 mod resolve;
+mod secrets;
 mod seeds;
 mod target;
 mod values;
@@ -25,12 +27,14 @@ use growler_nemesis::{Plan, Recipe};
 use growler_workloads::workload::Description;
 
 pub(crate) use bounds::Bounds;
+pub(crate) use client::ClientCommand;
 pub(crate) use cluster::{
     Addresses, ClusterFile, Commands, Condition, Kept, Member, Node, Page, Place, needs,
 };
 pub(crate) use names::{What, proposal};
 pub(crate) use options::{AwsOptions, TestOptions};
 pub(crate) use resolve::check_anomalies;
+pub(crate) use secrets::{Secrets, redacted};
 pub(crate) use seeds::{Seeds, any_seed};
 pub(crate) use target::{Endpoints, Store, Target};
 pub(crate) use values::{KeyPopularity, duration, key_value};
@@ -43,6 +47,8 @@ pub(crate) struct TestSpec {
     pub(crate) target: Target,
     /// What is done to it.
     pub(crate) workload: &'static Description,
+    /// The external client that does it. None: growler's own.
+    pub(crate) client: Option<ClientCommand>,
     /// What it is held to.
     pub(crate) promise: String,
     /// What is broken.

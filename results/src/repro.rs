@@ -39,6 +39,9 @@ pub enum ReproError {
     /// The number is out of range.
     #[error("there is no finding {0}: the run's findings are numbered 1 to {1}")]
     NoSuchFinding(usize, usize),
+    /// Growler did not send the requests.
+    #[error("the run used an external client, so growler has no requests to repeat; see the run's report")]
+    ExternalClient,
 }
 
 /// The bug report and script of one finding.
@@ -66,12 +69,15 @@ impl Repro {
     /// When the run's files cannot be read, or it has no such finding.
     pub fn of(run: &RunFolder, number: usize) -> Result<Self, ReproError> {
         let results = results_of(run)?;
+        let test: TestFile = run.read_json(&run.test_json())?.unwrap_or_default();
+        if test.has_external_client() {
+            return Err(ReproError::ExternalClient);
+        }
         let findings: Vec<_> = numbering::findings(&results).collect();
         let &(check, anomaly) = findings.get(number.wrapping_sub(1)).ok_or(match findings.len() {
             0 => ReproError::NoFindings,
             count => ReproError::NoSuchFinding(number, count),
         })?;
-        let test: TestFile = run.read_json(&run.test_json())?.unwrap_or_default();
         let file: Option<ExchangesFile> = run.read_json(&run.exchanges_json())?;
         let exchanges = of_finding(file.as_ref(), &results, number, anomaly);
         let set_up = file.as_ref().map_or(&[][..], |file| &file.set_up);

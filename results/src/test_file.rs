@@ -176,6 +176,12 @@ impl TestFile {
         command_line(&self.command)
     }
 
+    /// Whether an external client carried out the operations, so that growler saw no requests or responses.
+    #[must_use]
+    pub fn has_external_client(&self) -> bool {
+        self.options.get("client").is_some_and(Value::is_string)
+    }
+
     /// What the run's options allowed and expected.
     #[must_use]
     pub fn expectations(&self) -> Expectations {

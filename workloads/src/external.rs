@@ -94,7 +94,9 @@ impl ExternalWorkload {
     #[must_use]
     pub fn generator(&self) -> Box<dyn Generator> {
         match self.description.name {
-            "list-append" | "rw-register" => Box::new(TransactionGenerator::new(&self.shape, self.has_lists())),
+            "list-append" | "rw-register" => {
+                Box::new(TransactionGenerator::new(&self.shape, self.has_lists()))
+            }
             _ => Box::new(Portable::new(self.native.generator(), self.shape.mode)),
         }
     }
@@ -132,7 +134,8 @@ impl ExternalWorkload {
     /// The idempotent writes that must succeed before the load.
     #[must_use]
     pub fn initial_writes(&self) -> Vec<Call> {
-        let open = |account| Call::new("write", Some(account), json!(bank::INITIAL_BALANCE), Returns::Nothing);
+        let open =
+            |account| Call::new("write", Some(account), json!(bank::INITIAL_BALANCE), Returns::Nothing);
         match self.description.name {
             "bank" => bank::accounts(&self.shape).into_iter().map(open).collect(),
             _ => Vec::new(),
@@ -159,13 +162,16 @@ impl ExternalWorkload {
     /// The call that carries out `op`. None if the protocol cannot express it.
     #[must_use]
     pub fn call(&self, op: &Invocation) -> Option<Call> {
-        let call = |f, returns| Call::new(f, op.key.as_ref().map(ToString::to_string), op.value.clone(), returns);
+        let call =
+            |f, returns| Call::new(f, op.key.as_ref().map(ToString::to_string), op.value.clone(), returns);
         Some(match (self.description.name, op.f.as_str()) {
             _ if !op.with.is_empty() => return None,
             ("set", "read") => call("members", Returns::Members),
             ("set", "add") => call("add", Returns::Nothing),
             ("counter", "add") => call("increment", Returns::Nothing),
-            ("bank", "read") => Call::new("balances", None, json!(bank::accounts(&self.shape)), Returns::Balances),
+            ("bank", "read") => {
+                Call::new("balances", None, json!(bank::accounts(&self.shape)), Returns::Balances)
+            }
             (_, "read") => call("read", Returns::Integer),
             (_, "write") if op.value.is_i64() => call("write", Returns::Nothing),
             (_, "cas") if op.value[1].is_i64() => call("cas", Returns::Nothing),

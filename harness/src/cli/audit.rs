@@ -28,6 +28,10 @@ pub(crate) struct AuditCommand {
     #[arg(long, value_name = "FILE.toml", conflicts_with = "endpoint", group = "theirs")]
     cluster: Option<PathBuf>,
 
+    /// Rejected, with the reason
+    #[arg(long, value_name = "COMMAND", hide = true)]
+    client: Option<String>,
+
     /// Allow an endpoint that is not on this machine
     #[arg(long, requires = "theirs")]
     allow_remote: bool,
@@ -76,6 +80,10 @@ impl AuditCommand {
         self.selection.check().usage()?;
         let earlier = self.expect_file.as_deref().map(earlier).transpose()?;
         let cluster = self.cluster.as_deref().map(ClusterFile::read).transpose().usage()?;
+        if self.client.is_some() || cluster.as_ref().is_some_and(|cluster| cluster.client.is_some()) {
+            let why = "an audit checks DynamoDB's API, which an external client hides; use `growler test` or `growler suite`";
+            return Err(anyhow::anyhow!(why)).usage();
+        }
         // Runs that share a cluster would suffer each other's faults.
         let is_serial = cluster.as_ref().is_some_and(|cluster| !cluster.is_ours());
         let plan = Plan::new(self.selection.guarantees(), self.time, is_serial);

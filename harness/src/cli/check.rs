@@ -190,7 +190,10 @@ impl CheckCommand {
         let mut checks = growler_checker::promise::checks_on_terms(&model, checked, &terms).usage()?;
         let bounds = test.map_or(self.bounds, |test| self.bounds.or_recorded(test));
         dynamodb::add_checks(&mut checks, history, bounds.strict_indexes);
-        if test.is_some() && judgement.stats.ok > 0 && !dynamodb::has_calls(history) {
+        if test.is_some_and(|test| !test.has_external_client())
+            && judgement.stats.ok > 0
+            && !dynamodb::has_calls(history)
+        {
             judgement.notes.push(dynamodb::NOT_APPLICABLE.to_owned());
         }
         // What a recorded run's server returned is a finding, not a mistake in the file.

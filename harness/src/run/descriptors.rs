@@ -144,7 +144,8 @@ fn longest_hold(plan: &Plan) -> Duration {
 mod tests {
     use super::*;
 
-    const LOAD: Load = Load { clients: 24, nodes: 3, bundled: true, proxied: true, external: false, probed: 3, given_up: 2 };
+    const LOAD: Load =
+        Load { clients: 24, nodes: 3, bundled: true, proxied: true, external: false, probed: 3, given_up: 2 };
 
     #[test]
     fn each_client_costs_a_socket_of_its_own_and_two_of_a_proxy_at_each_node() {

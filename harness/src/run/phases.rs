@@ -181,7 +181,8 @@ impl Run {
         if let Some(feed) = &feed {
             scene.before.iter().for_each(|event| feed.send(event.clone()));
         }
-        load.watched_by(feed).logging_to(self.exchanges.clone())
+        let load = load.watched_by(feed);
+        if self.spec.client.is_some() { load } else { load.logging_to(self.exchanges.clone()) }
     }
 
     fn new_nemesis(&self, plan: Plan, scene: &Scene<'_>) -> Nemesis {

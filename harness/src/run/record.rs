@@ -34,7 +34,7 @@ fn options(spec: &TestSpec) -> Map<String, Value> {
     let urls = endpoints.map_or(&[][..], |endpoints| &endpoints.urls);
     let aws = target.access().map(|access| &access.aws);
     let [max_requests, max_write_units, max_read_units] = load.caps;
-    let options = json!({
+    let mut options = json!({
         "workload": spec.workload.name,
         "faults": faults.kinds,
         "skip-impossible": faults.skip_impossible,
@@ -47,7 +47,6 @@ fn options(spec: &TestSpec) -> Map<String, Value> {
             Target::Cluster(file) => Some(file.path.display().to_string()),
             Target::Bundled(_) | Target::Endpoints(_) => None,
         },
-        "client": spec.client.as_ref().map(|client| redacted(&client.command)),
         "table": target.access().and_then(|access| access.table.as_ref()),
         "profile": aws.and_then(|aws| aws.profile.as_ref()),
         "region": aws.and_then(|aws| aws.region.as_ref()),
@@ -81,6 +80,7 @@ fn options(spec: &TestSpec) -> Map<String, Value> {
         "max-write-units": max_write_units,
         "max-read-units": max_read_units,
     });
+    options["client"] = json!(spec.client.as_ref().map(|client| redacted(&client.command)));
     match options {
         Value::Object(map) => map,
         _ => Map::new(),
@@ -98,7 +98,11 @@ pub(crate) fn arguments() -> Vec<String> {
     let keep = |argument: std::ffi::OsString| {
         let argument = argument.to_string_lossy();
         let is_command = std::mem::replace(&mut follows_client, argument == "--client");
-        if is_command || argument.starts_with("--client=") { redacted(&argument) } else { without_secrets(&argument) }
+        if is_command || argument.starts_with("--client=") {
+            redacted(&argument)
+        } else {
+            without_secrets(&argument)
+        }
     };
     std::env::args_os().skip(1).map(keep).collect()
 }

@@ -11,6 +11,7 @@ use growler_nemesis::{DEFAULT_FAULTS, Plan, Recipe, TOLD, recipes};
 use growler_store::node::Style;
 use growler_workloads::workload::Description;
 
+use super::client::{self, ClientCommand};
 use super::{
     ClusterFile, Demands, Endpoints, Faults, Load, Seeds, Store, Target, TestOptions, TestSpec, What,
     any_seed, needs,
@@ -42,8 +43,12 @@ impl TestSpec {
 
 fn resolve(options: &TestOptions) -> anyhow::Result<TestSpec> {
     check_values(options)?;
-    let target = find_target(options)?;
+    let file = options.cluster.as_deref().map(ClusterFile::read).transpose()?;
+    let client = ClientCommand::of(options, file.as_ref())?;
+    let has_client = client.is_some();
+    let target = find_target(options, file, has_client)?;
     let workload = find_workload(options, &target)?;
+    let workload = if has_client { client::find_workload(workload.name)? } else { workload };
     let recipe = options.plan.as_deref().and_then(find_recipe);
     let plan = options.plan.as_deref().filter(|_| recipe.is_none()).map(read_plan).transpose()?;
     let wanted = match (&plan, recipe) {
@@ -51,9 +56,9 @@ fn resolve(options: &TestOptions) -> anyhow::Result<TestSpec> {
         (None, Some(recipe)) => each_once(recipe.faults.iter().copied())?,
         (None, None) => find_faults(options, &target)?,
     };
-    let (kinds, skipped) = possible(wanted, options, &target)?;
+    let (kinds, skipped) = possible(wanted, options, &target, has_client)?;
     check_anomalies(&options.allow, &options.expect)?;
-    let promise = find_promise(options, workload, &target, &kinds)?;
+    let promise = find_promise(options, workload, &target, &kinds, has_client)?;
     options.bounds.check(workload.model, &promise, workload.lags)?;
     let window = options.fault_window.unwrap_or_else(|| fault_window(&target, options.timeout));
     let skip_impossible = options.skip_impossible;
@@ -61,6 +66,7 @@ fn resolve(options: &TestOptions) -> anyhow::Result<TestSpec> {
         deadlines: options.waits.resolve(&target, options.recovery, options.bounds.max_staleness),
         target,
         workload,
+        client,
         promise,
         faults: Faults { kinds, skipped, skip_impossible, window, plan, recipe },
         load: load(options),
@@ -129,12 +135,12 @@ fn check_values(options: &TestOptions) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn find_target(options: &TestOptions) -> anyhow::Result<Target> {
-    if let Some(path) = &options.cluster {
-        let mut file = ClusterFile::read(path)?;
+fn find_target(options: &TestOptions, file: Option<ClusterFile>, has_client: bool) -> anyhow::Result<Target> {
+    let check = if has_client { Endpoints::check_for_client } else { Endpoints::check };
+    if let Some(mut file) = file {
         let (table, cacert, aws) = (options.table.clone(), options.cacert.clone(), options.aws.clone());
         file.access = Endpoints { urls: file.urls(), table, cacert, aws, ..Endpoints::default() };
-        file.access.check(options.allow_remote)?;
+        check(&file.access, options.allow_remote)?;
         if let Some(bug) = options.bug.first() {
             bail!("--bug {bug}: only the bundled store has planted bugs; the file may start it with one");
         }
@@ -152,9 +158,10 @@ fn find_target(options: &TestOptions) -> anyhow::Result<Target> {
     }
     let urls = options.endpoint.clone();
     let (table, cacert, wait) = (options.table.clone(), options.cacert.clone(), options.wait);
-    let endpoints = Endpoints { urls, table, cacert, wait, aws: options.aws.clone(), ..Endpoints::default() }
-        .with_proxy();
-    endpoints.check(options.allow_remote)?;
+    let endpoints = Endpoints { urls, table, cacert, wait, aws: options.aws.clone(), ..Endpoints::default() };
+    // An external client finds the user's proxy by itself.
+    let endpoints = if has_client { endpoints } else { endpoints.with_proxy() };
+    check(&endpoints, options.allow_remote)?;
     Ok(Target::Endpoints(endpoints))
 }
 
@@ -205,6 +212,7 @@ fn possible(
     kinds: Vec<String>,
     options: &TestOptions,
     target: &Target,
+    has_client: bool,
 ) -> anyhow::Result<(Vec<String>, Vec<String>)> {
     let of_endpoint = |kind: &str| {
         let need = needs(kind).iter().find(|need| !OF_ENDPOINTS.contains(need))?;
@@ -214,6 +222,9 @@ fn possible(
         ))
     };
     let missing = |kind: &str| match target {
+        _ if has_client && needs(kind).contains(&Capability::Requests) => {
+            Some(format!("the fault {kind} needs growler's own client, not an external one"))
+        }
         Target::Bundled(_) => {
             let is_foreign = needs(kind).iter().any(|need| OF_FILES.contains(need));
             is_foreign.then(|| format!("the fault {kind} needs a cluster file (--cluster)"))
@@ -256,11 +267,14 @@ fn find_promise(
     workload: &Description,
     target: &Target,
     faults: &[String],
+    has_client: bool,
 ) -> anyhow::Result<String> {
     options.promise.iter().try_for_each(|name| What::Promises.check(name))?;
     let promised = target.promises(faults).promise(workload.name);
     let promise = match (&options.promise, promised.promise) {
         (Some(name), _) => name.clone(),
+        // DynamoDB's guarantees say nothing of what is behind an external client.
+        (None, _) if has_client && target.store().is_none() => workload.promises[0].to_owned(),
         (None, Some(name)) => name.to_owned(),
         (None, None) => bail!(
             "with these settings and faults nothing is guaranteed for the {} workload: {}; choose a \

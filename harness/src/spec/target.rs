@@ -16,7 +16,7 @@ use growler_store::node::{Limits, Style, complete_settings, limits, settings};
 use growler_workloads::dynamodb::{Endpoint, HttpsProxy, Settings};
 use growler_workloads::promises::System;
 
-use super::{AwsOptions, ClusterFile, What};
+use super::{AwsOptions, ClusterFile, What, redacted};
 
 /// How long endpoints are taken to take until they notice that a node is gone.
 const SLOW: Duration = Duration::from_secs(5);
@@ -291,6 +291,23 @@ impl Endpoints {
         }
         self.settings().map(drop)
     }
+
+    /// As [`Endpoints::check`], for an external client: a URL may have any scheme, and credentials.
+    pub(crate) fn check_for_client(&self, allow_remote: bool) -> anyhow::Result<()> {
+        for url in &self.urls {
+            let parsed = reqwest::Url::parse(url).ok().filter(|url| url.port_or_known_default().is_some());
+            let Some(host) = parsed.as_ref().and_then(reqwest::Url::host_str) else {
+                bail!("expected an endpoint with a scheme, a host and a port, not {}", redacted(url));
+            };
+            if !is_local(host) && !allow_remote {
+                bail!(
+                    "the endpoint's host {host} is not this machine: a test writes to it, and may cost money; \
+                     add --allow-remote if you mean it"
+                );
+            }
+        }
+        Ok(())
+    }
 }
 
 fn variable(name: &str) -> Option<String> {
@@ -305,8 +322,12 @@ fn is_loopback(url: &str) -> anyhow::Result<bool> {
         return Err(anyhow!("--endpoint {url}: the URL must begin with http:// or https://"));
     }
     let host = parsed.host_str().with_context(|| format!("--endpoint {url}: it has no host"))?;
+    Ok(is_local(host))
+}
+
+fn is_local(host: &str) -> bool {
     let address = host.trim_matches(['[', ']']).parse::<std::net::IpAddr>();
-    Ok(address.map_or(host == "localhost", |a| a.is_loopback()))
+    address.map_or(host == "localhost", |a| a.is_loopback())
 }
 
 #[cfg(test)]

@@ -65,13 +65,22 @@ pub(super) fn nested(options: &Flat) -> serde_json::Map<String, Value> {
     for (name, value) in options {
         match name.strip_prefix("set.") {
             Some(setting) => settings.insert(setting.to_owned(), value.clone()),
-            None => nested.insert(name.clone(), value.clone()),
+            None => nested.insert(name.clone(), stored(name, value)),
         };
     }
     if !settings.is_empty() {
         nested.insert("set".to_owned(), Value::Object(settings));
     }
     nested
+}
+
+/// An option's value without secrets.
+fn stored(option: &str, value: &Value) -> Value {
+    match value {
+        Value::String(text) if ["client", "endpoint"].contains(&option) => crate::spec::redacted(text).into(),
+        Value::Array(values) => values.iter().map(|value| stored(option, value)).collect(),
+        _ => value.clone(),
+    }
 }
 
 /// One option of the file.
@@ -140,7 +149,7 @@ impl Place<'_> {
             };
             for (option, value) in combination {
                 let short = option.strip_prefix("set.").unwrap_or(option);
-                row.name = format!("{} {short}={}", row.name, words(value));
+                row.name = format!("{} {short}={}", row.name, words(&stored(option, value)));
                 row.options.insert(option.to_owned(), value.clone());
             }
             row

@@ -10,7 +10,8 @@ use tempfile::TempDir;
 use crate::support::{Running, code, eventually, json, latest, processes_with, run, stderr, stdout};
 
 const CLIENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/file_client.py");
-const WORKLOADS: [&str; 7] = ["register", "cas-register", "set", "counter", "bank", "list-append", "rw-register"];
+const WORKLOADS: [&str; 7] =
+    ["register", "cas-register", "set", "counter", "bank", "list-append", "rw-register"];
 
 /// A database, an output directory, and a port for the endpoint to name.
 struct Place {
@@ -100,7 +101,11 @@ fn a_correct_client_passes_every_workload() {
 fn a_client_that_loses_writes_is_caught_in_every_workload() {
     for workload in WORKLOADS {
         let place = Place::new();
-        let promise = if ["list-append", "rw-register"].contains(&workload) { "--promise strict-serializable" } else { "" };
+        let promise = if ["list-append", "rw-register"].contains(&workload) {
+            "--promise strict-serializable"
+        } else {
+            ""
+        };
         let (code, said) = place.test(&place.client("lie"), &format!("--workload {workload} {promise}"));
         assert_eq!(code, 1, "{workload}: {said}");
         let (code, said) = outcome(&["repro", place.run_directory().to_str().unwrap()]);
@@ -135,7 +140,10 @@ fn a_misbehaving_client_is_restarted_and_reported_without_its_secrets() {
 
         let directory = place.run_directory();
         let logs = files(&directory.join("clients"));
-        assert!(!logs.is_empty() && logs.iter().all(|log| log.metadata().unwrap().len() < 300_000), "{habit}");
+        assert!(
+            !logs.is_empty() && logs.iter().all(|log| log.metadata().unwrap().len() < 300_000),
+            "{habit}"
+        );
         let texts = files(&directory).into_iter().map(|file| std::fs::read(file).unwrap());
         for text in texts.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).chain([said]) {
             assert!(!text.contains("hunter2") && !text.contains("swordfish"), "{habit}: {text}");
@@ -193,7 +201,10 @@ fn what_needs_growlers_own_client_is_refused() {
     assert!(code == 254 && said.contains("external client"), "{said}");
     assert!(files(place.out.path()).is_empty());
     let (code, said) = place.test("true", "--dry-run");
-    assert!(code == 0 && said.contains("client: true") && !said.contains("hunter2") && !said.contains("IAM"), "{said}");
+    assert!(
+        code == 0 && said.contains("client: true") && !said.contains("hunter2") && !said.contains("IAM"),
+        "{said}"
+    );
 }
 
 #[test]

@@ -31,14 +31,15 @@ struct Row {
     open: bool,
 }
 
-/// None for a history that is not a run's.
+/// None for a history that is not a run's, or an external client's.
 pub(super) fn section(
     contents: &Contents<'_>,
     folder: &str,
     number: usize,
     anomaly: &Anomaly,
 ) -> Option<Section> {
-    let results = contents.test.as_ref().and(contents.results.as_ref())?;
+    let results =
+        contents.test.as_ref().filter(|test| !test.has_external_client()).and(contents.results.as_ref())?;
     let command = format!("growler repro {} --finding {number}", shell_quoted(folder));
     let mut section = Section { command, ..Section::default() };
     match of_finding(contents.exchanges.as_ref(), results, number, anomaly) {

@@ -62,7 +62,8 @@ impl TransactionGenerator {
     fn transaction(&mut self) -> Vec<Value> {
         let length = self.rng.random_range(1..=MOST);
         let is_write: Vec<bool> = (0..length).map(|_| self.rng.random()).collect();
-        let mut written: Vec<usize> = is_write.iter().filter(|write| **write).map(|_| self.pick(true)).collect();
+        let mut written: Vec<usize> =
+            is_write.iter().filter(|write| **write).map(|_| self.pick(true)).collect();
         written.sort_unstable();
         let (mut written, mut steps) = (written.into_iter(), Vec::<Value>::new());
         for is_write in is_write {

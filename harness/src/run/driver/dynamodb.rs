@@ -76,7 +76,12 @@ impl DynamoDb {
             canary,
             tracker: Tracker::new(spec.deadlines.tables, move |line| progress.phase("waiting", line)),
             marks: Mutex::default(),
-            journal: Probing::new(&run.recorder, &run.exchanges, system.nodes().first(), spec.load.concurrency),
+            journal: Probing::new(
+                &run.recorder,
+                &run.exchanges,
+                system.nodes().first(),
+                spec.load.concurrency,
+            ),
             exchanges: run.exchanges.clone(),
             prefix,
             interrupt: run.interrupt.clone(),

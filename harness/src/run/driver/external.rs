@@ -207,13 +207,14 @@ impl Driver for External {
     }
 
     fn executor(&self, node: usize) -> anyhow::Result<Box<dyn Executor>> {
-        let client = match self.started.lock().iter_mut().find(|(home, _, is_taken)| *home == node && !is_taken) {
-            Some((_, client, is_taken)) => {
-                *is_taken = true;
-                Arc::clone(client)
-            }
-            None => self.pool.add(node),
-        };
+        let client =
+            match self.started.lock().iter_mut().find(|(home, _, is_taken)| *home == node && !is_taken) {
+                Some((_, client, is_taken)) => {
+                    *is_taken = true;
+                    Arc::clone(client)
+                }
+                None => self.pool.add(node),
+            };
         Ok(Box::new(Worker { pool: Arc::clone(&self.pool), home: node, client }))
     }
 
@@ -241,7 +242,9 @@ impl Driver for External {
         // A failed set-up is the verdict's reason already.
         let mut notes = if self.is_set_up { launcher.notes() } else { Vec::new() };
         let left = self.remove_data().await;
-        notes.extend(left.map(|why| format!("`tear-down` failed, so {} may be left behind: {why}", launcher.name)));
+        notes.extend(
+            left.map(|why| format!("`tear-down` failed, so {} may be left behind: {why}", launcher.name)),
+        );
         let started = std::mem::take(&mut *self.started.lock());
         let clients = self.pool.probers.iter().chain(started.iter().map(|(_, client, _)| client));
         join_all(clients.map(|client| async { client.lock().await.close().await })).await;
@@ -267,7 +270,8 @@ impl Driver for External {
     fn hindrance(&self, missed: &Recovery) -> Option<String> {
         let seconds = missed.healed_ns / SECOND_NS..=missed.deadline_ns / SECOND_NS;
         let is_hindered = self.hindered.lock().range(seconds).next().is_some();
-        is_hindered.then(|| "the client failed during recovery probes, so recovery was not measured".to_owned())
+        is_hindered
+            .then(|| "the client failed during recovery probes, so recovery was not measured".to_owned())
     }
 }
 

@@ -156,17 +156,24 @@ impl Client {
 
     fn greet(&mut self, line: &[u8]) -> Result<(), (Trouble, String)> {
         self.functions = protocol::ready(line).map_err(|e| match e {
-            NotReady::Malformed => (Trouble::NotRunning, format!("sent {} instead of `ready`", self.quote(line))),
+            NotReady::Malformed => {
+                (Trouble::NotRunning, format!("sent {} instead of `ready`", self.quote(line)))
+            }
             NotReady::Version(theirs) => {
                 let ours = protocol::VERSION;
-                (Trouble::Incompatible, format!("speaks protocol {theirs}, and growler speaks protocol {ours}"))
+                (
+                    Trouble::Incompatible,
+                    format!("speaks protocol {theirs}, and growler speaks protocol {ours}"),
+                )
             }
         })?;
         let Description { name, needs, .. } = self.launcher.workload;
         let missing: Vec<_> = needs.iter().copied().filter(|f| !self.offers(f)).collect();
         match missing.join(", ") {
             none if none.is_empty() => Ok(()),
-            missing => Err((Trouble::Incompatible, format!("lacks {missing}, which the {name} workload needs"))),
+            missing => {
+                Err((Trouble::Incompatible, format!("lacks {missing}, which the {name} workload needs")))
+            }
         }
     }
 
@@ -223,7 +230,8 @@ impl Client {
     fn failed(&mut self, trouble: Trouble, what: String) -> ClientError {
         self.rests_until = Instant::now() + self.back_off;
         self.back_off = (self.back_off * 2).min(BACK_OFF.1);
-        let report = format!("the client of {} {what}; {}", self.launcher.nodes[self.node].0, self.log.tail());
+        let report =
+            format!("the client of {} {what}; {}", self.launcher.nodes[self.node].0, self.log.tail());
         self.log.write(&format!("growler: the client {what}"));
         self.launcher.troubles.lock().entry(trouble).or_insert_with(|| (0, report.clone())).0 += 1;
         ClientError { trouble, what, report }

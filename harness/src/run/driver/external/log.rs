@@ -59,7 +59,7 @@ impl Log {
 
     fn remember(&self, line: &str) {
         let tail = &mut self.state.lock().tail;
-        tail.extend((!line.is_empty()).then(|| line.trim().chars().take(TAIL.1).collect()));
+        tail.extend((!line.is_empty()).then(|| line.trim().chars().take(TAIL.1).collect::<String>()));
         if tail.len() > TAIL.0 {
             tail.pop_front();
         }
@@ -70,7 +70,8 @@ impl Log {
         let mut state = self.state.lock();
         if state.size <= LARGEST {
             state.size += line.len() + 1;
-            let line = if state.size > LARGEST { "growler: this log is full; the rest is dropped" } else { line };
+            let line =
+                if state.size > LARGEST { "growler: this log is full; the rest is dropped" } else { line };
             if let Err(e) = self.append(&mut state, line) {
                 tracing::info!("cannot write {}: {e}", self.path.display());
             }

@@ -104,7 +104,12 @@ impl Executor for Worker {
             Ok(reply) => workload.completion(op, reply),
             Err(e) => {
                 let was_sent = matches!(e.trouble, Trouble::Breach(_));
-                unsuccessful(op, if was_sent { EventType::Info } else { EventType::Fail }, e.trouble.name(), &e.what)
+                unsuccessful(
+                    op,
+                    if was_sent { EventType::Info } else { EventType::Fail },
+                    e.trouble.name(),
+                    &e.what,
+                )
             }
         }
     }

@@ -53,8 +53,10 @@ impl Process {
         let watchdog = shell(WATCHDOG, 0).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
         let group = watchdog.id().ok_or(io::ErrorKind::NotFound)?.cast_signed();
         let mut command = shell(&client.command, group);
-        let mut child = command.current_dir(&client.folder).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
-        let (stdout, stderr) = child.stdout.take().zip(child.stderr.take()).ok_or(io::ErrorKind::BrokenPipe)?;
+        let mut child =
+            command.current_dir(&client.folder).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+        let (stdout, stderr) =
+            child.stdout.take().zip(child.stderr.take()).ok_or(io::ErrorKind::BrokenPipe)?;
         Ok(Self {
             stdin: child.stdin.take(),
             stdout: BufReader::new(stdout),
@@ -66,7 +68,11 @@ impl Process {
     }
 
     /// Sends a line and reads one. After an error, which comes with a description, the process is of no further use.
-    pub(super) async fn exchange(&mut self, request: &str, within: Duration) -> Result<Vec<u8>, (Breach, String)> {
+    pub(super) async fn exchange(
+        &mut self,
+        request: &str,
+        within: Duration,
+    ) -> Result<Vec<u8>, (Breach, String)> {
         let mut line = Vec::new();
         let exchange = async {
             self.stdin.as_mut().ok_or(io::ErrorKind::BrokenPipe)?.write_all(request.as_bytes()).await?;
@@ -78,10 +84,13 @@ impl Process {
             Ok(_) if line.len() as u64 == LONGEST_LINE => {
                 Err((Breach::Garbage, "sent a line of more than 1 MiB".to_owned()))
             }
-            Ok(_) => Err((Breach::Exit, match timeout(GRACE, self.child.wait()).await {
-                Ok(Ok(status)) => format!("exited ({status})"),
-                _ => "closed its stdin or stdout".to_owned(),
-            })),
+            Ok(_) => Err((
+                Breach::Exit,
+                match timeout(GRACE, self.child.wait()).await {
+                    Ok(Ok(status)) => format!("exited ({status})"),
+                    _ => "closed its stdin or stdout".to_owned(),
+                },
+            )),
         }
     }
 
