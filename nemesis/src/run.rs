@@ -6,7 +6,9 @@
 //! to the tasks, what the stage holds is given back in the end; if the nemesis is dropped in the middle of
 //! its run, it still tries to.
 
-use std::sync::Arc;
+mod observer;
+
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -15,6 +17,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+pub use self::observer::{Observer, Outage};
 use crate::cluster::{Cluster, ClusterError, NemesisEvent, NodeName};
 use crate::fault::{Evidence, Fault, build};
 use crate::plan::{Condition, Outcome, Plan, PlannedFault};
@@ -23,6 +26,9 @@ use crate::stage::{FaultId, Stage};
 
 /// Time between two looks for evidence.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+/// The longest notice of a heal that an [`Observer`] gets.
+const LONGEST_NOTICE: Duration = Duration::from_millis(250);
 
 /// Why a fault was skipped whose time had not come when the run was stopped.
 pub const NOT_REACHED: &str = "the run was stopped early, before its time had come";
@@ -66,6 +72,7 @@ struct Scene {
     stage: Stage,
     sink: EventSink,
     in_force: watch::Sender<Vec<ActiveFault>>,
+    observer: OnceLock<Arc<dyn Observer>>,
 }
 
 impl std::fmt::Debug for Nemesis {
@@ -79,7 +86,14 @@ impl Nemesis {
     #[must_use]
     pub fn new(plan: Plan, cluster: Arc<dyn Cluster>, clock: RunClock, sink: EventSink) -> Self {
         let (stage, in_force) = (Stage::new(cluster, clock), watch::Sender::new(Vec::new()));
-        Self { plan, scene: Arc::new(Scene { stage, sink, in_force }) }
+        Self { plan, scene: Arc::new(Scene { stage, sink, in_force, observer: OnceLock::new() }) }
+    }
+
+    /// The same nemesis, which reports its outages to `observer`. A nemesis keeps its first observer.
+    #[must_use]
+    pub fn observed_by(self, observer: Arc<dyn Observer>) -> Self {
+        self.scene.observer.get_or_init(|| observer);
+        self
     }
 
     /// The faults in force, from now on. Empty means healed.
@@ -165,18 +179,25 @@ impl Scene {
         self.begins(index, &planned);
         let injected = fault.inject(&self.stage).await;
         let begun = self.stage.now();
+        let mut waiting = None;
         match &injected {
             Ok(found) => {
                 (planned.targets, planned.detail) = (found.targets.clone(), found.detail.clone());
                 self.stage.note_met(index, &found.targets);
                 self.aims_at(index, &found.targets);
                 self.tell(kind.name, index, &planned);
-                self.watch(&mut *fault, planned.planned[1], &mut stop).await;
+                waiting = self.until_heal(index, &mut *fault, &planned, &mut stop).await;
             }
             Err(e) => tracing::warn!("cannot inject {}: {e}", planned.fault),
         }
         let errors = fault.heal(&self.stage).await;
-        let evidence = fault.evidence(&self.stage).await;
+        if let Some(observer) = self.observer.get() {
+            observer.outage_ends(index);
+        }
+        let mut evidence = fault.evidence(&self.stage).await;
+        if let (Some(waiting), Some(fields)) = (waiting, evidence.value.as_object_mut()) {
+            fields.insert("burst_waiting".to_owned(), waiting.into());
+        }
         planned.actual = Some([begun, self.stage.now()]);
         if injected.is_ok() {
             self.tell(kind.heal, index, &planned);
@@ -206,6 +227,49 @@ impl Scene {
         Ok(())
     }
 
+    /// Keeps a fault active until its heal is due, and gives the observer notice of that. Returns how many of the observer's
+    /// operations are waiting then.
+    async fn until_heal(
+        &self,
+        index: FaultId,
+        fault: &mut dyn Fault,
+        planned: &PlannedFault,
+        stop: &mut watch::Receiver<bool>,
+    ) -> Option<u64> {
+        let (end, observed) = (planned.planned[1], self.observer.get().zip(Outage::of(planned)));
+        if let Some((observer, outage)) = observed {
+            observer.outage_begins(index, outage, &planned.targets);
+        }
+        let Some((observer, Outage::Paused | Outage::CutOff)) = observed else {
+            self.watch(fault, end, stop).await;
+            return None;
+        };
+        let notice = observer.notice().min(LONGEST_NOTICE).as_nanos() as u64;
+        self.watch(fault, end.saturating_sub(notice), stop).await;
+        if *stop.borrow() {
+            return None;
+        }
+        observer.heal_is_near(index);
+        self.wait_until(self.stage.now() + notice, stop).await;
+        observer.waiting(index)
+    }
+
+    /// One step of a fault. The observer is told of the nodes that have a new process after it.
+    async fn step(&self, fault: &mut dyn Fault) -> Result<(), ClusterError> {
+        let Some((observer, processes)) = self.observer.get().zip(self.stage.cluster().processes()) else {
+            return fault.go_on(&self.stage).await;
+        };
+        let nodes = self.stage.cluster().nodes();
+        let before: Vec<_> = nodes.iter().map(|node| processes.pid(node)).collect();
+        fault.go_on(&self.stage).await?;
+        for (node, before) in nodes.iter().zip(before) {
+            if before.zip(processes.pid(node)).is_some_and(|(before, after)| before != after) {
+                observer.restarted(node);
+            }
+        }
+        Ok(())
+    }
+
     /// Looks for evidence until the fault's time is over, or the run is stopped.
     async fn watch(&self, fault: &mut dyn Fault, end: u64, stop: &mut watch::Receiver<bool>) {
         // Slow commands, such as kubectl's, may use up the window. Look once in any case.
@@ -217,7 +281,7 @@ impl Scene {
         let mut goes_on = true;
         loop {
             // To its end: a process that is just being stopped or killed cannot be left alone.
-            if goes_on && let Err(e) = fault.go_on(&self.stage).await {
+            if goes_on && let Err(e) = self.step(fault).await {
                 tracing::warn!("a fault cannot continue: {e}");
                 goes_on = false;
             }
