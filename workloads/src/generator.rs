@@ -10,6 +10,7 @@ mod final_reads;
 mod hops;
 mod keys;
 mod popularity;
+mod recent;
 mod replica_reads;
 mod seen;
 
@@ -23,6 +24,7 @@ pub use growler_checker::history::REPLICA_READ;
 pub use hops::Hops;
 pub use keys::{KeyPool, KeyState, MAX_INDETERMINATE};
 pub use popularity::Sampler;
+pub(crate) use recent::Recent;
 pub use replica_reads::{ReplicaReads, SETTLES_WITHIN, Through};
 pub(crate) use seen::Seen;
 

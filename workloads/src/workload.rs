@@ -326,6 +326,15 @@ pub trait Generator: Send {
     /// Tells the generator of an event as it was recorded: invocation or completion.
     fn update(&mut self, event: &Event);
 
+    /// A fault has taken nodes out: what the generator knows now is what they may still believe when they return.
+    fn outage_begins(&mut self) {}
+
+    /// An operation for a node that is returning from an outage: a read or conditional write of a recently written key, chosen by
+    /// `seed`. None if there is no such key, or the workload has no bursts. Not called after [`Generator::finish`].
+    fn burst(&mut self, _seed: u64) -> Option<Invocation> {
+        None
+    }
+
     /// Ends the load: from now on only final reads come, and then `Done`.
     fn finish(&mut self);
 }

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use super::kept::{Kept, LAST};
 use super::{AGAIN, AT_ONCE, LATER, OTHERWISE, PAUSE};
-use crate::generator::{FinalReads, Seen, invocation};
+use crate::generator::{FinalReads, Recent, Seen, invocation};
 use crate::workload::{Context, Generator, Invocation, Next, Shape};
 
 /// Pairs of lists, the first ones.
@@ -55,6 +55,7 @@ pub(super) struct AppendGenerator {
     count: usize,
     /// What was seen of the lists in use.
     seen: Seen<usize>,
+    written: Recent<usize>,
     /// Of the lists in use whose end alone can be read.
     unseen: BTreeMap<usize, Unseen>,
     kept: Kept,
@@ -76,6 +77,7 @@ impl AppendGenerator {
             lists,
             count,
             seen: Seen::default(),
+            written: Recent::default(),
             unseen: BTreeMap::new(),
             kept,
             reads_back,
@@ -247,6 +249,10 @@ impl Generator for AppendGenerator {
             }
         }
         if event.kind == EventType::Ok {
+            let appends = event.value.as_array().into_iter().flatten().filter(|step| step[0] == "append");
+            for list in appends.filter_map(|step| usize::try_from(step[1].as_u64()?).ok()) {
+                self.written.note(&list);
+            }
             for step in event.value.as_array().into_iter().flatten().filter(|step| step[0] == "r") {
                 let list = step[1].as_u64().and_then(|list| usize::try_from(list).ok());
                 // Of an empty list there is no item, and nothing that could be as it was.
@@ -262,6 +268,12 @@ impl Generator for AppendGenerator {
         if let Some(reads) = &mut self.final_reads {
             reads.update(event);
         }
+    }
+
+    fn burst(&mut self, seed: u64) -> Option<Invocation> {
+        // Two lists, since one stale list alone is serializable.
+        let lists: Vec<_> = self.written.starting_at(seed).take(2).copied().collect();
+        (!lists.is_empty()).then(|| reads(lists.into_iter()))
     }
 
     fn finish(&mut self) {

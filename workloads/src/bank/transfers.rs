@@ -114,6 +114,10 @@ impl Generator for BankGenerator {
         }
     }
 
+    fn burst(&mut self, _seed: u64) -> Option<Invocation> {
+        Some(total(BY_TRANSACTION))
+    }
+
     fn finish(&mut self) {
         if self.final_reads.is_none() {
             self.final_reads = Some(FinalReads::new(vec![total(BY_TRANSACTION), total(BY_QUERY)]));

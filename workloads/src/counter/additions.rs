@@ -1,13 +1,13 @@
 //! Which counter is changed or read next. Half of all operations are about two counters, so that additions meet. A counter takes
 //! so many operations and is then replaced by another one; in the end all are read.
 
-use growler_checker::history::{Event, Key};
+use growler_checker::history::{Event, EventType, Key};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::Value;
 
 use super::BY_SET;
-use crate::generator::{FinalReads, invocation};
+use crate::generator::{FinalReads, Recent, invocation};
 use crate::workload::{Context, Generator, Invocation, Next, Shape};
 
 /// The counters that are often used.
@@ -26,6 +26,7 @@ pub(super) struct CounterGenerator {
     counters: Vec<(usize, u32)>,
     /// How many there were.
     count: usize,
+    written: Recent<Key>,
     final_reads: Option<FinalReads>,
 }
 
@@ -33,19 +34,31 @@ impl CounterGenerator {
     pub(super) fn new(shape: &Shape) -> Self {
         let count = shape.keys.max(HOT);
         let counters = (0..count).map(|counter| (counter, 0)).collect();
-        Self { rng: ChaCha8Rng::seed_from_u64(shape.seed), counters, count, final_reads: None }
+        Self {
+            rng: ChaCha8Rng::seed_from_u64(shape.seed),
+            counters,
+            count,
+            written: Recent::default(),
+            final_reads: None,
+        }
     }
 
-    fn operation(&mut self) -> Invocation {
-        let among = if self.rng.random() { HOT } else { self.counters.len() };
-        let place = self.rng.random_range(0..among);
+    /// The counter in this place, for one operation of its life.
+    fn take(&mut self, place: usize) -> Key {
         let (counter, operations) = &mut self.counters[place];
-        let key = Some(key(*counter));
+        let key = key(*counter);
         *operations += 1;
         if *operations == LIFE {
             (*counter, *operations) = (self.count, 0);
             self.count += 1;
         }
+        key
+    }
+
+    fn operation(&mut self) -> Invocation {
+        let among = if self.rng.random() { HOT } else { self.counters.len() };
+        let place = self.rng.random_range(0..among);
+        let key = Some(self.take(place));
         match self.rng.random_range(0..5) {
             0 | 1 => Invocation { key, ..invocation("read", Value::Null) },
             how => {
@@ -70,9 +83,18 @@ impl Generator for CounterGenerator {
     }
 
     fn update(&mut self, event: &Event) {
+        if let Some(key) = event.key.as_ref().filter(|_| event.kind == EventType::Ok && event.f == "add") {
+            self.written.note(key);
+        }
         if let Some(reads) = &mut self.final_reads {
             reads.update(event);
         }
+    }
+
+    fn burst(&mut self, seed: u64) -> Option<Invocation> {
+        let place = |written: &Key| self.counters.iter().position(|(counter, _)| key(*counter) == *written);
+        let place = self.written.starting_at(seed).find_map(place)?;
+        Some(Invocation { key: Some(self.take(place)), ..invocation("read", Value::Null) })
     }
 
     fn finish(&mut self) {

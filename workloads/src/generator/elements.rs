@@ -13,7 +13,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use super::{
-    Ending, FinalReads, Hops, KeyPool, OpenWrites, ReplicaReads, Through, eventual_read, invocation,
+    Ending, FinalReads, Hops, KeyPool, OpenWrites, Recent, ReplicaReads, Through, eventual_read, invocation,
 };
 use crate::workload::{Context, Generator, Invocation, Next, Shape};
 
@@ -37,6 +37,7 @@ pub struct ElementsGenerator {
     hops: Hops,
     open: OpenWrites,
     added: i64,
+    written: Recent<Key>,
     /// Of the keys in use, the elements that were acknowledged and that nobody tries to remove.
     present: BTreeMap<Key, BTreeSet<i64>>,
     /// Of every key, the elements that somebody tried to add.
@@ -60,6 +61,7 @@ impl ElementsGenerator {
             hops: Hops::new(STAYS.0, STAYS.1),
             open: OpenWrites::default(),
             added: 0,
+            written: Recent::default(),
             present: BTreeMap::new(),
             tried: BTreeMap::new(),
             by_element,
@@ -124,12 +126,17 @@ impl Generator for ElementsGenerator {
         }
         let (Some(key), Some(element)) = (&event.key, event.value.as_i64()) else { return };
         if event.kind == EventType::Ok && event.f == "add" && self.keys.has(key) {
+            self.written.note(key);
             self.present.entry(key.clone()).or_default().insert(element);
             if self.present.len() > 2 * self.keys.slots() {
                 let keys = &self.keys;
                 self.present.retain(|key, _| keys.has(key));
             }
         }
+    }
+
+    fn burst(&mut self, seed: u64) -> Option<Invocation> {
+        self.written.starting_at(seed).find(|key| self.keys.pick_again(key).is_some()).map(eventual_read)
     }
 
     fn finish(&mut self) {

@@ -163,6 +163,11 @@ impl KeyPool {
         if self.take(slot).key == *key { Some(&self.slots[slot]) } else { None }
     }
 
+    /// The keys in use.
+    pub(crate) fn states(&self) -> &[KeyState] {
+        &self.slots
+    }
+
     /// How many keys are in use at a time.
     #[must_use]
     pub fn slots(&self) -> usize {

@@ -7,13 +7,13 @@
 //! out, so that every other batch is of such items; and since a batch does not say what it replaced, they are read before their turn comes
 //! again.
 
-use growler_checker::history::{Event, Key};
+use growler_checker::history::{Event, EventType, Key};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use super::{BATCH, GET, Habits, NEVER_WRITTEN, Offered, QUERY, SCAN, TXN, read, write};
-use crate::generator::{FinalReads, invocation, together};
+use crate::generator::{FinalReads, Recent, invocation, together};
 use crate::workload::{Context, Generator, Invocation, Next, Shape};
 
 /// Writes of one batch at most: DynamoDB takes no more.
@@ -45,6 +45,7 @@ pub(super) struct ItemsGenerator {
     written: i64,
     /// Writes of cold items so far.
     cold: usize,
+    overwritten: Recent<Key>,
     ending: Option<FinalReads>,
 }
 
@@ -56,6 +57,7 @@ impl ItemsGenerator {
             offered: offered.clone(),
             written: 0,
             cold: 0,
+            overwritten: Recent::default(),
             ending: None,
         }
     }
@@ -198,9 +200,17 @@ impl Generator for ItemsGenerator {
     }
 
     fn update(&mut self, event: &Event) {
+        if let Some(key) = event.key.as_ref().filter(|_| event.kind == EventType::Ok && event.f != "read") {
+            self.overwritten.note(key);
+        }
         if let Some(reads) = &mut self.ending {
             reads.update(event);
         }
+    }
+
+    fn burst(&mut self, seed: u64) -> Option<Invocation> {
+        let item = self.overwritten.starting_at(seed).next()?;
+        Some(Invocation { key: Some(item.clone()), ..read(GET) })
     }
 
     fn finish(&mut self) {

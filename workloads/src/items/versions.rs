@@ -9,7 +9,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use super::{BATCH, GET, Habits, Offered, PUT, QUERY, TXN};
-use crate::generator::{FinalReads, Seen, invocation, together};
+use crate::generator::{FinalReads, Recent, Seen, invocation, together};
 use crate::workload::{Context, Generator, Invocation, Next};
 
 /// Items of one transaction.
@@ -26,6 +26,7 @@ pub(super) struct VersionsGenerator {
     tells: bool,
     /// What was seen of each item.
     seen: Seen<String>,
+    overwritten: Recent<String>,
     final_reads: Option<FinalReads>,
 }
 
@@ -47,6 +48,7 @@ impl VersionsGenerator {
             written: 0,
             tells,
             seen: Seen::default(),
+            overwritten: Recent::default(),
             final_reads: None,
         }
     }
@@ -144,13 +146,22 @@ impl Generator for VersionsGenerator {
         if event.kind == EventType::Ok {
             for step in event.value.as_array().into_iter().flatten() {
                 if let Some(item) = step[1].as_str() {
-                    self.seen.note(item.to_owned(), &step[2]);
+                    let item = item.to_owned();
+                    if step[0] == "w" {
+                        self.overwritten.note(&item);
+                    }
+                    self.seen.note(item, &step[2]);
                 }
             }
         }
         if let Some(reads) = &mut self.final_reads {
             reads.update(event);
         }
+    }
+
+    fn burst(&mut self, seed: u64) -> Option<Invocation> {
+        let reads: Vec<_> = self.overwritten.starting_at(seed).take(2).map(|item| read(item)).collect();
+        (!reads.is_empty()).then(|| transaction(TXN, reads))
     }
 
     fn finish(&mut self) {

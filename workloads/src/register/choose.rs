@@ -13,12 +13,14 @@
 //! being written: a stale answer that overlaps the write which it missed proves nothing. The sensitivity that
 //! runs report is what this is tuned by.
 
+use std::collections::BTreeMap;
+
 use growler_checker::history::{Event, EventType, Key};
 use rand::rngs::ChaCha8Rng;
 use rand::{Rng, RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::generator::{FinalReads, IDLE, KeyPool, KeyState, invocation};
+use crate::generator::{FinalReads, IDLE, KeyPool, KeyState, Recent, invocation};
 use crate::workload::{Context, Generator, Invocation, Next, Shape};
 use growler_checker::history::CONDITION_FAILED;
 
@@ -32,6 +34,9 @@ const READS_MORE: f64 = 0.3;
 /// a delete that was undone would be gone for good.
 const LOOKS_FIRST: f64 = 0.7;
 
+/// One operation in so many for a returning node is a conditional write, where there are any.
+const CONDITIONAL_ON_RETURN: u32 = 4;
+
 /// The generator of both register workloads.
 pub(super) struct RegisterGenerator {
     rng: ChaCha8Rng,
@@ -40,6 +45,9 @@ pub(super) struct RegisterGenerator {
     /// Clients that race in a burst.
     racers: u32,
     burst: Option<Burst>,
+    written: Recent<Key>,
+    /// The values of the keys when the latest outage began.
+    before_outage: BTreeMap<Key, Value>,
     final_reads: Option<FinalReads>,
 }
 
@@ -63,6 +71,8 @@ impl RegisterGenerator {
             chooser: Chooser { conditional, reads_more, ..Chooser::default() },
             racers: u32::try_from(shape.concurrency.min(RACERS)).unwrap_or(0),
             burst: None,
+            written: Recent::default(),
+            before_outage: BTreeMap::new(),
             final_reads: None,
         }
     }
@@ -104,9 +114,29 @@ impl Generator for RegisterGenerator {
     fn update(&mut self, event: &Event) {
         self.keys.update(event);
         self.chooser.update(event);
+        if let Some(key) = event.key.as_ref().filter(|_| event.kind == EventType::Ok && event.f != "read") {
+            self.written.note(key);
+        }
         if let Some(reads) = &mut self.final_reads {
             reads.update(event);
         }
+    }
+
+    fn outage_begins(&mut self) {
+        let known = |state: &KeyState| Some((state.key.clone(), state.latest.clone()?));
+        self.before_outage = self.keys.states().iter().filter_map(known).collect();
+    }
+
+    fn burst(&mut self, seed: u64) -> Option<Invocation> {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let state = self.written.starting_at(seed).find_map(|key| self.keys.pick_again(key).cloned())?;
+        // A stale node accepts a condition on the old value, and rejects one on the new value.
+        let old = if rng.random() { self.before_outage.get(&state.key).cloned() } else { state.latest };
+        let old = old.unwrap_or_default();
+        let writes = self.chooser.conditional && rng.random_ratio(1, CONDITIONAL_ON_RETURN);
+        let can_match = old.is_i64() || old.is_null();
+        let op = if writes && can_match { self.chooser.cas_from(&old, &mut rng) } else { read() };
+        Some(Invocation { key: Some(state.key), ..op })
     }
 
     fn finish(&mut self) {
@@ -233,7 +263,7 @@ mod tests {
     use crate::workload::{Mode, Popularity};
     use growler_checker::history::Process;
     use growler_checker::promise::Terms;
-    use std::collections::{BTreeMap, HashSet};
+    use std::collections::HashSet;
     use std::time::Duration;
 
     fn shape(keys: usize) -> Shape {
