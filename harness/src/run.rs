@@ -15,6 +15,7 @@
 
 mod adaptation;
 mod arrivals;
+mod burst;
 mod control;
 mod descriptors;
 mod detour;
@@ -26,6 +27,7 @@ mod faults;
 mod later;
 mod load;
 mod marks;
+mod outages;
 mod outlook;
 mod overload;
 mod phases;

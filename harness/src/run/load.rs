@@ -12,6 +12,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use growler_checker::history::{Event, EventType, Extra, Name, Number, Observation, Process, Timestamp};
+use growler_nemesis::run::Outage;
+use growler_nemesis::stage::FaultId;
 use growler_results::history::Recorder;
 use growler_workloads::dynamodb::Versioning;
 use growler_workloads::dynamodb::exchange::{self, Exchange};
@@ -24,6 +26,7 @@ use super::detour::Detour;
 use super::exchanges::ExchangeRecorder;
 use super::fail_fast::EventFeed;
 use super::later::Later;
+use super::outages::Outages;
 use super::processes::Processes;
 use crate::clock::{RunClock, nanoseconds};
 
@@ -56,6 +59,9 @@ struct Source {
     generator: Box<dyn Generator>,
     later: Later,
     detour: Detour,
+    outages: Outages,
+    /// Only final reads come from now on.
+    is_ending: bool,
 }
 
 /// What all workers share.
@@ -87,7 +93,13 @@ impl Load {
         mode: watch::Receiver<Mode>,
     ) -> Self {
         Self {
-            source: Mutex::new(Source { generator, later: Later::default(), detour: Detour::default() }),
+            source: Mutex::new(Source {
+                generator,
+                later: Later::default(),
+                detour: Detour::default(),
+                outages: Outages::default(),
+                is_ending: false,
+            }),
             recorder,
             clock,
             nodes: nodes.into_iter().map(Name::from).collect(),
@@ -123,7 +135,34 @@ impl Load {
         if let Some(arrivals) = &self.arrivals {
             arrivals.lock().end();
         }
-        self.source.lock().generator.finish();
+        let mut source = self.source.lock();
+        source.is_ending = true;
+        source.generator.finish();
+    }
+
+    pub(super) fn nodes(&self) -> &[Name] {
+        &self.nodes
+    }
+
+    pub(super) fn concurrency(&self) -> u64 {
+        self.concurrency
+    }
+
+    /// Workers avoid these nodes from now on.
+    pub(super) fn outage_begins(&self, fault: FaultId, outage: Outage, nodes: Vec<usize>) {
+        let mut source = self.source.lock();
+        source.outages.begin(fault, outage, nodes);
+        source.generator.outage_begins();
+    }
+
+    /// The nodes that will answer once this fault is healed.
+    pub(super) fn returning(&self, fault: FaultId) -> Vec<usize> {
+        self.source.lock().outages.returning(fault)
+    }
+
+    /// Workers return to the nodes of this fault.
+    pub(super) fn outage_ends(&self, fault: FaultId) -> Option<Outage> {
+        self.source.lock().outages.end(fault)
     }
 
     /// One worker, until the generator is done or the mode says stop.
@@ -139,6 +178,9 @@ impl Load {
             match mode.wait_for(|m| *m != Mode::Hold).await.map(|m| *m) {
                 Ok(Mode::Go | Mode::Hold) => (),
                 Ok(Mode::Stop) | Err(_) => return,
+            }
+            if !self.prepare(&executor).await {
+                return;
             }
             let intended = match self.next_arrival(&mut mode).await {
                 Arrival::Now => None,
@@ -156,14 +198,7 @@ impl Load {
                     }
                 }
                 Begun::Op(begun) => {
-                    let (op, invoked) = *begun;
-                    let completion = self.carry_out(&op, &executor).await;
-                    let is_at_work = completion.is_at_work();
-                    self.end(invoked, completion, exchange::take(), &mut processes);
-                    if executor.arrives_again(&op) {
-                        self.repeat(&op, client, &mut processes, &executor).await;
-                    }
-                    if !is_at_work {
+                    if !self.complete(*begun, client, &mut processes, &executor).await {
                         tokio::select! {
                             biased;
                             _ = mode.wait_for(|m| *m == Mode::Stop) => (),
@@ -175,7 +210,34 @@ impl Load {
         }
     }
 
-    async fn carry_out(&self, op: &Invocation, executor: &impl Executor) -> Completion {
+    /// Lets the executor do its slow work before an operation is timed. False if the load is stopped meanwhile.
+    pub(super) async fn prepare(&self, executor: &dyn Executor) -> bool {
+        let stopped = async { self.mode.clone().wait_for(|m| *m == Mode::Stop).await.is_ok() };
+        tokio::select! {
+            biased;
+            () = executor.prepare() => true,
+            _ = stopped => false,
+        }
+    }
+
+    /// Sends an operation whose invocation is recorded, and records its completion. False if it was not served.
+    pub(super) async fn complete(
+        &self,
+        (op, invoked): Invoked,
+        client: u64,
+        processes: &mut Processes,
+        executor: &dyn Executor,
+    ) -> bool {
+        let completion = self.carry_out(&op, executor).await;
+        let is_at_work = completion.is_at_work();
+        self.end(invoked, completion, exchange::take(), processes);
+        if executor.arrives_again(&op) {
+            self.repeat(&op, client, processes, executor).await;
+        }
+        is_at_work
+    }
+
+    async fn carry_out(&self, op: &Invocation, executor: &dyn Executor) -> Completion {
         self.counters.open.fetch_add(1, Ordering::Relaxed);
         let completion = executor.invoke(op).await;
         self.counters.open.fetch_sub(1, Ordering::Relaxed);
@@ -183,13 +245,7 @@ impl Load {
     }
 
     /// A copy of a request arrives, and nobody hears what came of it.
-    async fn repeat(
-        &self,
-        op: &Invocation,
-        client: u64,
-        processes: &mut Processes,
-        executor: &impl Executor,
-    ) {
+    async fn repeat(&self, op: &Invocation, client: u64, processes: &mut Processes, executor: &dyn Executor) {
         let node = op.node.and_then(|node| self.nodes.get(node).cloned());
         let copy = self.record(&mut self.source.lock(), invoked(op, processes.take(), client, node));
         let ended = self.carry_out(op, executor).await;
@@ -214,20 +270,54 @@ impl Load {
             Next::Done => Begun::Done,
             Next::Wait(longest) => Begun::Wait(longest.max(Duration::from_millis(1))),
             Next::Op(mut op) => {
-                let node = *op.node.get_or_insert(home);
-                let begin = |op| {
-                    let event = invoked(op, processes.take(), client, self.nodes.get(node).cloned());
-                    self.record(&mut source, Event { intended: intended.and_then(Number::new), ..event })
-                };
-                let at_once = op.with.iter().filter(|other| other.after.is_none());
-                let begun = std::iter::once(&op).chain(at_once).map(begin).collect();
-                for (other, after) in op.with.iter().filter_map(|other| Some((other, other.after?))) {
-                    let event = invoked(other, processes.take(), client, self.nodes.get(node).cloned());
-                    source.later.keep(context.time + after, event);
-                }
-                Begun::Op(Box::new((op, begun)))
+                op.node = Some(source.outages.route(client as usize, op.node.unwrap_or(home), context.nodes));
+                Begun::Op(Box::new(self.invoke(&mut source, op, &context, processes, intended)))
             }
         }
+    }
+
+    /// As [`Load::begin`], for an operation of a burst at `node`.
+    pub(super) fn begin_burst(
+        &self,
+        client: u64,
+        processes: &mut Processes,
+        node: usize,
+        seed: u64,
+    ) -> Option<Invoked> {
+        let context = Context { time: self.clock.elapsed(), client, nodes: self.nodes.len() };
+        let mut source = self.source.lock();
+        if source.is_ending || *self.mode.borrow() != Mode::Go {
+            return None;
+        }
+        let op = Invocation { node: Some(node), ..source.generator.burst(seed)? };
+        // It takes the place of a later operation, so that the average rate holds.
+        if let Some(arrivals) = &self.arrivals {
+            arrivals.lock().take();
+        }
+        Some(self.invoke(&mut source, op, &context, processes, None))
+    }
+
+    /// Records the invocation of an operation, and those of all that go with it.
+    fn invoke(
+        &self,
+        source: &mut Source,
+        op: Invocation,
+        context: &Context,
+        processes: &mut Processes,
+        intended: Option<u64>,
+    ) -> Invoked {
+        let node = op.node.and_then(|node| self.nodes.get(node));
+        let begin = |op| {
+            let event = invoked(op, processes.take(), context.client, node.cloned());
+            self.record(source, Event { intended: intended.and_then(Number::new), ..event })
+        };
+        let at_once = op.with.iter().filter(|other| other.after.is_none());
+        let begun = std::iter::once(&op).chain(at_once).map(begin).collect();
+        for (other, after) in op.with.iter().filter_map(|other| Some((other, other.after?))) {
+            let event = invoked(other, processes.take(), context.client, node.cloned());
+            source.later.keep(context.time + after, event);
+        }
+        (op, begun)
     }
 
     /// Records how the operation ended, and those that went with it.
@@ -353,9 +443,11 @@ fn record_versions(extra: &mut Extra, versioning: Versioning) {
     extra.siblings = versioning.siblings.filter(|count| *count > 1);
 }
 
+/// An operation, and its line, followed by those of what goes with it.
+pub(super) type Invoked = (Invocation, Vec<Event>);
+
 enum Begun {
-    /// The operation, and its line, followed by those of what goes with it.
-    Op(Box<(Invocation, Vec<Event>)>),
+    Op(Box<Invoked>),
     Wait(Duration),
     Done,
 }

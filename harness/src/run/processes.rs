@@ -3,6 +3,8 @@
 //! A number has one operation open at a time, and none after one whose outcome is unknown. So a client needs several: one after
 //! the other, and some at once for a request about several objects. The numbers of two clients are never the same.
 
+use growler_checker::history::{Event, Process};
+
 /// The numbers of one client.
 #[derive(Debug)]
 pub(super) struct Processes {
@@ -16,6 +18,17 @@ impl Processes {
     /// Those of `client` in a load of so many. Who probes before it is one more.
     pub(super) fn new(client: u64, concurrency: u64) -> Self {
         Self { free: Vec::new(), next: client, clients: concurrency + 1 }
+    }
+
+    /// Those of one of `all` extra clients. They divide up the numbers that the probing client left unused `before` the load.
+    pub(super) fn of_extra(extra: u64, all: u64, concurrency: u64, before: &[Event]) -> Self {
+        let round = concurrency + 1;
+        let rounds = |event: &Event| match event.process {
+            Process::Client(number) => number / round + 1,
+            _ => 0,
+        };
+        let used = before.iter().map(rounds).max().unwrap_or(0);
+        Self { free: Vec::new(), next: concurrency + (used + extra) * round, clients: all * round }
     }
 
     /// One that has no operation open.
