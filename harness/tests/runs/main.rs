@@ -5,6 +5,7 @@
 
 mod audit;
 mod bad_input;
+mod bursts;
 mod cases;
 mod clean;
 mod clusters;
