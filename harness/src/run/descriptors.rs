@@ -17,6 +17,7 @@ use growler_store::node::besides_clients;
 use growler_workloads::probe::KEYS_TRIED;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 
+use super::burst;
 use crate::spec::TestSpec;
 
 /// Standard streams, the runtime's own, signals, the history, the scratch folder's lock, a file being written.
@@ -77,6 +78,8 @@ struct Load {
     probed: u64,
     /// So often a client may give up and connect anew while a node holds what it was sent.
     given_up: u64,
+    /// The clients that each node has for bursts.
+    burst: u64,
 }
 
 impl Load {
@@ -93,6 +96,7 @@ impl Load {
             external: spec.client.is_some(),
             probed: partitions.min(KEYS_TRIED as u64),
             given_up: longest_hold(plan).as_millis().div_ceil(timeout) as u64,
+            burst: burst::Settings::of(spec, burst::CLIENTS).clients as u64,
         }
     }
 
@@ -110,6 +114,9 @@ impl Load {
             (format!("{clients} clients of {nodes} nodes"), clients * nodes * sides),
             ("probes".to_owned(), nodes * probed * SERVICES * sides),
         ];
+        if self.burst > 0 {
+            parts.push(("bursts".to_owned(), self.burst() * nodes * sides));
+        }
         if self.proxied {
             let between = if self.bundled { nodes * (nodes - 1) * PER_PEER * PER_PROXIED } else { 0 };
             let held = clients * self.given_up * PER_PROXIED;
@@ -125,7 +132,12 @@ impl Load {
     /// What a node of the bundled store may have open.
     fn node(self) -> u64 {
         let Self { clients, nodes, probed, given_up, .. } = self;
-        besides_clients(nodes as usize - 1) + clients * (1 + given_up) + probed * SERVICES
+        besides_clients(nodes as usize - 1) + clients * (1 + given_up) + probed * SERVICES + self.burst()
+    }
+
+    /// Bursts shrink with the concurrency, also with one that is only proposed.
+    fn burst(self) -> u64 {
+        self.burst.min(2 * self.clients)
     }
 }
 
@@ -145,7 +157,7 @@ mod tests {
     use super::*;
 
     const LOAD: Load =
-        Load { clients: 24, nodes: 3, bundled: true, proxied: true, external: false, probed: 3, given_up: 2 };
+        Load { clients: 24, nodes: 3, bundled: true, proxied: true, external: false, probed: 3, given_up: 2, burst: 32 };
 
     #[test]
     fn each_client_costs_a_socket_of_its_own_and_two_of_a_proxy_at_each_node() {
