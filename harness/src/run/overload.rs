@@ -1,9 +1,9 @@
 //! How a system that is there refused its work: too much of it (no answer in time, 5xx), or more than it lets this
 //! user have (throttling). That says nothing about its promises, and it did not go away either.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::history::{Event, EventType, Process};
+use growler_checker::history::{Event, EventType, Name, Process};
 use growler_workloads::dynamodb::mishaps::MADE;
 use growler_workloads::dynamodb::outcome::Seen;
 use serde_json::Value;
@@ -33,17 +33,23 @@ impl Refusals {
         *self.0.entry(error.to_owned()).or_default() += 1;
     }
 
-    /// Those of a history.
+    /// Those of a history, without the timeouts and errors that growler's faults explain.
     pub(crate) fn of(events: &[Event]) -> Self {
         let mut refusals = Self::default();
-        let failed = events.iter().filter(|e| matches!(e.kind, EventType::Fail | EventType::Info));
-        for event in failed.filter(|e| matches!(e.process, Process::Client(_))) {
+        let mut faults = Faults::default();
+        for event in events {
+            let is_explained = faults.explain(event);
+            if !matches!((event.process, event.kind), (Process::Client(_), EventType::Fail | EventType::Info))
+            {
+                continue;
+            }
             let name = match event.error.as_deref() {
                 Some(Value::String(name)) => Some(name.as_str()),
                 Some(Value::Array(parts)) if is_made(parts) => None,
                 Some(Value::Array(parts)) => name_of(parts),
                 _ => None,
             };
+            let name = name.filter(|name| !is_explained || cause_of(name) == Cause::Throttled);
             name.into_iter().for_each(|name| refusals.note(name));
         }
         refusals
@@ -100,6 +106,47 @@ impl Refusals {
                 met.counts()
             )
         })
+    }
+}
+
+/// Follows the faults of a history. One affects a node from its injection until that node serves an operation invoked after the heal.
+#[derive(Debug, Default)]
+struct Faults<'a> {
+    any: bool,
+    active: BTreeSet<u64>,
+    /// The nodes that have served since the last heal.
+    recovered: BTreeSet<Option<&'a Name>>,
+    /// The open operations that overlap no fault, by process, and whether their node had recovered at the invocation.
+    undisturbed: BTreeMap<u64, bool>,
+}
+
+impl<'a> Faults<'a> {
+    /// Takes the next event. True if it completes an operation that a fault affected.
+    fn explain(&mut self, event: &'a Event) -> bool {
+        let Process::Client(process) = event.process else {
+            if let Some(fault) = event.value.get("fault").and_then(Value::as_u64) {
+                // The first event of a fault is its injection, and the second its heal.
+                if !self.active.remove(&fault) {
+                    self.active.insert(fault);
+                }
+                self.any = true;
+                self.recovered.clear();
+                self.undisturbed.clear();
+            }
+            return false;
+        };
+        let node = event.node.as_ref();
+        if event.kind == EventType::Invoke {
+            if self.active.is_empty() {
+                self.undisturbed.insert(process, !self.any || self.recovered.contains(&node));
+            }
+            return false;
+        }
+        let had_recovered = self.undisturbed.remove(&process);
+        if had_recovered.is_some() && event.kind == EventType::Ok {
+            self.recovered.insert(node);
+        }
+        had_recovered != Some(true)
     }
 }
 
@@ -165,6 +212,24 @@ mod tests {
             lost.starts_with("the endpoint has lost growler's table") && lost.ends_with("3 timeout"),
             "{lost}"
         );
+    }
+
+    #[test]
+    fn timeouts_count_only_before_a_fault_and_after_the_recovery_from_it() {
+        let event = |process, kind, error: Option<&str>| Event {
+            error: error.map(|error| Value::from(error).into()),
+            ..Event::new(Process::Client(process), kind, "write", Value::Null)
+        };
+        let invoke = |process| event(process, EventType::Invoke, None);
+        let end = |process, error| event(process, EventType::Info, Some(error));
+        let nemesis = |f| Event::new(Process::Nemesis, EventType::Info, f, serde_json::json!({ "fault": 0 }));
+        let history = [
+            vec![invoke(0), end(0, "timeout"), invoke(1)],
+            vec![nemesis("pause"), end(1, "http-500"), invoke(2), invoke(3), end(3, "http-429")],
+            vec![nemesis("resume"), end(2, "http-500"), invoke(4), end(4, "http-500")],
+            vec![invoke(5), event(5, EventType::Ok, None), invoke(5), end(5, "timeout")],
+        ];
+        assert_eq!(Refusals::of(&history.concat()).counts(), "2 timeout, 1 http-429");
     }
 
     #[test]
