@@ -6,6 +6,7 @@
 mod disks;
 mod draw;
 mod packets;
+mod leader_pauses;
 pub mod recipes;
 mod schedule;
 mod strobes;

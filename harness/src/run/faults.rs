@@ -3,7 +3,7 @@
 use growler_nemesis::{Plan, PlanRequest};
 
 use crate::clock::nanoseconds;
-use crate::spec::TestSpec;
+use crate::spec::{Target, TestSpec};
 
 /// The part of the main phase in which some fault is to be in force.
 const COVER: f64 = 0.4;
@@ -26,5 +26,10 @@ pub(super) fn plan(spec: &TestSpec, main_start_ns: u64) -> anyhow::Result<Plan> 
         custom: spec.target.own_faults(),
         zones: spec.target.zones(),
     };
-    Ok(spec.faults.recipe.map_or_else(|| Plan::random(&request), |recipe| recipe.plan(&request))?)
+    Ok(match (spec.faults.recipe, &spec.target) {
+        (Some(recipe), _) => recipe.plan(&request)?,
+        // Their windows are long, so a run has few episodes.
+        (None, Target::Cluster(_)) => Plan::random(&request)?.with_leader_pauses(&request),
+        (None, _) => Plan::random(&request)?,
+    })
 }

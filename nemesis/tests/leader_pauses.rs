@@ -1,0 +1,55 @@
+//! Plans with more pauses of the leader.
+
+#![allow(clippy::unwrap_used, reason = "a test may panic")]
+
+use growler_nemesis::{Capabilities, Plan, PlanRequest, PlannedFault};
+
+fn request(seed: u64, seconds: u64, roles: bool) -> PlanRequest {
+    PlanRequest {
+        seed,
+        kinds: ["partition", "kill", "pause"].map(String::from).to_vec(),
+        nodes: ["n1", "n2", "n3"].map(String::from).to_vec(),
+        window: [0, seconds * 1_000_000_000],
+        min_window_ns: 4_500_000_000,
+        cover: 0.4,
+        can: Capabilities { roles, peer_links: true, most_away: usize::MAX },
+        custom: Vec::new(),
+        zones: Vec::new(),
+    }
+}
+
+/// How many pauses of the leader overlap no other fault.
+fn lone_pauses(plan: &Plan) -> usize {
+    let overlapping = |one: &PlannedFault| {
+        plan.faults.iter().filter(|f| f.planned[0] < one.planned[1] && one.planned[0] < f.planned[1]).count()
+    };
+    plan.faults
+        .iter()
+        .filter(|f| f.fault == "pause" && f.detail["role"] == "leader" && overlapping(f) == 1)
+        .count()
+}
+
+#[test]
+fn two_minutes_pause_the_leader_several_times_and_keep_every_kind() {
+    let (mut before, mut after) = (0, 0);
+    for seed in 0..100 {
+        let request = request(seed, 118, true);
+        let random = Plan::random(&request).unwrap();
+        let plan = random.clone().with_leader_pauses(&request);
+        assert!(request.kinds.iter().all(|kind| plan.faults.iter().any(|f| f.fault == *kind)), "{seed}");
+        let kills_all =
+            |plan: &Plan| plan.faults.iter().any(|f| f.fault == "kill" && f.detail["shape"] == "all");
+        assert_eq!(kills_all(&plan), kills_all(&random), "{seed}");
+        assert!(plan.faults.is_sorted_by_key(|fault| fault.planned), "{seed}");
+        (before, after) = (before + lone_pauses(&random), after + lone_pauses(&plan));
+    }
+    assert!(before < 100 && after > 350, "{before} {after}");
+}
+
+#[test]
+fn short_plans_and_clusters_without_a_known_leader_stay_as_they_are() {
+    for request in [request(1, 28, true), request(1, 118, false)] {
+        let random = Plan::random(&request).unwrap();
+        assert_eq!(random.clone().with_leader_pauses(&request), random);
+    }
+}
