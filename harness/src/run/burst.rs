@@ -1,8 +1,9 @@
 //! Bursts: operations on recently written keys, sent to a node at the moment it returns.
 //!
 //! A node that wakes with an old state may serve it for a millisecond, which the ordinary load rarely hits. So each node has extra
-//! clients, idle until then. They send one operation just before a resume or heal, which waits at the node, and one just after. An
-//! unreachable node gets both after its return. Their operations come from the generator and are recorded like all others.
+//! clients, idle until then. Half of them send an operation just before a resume or heal, which waits at the node. The other half
+//! follow in the next milliseconds: a lease may be renewed by an old message that the node reads only after the waiting requests.
+//! An unreachable node gets all after its return. The operations come from the generator and are recorded like all others.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -29,6 +30,9 @@ pub(super) const CLIENTS: usize = 32;
 
 /// How long before a heal the first operations are sent: enough to connect on a busy machine.
 const NOTICE: Duration = Duration::from_millis(100);
+
+/// The nth late client waits n² times this long: up to 28 ms, and densest at the start.
+const STAGGER: Duration = Duration::from_micros(125);
 
 /// The least time between two bursts of a crash loop or rolling restart.
 const BETWEEN_RESTARTS: Duration = Duration::from_secs(2);
@@ -60,6 +64,8 @@ impl Settings {
 struct Order {
     clients: usize,
     operations: usize,
+    /// The heal is still to come, so the late clients do nothing.
+    is_early: bool,
 }
 
 /// Aims a load at the faults of a nemesis. Its clients end when it is dropped.
@@ -110,10 +116,10 @@ impl Bursts {
     }
 
     /// Divides one burst among these nodes.
-    fn order(&self, nodes: &[usize], operations: usize) {
+    fn order(&self, nodes: &[usize], operations: usize, is_early: bool) {
         for (place, node) in nodes.iter().enumerate() {
             let clients = self.settings.clients.saturating_sub(place).div_ceil(nodes.len());
-            self.nodes[*node].orders.send_replace(Order { clients, operations });
+            self.nodes[*node].orders.send_replace(Order { clients, operations, is_early });
         }
     }
 
@@ -126,7 +132,7 @@ impl Observer for Bursts {
     fn outage_begins(&self, fault: FaultId, outage: Outage, nodes: &[NodeName]) {
         let nodes: Vec<_> = nodes.iter().filter_map(|node| self.index(node)).collect();
         // A client process needs time to start.
-        self.order(&nodes, 0);
+        self.order(&nodes, 0, false);
         self.load.outage_begins(fault, outage, nodes);
     }
 
@@ -135,7 +141,7 @@ impl Observer for Bursts {
     }
 
     fn heal_is_near(&self, fault: FaultId) {
-        self.order(&self.load.returning(fault), 1);
+        self.order(&self.load.returning(fault), 1, true);
     }
 
     fn waiting(&self, fault: FaultId) -> Option<u64> {
@@ -146,14 +152,14 @@ impl Observer for Bursts {
     fn outage_ends(&self, fault: FaultId) {
         let nodes = self.load.returning(fault);
         let had_notice = self.load.outage_ends(fault) != Some(Outage::Unreachable);
-        self.order(&nodes, if had_notice { 1 } else { 2 });
+        self.order(&nodes, if had_notice { 1 } else { 2 }, false);
     }
 
     fn restarted(&self, node: &str) {
         let mut last = self.last_restart.lock();
         if last.is_none_or(|last| last.elapsed() >= BETWEEN_RESTARTS) {
             *last = Some(Instant::now());
-            self.order(self.index(node).as_slice(), 2);
+            self.order(self.index(node).as_slice(), 2, false);
         }
     }
 }
@@ -174,11 +180,14 @@ impl Client {
     async fn follow(mut self, mut orders: watch::Receiver<Order>) {
         while orders.changed().await.is_ok() {
             let order = *orders.borrow_and_update();
-            if self.rank >= order.clients {
+            let is_late = self.rank % 2 == 1;
+            if self.rank >= order.clients || (is_late && order.is_early) {
                 continue;
             }
             if order.operations == 0 {
                 self.load.prepare(&*self.executor).await;
+            } else if is_late && self.rank > 1 {
+                tokio::time::sleep(STAGGER * (self.rank as u32 / 2).pow(2)).await;
             }
             for _ in 0..order.operations {
                 self.send().await;

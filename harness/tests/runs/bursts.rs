@@ -21,12 +21,12 @@ fn bursts_wait_at_a_paused_node_follow_a_restart_and_keep_to_the_rate() {
 
     let of_run = latest(out.path());
     let plan = json(&of_run.join("plan.json"));
-    assert_eq!(plan["faults"][0]["evidence"]["burst_waiting"], 20, "{plan:#}");
+    assert_eq!(plan["faults"][0]["evidence"]["burst_waiting"], 10, "{plan:#}");
     let history = std::fs::read_to_string(of_run.join("history.jsonl")).unwrap();
     let events = history.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     let burst: Vec<_> = events.filter(|e| e["type"] == "invoke" && e["client"].as_u64() > Some(24)).collect();
     let sent = |node: &str| burst.iter().filter(|event| event["node"] == node).count();
-    assert!((20..=40).contains(&sent("n1")) && sent("n2") <= 40 && sent("n3") == 0, "{burst:#?}");
+    assert!((10..=30).contains(&sent("n1")) && sent("n2") <= 40 && sent("n3") == 0, "{burst:#?}");
     // On a busy machine the restart may outlast the load.
     assert!(sent("n2") > 0 || plan["faults"][1]["actual"][1].as_u64() > Some(6_000_000_000), "{plan:#}");
 }

@@ -115,11 +115,14 @@ async fn pause_once(store: &Arc<Store>, before: &[Event]) -> Vec<Value> {
     *store.paused.lock() = Some(store.registers.lock().clone());
     until(|| served() > 1_000).await;
     bursts.heal_is_near(0);
-    until(|| bursts.waiting(0) == Some(CLIENTS as u64)).await;
+    until(|| bursts.waiting(0) == Some(CLIENTS as u64 / 2)).await;
     *store.paused.lock() = None;
     bursts.outage_ends(0);
     drop(bursts);
-    until(|| served() > 1_500).await;
+    // Nine workers are left once the clients of the burst have ended.
+    while workers.len() > WORKERS as usize {
+        workers.join_next().await.unwrap().unwrap();
+    }
 
     mode.send_replace(Mode::Stop);
     workers.join_all().await;
@@ -138,11 +141,11 @@ async fn a_burst_reads_overwritten_keys_from_a_waking_node() {
         probes.map(|number| Event::new(Process::Client(number), EventType::Info, "write", Value::Null));
     let invoked = pause_once(&store, &before).await;
     let stale_reads = store.stale_reads.load(Ordering::Relaxed);
-    assert!(stale_reads >= 16, "{stale_reads}");
+    assert!(stale_reads >= 8, "{stale_reads}");
 
     let number = |event: &Value, field: &str| event[field].as_u64().unwrap();
     let burst: Vec<_> = invoked.iter().filter(|event| number(event, "client") > WORKERS).collect();
-    assert_eq!(burst.len(), 2 * CLIENTS);
+    assert_eq!(burst.len(), CLIENTS / 2 + CLIENTS);
     assert!(burst.iter().all(|event| event["node"] == "n1" && event["f"] != "write"));
     assert!(burst.iter().any(|event| event["f"] == "cas"));
     let nodes_of = |client| -> BTreeSet<_> {
