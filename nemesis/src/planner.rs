@@ -5,8 +5,8 @@
 
 mod disks;
 mod draw;
-mod packets;
 mod leader_pauses;
+mod packets;
 pub mod recipes;
 mod schedule;
 mod strobes;

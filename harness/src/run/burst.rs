@@ -25,8 +25,11 @@ use super::load::Load;
 use super::processes::Processes;
 use crate::spec::TestSpec;
 
-/// The clients of a burst at most, unless each is a process.
-pub(super) const CLIENTS: usize = 32;
+/// The clients of a burst at most.
+const CLIENTS: usize = 32;
+
+/// The same for external clients, each of which is a process.
+const EXTERNAL_CLIENTS: usize = 4;
 
 /// How long before a heal the first operations are sent: enough to connect on a busy machine.
 const NOTICE: Duration = Duration::from_millis(100);
@@ -47,8 +50,9 @@ pub(super) struct Settings {
 }
 
 impl Settings {
-    /// Bursts of `most` clients, or fewer if the user asked for a light load: twice the concurrency, and one second of the rate.
-    pub(super) fn of(spec: &TestSpec, most: usize) -> Self {
+    /// Bursts are smaller if the user asked for a light load: twice the concurrency, and one second of the rate.
+    pub(super) fn of(spec: &TestSpec) -> Self {
+        let most = if spec.client.is_some() { EXTERNAL_CLIENTS } else { CLIENTS };
         let by_rate = spec.load.rate.map_or(most, |rate| (rate / 2.0).ceil() as usize);
         let clients = most.min(by_rate).min(spec.load.concurrency.saturating_mul(2));
         Self {

@@ -96,7 +96,7 @@ impl Load {
             external: spec.client.is_some(),
             probed: partitions.min(KEYS_TRIED as u64),
             given_up: longest_hold(plan).as_millis().div_ceil(timeout) as u64,
-            burst: burst::Settings::of(spec, burst::CLIENTS).clients as u64,
+            burst: burst::Settings::of(spec).clients as u64,
         }
     }
 
@@ -156,8 +156,16 @@ fn longest_hold(plan: &Plan) -> Duration {
 mod tests {
     use super::*;
 
-    const LOAD: Load =
-        Load { clients: 24, nodes: 3, bundled: true, proxied: true, external: false, probed: 3, given_up: 2, burst: 32 };
+    const LOAD: Load = Load {
+        clients: 24,
+        nodes: 3,
+        bundled: true,
+        proxied: true,
+        external: false,
+        probed: 3,
+        given_up: 2,
+        burst: 32,
+    };
 
     #[test]
     fn each_client_costs_a_socket_of_its_own_and_two_of_a_proxy_at_each_node() {

@@ -52,10 +52,9 @@ impl Run {
         let main_end = warm_up_end + self.spec.load.time - self.spec.load.warm_up;
         let plan = faults::plan(&self.spec, nanoseconds(warm_up_end))?;
         let marks = Marks::listen(self.folder.path(), self.recorder.clone(), self.clock, plan.faults.len());
-        let settings = burst::Settings::of(&self.spec, burst::CLIENTS);
-        let bursts = Bursts::start(&load, settings, &scene.before, &mut workers, |node| {
-            Ok(Box::new(Sender { workload: Arc::clone(scene.workload), client: scene.clients.client(node)? }))
-        })?;
+        let settings = burst::Settings::of(&self.spec);
+        let bursts =
+            Bursts::start(&load, settings, &scene.before, &mut workers, |node| scene.driver.executor(node))?;
         let nemesis = self.new_nemesis(plan, scene).observed_by(bursts);
         let in_force = nemesis.in_force();
         let (due, phase_end) = watch::channel(Some(warm_up_end));
