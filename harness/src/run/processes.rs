@@ -25,7 +25,7 @@ impl Processes {
         let round = concurrency + 1;
         let rounds = |event: &Event| match event.process {
             Process::Client(number) => number / round + 1,
-            _ => 0,
+            Process::Nemesis => 0,
         };
         let used = before.iter().map(rounds).max().unwrap_or(0);
         Self { free: Vec::new(), next: concurrency + (used + extra) * round, clients: all * round }
