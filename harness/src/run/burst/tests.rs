@@ -42,9 +42,9 @@ impl Executor for Fake {
 
     async fn invoke(&self, op: &Invocation) -> Completion {
         assert!(self.is_prepared.swap(false, Ordering::Relaxed));
-        tokio::task::yield_now().await;
         let key = op.key.clone().unwrap();
         let paused = self.store.paused.lock().clone().filter(|_| op.node == Some(0));
+        tokio::task::yield_now().await;
         until(|| paused.is_none() || self.store.paused.lock().is_none()).await;
         let mut registers = self.store.registers.lock();
         let register = registers.entry(key.clone()).or_default();
