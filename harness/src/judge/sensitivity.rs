@@ -10,8 +10,10 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use growler_checker::anomaly::{FRACTURED_READ, LOST_UPDATE, LOST_WRITE, STALE_READ};
 use growler_checker::history::History;
-use growler_checker::sensitivity::{Sensitivity, SensitivityPlan};
+use growler_checker::sensitivity::{AMID_WRITES, Sensitivity, SensitivityPlan};
+use growler_checker::transactions::{self, Isolation, Level, Phenomenon, Within};
 use growler_checker::verdict::{Anomaly, Check};
 use growler_results::verdict::{Judgement, Verdict, judge};
 
@@ -44,4 +46,48 @@ pub(crate) fn measure(
         measured.extend(sensitivity.map(|sensitivity| (check.name().to_owned(), sensitivity)));
     }
     measured
+}
+
+/// Drops the kinds of mutation that an isolation level allows: a check is right to accept those histories.
+pub(crate) fn drop_allowed(measured: &mut BTreeMap<String, Sensitivity>, model: &str, promise: &str) {
+    let Some(level) = Isolation::of(model, promise).and(transactions::find(promise)) else { return };
+    for sensitivity in measured.values_mut() {
+        sensitivity.kinds.retain(|kind, _| forbids(level, kind));
+    }
+}
+
+fn forbids(level: &Level, kind: &str) -> bool {
+    match kind.strip_suffix(AMID_WRITES).unwrap_or(kind) {
+        // Without real time, the reader may just come before the write that it missed.
+        LOST_WRITE | STALE_READ | "check-ignored" => {
+            level.forbids >= Phenomenon::Single && matches!(level.within, Within::Items | Within::RealTime)
+        }
+        LOST_UPDATE => level.forbids >= Phenomenon::Single,
+        FRACTURED_READ => level.forbids >= Phenomenon::FracturedRead,
+        _ => true,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_level_is_measured_by_what_it_forbids() {
+        let kinds = [STALE_READ, LOST_UPDATE, FRACTURED_READ, "duplicate-element"];
+        for (name, allowed) in [
+            ("strict-serializable", 0),
+            ("dynamodb-region", 0),
+            ("serializable", 1),
+            ("read-atomic", 2),
+            ("strong-read-committed", 3),
+        ] {
+            let level = transactions::find(name).unwrap();
+            assert_eq!(
+                kinds.map(|kind| forbids(level, kind)),
+                [0, 1, 2, 3].map(|at| at >= allowed),
+                "{name}"
+            );
+        }
+    }
 }

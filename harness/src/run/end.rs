@@ -184,7 +184,10 @@ async fn measure_sensitivity(
     };
     let Some(end) = &mut judgement.run else { return };
     match measured {
-        Ok(measured) => end.coverage.sensitivity = measured,
+        Ok(mut measured) => {
+            sensitivity::drop_allowed(&mut measured, run.spec.workload.model, &run.spec.promise);
+            end.coverage.sensitivity = measured;
+        }
         Err(e) => end.internal.push(format!("measuring sensitivity failed: {e}")),
     }
 }
