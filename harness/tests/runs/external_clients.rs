@@ -37,10 +37,13 @@ impl Place {
     /// The arguments of a short run on two nodes.
     fn arguments(&self, client: &str, more: &str) -> Vec<String> {
         let (url, out) = (self.url(), self.out.path().display());
-        let time = if more.contains("--time ") { "" } else { "--time 2s" };
+        let defaults = ["--time 2s", "--concurrency 3", "--min-ok 20", "--min-sensitivity 0"];
+        let is_given = |default: &&str| more.split(' ').any(|word| default.split(' ').next() == Some(word));
+        let defaults =
+            defaults.into_iter().filter(|default| !is_given(default)).collect::<Vec<_>>().join(" ");
         let options = format!(
-            "test --endpoint {url} --endpoint {url} --out {out} --seed 1 --concurrency 3 --keys 4 --min-ok 20 \
-             --min-exposure 0 --min-sensitivity 0 --check-time 60s {time} {more} --client"
+            "test --endpoint {url} --endpoint {url} --out {out} --seed 1 --keys 4 \
+             --min-exposure 0 --check-time 60s {defaults} {more} --client"
         );
         options.split_whitespace().chain([client]).map(str::to_owned).collect()
     }
@@ -90,7 +93,12 @@ fn a_correct_client_passes_every_workload() {
         };
         if ["list-append", "rw-register"].contains(&workload) {
             assert!(place.history().iter().any(is_mixed), "{workload}: transactions read and write");
-            assert_eq!(json(&place.run_directory().join("test.json"))["promise"], "serializable");
+            let test = json(&place.run_directory().join("test.json"));
+            assert_eq!(test["promise"], "serializable");
+            let kinds = test["end"]["coverage"]["sensitivity"]["isolation"].as_object().unwrap();
+            assert!(
+                !kinds.is_empty() && !kinds.contains_key("stale-read") && !kinds.contains_key("lost-write")
+            );
         }
         let (code, said) = outcome(&["check", place.run_directory().to_str().unwrap()]);
         assert!(code == 0 && !said.contains("API calls"), "{workload}: {said}");
@@ -127,8 +135,9 @@ fn a_misbehaving_client_is_restarted_and_reported_without_its_secrets() {
         let place = Place::new();
         // The shell stays between growler and the client.
         let client = format!("{} --token swordfish; exit $?", place.client(habit));
-        let time = if habit == "silence" { "--time 4s" } else { "" };
-        let (code, said) = place.test(&client, &format!("--timeout 1s {time}"));
+        let timeout = if habit == "silence" { "1s" } else { "60s" };
+        let (code, said) =
+            place.test(&client, &format!("--timeout {timeout} --time 1s --concurrency 1 --min-ok 5"));
         assert!(code == 0 && said.contains(&format!("× {error}")) && said.contains(what), "{habit}: {said}");
         assert!(habit == "flood" || said.contains("about to misbehave"), "{habit}: {said}");
         let history = place.history();

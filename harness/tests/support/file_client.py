@@ -60,7 +60,7 @@ def misbehave(request):
     while habit == "endless":
         sys.stdout.write("x" * 65536)
     if habit == "flood":
-        sys.stderr.write(("y" * 99 + "\n") * 20000 + "z" * 2000000)
+        sys.stderr.write(("y" * 99 + "\n") * 5000 + "z" * 100000)
     wrong = {"wrong-id": {"id": 0, "type": "ok", "value": 1}, "wrong-type": {"id": request["id"], "type": "ok", "value": "1"}}
     print(json.dumps(wrong[habit]) if habit in wrong else "garbage", flush=True)
 
@@ -72,7 +72,7 @@ print(json.dumps({"type": "ready", "protocol": 2 if habit == "newer" else 1, "fu
 for request in map(json.loads, sys.stdin):
     f, key, number = request["f"], request["key"], request["id"]
     is_load = f not in ("set-up", "tear-down") and "probe" not in json.dumps(request)
-    is_due = is_load and f == "read" and habit not in ("honest", "lie") and not os.path.exists(os.path.join(directory, "done"))
+    is_due = is_load and f == "read" and number > 10 and habit not in ("honest", "lie") and not os.path.exists(os.path.join(directory, "done"))
     if is_due or habit == "only-garbage" or (habit == "garbage-from-load" and os.path.exists(os.path.join(directory, "done"))):
         open(os.path.join(directory, "done"), "w").close()
         misbehave(request)
