@@ -15,9 +15,12 @@ pub(crate) fn is_skipped(backends: &[&str]) -> bool {
     let findings: Vec<Value> = serde_json::from_slice(&run(&["doctor", "--json"]).stdout).unwrap();
     let finding = |backend: &&str| findings.iter().find(|finding| finding["backend"] == *backend).unwrap();
     let missing = backends.iter().map(finding).find(|finding| finding["works"] != true);
-    missing
-        .inspect(|missing| writeln!(std::io::stderr(), "skipped: {}", missing["reason"]).unwrap())
-        .is_some()
+    missing.inspect(|missing| skip(&missing["reason"].to_string())).is_some()
+}
+
+/// Reports a skipped test, past the test harness's capture of output.
+pub(crate) fn skip(reason: &str) {
+    let _ = writeln!(std::io::stderr(), "skipped: {reason}");
 }
 
 /// An example cluster file with some text replaced.

@@ -2,25 +2,13 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::fs;
-use std::io::Write;
 use std::path::Path;
 use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::support::{self, growler, latest, run, stderr, stdout};
-
-/// Why the case cannot run on this machine.
-fn obstacle() -> Option<String> {
-    for program in ["etcd", "/usr/bin/python3"] {
-        if let Err(error) = Command::new(program).arg("--version").output() {
-            return Some(format!("{program}: {error}"));
-        }
-    }
-    let findings: Vec<Value> = serde_json::from_slice(&run(&["doctor", "--json"]).stdout).unwrap();
-    let namespaces = findings.iter().find(|finding| finding["backend"] == "namespaces").unwrap();
-    (namespaces["works"] != true).then(|| format!("network namespaces: {}", namespaces["reason"]))
-}
+use crate::namespaces::{is_skipped, skip};
+use crate::support::{self, growler, latest, stderr, stdout};
 
 /// Isolates n3 from its peers, and returns the verdict and the anomalies' types.
 fn partitioned(client_flags: &str) -> (Value, Vec<Value>) {
@@ -59,8 +47,12 @@ fn partitioned(client_flags: &str) -> (Value, Vec<Value>) {
 
 #[test]
 fn a_partitioned_etcd_serves_stale_reads_only_if_they_are_serializable() {
-    if let Some(reason) = obstacle() {
-        writeln!(std::io::stderr(), "skipped: {reason}").unwrap();
+    for program in ["etcd", "/usr/bin/python3"] {
+        if let Err(error) = Command::new(program).arg("--version").output() {
+            return skip(&format!("{program}: {error}"));
+        }
+    }
+    if is_skipped(&["namespaces"]) {
         return;
     }
     let (verdict, anomalies) = partitioned("--serializable");

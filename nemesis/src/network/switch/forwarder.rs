@@ -98,6 +98,9 @@ impl Link {
     }
 }
 
+/// A link and a frame.
+type Waiting = (usize, Box<[u8]>);
+
 /// All links of a switch, and the packets that wait.
 #[derive(Debug)]
 pub(super) struct Forwarder {
@@ -105,8 +108,8 @@ pub(super) struct Forwarder {
     seed: u64,
     /// At `from * ports + to`.
     links: Vec<Link>,
-    /// Links and frames, by when they are due and then by number.
-    queue: BTreeMap<(Instant, u64), (usize, Box<[u8]>)>,
+    /// By when they are due and then by number.
+    queue: BTreeMap<(Instant, u64), Waiting>,
     /// The number of the latest packet.
     number: u64,
 }
@@ -126,7 +129,7 @@ impl Forwarder {
             link.tail = link.tail.map(|(due, number)| (due.min(limit), number));
             latest.push(limit);
         }
-        let sooner = |((due, number), (link, frame)): ((Instant, u64), (usize, Box<[u8]>))| {
+        let sooner = |((due, number), (link, frame)): ((Instant, u64), Waiting)| {
             ((due.min(latest[link]), number), (link, frame))
         };
         self.queue = std::mem::take(&mut self.queue).into_iter().map(sooner).collect();
