@@ -123,7 +123,10 @@ impl Load {
             parts.push(("the links".to_owned(), links * PER_LINK + between + held));
         }
         if self.external {
-            parts.push(("client processes".to_owned(), (clients + nodes) * PER_CLIENT_PROCESS));
+            parts.push((
+                "client processes".to_owned(),
+                (clients + nodes * (1 + self.burst)) * PER_CLIENT_PROCESS,
+            ));
         }
         parts.push(("itself".to_owned(), OF_A_PROCESS + nodes));
         parts

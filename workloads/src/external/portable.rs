@@ -48,6 +48,14 @@ impl Generator for Portable {
         self.inner.update(event);
     }
 
+    fn outage_begins(&mut self) {
+        self.inner.outage_begins();
+    }
+
+    fn burst(&mut self, seed: u64) -> Option<Invocation> {
+        self.inner.burst(seed).map(|op| self.restrict(op))
+    }
+
     fn finish(&mut self) {
         self.inner.finish();
     }

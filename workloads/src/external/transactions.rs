@@ -3,13 +3,13 @@
 //! Every value is written once. A transaction reads a register before it writes it, which orders the versions. Writes go
 //! in key order, so that a database with row locks does not spend the run waiting for its deadlock detector.
 
-use growler_checker::history::Event;
+use growler_checker::history::{Event, EventType};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::generator::{FinalReads, Sampler, invocation};
-use crate::workload::{Context, Generator, Next, Shape};
+use crate::generator::{FinalReads, Recent, Sampler, invocation};
+use crate::workload::{Context, Generator, Invocation, Next, Shape};
 
 /// The most keys of one transaction.
 const MOST: usize = 4;
@@ -31,6 +31,7 @@ pub(super) struct TransactionGenerator {
     /// How many keys there have been.
     keys: usize,
     last_value: i64,
+    written: Recent<Value>,
     final_reads: Option<FinalReads>,
 }
 
@@ -45,6 +46,7 @@ impl TransactionGenerator {
             life: shape.ops_per_key.min(LIFE),
             keys,
             last_value: 0,
+            written: Recent::default(),
             final_reads: None,
         }
     }
@@ -98,9 +100,19 @@ impl Generator for TransactionGenerator {
     }
 
     fn update(&mut self, event: &Event) {
+        if event.kind == EventType::Ok {
+            let steps = event.value.as_array().into_iter().flatten();
+            steps.filter(|step| step[0] != "r").for_each(|step| self.written.note(&step[1]));
+        }
         if let Some(reads) = &mut self.final_reads {
             reads.update(event);
         }
+    }
+
+    fn burst(&mut self, seed: u64) -> Option<Invocation> {
+        let reads: Vec<_> =
+            self.written.starting_at(seed).take(2).map(|key| json!(["r", key, null])).collect();
+        (!reads.is_empty()).then(|| invocation("txn", reads.into()))
     }
 
     fn finish(&mut self) {
