@@ -80,6 +80,14 @@ impl Disks for FuseDisks {
         self.change("set the disk errors of", node, set).await
     }
 
+    async fn sync(&self, node: &str) -> Result<(), ClusterError> {
+        let sync = |device: &mut Device| {
+            device.sync_all();
+            Ok(())
+        };
+        self.change("sync the disk of", node, sync).await
+    }
+
     async fn lose_unsynced(&self, node: &str, tear: Option<u64>) -> Result<(), ClusterError> {
         self.change("discard the unsynced writes of", node, move |device| device.lose_unsynced(tear)).await
     }

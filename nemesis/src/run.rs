@@ -107,12 +107,18 @@ impl Nemesis {
     pub async fn run(self, stop: watch::Receiver<bool>) -> NemesisReport {
         let Self { mut plan, scene } = self;
         let _guard = Guard(Arc::clone(&scene));
+        let mut heal_errors = Vec::new();
+        if let Some(disks) = scene.stage.cluster().disks() {
+            // As on a system that has been up for a while. Otherwise a power loss would undo its installation and its tables.
+            for node in scene.stage.cluster().nodes() {
+                heal_errors.extend(disks.sync(&node).await.err());
+            }
+        }
         let mut tasks = JoinSet::new();
         for (index, fault) in plan.faults.iter().enumerate() {
             let (scene, fault, stop) = (Arc::clone(&scene), fault.clone(), stop.clone());
             tasks.spawn(async move { scene.carry_out(index, fault, stop).await });
         }
-        let mut heal_errors = Vec::new();
         while let Some(done) = tasks.join_next().await {
             match done {
                 Ok((index, fault, errors)) => {

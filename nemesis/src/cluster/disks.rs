@@ -54,6 +54,12 @@ pub trait Disks: Send + Sync {
     /// When there is no such disk.
     async fn set_errors(&self, node: &str, errors: DiskErrors) -> Result<(), ClusterError>;
 
+    /// Makes all that the node has written durable.
+    ///
+    /// # Errors
+    /// When there is no such disk.
+    async fn sync(&self, node: &str) -> Result<(), ClusterError>;
+
     /// Discards what a dead node had not synced. With `tear`, a subset of those writes survives, chosen by that seed, some of them
     /// in part.
     ///

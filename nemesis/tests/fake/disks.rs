@@ -54,6 +54,10 @@ impl Fake {
 
 #[async_trait]
 impl Disks for Fake {
+    async fn sync(&self, _node: &str) -> Result<(), ClusterError> {
+        Ok(())
+    }
+
     async fn set_errors(&self, node: &str, errors: DiskErrors) -> Result<(), ClusterError> {
         let DiskErrors { full, eio_every, sync_delay, .. } = errors;
         self.note(format!("disk {node} {full} {eio_every} {}", sync_delay.as_millis()));
