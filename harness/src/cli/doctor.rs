@@ -120,8 +120,7 @@ impl DoctorCommand {
             () = interrupt.wait() => Vec::new(),
         };
         let troubles = cluster.shut_down().await;
-        let failed =
-            |trial: &Trial| !trial.works && possible.iter().any(|kind| trial.fault.starts_with(kind));
+        let failed = |trial: &Trial| trial.was_tried && !trial.works;
         let told =
             troubles.is_empty() && !trials.iter().any(failed) && std::fs::remove_dir_all(&logs).is_ok();
         let logs = if told { String::new() } else { format!("; their logs are in {}", logs.display()) };
@@ -140,7 +139,7 @@ impl DoctorCommand {
                 Some(leaders) => leaders.join(", "),
             };
             super::print(&format!("{:<18} {told}", "leader"));
-            for Trial { fault, works, reason } in &trials {
+            for Trial { fault, works, reason, .. } in &trials {
                 let mark = if *works { "works" } else { "NO" };
                 super::print(&format!("{fault:<18} {mark:<6} {reason}"));
             }

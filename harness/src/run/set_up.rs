@@ -28,9 +28,13 @@ impl Run {
             self.notes.environment.push(format!("{e:#}"));
         }
         for crash in system.crashes(&self.clock) {
-            // The nemesis may have met the same death before.
-            if !self.notes.crashes.iter().any(|c| c.node == crash.node) {
-                self.notes.crashes.push(crash);
+            // The nemesis may have met the same death, but knows neither when it came nor why.
+            match self.notes.crashes.iter_mut().find(|known| known.node == crash.node) {
+                Some(known) => {
+                    known.at_ns = known.at_ns.min(crash.at_ns);
+                    known.reason = format!("{}; {}", known.reason, crash.reason);
+                }
+                None => self.notes.crashes.push(crash),
             }
         }
         self.notes.warnings.extend(system.excused());

@@ -45,6 +45,9 @@ const LEADS_WITHIN: Duration = Duration::from_millis(800);
 /// Between two looks whether the run must not go on.
 const HALTS_WITHIN: Duration = Duration::from_secs(1);
 
+/// Between two looks whether a starting node has exited.
+const EXITS_WITHIN: Duration = Duration::from_millis(50);
+
 /// The running cluster.
 pub(crate) struct OwnCluster {
     nodes: Arc<Nodes>,
@@ -242,7 +245,17 @@ impl Nodes {
         let Some(ready) = self.file.nodes.get(node).and_then(|node| node.ready.as_ref()) else {
             return Ok(());
         };
-        self.orders.until_ready(self.place(node)?, ready).await.map_err(|why| error("start", node, &why))
+        let place = self.place(node)?;
+        let exits = async {
+            while !self.is_ours(node) || self.processes.state(node) != ProcessState::Dead {
+                tokio::time::sleep(EXITS_WITHIN).await;
+            }
+        };
+        let outcome = tokio::select! {
+            outcome = self.orders.until_ready(place, ready) => outcome,
+            () = exits => Err(format!("it exited before it was ready; see {}", place.log)),
+        };
+        outcome.map_err(|why| error("start", node, &why))
     }
 }
 

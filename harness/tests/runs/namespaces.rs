@@ -139,3 +139,18 @@ fn a_fault_without_its_setting_names_the_setting() {
         assert!(stderr(&output).contains(setting), "{}", stderr(&output));
     }
 }
+
+#[test]
+fn a_node_that_exits_before_it_is_ready_is_not_waited_for() {
+    let directory = tempfile::tempdir().unwrap();
+    let changes = [
+        ("exec {{ growler }}", "(sleep 3; kill $$) &\nexec {{ growler }}"),
+        ("alarms =", "ready = 'false'\nalarms ="),
+        ("failover =", "deadline = '60s'\nfailover ="),
+    ];
+    let file = example("growler.toml", directory.path(), &changes);
+    let mut command = growler(&["test", "--faults", "none", "--cluster"]);
+    let output = command.arg(file).current_dir(directory.path()).output().unwrap();
+    assert_eq!(code(output.status), 4);
+    assert!(stdout(&output).contains("it exited before it"), "{}", stdout(&output));
+}

@@ -34,6 +34,9 @@ pub(crate) struct Trial {
     pub(crate) works: bool,
     /// What shows it, or why it does not work.
     pub(crate) reason: String,
+    /// Whether it was injected, so that the nodes' logs may tell more.
+    #[serde(skip)]
+    pub(crate) was_tried: bool,
 }
 
 impl OwnCluster {
@@ -66,13 +69,13 @@ impl OwnCluster {
                     true => "growler's own clients make it, whatever the cluster is",
                     false => "only growler's own clients can make it, and the file has a `client`",
                 };
-                trials.push(Trial { fault: name, works, reason: reason.to_owned() });
+                trials.push(Trial { fault: name, works, reason: reason.to_owned(), was_tried: false });
                 continue;
             }
             let obstacle = file.lacks(kind).or_else(|| Some(file.unavailable(kind)?.to_string()));
             let unused = unused_disk.clone().filter(|_| needs(kind).contains(&Capability::Disks));
             trials.push(match obstacle.or(unused) {
-                Some(reason) => Trial { fault: name, works: false, reason },
+                Some(reason) => Trial { fault: name, works: false, reason, was_tried: false },
                 None => self.try_one(kind, name, first, detail, file.failover).await,
             });
         }
@@ -135,7 +138,7 @@ impl OwnCluster {
             fault.map_or((None, None, Value::Null), |fault| (fault.outcome, fault.reason, fault.evidence));
         let works = outcome == Some(Outcome::Installed) && wrong.is_none();
         let reason = wrong.or(why).unwrap_or_else(|| format!("evidence: {evidence}"));
-        Trial { fault: name, works, reason }
+        Trial { fault: name, works, reason, was_tried: true }
     }
 
     /// Who leads, as far as the nodes say within so long; none if nobody can be asked.
