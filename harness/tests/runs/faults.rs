@@ -53,7 +53,7 @@ fn requests_go_wrong_and_what_is_told_meanwhile_stands_beside_it() {
 fn a_write_that_arrives_twice_is_two_operations() {
     let out = tempfile::tempdir().unwrap();
     let detail = r#"{"mishaps":["twice"],"every":5,"delay_ms":10}"#;
-    let window = format!(r#""targets":["n1","n2","n3"],"detail":{detail},"planned":[0,5000000000]"#);
+    let window = format!(r#""targets":["n1","n2","n3"],"detail":{detail},"planned":[0,600000000000]"#);
     let plan = out.path().join("twice.json");
     std::fs::write(&plan, format!(r#"{{"seed":1,"faults":[{{"fault":"request",{window}}}]}}"#)).unwrap();
     let test = ["test", "--workload", "counter", "--time", "6s", "--plan", plan.to_str().unwrap()];

@@ -227,7 +227,8 @@ fn wrong_old_images_are_findings_and_missing_ones_are_told() {
         }
     }
     for more in [&[][..], CAS] {
-        let (code, results) = outcome(Habit::ReturnsNoImages, false, more);
+        let (code, results) =
+            outcome(Habit::ReturnsNoImages, false, &[more, &["--min-exposure", "0"]].concat());
         assert_eq!(code, 0, "the sensitivity stays above its minimum, {more:?}: {results:#}");
         let notes = results["notes"].to_string();
         assert!(notes.contains("not tested: ReturnValues") && notes.contains("PutItem"), "{notes}");
