@@ -287,3 +287,25 @@ fn a_missing_device_is_reported_with_a_remedy() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_failed_write_is_not_read_back_from_the_cache() {
+    let Some(disk) = Disk::mount() else { return };
+    let faults: [fn(&mut DiskErrors); 2] = [|errors| errors.full = true, |errors| errors.eio_every = 1];
+    for (fault, offset) in faults.into_iter().flat_map(|fault| [0, 8_100, 8_192, 8_300].map(|at| (fault, at)))
+    {
+        for length in [8_000, 300_000] {
+            let file = disk.synced("log", &[0; 8_500]);
+            file.write_all_at(&vec![1; offset], 0).unwrap();
+            disk.read("log");
+            disk.set_errors(fault).await;
+            file.write_all_at(&vec![2; 8_500 + length], offset as u64).unwrap_err();
+            disk.set_errors(|_| ()).await;
+            let cached = disk.read("log");
+            file.sync_all().unwrap();
+            disk.lose_power().await;
+            assert!(disk.read("log") == cached, "{length} bytes at {offset}");
+            fs::remove_file(disk.path("log")).unwrap();
+        }
+    }
+}

@@ -9,6 +9,7 @@ use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 
 use fuser::{
@@ -51,6 +52,8 @@ pub(super) struct Server {
     shared: Arc<Shared>,
     /// By handle, the entries of each open directory when reading began. Offsets stay valid while entries are removed.
     listings: Mutex<BTreeMap<u64, Listing>>,
+    /// The kernel may keep the bytes of a failed write in its cache. A restarted node must not take them for stored data.
+    write_failed: AtomicBool,
 }
 
 fn error(code: i32) -> io::Error {
@@ -87,7 +90,7 @@ fn reply_data(reply: ReplyData, result: io::Result<Vec<u8>>) {
 
 impl Server {
     pub(super) fn new(shared: Arc<Shared>) -> Self {
-        Self { shared, listings: Mutex::default() }
+        Self { shared, listings: Mutex::default(), write_failed: AtomicBool::new(false) }
     }
 
     fn with<T>(
@@ -315,6 +318,9 @@ impl Filesystem for Server {
 
     fn open(&self, _: &Request, node: INodeNo, _: OpenFlags, _: bool, reply: ReplyOpen) {
         match self.shared.with(|device| device.resolve(node)) {
+            Ok(_) if self.write_failed.load(Ordering::Relaxed) => {
+                reply.opened(FileHandle(0), OPEN.difference(FopenFlags::FOPEN_KEEP_CACHE));
+            }
             Ok(_) => reply.opened(FileHandle(0), OPEN),
             Err(error) => reply.error(error.into()),
         }
@@ -349,7 +355,10 @@ impl Filesystem for Server {
         let mapped = flags.contains(WriteFlags::FUSE_WRITE_CACHE);
         match self.shared.with(|device| device.write(node, offset, bytes, mapped)) {
             Ok(()) => reply.written(bytes.len() as u32),
-            Err(error) => reply.error(error.into()),
+            Err(error) => {
+                self.write_failed.store(true, Ordering::Relaxed);
+                reply.error(error.into());
+            }
         }
     }
 
