@@ -60,7 +60,10 @@ ROWS = {
     "postgres-serializable": Row("postgres", TRANSACTIONS),
     "dynalite": Row("dynalite", f"--workload set --faults power-loss --time 20s {LIGHT}", ("lost-element",)),
     "store": Row("growler-namespaces", "--workload register --time 40s --concurrency 12 --recovery 30s "
-                 "--faults partition,packet,kill,pause,clock,power-loss,disk-full,disk-error,corrupt"),
+                 "--faults partition,packet,kill,pause,clock,power-loss,disk-error,corrupt"),
+    # The store preallocates its log, so a full disk needs longer to touch it.
+    "store-disk-full": Row("growler-namespaces", "--workload register --time 45s --concurrency 12 --recovery 30s "
+                           "--faults disk-full,power-loss --fault-window 6s"),
     "store-lease-on-wall-clock": Row("growler-namespaces", "--workload register --faults partition,clock --time 30s --timeout 300ms",
                                      ("stale-read",),
                                      env={"STORE_FLAGS": "--bug lease-on-wall-clock --set reads=lease --set partitions=1"}),
