@@ -8,6 +8,7 @@ use serde::de::DeserializeOwned;
 
 use crate::exchanges::ExchangesFile;
 use crate::history::{ReadError, ReadHistory, read_history};
+use crate::leaders::Tenure;
 use crate::plan::PlanFile;
 use crate::run::{RunError, RunFolder};
 use crate::test_file::TestFile;
@@ -42,6 +43,8 @@ pub(crate) struct Contents<'h> {
     pub(crate) plan: Option<PlanFile>,
     pub(crate) results: Option<Results>,
     pub(crate) exchanges: Option<ExchangesFile>,
+    /// In the order of their beginnings.
+    pub(crate) leaders: Vec<Tenure>,
     pub(crate) events: &'h [Event],
     pub(crate) operations: &'h [Operation<'h>],
     /// What is missing, as sentences.
@@ -64,7 +67,7 @@ impl<'h> Contents<'h> {
             None
         });
         let (events, operations) = (history.events(), history.operations());
-        Ok(Self { test, plan, results, exchanges, events, operations, notes })
+        Ok(Self { test, plan, results, exchanges, leaders: Vec::new(), events, operations, notes })
     }
 
     /// What is missing, and what the verdict has noted.

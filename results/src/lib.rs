@@ -20,6 +20,7 @@ pub mod exchanges;
 pub mod formats;
 pub mod history;
 pub mod junit;
+mod leaders;
 pub mod locate;
 mod moment;
 mod numbering;

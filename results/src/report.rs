@@ -9,6 +9,7 @@
 mod axis;
 mod charts;
 mod convergence;
+mod diagram;
 mod exchanges;
 mod findings;
 mod meaning;
@@ -83,6 +84,7 @@ pub fn page_of(file: &Path, history: &History<'_>, results: &Results, to: &Path)
         plan: None,
         results,
         exchanges: None,
+        leaders: Vec::new(),
         events: history.events(),
         operations: history.operations(),
         notes,
@@ -107,7 +109,7 @@ fn render(contents: &Contents<'_>, folder: &str) -> Result<String, ReportError> 
     let findings = findings::findings(contents, folder, operations, axis.run_ns);
     let convergence = convergence::section(contents);
     let needs_style = convergence.is_some() || findings.show_replicas();
-    let style = if needs_style { [STYLE, CONVERGENCE_STYLE].concat() } else { STYLE.to_owned() };
+    let style = [STYLE, diagram::STYLE, if needs_style { CONVERGENCE_STYLE } else { "" }].concat();
     let page = context! {
         style => Value::from_safe_string(style),
         scripts => Value::from_safe_string(SCRIPTS.join("\n")),
@@ -123,7 +125,7 @@ fn render(contents: &Contents<'_>, folder: &str) -> Result<String, ReportError> 
         notes => contents.all_notes(),
     };
     let failed = |e: minijinja::Error| ReportError::Render { what: "index.html", reason: format!("{e:#}") };
-    let environment = environment(&TEMPLATES).map_err(failed)?;
+    let environment = environment(&[&TEMPLATES[..], &diagram::TEMPLATES].concat()).map_err(failed)?;
     environment.get_template("page.html").and_then(|template| template.render(page)).map_err(failed)
 }
 

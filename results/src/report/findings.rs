@@ -10,6 +10,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::axis::Axis;
+use super::diagram::{self, Diagram, Subject};
 use super::exchanges;
 use super::meaning;
 use super::picture::{Picture, draw};
@@ -58,6 +59,8 @@ struct Finding {
     untold: usize,
     /// What was set aside after it, so that the rest could be judged.
     dropped: String,
+    /// The picture of its kind. The operations over time are then folded away.
+    diagram: Option<Diagram>,
     picture: Option<Picture>,
     /// The replicas of the key, where the anomaly is about these. It takes the picture's place.
     replicas: Option<Replicas>,
@@ -105,6 +108,7 @@ pub(super) fn findings(
     let told: Vec<Finding> = found
         .map(|(at, (check, anomaly))| Finding {
             number: at + 1,
+            diagram: diagram::draw(Subject { number: at + 1, check, anomaly, contents }),
             exchanges: exchanges::section(contents, folder, at + 1, anomaly),
             ..finding(contents, check, anomaly, operations, run_ns, &mut seen)
         })
@@ -134,6 +138,7 @@ fn finding(
     let is_drawable = |story: &&Story<'_>| replicas.is_none() && story.steps.len() <= STEPS_MAX;
     Finding {
         number: 0,
+        diagram: None,
         exchanges: None,
         kind: anomaly.kind.clone(),
         key: anomaly.key.as_ref().map(ToString::to_string).unwrap_or_default(),

@@ -1,0 +1,61 @@
+//! The picture that suits a finding's kind. Each quotes the history and marks the contradiction that a check found; none judges.
+
+mod cycle;
+mod elements;
+mod index;
+mod pagination;
+mod range;
+mod stream;
+
+use growler_checker::verdict::Anomaly;
+use minijinja::Value;
+use minijinja::value::Serde;
+use serde::Serialize;
+
+use crate::contents::Contents;
+
+/// The diagrams' templates. Each gets its data as `diagram`.
+pub(super) const TEMPLATES: [(&str, &str); 6] = [
+    ("cycle.html", include_str!("diagram/cycle.html")),
+    ("elements.html", include_str!("diagram/elements.html")),
+    ("index.html", include_str!("diagram/index.html")),
+    ("pagination.html", include_str!("diagram/pagination.html")),
+    ("range.html", include_str!("diagram/range.html")),
+    ("stream.html", include_str!("diagram/stream.html")),
+];
+
+pub(super) const STYLE: &str = concat!(
+    include_str!("diagram/cycle.css"),
+    include_str!("diagram/range.css"),
+    include_str!("diagram/table.css"),
+);
+
+/// What a diagram is drawn from.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Subject<'a> {
+    /// The finding's number, which keeps the ids in a page apart.
+    pub(super) number: usize,
+    /// The check that found it.
+    pub(super) check: &'a str,
+    pub(super) anomaly: &'a Anomaly,
+    pub(super) contents: &'a Contents<'a>,
+}
+
+/// A template and its data.
+#[derive(Debug, Serialize)]
+pub(super) struct Diagram {
+    template: &'static str,
+    data: Value,
+}
+
+impl Diagram {
+    fn new(template: &'static str, data: &impl Serialize) -> Self {
+        Self { template, data: Value::from(Serde(data)) }
+    }
+}
+
+/// The first diagram that can show the finding.
+pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
+    let kinds = [stream::draw, index::draw, pagination::draw, cycle::draw, range::draw, elements::draw];
+    kinds.into_iter().find_map(|draw| draw(subject))
+}

@@ -1,0 +1,7 @@
+//! The elements of a set or cart: expected against observed.
+
+use super::{Diagram, Subject};
+
+pub(super) fn draw(_subject: Subject<'_>) -> Option<Diagram> {
+    None
+}
