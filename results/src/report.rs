@@ -37,8 +37,9 @@ use crate::verdict::Results;
 use growler_checker::history::History;
 
 /// The page's templates, by the names under which they include one another.
-const TEMPLATES: [(&str, &str); 12] = [
+const TEMPLATES: [(&str, &str); 13] = [
     ("page.html", include_str!("report/page/page.html")),
+    ("findings.html", include_str!("report/page/findings.html")),
     ("finding.html", include_str!("report/page/finding.html")),
     ("exchanges.html", include_str!("report/page/exchanges.html")),
     ("picture.html", include_str!("report/page/picture.html")),

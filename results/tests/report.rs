@@ -3,6 +3,8 @@
 
 #[path = "report/eventual.rs"]
 mod eventual;
+#[path = "report/groups.rs"]
+mod groups;
 mod support;
 
 use std::fs;

@@ -128,8 +128,12 @@ pub(crate) fn of_finding<'f>(
         Verdict::Pass => "a passing run keeps no exchanges; run the test without --allow and --expect",
         _ => "the run has no readable exchanges.json, which older releases of growler did not write; run the test again",
     })?;
+    let same =
+        file.findings.iter().filter(|finding| finding.kind == anomaly.kind && finding.ops == anomaly.ops);
+    if let Some(finding) = same.min_by_key(|finding| finding.number.abs_diff(number)) {
+        return Ok(finding);
+    }
     match file.findings.iter().find(|finding| finding.number == number) {
-        Some(finding) if finding.kind == anomaly.kind && finding.ops == anomaly.ops => Ok(finding),
         Some(_) => Err("exchanges.json does not match results.json"),
         None => Err(
             "exchanges.json reached its size limit before this finding; choose an earlier one of this type",

@@ -21,21 +21,36 @@ use crate::story::{STEPS_MAX, Step, Story, fault_sentence, tell};
 use crate::words::join_and;
 use growler_checker::history::Operation;
 
-/// Findings that are told. The others are counted.
+/// Findings that are told, unless there are more kinds. The others are counted.
 const TOLD_MAX: usize = 12;
+
+/// Kinds of which the first finding is told.
+const KINDS_MAX: usize = 40;
 
 /// What all checks found, told and untold.
 #[derive(Debug, Serialize)]
 pub(super) struct Findings {
-    told: Vec<Finding>,
+    groups: Vec<Group>,
+    /// Findings of kinds that have no group.
     untold: usize,
 }
 
 impl Findings {
     /// Whether any of them is told by the replicas of its key.
     pub(super) fn show_replicas(&self) -> bool {
-        self.told.iter().any(|finding| finding.replicas.is_some())
+        self.groups.iter().flat_map(|group| &group.told).any(|finding| finding.replicas.is_some())
     }
+}
+
+/// The findings of one kind.
+#[derive(Debug, Serialize)]
+struct Group {
+    /// How many the checks counted.
+    count: usize,
+    /// How many of them `results.json` lists.
+    listed: usize,
+    /// The simplest first; never empty.
+    told: Vec<Finding>,
 }
 
 #[derive(Debug, Serialize)]
@@ -47,7 +62,8 @@ struct Finding {
     explanation: String,
     /// The sentences of others of its name, where these name no operations either.
     others: Vec<String>,
-    /// What its name means.
+    /// What its name means, in a few words and in full.
+    title: &'static str,
     meaning: &'static str,
     /// Why it must not be.
     forbidden: String,
@@ -88,7 +104,8 @@ struct StepRow {
 /// The anomalies that are told, in the order of their numbers, with their checks' names. Of those of a name that name no
 /// operations only the first: it speaks for the others.
 pub(super) fn told<'c>(contents: &'c Contents<'_>) -> impl Iterator<Item = (&'c str, &'c Anomaly)> {
-    contents.results.iter().flat_map(numbering::findings).take(TOLD_MAX)
+    let kinds: BTreeSet<&str> = anomalies(contents).map(|(_, anomaly)| anomaly.kind.as_str()).collect();
+    contents.results.iter().flat_map(numbering::findings).take(kinds.len().clamp(TOLD_MAX, KINDS_MAX))
 }
 
 /// All anomalies, the most telling first.
@@ -113,8 +130,28 @@ pub(super) fn findings(
             ..finding(contents, check, anomaly, operations, run_ns, &mut seen)
         })
         .collect();
-    let count = told.len() + told.iter().map(|finding| finding.others.len()).sum::<usize>();
-    Findings { untold: anomalies(contents).count() - count, told }
+    let mut groups: Vec<Group> = Vec::new();
+    for finding in told {
+        match groups.iter_mut().find(|group| group.told[0].kind == finding.kind) {
+            Some(group) => group.told.push(finding),
+            None => {
+                let (count, listed) = counts(contents, &finding.kind);
+                groups.push(Group { count, listed, told: vec![finding] });
+            }
+        }
+    }
+    let grouped: usize = groups.iter().map(|group| group.listed).sum();
+    Findings { untold: anomalies(contents).count() - grouped, groups }
+}
+
+/// How many anomalies of a kind the checks counted, and how many they list. One that lists only some has the count in its stats.
+fn counts(contents: &Contents<'_>, kind: &str) -> (usize, usize) {
+    let checks = contents.results.iter().flat_map(|results| results.checks.values());
+    checks.fold((0, 0), |(all, all_listed), check| {
+        let listed = check.anomalies.iter().filter(|anomaly| anomaly.kind == kind).count();
+        let counted = check.stats.get(kind).and_then(Value::as_u64).and_then(|n| usize::try_from(n).ok());
+        (all.saturating_add(counted.unwrap_or(0).max(listed)), all_listed + listed)
+    })
 }
 
 /// One of them. `seen` are the operations that already have a row on the page.
@@ -144,6 +181,7 @@ fn finding(
         key: anomaly.key.as_ref().map(ToString::to_string).unwrap_or_default(),
         explanation: anomaly.explanation.clone(),
         others: others.map(|(_, other)| other.explanation.clone()).collect(),
+        title: meaning::of(&anomaly.kind).split([':', ';']).next().unwrap_or_default(),
         meaning: meaning::of(&anomaly.kind),
         forbidden: meaning::forbidden(check, contents.test.as_ref().map_or("", |test| &test.promise)),
         allowed: contents.results.iter().any(|results| results.allowed.contains(&anomaly.kind)),

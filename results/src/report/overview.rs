@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use growler_checker::verdict::Validity;
 use serde::Serialize;
 
-use super::findings::{anomalies, told};
+use super::findings::anomalies;
 use super::meaning::is_of_the_promise;
 use crate::availability::{Availability, Share};
 use crate::contents::Contents;
@@ -76,7 +76,7 @@ pub(super) fn overview(contents: &Contents<'_>, folder: &str, availability: &Ava
 fn reasons(contents: &Contents<'_>) -> Vec<String> {
     let reasons = contents.results.iter().flat_map(|results| &results.reasons);
     let untold = |reason: &&String| {
-        !told(contents).any(|(_, a)| reason.contains(&format!("{}: {}", a.kind, a.explanation)))
+        !anomalies(contents).any(|(_, a)| reason.contains(&a.explanation) && reason.contains(&a.kind))
     };
     reasons.filter(untold).cloned().collect()
 }

@@ -133,6 +133,11 @@ impl Judgement {
     }
 }
 
+/// How much a reader must take in: the operations of the proof, then those beside it.
+pub(super) fn complexity(anomaly: &Anomaly) -> (usize, usize) {
+    (anomaly.ops.len(), anomaly.context.len())
+}
+
 fn anomaly(kind: &str, explanation: String) -> Anomaly {
     Anomaly {
         kind: kind.to_owned(),
@@ -256,7 +261,8 @@ fn violations(
             if told.insert(anomaly.kind.as_str()) {
                 let count = proven().filter(|a| a.kind == anomaly.kind).count();
                 let more = if count > 1 { format!(" (and {} more)", count - 1) } else { String::new() };
-                findings.push(format!("{}: {}{more}", anomaly.kind, anomaly.explanation));
+                let simplest = proven().filter(|a| a.kind == anomaly.kind).min_by_key(|a| complexity(a));
+                findings.push(format!("{}: {}{more}", anomaly.kind, simplest.unwrap_or(anomaly).explanation));
             }
         }
         let nameless = check.valid == Validity::Invalid && check.anomalies.is_empty();

@@ -9,6 +9,7 @@ use growler_checker::sensitivity::{Sensitivity, shows_as};
 use growler_checker::verdict::{Anomaly, CheckResult, Validity};
 use serde::{Deserialize, Serialize};
 
+use super::judge::complexity;
 use super::{
     Coverage, Exposure, FailureReason, Judgement, RunEnd, Verdict, by_kind, judge, known, outranked,
 };
@@ -207,7 +208,7 @@ impl Results {
     }
 
     /// What a check found, in the order in which it is worth telling: what nobody knew before what is allowed, and one of
-    /// each name before the second of any.
+    /// each name before the second of any. Of one name, the simplest comes first.
     #[must_use]
     pub fn worth_telling<'r>(&self, check: &'r CheckResult) -> Vec<&'r Anomaly> {
         let ranked = self.ranked(check.anomalies.iter().map(|anomaly| ("", anomaly)));
@@ -225,13 +226,19 @@ impl Results {
     }
 
     fn ranked<'r>(&self, found: impl Iterator<Item = (&'r str, &'r Anomaly)>) -> Vec<(&'r str, &'r Anomaly)> {
-        let mut seen: BTreeMap<&str, u32> = BTreeMap::new();
-        let rank = |(check, anomaly): (&'r str, &'r Anomaly)| {
-            let nth = seen.entry(&anomaly.kind).or_default();
-            *nth += 1;
-            ((self.allowed.contains(&anomaly.kind), *nth), (check, anomaly))
-        };
-        let mut ranked: Vec<_> = found.map(rank).collect();
+        let mut kinds: Vec<Vec<(&str, &Anomaly)>> = Vec::new();
+        for (check, anomaly) in found {
+            match kinds.iter_mut().find(|kind| kind[0].1.kind == anomaly.kind) {
+                Some(kind) => kind.push((check, anomaly)),
+                None => kinds.push(vec![(check, anomaly)]),
+            }
+        }
+        let mut ranked = Vec::new();
+        for mut kind in kinds {
+            kind.sort_by_key(|(_, anomaly)| complexity(anomaly));
+            let allowed = self.allowed.contains(&kind[0].1.kind);
+            ranked.extend(kind.into_iter().enumerate().map(|(nth, found)| ((allowed, nth), found)));
+        }
         ranked.sort_by_key(|&(rank, _)| rank);
         ranked.into_iter().map(|(_, found)| found).collect()
     }

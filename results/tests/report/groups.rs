@@ -1,0 +1,37 @@
+//! Findings are grouped by kind.
+
+use growler_checker::verdict::Anomaly;
+use growler_results::Results;
+use serde_json::json;
+
+use super::{built, section, support};
+
+#[test]
+fn a_kind_is_counted_and_its_simplest_finding_comes_first() {
+    let out = tempfile::tempdir().unwrap();
+    let run = support::run(out.path(), 3_000, true);
+    let mut results: Results = run.read_json(&run.results_json()).unwrap().unwrap();
+    let found = |kind: &str, ops: &[u64]| Anomaly {
+        explanation: format!("{kind} of {} operations", ops.len()),
+        ..Anomaly::claim(kind, ops)
+    };
+    let check = results.checks.get_mut("linearizable").unwrap();
+    check.anomalies = vec![found("stale-read", &[0, 2, 4, 6]), found("lost-write", &[0])];
+    check.anomalies.extend([found("stale-read", &[0, 2]), found("stale-read", &[0, 2, 4])]);
+    check.stats.insert("lost-write".to_owned(), json!(300));
+    run.write_json(&run.results_json(), &results).unwrap();
+
+    let page = built(&run);
+    let findings = section(&page, "findings");
+    let order = [
+        "stale-read <span class=\"count\">× 3<",
+        "lost-write <span class=\"count\">× 300<",
+        "stale-read of 2 operations",
+        "2 more of the type stale-read",
+        "stale-read of 3 operations",
+        "stale-read of 4 operations",
+        "lost-write of 1 operations",
+        "results.json lists 1 of the 300.",
+    ];
+    assert!(order.map(|text| findings.find(text).unwrap_or_else(|| panic!("no {text}"))).is_sorted());
+}
