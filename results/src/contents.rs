@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 
 use crate::exchanges::ExchangesFile;
 use crate::history::{ReadError, ReadHistory, read_history};
-use crate::leaders::Tenure;
+use crate::leaders::{self, Tenure};
 use crate::plan::PlanFile;
 use crate::run::{RunError, RunFolder};
 use crate::test_file::TestFile;
@@ -67,7 +67,10 @@ impl<'h> Contents<'h> {
             None
         });
         let (events, operations) = (history.events(), history.operations());
-        Ok(Self { test, plan, results, exchanges, leaders: Vec::new(), events, operations, notes })
+        let mut contents =
+            Self { test, plan, results, exchanges, leaders: Vec::new(), events, operations, notes };
+        contents.leaders = leaders::read(run.path(), contents.end_ns(), &mut contents.notes);
+        Ok(contents)
     }
 
     /// What is missing, and what the verdict has noted.

@@ -29,6 +29,7 @@ mod recorded;
 pub mod report;
 pub mod repro;
 pub mod run;
+mod run_file;
 pub mod schema;
 pub mod series;
 mod shown;
