@@ -9,6 +9,7 @@ use serde::de::DeserializeOwned;
 use crate::exchanges::ExchangesFile;
 use crate::history::{ReadError, ReadHistory, read_history};
 use crate::leaders::{self, Tenure};
+use crate::node_log::Logs;
 use crate::plan::PlanFile;
 use crate::run::{RunError, RunFolder};
 use crate::test_file::TestFile;
@@ -45,6 +46,7 @@ pub(crate) struct Contents<'h> {
     pub(crate) exchanges: Option<ExchangesFile>,
     /// In the order of their beginnings.
     pub(crate) leaders: Vec<Tenure>,
+    pub(crate) logs: Logs,
     pub(crate) events: &'h [Event],
     pub(crate) operations: &'h [Operation<'h>],
     /// What is missing, as sentences.
@@ -67,8 +69,9 @@ impl<'h> Contents<'h> {
             None
         });
         let (events, operations) = (history.events(), history.operations());
+        let logs = Logs::find(run.path(), &mut notes);
         let mut contents =
-            Self { test, plan, results, exchanges, leaders: Vec::new(), events, operations, notes };
+            Self { test, plan, results, exchanges, leaders: Vec::new(), logs, events, operations, notes };
         contents.leaders = leaders::read(run.path(), contents.end_ns(), &mut contents.notes);
         Ok(contents)
     }

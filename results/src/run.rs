@@ -360,7 +360,7 @@ pub fn check_name(name: &str) -> Result<(), RunError> {
 }
 
 /// A name for a folder: what is awkward in a path becomes `-`.
-fn folder_name(name: &str) -> Result<String, RunError> {
+pub(crate) fn folder_name(name: &str) -> Result<String, RunError> {
     let clean: String =
         name.chars().map(|c| if c.is_ascii_alphanumeric() || "-_.".contains(c) { c } else { '-' }).collect();
     let usable = clean.chars().any(|c| c.is_ascii_alphanumeric()) && !clean.starts_with('.');

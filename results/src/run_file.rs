@@ -1,21 +1,37 @@
 //! Opens the optional files of a run directory, which may come from anybody.
 
+use std::ffi::OsString;
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::OpenOptionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use nix::libc::{O_NOFOLLOW, O_NONBLOCK};
 
-/// Opens a regular file inside `directory`. A symbolic link must not bring another file into a report, and reading a
-/// FIFO or a device may never end.
+const ENTRIES_MAX: usize = 10_000;
+
+/// Opens a regular file inside `directory`. Reading a FIFO or a device may never end.
 pub(crate) fn open(directory: &Path, relative: impl AsRef<Path>) -> io::Result<File> {
-    let path = directory.join(relative).canonicalize()?;
-    if !path.starts_with(directory.canonicalize()?) {
-        return Err(io::Error::other("it is a link out of the run directory"));
-    }
+    let path = inside(directory, relative.as_ref())?;
     if !path.metadata()?.is_file() {
         return Err(io::Error::other("it is not a regular file"));
     }
     File::options().read(true).custom_flags(O_NOFOLLOW | O_NONBLOCK).open(path)
+}
+
+/// The names in a subdirectory, with `n2` before `n10`.
+pub(crate) fn list(directory: &Path, relative: &str) -> io::Result<Vec<OsString>> {
+    let entries = inside(directory, relative.as_ref())?.read_dir()?.take(ENTRIES_MAX);
+    let mut names = entries.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>()?;
+    names.sort_by(|a, b| (a.len(), a).cmp(&(b.len(), b)));
+    Ok(names)
+}
+
+/// A symbolic link must not bring another file into a report.
+fn inside(directory: &Path, relative: &Path) -> io::Result<PathBuf> {
+    let path = directory.join(relative).canonicalize()?;
+    if !path.starts_with(directory.canonicalize()?) {
+        return Err(io::Error::other("it is a link out of the run directory"));
+    }
+    Ok(path)
 }

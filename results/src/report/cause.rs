@@ -1,0 +1,111 @@
+//! From a finding to its cause: the faults, the leaders and the nodes' log lines of its time.
+
+mod excerpt;
+mod links;
+mod markers;
+mod table;
+
+use growler_checker::verdict::Anomaly;
+use serde::Serialize;
+
+use crate::contents::Contents;
+use crate::plan::{FaultEntry, FaultOutcome};
+use crate::situation::{Leadership, Situation};
+use crate::story::{clip, clipped, fault_sentence};
+use crate::verdict::Crash;
+use crate::visible::visible;
+use crate::words::{duration, seconds};
+use links::Link;
+pub(super) use links::node_logs;
+use table::Table;
+
+/// `cause.html` shows `finding.cause`, and `node-logs.html` shows `node_logs`.
+pub(super) const TEMPLATES: [(&str, &str); 2] = [
+    ("cause.html", include_str!("page/cause.html")),
+    ("node-logs.html", include_str!("page/cause-logs.html")),
+];
+pub(super) const STYLE: &str = include_str!("page/cause.css");
+
+/// Entries of one list: faults, partitions or tenures.
+const LISTED_MAX: usize = 8;
+const SENTENCE_CHARS_MAX: usize = 240;
+
+/// The section "At that moment" of one finding.
+#[derive(Debug, Serialize)]
+pub(super) struct Cause {
+    /// One line for the first screen, without a full stop. Empty if neither faults nor leaders are known.
+    summary: String,
+    when: String,
+    has_plan: bool,
+    active: Vec<String>,
+    healed: Vec<String>,
+    /// The crashes until then, which explain why a node is silent.
+    crashes: Vec<String>,
+    leaders: Vec<Leader>,
+    /// Partitions beyond those in `leaders`.
+    more_partitions: usize,
+    log: Table,
+    links: Vec<Link>,
+    /// What the timeline is to show.
+    key: Option<String>,
+    from_us: u64,
+    to_us: u64,
+}
+
+#[derive(Debug, Serialize)]
+struct Leader {
+    summary: String,
+    is_contested: bool,
+    tenures: Vec<String>,
+}
+
+/// `since_ns` moves the beginning back, to an earlier operation that the finding shows. `None` if it has no time.
+pub(super) fn cause(contents: &Contents<'_>, anomaly: &Anomaly, since_ns: Option<u64>) -> Option<Cause> {
+    let situation = Situation::of(contents, anomaly, since_ns)?;
+    let (from, to) = situation.span;
+    let sentence = |fault: &FaultEntry| {
+        let sentence = clip(&fault_sentence(fault, situation.end_ns), SENTENCE_CHARS_MAX);
+        let is_unproven = fault.outcome == Some(FaultOutcome::Indeterminate);
+        format!(
+            "{}{}",
+            visible(&sentence),
+            if is_unproven { " (no evidence that it took effect)" } else { "" }
+        )
+    };
+    let healed = |(fault, ns): &(&FaultEntry, u64)| format!("{} earlier: {}", duration(*ns), sentence(fault));
+    let crashes = contents.test.iter().flat_map(|test| &test.end).flat_map(|end| &end.crashed);
+    let crashes: Vec<_> = crashes.filter(|crash| crash.at_ns <= to).collect();
+    let crash = |crash: &&Crash| format!("{} at {}", visible(&clipped(&crash.node)), seconds(crash.at_ns));
+    Some(Cause {
+        summary: situation.summary(),
+        when: if from == to { seconds(from) } else { format!("{} to {}", seconds(from), seconds(to)) },
+        has_plan: contents.plan.is_some(),
+        active: listed(situation.active.iter().map(|fault| sentence(fault))),
+        healed: listed(situation.healed.iter().map(healed)),
+        crashes: listed(crashes.iter().map(crash)),
+        leaders: situation.leadership.iter().take(LISTED_MAX).map(leader).collect(),
+        more_partitions: situation.leadership.len().saturating_sub(LISTED_MAX),
+        log: table::table(contents, &situation),
+        links: links::of_finding(&contents.logs),
+        key: anomaly.key.as_ref().map(ToString::to_string),
+        from_us: from / 1000,
+        to_us: to / 1000,
+    })
+}
+
+fn leader(leadership: &Leadership<'_>) -> Leader {
+    let mut summary = leadership.summary();
+    if let Some((first, second)) = leadership.overlap {
+        summary +=
+            &format!(" from {} to {}", seconds(second.from_ns), seconds(first.to_ns.min(second.to_ns)));
+    }
+    let tenures = leadership.tenures.iter().map(|tenure| {
+        format!("{} from {} to {}", visible(&tenure.node), seconds(tenure.from_ns), seconds(tenure.to_ns))
+    });
+    Leader { summary, is_contested: leadership.overlap.is_some(), tenures: listed(tenures) }
+}
+
+fn listed(entries: impl ExactSizeIterator<Item = String>) -> Vec<String> {
+    let more = entries.len().saturating_sub(LISTED_MAX);
+    entries.take(LISTED_MAX).chain((more > 0).then(|| format!("and {more} more"))).collect()
+}

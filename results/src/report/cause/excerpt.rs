@@ -1,0 +1,166 @@
+//! Chooses the lines of one log that a finding shows, folds repetitions, and accounts for the rest.
+
+use std::io;
+use std::ops::Range;
+
+use crate::node_log::{Line, Log, Times};
+
+/// A line is folded into an equal one among this many before it, since retries often log several lines in turn.
+const FOLD_DISTANCE: usize = 4;
+/// A notable line counts as this many times nearer to a marker.
+const NOTABLE_WEIGHT: usize = 8;
+/// Bytes before a crash in which its fatal line is looked for. A Go process prints the stack of every goroutine.
+const TAIL_BYTES: u64 = 1 << 20;
+/// Lines shown before the fatal line, from it on, and at the very end.
+const TAIL_LINES: (usize, usize, usize) = (8, 20, 4);
+/// Fatal lines within this many lines of each other belong to one crash.
+const FATAL_DISTANCE: usize = 12;
+
+/// A part of an excerpt.
+#[derive(Debug)]
+pub(super) enum Entry {
+    Line {
+        text: String,
+        is_fatal: bool,
+        /// How often it was repeated, and the offset of the last repetition.
+        repeats: Option<(usize, u64)>,
+    },
+    /// `lines` is unknown if some were not read.
+    Gap { lines: Option<u64>, bytes: u64 },
+}
+
+/// Entries with their offsets in the log.
+pub(super) type Excerpt = Vec<(u64, Entry)>;
+
+/// How much of a log a finding may read and show.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Budget {
+    pub(super) bytes: u64,
+    pub(super) lines: usize,
+}
+
+/// The lines captured in a window; if they are too many, those nearest to `points`, which are sorted times.
+pub(super) fn around(
+    log: &Log,
+    times: &Times,
+    (from, to): (u64, u64),
+    points: &[u64],
+    budget: Budget,
+) -> io::Result<Excerpt> {
+    let range = from.checked_sub(1).map_or(0, |before| times.length_at(before))..times.length_at(to);
+    let mut offsets: Vec<u64> =
+        points.iter().map(|ns| times.length_at(*ns).clamp(range.start, range.end)).collect();
+    offsets.dedup();
+    let reach = match range.end - range.start {
+        all if all <= budget.bytes => all,
+        _ => budget.bytes / (2 * offsets.len().max(1) as u64),
+    };
+    let (mut lines, mut read) = (Vec::new(), range.start);
+    for offset in &offsets {
+        let end = offset.saturating_add(reach).min(range.end);
+        lines.extend(log.lines(offset.saturating_sub(reach).max(read)..end)?);
+        read = end;
+    }
+    let groups = fold(&lines, &offsets);
+    let places: Vec<usize> = offsets
+        .iter()
+        .map(|offset| groups.partition_point(|group| lines[group[0]].bytes.start < *offset))
+        .collect();
+    let mut ranked: Vec<usize> = (0..groups.len()).collect();
+    ranked.sort_by_cached_key(|&at| {
+        let distance = |&place: &usize| if at < place { place - at } else { at - place + 1 };
+        let weight = if lines[groups[at][0]].is_notable() { 1 } else { NOTABLE_WEIGHT };
+        places.iter().map(distance).min().map(|distance| distance * weight)
+    });
+    ranked.truncate(budget.lines);
+    Ok(entries(&lines, &groups, &ranked, range, None))
+}
+
+/// The last lines before offset `end`, and those around the last fatal error, which a stack trace may follow.
+pub(super) fn tail(log: &Log, end: u64) -> io::Result<Excerpt> {
+    let start = end.saturating_sub(TAIL_BYTES);
+    let lines = log.lines(start..end)?;
+    let groups = fold(&lines, &[]);
+    let mut fatal = None;
+    for at in (0..groups.len()).rev().filter(|at| lines[groups[*at][0]].is_fatal()) {
+        if fatal.is_some_and(|later| later - at > FATAL_DISTANCE) {
+            break;
+        }
+        fatal = Some(at);
+    }
+    let (before, after, last) = TAIL_LINES;
+    let anchor = fatal.unwrap_or(groups.len().saturating_sub(after));
+    let is_shown = |at: &usize| (at + before >= anchor && *at < anchor + after) || at + last >= groups.len();
+    let shown: Vec<usize> = (0..groups.len()).filter(is_shown).collect();
+    let start = shown.first().map_or(start, |first| lines[groups[*first][0]].bytes.start);
+    Ok(entries(&lines, &groups, &shown, start..end, fatal))
+}
+
+/// Groups the indexes of equal lines, but not across one of `offsets`: a repetition after a marker is news.
+fn fold(lines: &[Line], offsets: &[u64]) -> Vec<Vec<usize>> {
+    let mut groups: Vec<Vec<usize>> = Vec::new();
+    let mut recent: Vec<(String, usize)> = Vec::new();
+    let mut section = 0;
+    for (at, line) in lines.iter().enumerate().filter(|(_, line)| !line.is_blank()) {
+        let passed = offsets.partition_point(|offset| *offset <= line.bytes.start);
+        if std::mem::replace(&mut section, passed) != passed {
+            recent.clear();
+        }
+        let message = line.message();
+        if let Some((_, group)) = recent.iter().find(|(other, _)| *other == message) {
+            groups[*group].push(at);
+            continue;
+        }
+        if recent.len() == FOLD_DISTANCE {
+            recent.remove(0);
+        }
+        recent.push((message, groups.len()));
+        groups.push(vec![at]);
+    }
+    groups
+}
+
+/// The groups in `shown`, and gaps for everything else in `range`.
+fn entries(
+    lines: &[Line],
+    groups: &[Vec<usize>],
+    shown: &[usize],
+    range: Range<u64>,
+    fatal: Option<usize>,
+) -> Excerpt {
+    let mut group_of = vec![None; lines.len()];
+    for group in shown {
+        groups[*group].iter().for_each(|at| group_of[*at] = Some(*group));
+    }
+    let (mut excerpt, mut next) = (Excerpt::new(), range.start);
+    for (at, line) in lines.iter().enumerate().filter(|(_, line)| line.bytes.start >= range.start) {
+        let Range { start, end } = line.bytes;
+        add_gap(&mut excerpt, next..start, None);
+        next = end;
+        match group_of[at] {
+            Some(group) if groups[group][0] == at => {
+                let repetitions = &groups[group][1..];
+                let repeats = repetitions.last().map(|last| (repetitions.len(), lines[*last].bytes.start));
+                excerpt.push((
+                    start,
+                    Entry::Line { text: line.text(), is_fatal: fatal == Some(group), repeats },
+                ));
+            }
+            None if !line.is_blank() => add_gap(&mut excerpt, start..end, Some(1)),
+            _ => {}
+        }
+    }
+    add_gap(&mut excerpt, next..range.end, None);
+    excerpt
+}
+
+fn add_gap(excerpt: &mut Excerpt, range: Range<u64>, count: Option<u64>) {
+    match excerpt.last_mut() {
+        _ if range.is_empty() => {}
+        Some((_, Entry::Gap { lines, bytes })) => {
+            *lines = lines.zip(count).map(|(a, b)| a + b);
+            *bytes += range.end - range.start;
+        }
+        _ => excerpt.push((range.start, Entry::Gap { lines: count, bytes: range.end - range.start })),
+    }
+}

@@ -1,0 +1,106 @@
+//! What happened around a finding, to be shown between the log lines. Lines are chosen by their nearness to these.
+
+use std::collections::BTreeSet;
+
+use crate::contents::Contents;
+use crate::situation::{Incident, Situation, of_partition, title};
+use crate::story::{Step, clip};
+use crate::visible::visible;
+
+const OPERATIONS_MAX: usize = 8;
+/// Markers of faults, leaders and crashes.
+const EVENTS_MAX: usize = 24;
+/// An operation that took longer has a second marker at its end.
+const SLOW_NS: u64 = 100_000_000;
+const SENTENCE_CHARS_MAX: usize = 200;
+
+#[derive(Debug)]
+pub(super) struct Marker {
+    pub(super) ns: u64,
+    /// `operation`, `fault`, `leader`, `crash` or `recovery`.
+    pub(super) kind: &'static str,
+    pub(super) text: String,
+    /// The index of the operation's invocation.
+    pub(super) op: Option<u64>,
+}
+
+fn marker(ns: u64, kind: &'static str, text: &str) -> Marker {
+    Marker { ns, kind, text: visible(&clip(text, SENTENCE_CHARS_MAX)).into_owned(), op: None }
+}
+
+/// The markers in a window, in order, and how many were left out.
+pub(super) fn markers(
+    contents: &Contents<'_>,
+    situation: &Situation<'_>,
+    (from, to): (u64, u64),
+) -> (Vec<Marker>, usize) {
+    let (mut markers, mut omitted) = match &situation.incident {
+        Incident::Operations(steps) => (operations(steps), steps.len().saturating_sub(OPERATIONS_MAX)),
+        Incident::Recovery(miss) => {
+            let heal = marker(miss.healed_ns, "recovery", "all faults are healed");
+            let deadline = marker(miss.healed_ns + miss.allowed_ns, "recovery", "the deadline passes");
+            let late =
+                miss.recovered_ns.map(|ns| marker(ns, "recovery", &format!("{} serves again", miss.node)));
+            ([heal, deadline].into_iter().chain(late).collect(), 0)
+        }
+        Incident::FinalReads => (vec![marker(situation.span.0, "recovery", "the final reads begin")], 0),
+        Incident::Crash(_) => (Vec::new(), 0),
+    };
+    markers.retain(|marker| marker.ns <= to);
+    let mut events = events(contents, situation);
+    events.retain(|event| (from..=to).contains(&event.ns));
+    let own: Vec<u64> = markers.iter().map(|marker| marker.ns).chain([situation.span.0]).collect();
+    events.sort_by_cached_key(|event| own.iter().map(|ns| ns.abs_diff(event.ns)).min());
+    omitted += events.len().saturating_sub(EVENTS_MAX);
+    markers.extend(events.into_iter().take(EVENTS_MAX));
+    markers.sort_by_key(|marker| marker.ns);
+    (markers, omitted)
+}
+
+/// Those of the proof before the others, and the first and last before those in the middle.
+fn operations(steps: &[Step<'_>]) -> Vec<Marker> {
+    let mut ranked: Vec<_> = steps.iter().enumerate().collect();
+    ranked.sort_by_key(|(at, step)| (!step.proof, (*at).min(steps.len() - 1 - at)));
+    ranked.truncate(OPERATIONS_MAX);
+    ranked.sort_by_key(|(at, _)| *at);
+    let mut markers = Vec::new();
+    for (_, step) in ranked {
+        let (op, start) = (Some(step.op.invocation.index), step.op.start_ns());
+        markers.push(Marker { op, ..marker(start, "operation", &step.sentence()) });
+        if let Some(end) = step.op.end_ns().filter(|end| end.saturating_sub(start) > SLOW_NS) {
+            let text = format!("completes: {}", step.op.outcome().name());
+            markers.push(Marker { op, ..marker(end, "operation", &text) });
+        }
+    }
+    markers
+}
+
+fn events(contents: &Contents<'_>, situation: &Situation<'_>) -> Vec<Marker> {
+    let mut events = Vec::new();
+    for fault in contents.plan.iter().flat_map(|plan| &plan.faults) {
+        // One that was never healed ends outside every window.
+        let Some((from, to)) = fault.window(u64::MAX) else { continue };
+        if from == to {
+            events.push(marker(from, "fault", &title(fault)));
+        } else {
+            events.push(marker(from, "fault", &format!("{} begins", title(fault))));
+            events.push(marker(to, "fault", &format!("{} ends", title(fault))));
+        }
+    }
+    let partitions: BTreeSet<_> = situation.leadership.iter().map(|l| l.partition).collect();
+    for tenure in contents.leaders.iter().filter(|tenure| partitions.contains(tenure.partition.as_str())) {
+        let (node, object) = (&tenure.node, of_partition(" ", &tenure.partition));
+        events.push(marker(tenure.from_ns, "leader", &format!("{node} claims to lead{object}")));
+        if tenure.to_ns < situation.end_ns {
+            events.push(marker(
+                tenure.to_ns,
+                "leader",
+                &format!("{node} is no longer known to lead{object}"),
+            ));
+        }
+    }
+    for crash in contents.test.iter().flat_map(|test| &test.end).flat_map(|end| &end.crashed) {
+        events.push(marker(crash.at_ns, "crash", &format!("growler notices that {} crashed", crash.node)));
+    }
+    events
+}
