@@ -10,6 +10,7 @@ use super::rule;
 use crate::contents::Contents;
 use crate::exchanges::body::layout;
 use crate::exchanges::{Exchange, FindingExchanges};
+use crate::situation::Situation;
 use crate::story::{clip, fault_sentence, tell};
 use crate::summary::escaped;
 use crate::test_file::TestFile;
@@ -53,6 +54,10 @@ impl BugReport<'_> {
                 }
             });
         }
+        let situation = Situation::of(contents, self.anomaly, None);
+        // Without a recent fault or a known leader it would only repeat the list.
+        let situation = situation.filter(|s| !(s.healed.is_empty() && s.leadership.is_empty()));
+        let summary = situation.map(|s| format!("{}.\n\n", escaped(&s.summary()))).unwrap_or_default();
         let steps = story.iter().flat_map(|story| &story.steps).map(|step| {
             format!(
                 "{}, operation {}: {}",
@@ -71,7 +76,7 @@ impl BugReport<'_> {
             format!("## Expected\n\n{}", self.expected()),
             format!("## Observed\n\n{}\n\n{}", escaped(&self.observed()), list(steps)),
             format!("## Rule\n\n{}", self.rule()),
-            format!("## Active faults\n\n{}", list(fault_lines.into_iter())),
+            format!("## Active faults\n\n{summary}{}", list(fault_lines.into_iter())),
             format!("## To reproduce\n\n{}", self.instructions(!faults.is_empty())),
             format!("## Requests and responses\n\n{}", self.exchanges()),
         ];
