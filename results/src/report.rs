@@ -7,6 +7,7 @@
 //! same run gives the same bytes.
 
 mod axis;
+mod cause;
 mod charts;
 mod convergence;
 mod diagram;
@@ -37,13 +38,12 @@ use crate::verdict::Results;
 use growler_checker::history::History;
 
 /// The page's templates, by the names under which they include one another.
-const TEMPLATES: [(&str, &str); 13] = [
+const TEMPLATES: [(&str, &str); 12] = [
     ("page.html", include_str!("report/page/page.html")),
     ("findings.html", include_str!("report/page/findings.html")),
     ("finding.html", include_str!("report/page/finding.html")),
     ("exchanges.html", include_str!("report/page/exchanges.html")),
     ("picture.html", include_str!("report/page/picture.html")),
-    ("meanwhile.html", include_str!("report/page/meanwhile.html")),
     ("replicas.html", include_str!("report/page/replicas.html")),
     ("again.html", include_str!("report/page/again.html")),
     ("figures.html", include_str!("report/page/figures.html")),
@@ -86,6 +86,7 @@ pub fn page_of(file: &Path, history: &History<'_>, results: &Results, to: &Path)
         results,
         exchanges: None,
         leaders: Vec::new(),
+        logs: crate::node_log::Logs::default(),
         events: history.events(),
         operations: history.operations(),
         notes,
@@ -110,7 +111,8 @@ fn render(contents: &Contents<'_>, folder: &str) -> Result<String, ReportError> 
     let findings = findings::findings(contents, folder, operations, axis.run_ns);
     let convergence = convergence::section(contents);
     let needs_style = convergence.is_some() || findings.show_replicas();
-    let style = [STYLE, diagram::STYLE, if needs_style { CONVERGENCE_STYLE } else { "" }].concat();
+    let style =
+        [STYLE, diagram::STYLE, cause::STYLE, if needs_style { CONVERGENCE_STYLE } else { "" }].concat();
     let page = context! {
         style => Value::from_safe_string(style),
         scripts => Value::from_safe_string(SCRIPTS.join("\n")),
@@ -123,10 +125,12 @@ fn render(contents: &Contents<'_>, folder: &str) -> Result<String, ReportError> 
         sensitivity => Value::from(Serde(sensitivity::rows(contents))),
         tracks => Value::from(Serde(tracks::tracks(contents, operations, &series, &availability, axis))),
         tables => Value::from(Serde(tables::tables(contents, operations, &availability))),
+        node_logs => Value::from(Serde(cause::node_logs(contents))),
         notes => contents.all_notes(),
     };
     let failed = |e: minijinja::Error| ReportError::Render { what: "index.html", reason: format!("{e:#}") };
-    let environment = environment(&[&TEMPLATES[..], &diagram::TEMPLATES].concat()).map_err(failed)?;
+    let environment =
+        environment(&[&TEMPLATES[..], &diagram::TEMPLATES, &cause::TEMPLATES].concat()).map_err(failed)?;
     environment.get_template("page.html").and_then(|template| template.render(page)).map_err(failed)
 }
 

@@ -10,6 +10,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::axis::Axis;
+use super::cause::{Cause, cause};
 use super::diagram::{self, Diagram, Subject};
 use super::exchanges;
 use super::meaning;
@@ -17,7 +18,7 @@ use super::picture::{Picture, draw};
 use super::replicas::{Replicas, replicas};
 use crate::contents::Contents;
 use crate::numbering;
-use crate::story::{STEPS_MAX, Step, Story, fault_sentence, tell};
+use crate::story::{STEPS_MAX, Step, Story, tell};
 use crate::words::join_and;
 use growler_checker::history::Operation;
 
@@ -80,13 +81,8 @@ struct Finding {
     picture: Option<Picture>,
     /// The replicas of the key, where the anomaly is about these. It takes the picture's place.
     replicas: Option<Replicas>,
-    /// What was broken at that moment; empty where nothing was.
-    faults: Vec<String>,
-    plan_known: bool,
+    cause: Option<Cause>,
     exchanges: Option<exchanges::Section>,
-    /// Its place on the time axis, µs.
-    from_us: u64,
-    to_us: u64,
 }
 
 #[derive(Debug, Serialize)]
@@ -165,7 +161,6 @@ fn finding(
 ) -> Finding {
     let plan = contents.plan.as_ref();
     let story = tell(anomaly, operations, plan, run_ns);
-    let (from_ns, to_ns) = story.as_ref().map_or((0, 0), |story| story.span);
     let replicas = replicas(check, anomaly, operations, plan, Axis { run_ns });
     let needs_steps = replicas.as_ref().is_none_or(|replicas| !replicas.tells_all);
     let steps = story.iter().filter(|_| needs_steps);
@@ -189,12 +184,9 @@ fn finding(
         steps: steps.map(|(story, step)| step_row(story, step, seen)).collect(),
         untold: story.as_ref().map_or(0, |story| story.untold),
         dropped: join_and(&anomaly.dropped.iter().map(set_aside).collect::<Vec<_>>(), "and"),
-        faults: story.iter().flat_map(|story| &story.faults).map(|f| fault_sentence(f, run_ns)).collect(),
-        plan_known: plan.is_some(),
+        cause: cause(contents, anomaly, replicas.as_ref().map(|replicas| replicas.since_ns)),
         picture: story.as_ref().filter(is_drawable).map(|story| draw(story, run_ns)),
         replicas,
-        from_us: from_ns / 1000,
-        to_us: to_ns / 1000,
     }
 }
 

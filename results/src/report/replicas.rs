@@ -19,7 +19,7 @@ use serde::Serialize;
 
 use super::axis::Axis;
 use crate::plan::{FaultEntry, PlanFile};
-use crate::story::{clipped, fault_sentence};
+use crate::story::clipped;
 use crate::words::{join_and, seconds};
 use cells::Cells;
 use growler_checker::history::{Event, Operation, Outcome, REPLICA_READ};
@@ -44,13 +44,10 @@ pub(super) struct Replicas {
     others: String,
     missing: Missing,
     picture: KeyPicture,
-    /// What was broken between the first write that is told and the first of the answers.
-    faults: Vec<String>,
-    plan_known: bool,
     /// Whether the operations of the anomaly are all in the table of replicas.
     pub(super) tells_all: bool,
-    from_us: u64,
-    to_us: u64,
+    /// When the first operation that is shown began.
+    pub(super) since_ns: u64,
 }
 
 #[derive(Debug, Default, Serialize)]
@@ -101,7 +98,6 @@ pub(super) fn replicas(
     let to = answers.all.iter().filter_map(Operation::end_ns).max().unwrap_or(since);
     let all_faults = plan.into_iter().flat_map(|plan| &plan.faults);
     let faults: Vec<&FaultEntry> = all_faults.filter(|f| f.overlaps(from, to, axis.run_ns)).collect();
-    let before = faults.iter().filter(|fault| fault.overlaps(from, since, axis.run_ns));
     let rows = rows(anomaly, &answers);
     let held: Vec<Held> = rows.iter().map(|row| row.cells.held()).collect();
     let ends = (answers.all.as_slice(), held.as_slice());
@@ -115,13 +111,10 @@ pub(super) fn replicas(
         },
         rows,
         others: join_and(&answers.others.iter().map(|node| clipped(node)).collect::<Vec<_>>(), "and"),
-        faults: before.map(|fault| fault_sentence(fault, axis.run_ns)).collect(),
-        plan_known: plan.is_some(),
         tells_all: kind == DIVERGED,
         picture: picture::draw(&of_key, ends, &missing, &faults, (from, to), axis.run_ns),
         missing,
-        from_us: from / 1000,
-        to_us: to / 1000,
+        since_ns: from,
     })
 }
 

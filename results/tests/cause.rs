@@ -1,0 +1,285 @@
+//! The section "At that moment": faults, leaders and log lines around a finding, also from damaged files.
+#![allow(clippy::unwrap_used)]
+
+#[allow(dead_code, reason = "shared with other tests")]
+mod support;
+
+use std::fs;
+use std::os::unix::fs::{FileExt, symlink};
+
+use growler_results::repro::Repro;
+use growler_results::verdict::{Crash, Judgement, RecoveryMiss, RunEnd};
+use growler_results::{Results, RunFolder, TestFile, report};
+use serde_json::json;
+use tempfile::TempDir;
+
+const MS: u64 = 1_000_000;
+
+/// A stale read from 5.420 s to 6.500 s, while n1 is cut off (3.001 s to 6.103 s) and n2 is down.
+fn stale_read() -> (TempDir, RunFolder) {
+    let out = tempfile::tempdir().unwrap();
+    let run = support::run(out.path(), 100, true);
+    (out, run)
+}
+
+/// A run whose only findings come from its end.
+fn ended(end: RunEnd) -> (TempDir, RunFolder) {
+    let (out, run) = stale_read();
+    let test: TestFile = run.read_json(&run.test_json()).unwrap().unwrap();
+    run.write_json(&run.test_json(), &TestFile { end: Some(end.clone()), ..test }).unwrap();
+    let results = Results::new(&Judgement { run: Some(end), ..Judgement::default() }, &|_, _| false);
+    run.write_json(&run.results_json(), &results).unwrap();
+    (out, run)
+}
+
+/// Writes a log whose chunks were captured at these times, in ms.
+fn log<B: AsRef<[u8]>>(run: &RunFolder, node: &str, chunks: impl IntoIterator<Item = (u64, B)>) {
+    let (mut log, mut times) = (Vec::new(), String::new());
+    for (ms, chunk) in chunks {
+        log.extend(chunk.as_ref());
+        times += &format!("{} {}\n", ms * MS, log.len());
+    }
+    fs::write(run.node(node).unwrap().join("node.log"), log).unwrap();
+    fs::write(run.node(node).unwrap().join("node.times"), times).unwrap();
+}
+
+fn leaders(run: &RunFolder, lines: &[(u64, &[(&str, &str)])]) {
+    let line = |(ms, claims): &(u64, &[(&str, &str)])| {
+        let claims: Vec<_> = claims.iter().map(|(p, node)| json!({"partition": p, "node": node})).collect();
+        format!("{}\n", json!({"time": ms * MS, "leaders": claims}))
+    };
+    fs::write(run.path().join("leaders.jsonl"), lines.iter().map(line).collect::<String>()).unwrap();
+}
+
+fn page(run: &RunFolder) -> String {
+    fs::read_to_string(report::build(run).unwrap()).unwrap().replace("&#x2f;", "/")
+}
+
+/// The first finding's section, as text without tags.
+fn cause(run: &RunFolder) -> String {
+    let page = page(run);
+    let section = page.split("<div class=\"cause\">").nth(1).unwrap();
+    let section = section.split("</article>").next().unwrap().split("</section>").next().unwrap();
+    let words = section.split('<').flat_map(|piece| piece.rsplit('>').next().unwrap().split_whitespace());
+    words.collect::<Vec<_>>().join(" ")
+}
+
+#[track_caller]
+fn assert_in_order(text: &str, parts: &[&str]) {
+    let mut rest = text;
+    for part in parts {
+        rest = rest.split_once(part).unwrap_or_else(|| panic!("no {part:?} in its place in {text}")).1;
+    }
+}
+
+#[test]
+fn lines_of_all_nodes_are_merged_with_operations_and_faults() {
+    let (_out, run) = stale_read();
+    log(&run, "n1", [(100, "too early\n"), (5_300, "lost quorum\n"), (6_200, "stepped down\n")]);
+    log(&run, "n3", [(5_500, "won ele"), (5_600, "ction\n"), (9_000, "too late\n")]);
+    log(&run, "n2", [(100, "started\n")]);
+    let text = cause(&run);
+    assert_in_order(
+        &text,
+        &[
+            "Active faults partition of n1, from 3.001 s to 6.103 s",
+            "3.001 s fault partition n1 begins",
+            "5.201 s fault kill n2 begins",
+            "5.300 s n1 lost quorum",
+            "5.500 s n3 won election",
+            "client 5 wrote 17",
+            "client 3 read k7-17",
+            "6.103 s fault partition n1 ends",
+            "6.200 s n1 stepped down",
+            "Nothing was captured from n2 from 3.001 s to 6.750 s.",
+        ],
+    );
+    assert!(!text.contains("too ") && !text.contains("left out"), "{text}");
+    assert!(page(&run).contains("data-key=\"k7-17\""));
+}
+
+#[test]
+fn overlapping_claims_differ_from_a_change_of_leader() {
+    let (_out, run) = stale_read();
+    let (old, new) = (("p0", "n3"), ("p0", "n1"));
+    leaders(&run, &[(0, &[old]), (5_000, &[old, new]), (6_000, &[new])]);
+    assert_in_order(&cause(&run), &["n1 and n3 both claimed to lead p0 from 5.000 s to 6.000 s"]);
+    assert_in_order(&page(&run), &["During partition n1 and kill n2; n1 and n3 both claimed to lead p0."]);
+    let bug_report = Repro::of(&run, 1).unwrap().bug_report;
+    assert_in_order(
+        &bug_report,
+        &["## Active faults", "n1 and n3 both claimed to lead p0.", "- partition of n1"],
+    );
+    leaders(&run, &[(0, &[old]), (6_000, &[new])]);
+    assert_in_order(&cause(&run), &["the leader of p0 changed from n3 to n1"]);
+    leaders(&run, &[(0, &[old]), (1_000, &[old, new]), (2_000, &[new])]);
+    assert_in_order(&cause(&run), &["n1 was the leader of p0 (n1 from 1.000 s"]);
+    leaders(&run, &[(0, &[("", "n1")]), (1_000, &[])]);
+    assert_in_order(&page(&run), &["; no node was known to lead."]);
+}
+
+#[test]
+fn damaged_lines_of_leaders_are_skipped_with_a_note() {
+    let (_out, run) = stale_read();
+    let lines =
+        "\u{feff}{\"time\":9,\"leaders\":[{\"node\":\"n2\"}]}\r\n\r\n{\"time\":8,\"leaders\":[]}\r\n{\"ti";
+    fs::write(run.path().join("leaders.jsonl"), lines).unwrap();
+    assert_in_order(&cause(&run), &["n2 was the leader ("]);
+    assert_in_order(&page(&run), &["which were skipped: 2, from line 3 on"]);
+}
+
+#[test]
+fn repetitions_are_folded_and_other_numbers_are_not() {
+    let (_out, run) = stale_read();
+    let retries = (0..50).map(|n| (4_000 + n, format!("12:00:04.{n:03} dialing\n12:00:04.{n:03} refused\n")));
+    log(&run, "n1", retries.chain([(4_100, "term 2\nterm 3\n".to_owned())]));
+    let folded = ["dialing 50 times, until 4.049 s", "refused 50 times", "n1 term 2", "n1 term 3"];
+    assert_in_order(&cause(&run), &folded);
+}
+
+#[test]
+fn a_long_excerpt_keeps_what_is_near_the_operations_and_counts_the_rest() {
+    let (_out, run) = stale_read();
+    log(&run, "n1", (4_000..6_000).map(|ms| (ms, format!("request {ms};\n"))));
+    let text = cause(&run);
+    assert_in_order(&text, &["request 5201;", "request 5590;", "request 5716;"]);
+    let count = |gap: &str| gap.split(' ').next().unwrap().replace('\u{202f}', "").parse::<usize>().unwrap();
+    let page = page(&run);
+    let table = page.split("<table class=\"cause-log\">").nth(1).unwrap().split("</table>").next().unwrap();
+    let left_out: usize = table.split("left out: ").skip(1).map(count).sum();
+    assert_eq!((text.matches("request ").count(), left_out), (90, 1_910));
+}
+
+#[test]
+fn a_log_of_gigabytes_without_line_ends_is_not_read_whole() {
+    const HOLE: u64 = 64 << 30;
+    let (_out, run) = stale_read();
+    let node = run.node("n1").unwrap();
+    fs::File::create(node.join("node.log")).unwrap().write_all_at(b"\nat last\n", HOLE).unwrap();
+    fs::write(node.join("node.times"), format!("{} {HOLE}\n{} {}\n", 4_000 * MS, 5_600 * MS, HOLE + 9))
+        .unwrap();
+    assert_in_order(&cause(&run), &["left out: 68.7 GB of n1", "5.600 s n1 at last"]);
+}
+
+#[test]
+fn log_text_stays_text_and_loses_its_secrets() {
+    let (_out, run) = stale_read();
+    let cut = format!("dial db://me:hunter2{}@host\n", "x".repeat(9_000));
+    let lines: [&[u8]; 4] = [
+        b"\x1b[1;31mred\x1b[0m \xff\x07 <img src=x>\r\n",
+        b"dial http:\x1b[0m//me:hunter2@host/?token=hunter2\n",
+        cut.as_bytes(),
+        b"torn",
+    ];
+    log(&run, "n1", lines.map(|line| (5_000, line)));
+    let shown =
+        ["n1 red \u{fffd}\\u0007 &lt;img src=x&gt; 5.000 s", "dial http://host/ ", "db://…", "n1 torn"];
+    assert_in_order(&cause(&run), &shown);
+    assert!(!page(&run).contains("hunter2"));
+}
+
+#[test]
+fn times_that_go_backwards_or_past_the_end_are_skipped() {
+    let (_out, run) = stale_read();
+    log(&run, "n1", [(0, "a\nb\nc\n")]);
+    let times = "5000000000 2\r\n4000000000 4\n5100000000 1\n5200000000 999\n\u{0}\n5300000000 4\n54";
+    fs::write(run.node("n1").unwrap().join("node.times"), times).unwrap();
+    let parts =
+        ["5.000 s n1 a", "5.300 s n1 b", "times of n1 are damaged", "The last 2 B of n1’s log have no"];
+    assert_in_order(&cause(&run), &parts);
+}
+
+#[test]
+fn only_regular_files_inside_the_run_directory_are_read() {
+    let (out, run) = stale_read();
+    for node in ["n1", "n2", "n3", "n4"] {
+        log(&run, node, [(5_000, "private\n")]);
+    }
+    let nodes = run.path().join("nodes");
+    for (inside, outside) in [("n1/node.log", "file"), ("n2", "directory")] {
+        fs::rename(nodes.join(inside), out.path().join(outside)).unwrap();
+        symlink(out.path().join(outside), nodes.join(inside)).unwrap();
+    }
+    for fifo in ["n3/node.log", "n4/node.times", "../leaders.jsonl"].map(|path| nodes.join(path)) {
+        let _ = fs::remove_file(&fifo);
+        nix::unistd::mkfifo(&fifo, nix::sys::stat::Mode::S_IRWXU).unwrap();
+    }
+    let page = page(&run);
+    assert!(!page.contains("private") && !page.contains("href=\"nodes/n1"));
+    let notes = [
+        "n1/node.log: it is a link out of the run directory",
+        "n2/node.log: it is a link out of the run directory",
+        "n3/node.log: it is not a regular file",
+        "leaders.jsonl: it is not a regular file",
+        "capture times of n4: it is not a regular file",
+    ];
+    assert_in_order(&page, &notes);
+}
+
+#[test]
+fn logs_without_times_are_linked_also_from_a_pass() {
+    let out = tempfile::tempdir().unwrap();
+    for is_violation in [true, false] {
+        let run = support::run(out.path(), 100, is_violation);
+        fs::create_dir_all(run.path().join("nodes/a #?\"b")).unwrap();
+        fs::write(run.path().join("nodes/a #?\"b/node.log"), "old\n").unwrap();
+        fs::create_dir(run.path().join("clients")).unwrap();
+        fs::write(run.path().join("clients/n1-3.log"), "").unwrap();
+        let links = ["id=\"node-logs\"", "\"nodes/a%20%23%3F%22b/node.log\"", "4 B", "\"clients/n1-3.log\""];
+        assert_in_order(&page(&run), &links);
+        if is_violation {
+            assert_in_order(&cause(&run), &["n1-3.log empty", "There are no capture times for a #?"]);
+        }
+    }
+}
+
+#[test]
+fn a_crash_shows_its_panic_above_a_long_stack_trace() {
+    let crash = Crash { node: "n2".to_owned(), at_ns: 9_500 * MS, reason: "exit status 2".to_owned() };
+    let (_out, run) = ended(RunEnd { crashed: vec![crash], ..RunEnd::default() });
+    let stack: String = (0..500).map(|n| format!("\tframe {n}\n")).collect();
+    let chunks =
+        [(7_000, "opening\n"), (7_100, "panic: bad page\n"), (7_100, &stack), (12_000, "restarted\n")];
+    log(&run, "n2", chunks);
+    let text = cause(&run);
+    let parts = [
+        "n2 logged panic: bad page",
+        "Healed 1.50 s earlier: kill of n2",
+        "Crashed n2 at 9.500 s",
+        "7.000 s n2 opening",
+        "left out: 477 lines of n2",
+        "frame 499",
+        "9.500 s crash",
+    ];
+    assert_in_order(&text, &parts);
+    assert!(!text.contains("restarted"), "{text}");
+    assert_in_order(&page(&run), &["1.50 s after kill n2 ended."]);
+    fs::remove_file(run.node("n2").unwrap().join("node.times")).unwrap();
+    assert_in_order(&cause(&run), &["n2 logged panic: bad page", "may be later than the crash", "restarted"]);
+}
+
+#[test]
+fn a_missed_recovery_shows_the_time_after_the_heal_for_its_partition() {
+    let miss = RecoveryMiss {
+        healed_ns: 25_010 * MS,
+        allowed_ns: 3_000 * MS,
+        node: "n1".to_owned(),
+        partition: "p1".to_owned(),
+        asked: "write".to_owned(),
+        recovered_ns: None,
+    };
+    let (_out, run) = ended(RunEnd { not_recovered: vec![miss], ..RunEnd::default() });
+    log(&run, "n1", [(26_000, "no quorum\n")]);
+    leaders(&run, &[(0, &[("p0", "n1"), ("p1", "n2")]), (20_000, &[("p0", "n1")])]);
+    let text = cause(&run);
+    let parts = [
+        "25.010 s to 28.010 s",
+        "7.00 ms earlier: clock of n2",
+        "no node was known to lead p1",
+        "all faults are healed",
+        "n1 no quorum",
+        "the deadline passes",
+    ];
+    assert_in_order(&text, &parts);
+    assert!(!text.contains("p0"), "{text}");
+}
