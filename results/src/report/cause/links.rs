@@ -11,7 +11,7 @@ use crate::visible::visible;
 const CLIENT_LINKS_MAX: usize = 6;
 
 #[derive(Debug, Serialize)]
-pub(in crate::report) struct Link {
+pub(crate) struct Link {
     name: String,
     path: String,
     href: String,
@@ -20,12 +20,12 @@ pub(in crate::report) struct Link {
 
 /// The section "Node logs".
 #[derive(Debug, Serialize)]
-pub(in crate::report) struct NodeLogs {
+pub(crate) struct NodeLogs {
     nodes: Vec<Link>,
     clients: Vec<Link>,
 }
 
-pub(in crate::report) fn node_logs(contents: &Contents<'_>) -> NodeLogs {
+pub(crate) fn node_logs(contents: &Contents<'_>) -> NodeLogs {
     let Logs { nodes, clients } = &contents.logs;
     NodeLogs { nodes: nodes.iter().map(link).collect(), clients: clients.iter().map(link).collect() }
 }
