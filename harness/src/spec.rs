@@ -31,10 +31,11 @@ pub(crate) use client::ClientCommand;
 pub(crate) use cluster::{
     Addresses, ClusterFile, Commands, Condition, Kept, Member, Node, Page, Place, needs,
 };
+pub(crate) use growler_results::secrets::redacted;
 pub(crate) use names::{What, proposal};
 pub(crate) use options::{AwsOptions, TestOptions};
 pub(crate) use resolve::check_anomalies;
-pub(crate) use secrets::{Secrets, redacted};
+pub(crate) use secrets::Secrets;
 pub(crate) use seeds::{Seeds, any_seed};
 pub(crate) use target::{Endpoints, Store, Target};
 pub(crate) use values::{KeyPopularity, duration, key_value};

@@ -32,6 +32,7 @@ pub mod repro;
 pub mod run;
 mod run_file;
 pub mod schema;
+pub mod secrets;
 pub mod series;
 mod shown;
 mod situation;

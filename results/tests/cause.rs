@@ -165,9 +165,10 @@ fn a_log_of_gigabytes_without_line_ends_is_not_read_whole() {
 fn log_text_stays_text_and_loses_its_secrets() {
     let (_out, run) = stale_read();
     let cut = format!("dial db://me:hunter2{}@host\n", "x".repeat(9_000));
-    let lines: [&[u8]; 4] = [
+    let lines: [&[u8]; 5] = [
         b"\x1b[1;31mred\x1b[0m \xff\x07 <img src=x>\r\n",
         b"dial http:\x1b[0m//me:hunter2@host/?token=hunter2\n",
+        b"starting with --password hunter2 and API_KEY=hunter2\n",
         cut.as_bytes(),
         b"torn",
     ];

@@ -2,8 +2,9 @@
 
 use std::ops::Range;
 
+use crate::secrets::redacted;
 use crate::story::clip;
-use crate::visible::{visible, without_secrets};
+use crate::visible::visible;
 
 /// Bytes that are kept of a line.
 pub(super) const BYTES_MAX: usize = 4 << 10;
@@ -50,9 +51,9 @@ impl Line {
     pub(crate) fn text(&self) -> String {
         let text = match self.raw.split_once("://") {
             // The `@` that marks a password may be in the part that was cut off.
-            Some((before, _)) if self.is_cut => format!("{before}://…"),
-            None if self.is_cut => format!("{}…", self.raw),
-            _ => without_secrets(&self.raw),
+            Some((before, _)) if self.is_cut => format!("{}://…", redacted(before)),
+            None if self.is_cut => format!("{}…", redacted(&self.raw)),
+            _ => redacted(&self.raw),
         };
         visible(&clip(&text.replace('\t', "    "), CHARS_MAX)).into_owned()
     }
