@@ -49,7 +49,7 @@ pub fn main() -> ExitCode {
     if arguments.verbose > 0 {
         terminal::be_verbose();
     }
-    start_logging(arguments.verbose);
+    start_logging(arguments.verbose, arguments.quiet);
     panics::watch();
     run::raise_descriptors();
     // Fails only where a provider is installed already, which is as good.
@@ -72,13 +72,15 @@ fn exit(verdict: Verdict) -> ExitCode {
     ExitCode::from(verdict.exit_code())
 }
 
-/// Logs go to standard error: warnings only, unless `-v` or `RUST_LOG` asks for more.
-fn start_logging(verbose: u8) {
+/// Logs go to standard error: warnings and a store node's events, unless `-q`, `-v` or `RUST_LOG` asks otherwise.
+fn start_logging(verbose: u8, quiet: bool) {
     use tracing_subscriber::filter::Targets;
     use tracing_subscriber::layer::{Layer, SubscriberExt};
     use tracing_subscriber::util::SubscriberInitExt;
     let default = match verbose {
-        0 => "warn,openraft=error,fuser=error,rustls_platform_verifier=off",
+        0 if quiet => "warn,openraft=error,fuser=error,rustls_platform_verifier=off",
+        // The store runs only in `growler store node`.
+        0 => "warn,growler_store=info,openraft=error,fuser=error,rustls_platform_verifier=off",
         1 => "info,openraft=error,fuser=error,rustls_platform_verifier=off",
         2 => "debug,openraft=warn,fuser=warn",
         _ => "trace",
@@ -86,11 +88,13 @@ fn start_logging(verbose: u8) {
     // A filter that cannot be read is as none.
     let asked = std::env::var("RUST_LOG").ok().filter(|filter| !filter.is_empty());
     let filter = asked.and_then(|filter| filter.parse::<Targets>().ok());
+    let names_modules = verbose > 0 || filter.is_some();
     let filter = filter.unwrap_or_else(|| default.parse().unwrap_or_default());
     // The signer's trace includes the access key ID.
     let filter = filter.with_target("aws_sigv4", tracing::level_filters::LevelFilter::OFF);
     // What goes wrong with a line is not told on standard error by the library itself, which would panic where that is
     // what went away.
     let lines = tracing_subscriber::fmt::layer().with_writer(|| terminal::Log).with_ansi(false);
+    let lines = lines.with_target(names_modules);
     tracing_subscriber::registry().with(lines.log_internal_errors(false).with_filter(filter)).init();
 }

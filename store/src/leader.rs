@@ -7,6 +7,7 @@
 //!                                │          └─► log_store, network (pipeline), runtime: what openraft asks for
 //!                                └─► wire ─► peer ─► service
 //! coordinator, reader: transactions that write and that read, through the router
+//! elections: logs each change of role
 //! admission: whether there is capacity for a request
 //! feeder, expiry: what the leader of a partition does by itself
 //! ```
@@ -20,6 +21,7 @@ pub mod command;
 mod coordinator;
 mod definition;
 pub mod derived;
+mod elections;
 mod entries;
 mod expiry;
 mod feeder;

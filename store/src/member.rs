@@ -140,6 +140,7 @@ impl Foundation {
         if !members.contains(&plan.name) {
             return Err(MemberError::NotAMember(plan.name.clone()));
         }
+        tracing::info!("members: {}; partitions: {partitions}", members.join(", "));
         let engine = open_engine(&plan.name, plan.members.len() > 1, plan.bugs, world).await?;
         let marked = members.iter().map(String::as_str).chain(mark).map(str::to_owned).collect();
         keep_layout(&engine, &Layout { partitions, members: marked }).await?;

@@ -4,7 +4,8 @@
 //! clients: who can connect can be served. When it is told to stop it takes no more requests, answers
 //! those that it has, stops its part and makes its tables durable.
 //!
-//! Logging goes through `tracing`; whoever owns the process decides where to.
+//! Logging goes through `tracing`; whoever owns the process decides where to. `info` is on by default, so it is for
+//! rare events (recovery, elections, membership), never for requests.
 
 mod files;
 mod host;
@@ -167,13 +168,15 @@ impl<M: member::Member> Node<M> {
     /// # Errors
     /// See [`MemberError`].
     pub async fn start(plan: Plan<M::Options>, clients: Clients, world: World) -> Result<Self, MemberError> {
-        let name = plan.name.clone();
+        let (name, began) = (plan.name.clone(), world.clock.now());
+        tracing::info!("starting node {name}, version {}", env!("CARGO_PKG_VERSION"));
         crate::migration::before_start(&world, &name).await?;
         let member = Arc::new(M::start(plan, world.clone()).await?);
         let Clients { listen, bounds } = clients;
         let listener = world.net.listen(&listen).await;
         let listener = listener.map_err(|source| MemberError::Listen { address: listen.clone(), source })?;
-        tracing::info!(node = name, clients = listen, "serving");
+        let took = (world.clock.now() - began).as_millis();
+        tracing::info!("serving clients on {listen}; the start took {took} ms");
         Ok(Self { name, member, listener, bounds, world })
     }
 
@@ -210,7 +213,7 @@ impl<M: member::Member> Node<M> {
         if let Some(member) = Arc::into_inner(member) {
             member.stop().await;
         }
-        tracing::info!(node = name, "stopped");
+        tracing::info!("stopped");
         Ok(())
     }
 }

@@ -6,7 +6,7 @@
 //! has no way to excuse itself.
 
 use std::fs::File;
-use std::io::{Read, Seek, SeekFrom};
+use std::io::{BufRead, BufReader};
 use std::path::Path;
 
 use nix::errno::Errno;
@@ -14,8 +14,6 @@ use nix::sys::statvfs::statvfs;
 
 /// A disk with less room than this is full: a store writes more than that at once.
 const ROOM: u64 = 64 * 1024;
-/// So much of the end of a log is looked at.
-const LAST_BYTES: u64 = 64 * 1024;
 /// What a system call answers when the machine has no more to give.
 const SHORT: [Errno; 4] = [Errno::EMFILE, Errno::ENFILE, Errno::ENOSPC, Errno::EDQUOT];
 
@@ -47,8 +45,13 @@ pub(crate) fn of_room(folder: &Path) -> Option<String> {
 
 /// Whether a node's log tells of such an answer of the kernel.
 pub(crate) fn told_in(log: &Path, node: &str) -> Option<String> {
-    let end = end_of(log).ok()?;
-    let errno = SHORT.into_iter().find(|errno| end.contains(&format!("(os error {})", *errno as i32)))?;
+    let texts = SHORT.map(|errno| (errno, format!("(os error {})", errno as i32)));
+    // The whole log: routine events may follow the shortage for a long time.
+    let mut lines = BufReader::new(File::open(log).ok()?).split(b'\n').map_while(Result::ok);
+    let errno = lines.find_map(|line| {
+        let line = String::from_utf8_lossy(&line);
+        texts.iter().find(|(_, text)| line.contains(text)).map(|(errno, _)| *errno)
+    })?;
     let advice = match errno {
         Errno::EMFILE | Errno::ENFILE => "raise the limit of open files (`ulimit -n`)",
         _ => "free some space on the nodes' data disk, or point TMPDIR to another disk",
@@ -69,15 +72,6 @@ pub(crate) fn told_of_start(reason: &str) -> Option<String> {
     Some(format!("growler could not start a node ({}): {reason}", errno.desc()))
 }
 
-fn end_of(log: &Path) -> std::io::Result<String> {
-    let mut file = File::open(log)?;
-    let length = file.metadata()?.len();
-    file.seek(SeekFrom::Start(length.saturating_sub(LAST_BYTES)))?;
-    let mut bytes = Vec::new();
-    file.read_to_end(&mut bytes)?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -94,6 +88,8 @@ mod tests {
             let said = told(&format!("ERROR cannot write wal/1: no luck (os error {number})\nbye\n"));
             assert!(said.is_some_and(|said| said.contains("node n1") && said.contains(advice)), "{number}");
         }
+        let events = "INFO p0: elected leader in term 2\n".repeat(3_000);
+        assert!(told(&format!("WARN (os error 24)\n{events}")).is_some(), "later events do not hide it");
         for text in
             ["", "thread 'main' panicked: index out of bounds", "broken pipe (os error 32)", "no space left"]
         {

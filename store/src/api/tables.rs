@@ -85,7 +85,7 @@ pub(super) async fn create_table(backend: &dyn Backend, request: CreateRequest) 
     let schema = request.schema()?;
     let name = schema.name.clone();
     let description = backend.create_table(schema).await?;
-    tracing::info!(table = name, "created table");
+    tracing::debug!(table = name, "created table");
     reply(&Described { table_description: Description::of(&description).being_created() }, None)
 }
 
@@ -102,7 +102,7 @@ pub(super) async fn delete_table(backend: &dyn Backend, request: TableRequest) -
         ));
     }
     let description = backend.delete_table(&name).await?;
-    tracing::info!(table = description.schema.name, "deleted table");
+    tracing::debug!(table = description.schema.name, "deleted table");
     reply(&Described { table_description: Description::of(&description).being_deleted() }, None)
 }
 

@@ -133,6 +133,7 @@ impl Wal {
         disk.create_dir(Path::new(segment::FOLDER)).map_err(EngineError::io("create", segment::FOLDER))?;
         let replayed = replay::replay(&*disk)?;
         let writer = Writer::open(disk, &replayed, options.segment_bytes)?;
+        replayed.log();
         let shared = Mutex::new(Shared { groups: replayed.groups, ..Shared::default() });
         Ok(Wal {
             inner: Arc::new(Inner {

@@ -36,7 +36,7 @@ use super::options::Options;
 use super::route::{Router, Split, odd, unreadable};
 use super::tables::Tables;
 use super::transaction::{AttemptId, Part, Prepared, Step, Token};
-use super::wire::{GroupId, Operation, Outcome};
+use super::wire::{GroupId, Operation, Outcome, group_name};
 use crate::api::BackendError;
 use crate::api::backend::{Transacted, Transaction};
 use crate::bugs::{Bug, Bugs};
@@ -357,15 +357,30 @@ impl Coordinator {
             let now = self.world.clock.now();
             let stalled = watch.stalled(now, &unfinished);
             let is_new = presumes && now - *watch.begin.get_or_insert(now) < LOOKS;
+            let (mut committed, mut aborted, mut resent) = (0, 0, 0);
             for (id, home) in &unfinished.held {
-                if is_new && home.is_some() {
-                    self.report(group, self.settle(*id, &[group], false).await);
+                let outcome = if is_new && home.is_some() {
+                    self.settle(*id, &[group], false).await.map(|()| false)
                 } else if stalled.contains(id) {
-                    self.report(group, self.end(group, *id, *home).await);
-                }
+                    self.end(group, *id, *home).await
+                } else {
+                    continue;
+                };
+                committed += usize::from(matches!(outcome, Ok(true)));
+                aborted += usize::from(matches!(outcome, Ok(false)));
+                self.report(group, outcome.map(drop));
             }
             for (id, guests) in unfinished.committed.iter().filter(|(id, _)| stalled.contains(id)) {
-                self.report(group, self.tell(*id, group, guests).await);
+                let outcome = self.tell(*id, group, guests).await;
+                resent += usize::from(outcome.is_ok());
+                self.report(group, outcome);
+            }
+            if committed + aborted + resent > 0 {
+                tracing::info!(
+                    "{}: resolved in-doubt transactions (committed: {committed}, aborted: {aborted}, commits \
+                     resent: {resent})",
+                    group_name(group)
+                );
             }
         }
     }
@@ -376,15 +391,18 @@ impl Coordinator {
         }
     }
 
-    /// Ends an attempt in a partition as its home decides, or has decided.
+    /// Ends an attempt in a partition as its home decides, or has decided; says whether it took place.
     async fn end(
         &self,
         group: GroupId,
         attempt: AttemptId,
         home: Option<GroupId>,
-    ) -> Result<(), BackendError> {
+    ) -> Result<bool, BackendError> {
         let took_place = self.decide(attempt, home.unwrap_or(group), false).await?;
-        if home.is_some() { self.settle(attempt, &[group], took_place).await } else { Ok(()) }
+        if home.is_some() {
+            self.settle(attempt, &[group], took_place).await?;
+        }
+        Ok(took_place)
     }
 
     /// Tells a home what it need not remember any longer. If that is lost, its leader tells the guests once more.

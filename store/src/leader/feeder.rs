@@ -302,7 +302,7 @@ impl Feeder {
                     Ok(schema)
                 };
                 if let Err(error) = self.tables.alter(&entry.schema.name, &open).await {
-                    tracing::info!(table = entry.schema.name, %error, "an index has to wait until it can be read");
+                    tracing::debug!(table = entry.schema.name, %error, "an index has to wait until it can be read");
                 }
             }
         }

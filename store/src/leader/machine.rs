@@ -25,6 +25,7 @@ use super::items::{Cause, Items};
 use super::ledger;
 use super::state::{GroupState, Position};
 use super::types::{Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig};
+use super::wire::group_name;
 use crate::bugs::{Bug, Bugs};
 use crate::engine::{GroupSnapshot, GroupWrite};
 
@@ -211,6 +212,8 @@ impl RaftStateMachine<TypeConfig> for Machine {
         if self.position.applied != meta.last_log_id {
             return Err(invalid("the snapshot is not the one that its sender announced"));
         }
+        let (group, index) = (group_name(self.state.group()), meta.last_log_id.map_or(0, |id| id.index));
+        tracing::info!("{group}: installed the leader's snapshot at index {index}");
         Ok(())
     }
 

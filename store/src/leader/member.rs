@@ -26,7 +26,7 @@ use super::state::GroupState;
 use super::store::LeaderStore;
 use super::tables::Tables;
 use super::types::NodeId;
-use super::wire::{CATALOGUE, partition_name};
+use super::wire::{CATALOGUE, group_name};
 use crate::api::Backend;
 use crate::bugs::{Bug, Bugs};
 use crate::engine::Engine;
@@ -66,6 +66,7 @@ impl Member for LeaderMember {
         foundation.answer(&plan.peer_listen, Arc::new(PeerService::new(router.clone()))).await?;
 
         for group in router.groups() {
+            foundation.background(group.log_elections(foundation.members.clone()));
             // Each partition begins with another leader; the catalogue with the first node.
             let founder = group.id().saturating_sub(1) as usize % ids.len();
             if foundation.members[founder] == plan.name {
@@ -147,7 +148,7 @@ impl LeaderMember {
     fn replica(&self, group: &RaftGroup) -> Value {
         let status = group.status();
         json!({
-            "id": if group.id() == CATALOGUE { String::from("catalogue") } else { partition_name(group.id()) },
+            "id": group_name(group.id()),
             "role": status.role,
             "leader": status.leader.and_then(|leader| self.name_of(leader)),
             "term": status.term,
@@ -172,6 +173,19 @@ impl LeaderMember {
     }
 }
 
+/// Logs what a group starts from, unless it is new.
+fn log_recovery(engine: &Engine, state: &GroupState) {
+    let snapshot = state.position().applied.map(|id| id.index);
+    let end = engine.log(state.group()).bounds().entries.end;
+    let entries = end.saturating_sub(snapshot.map_or(0, |index| index + 1));
+    let snapshot = match snapshot {
+        Some(index) => format!("snapshot at index {index}"),
+        None if entries == 0 => return,
+        None => String::from("no snapshot"),
+    };
+    tracing::info!("{}: recovered ({snapshot}, log entries to replay: {entries})", group_name(state.group()));
+}
+
 async fn start_groups(
     options: Options,
     bugs: Bugs,
@@ -192,6 +206,7 @@ async fn start_groups(
     let mut groups = Vec::new();
     for id in CATALOGUE..=options.partitions {
         let state = Arc::new(GroupState::open(engine.clone(), id)?);
+        log_recovery(engine, &state);
         let log = LogStore::new(engine.clone(), id);
         let network = GroupNetwork::new(id, peers.clone(), transfers.clone());
         let group = RaftGroup::start(id, me, log, state, network, context.clone(), group_options).await?;

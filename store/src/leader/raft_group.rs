@@ -33,6 +33,7 @@ use openraft::storage::RaftLogStorage;
 use openraft::{EmptyNode, LinearizerOption, LogIdOptionExt, Raft, ServerState};
 
 use super::command::{Command, Reply, TableId};
+use super::elections;
 use super::group::{GroupStatus, NotLeader, ProposeError, Role};
 use super::machine::{Machine, SnapshotContent};
 use super::network::GroupNetwork;
@@ -149,6 +150,11 @@ impl RaftGroup {
             }
         };
         self.context.clone().scope(found).await
+    }
+
+    /// Logs this member's changes of role, for as long as it is polled. `members` are the nodes' names, in order.
+    pub(super) fn log_elections(&self, members: Vec<String>) -> impl Future<Output = ()> + Send + use<> {
+        elections::log(self.id, self.raft.server_metrics(), members)
     }
 
     /// The group's number.

@@ -69,6 +69,11 @@ impl GroupState {
         Ok(Self { engine, group, position, remembered: Notify::new() })
     }
 
+    /// The group whose state this is.
+    pub(super) fn group(&self) -> GroupId {
+        self.group
+    }
+
     /// The tables by number.
     #[must_use]
     pub fn tables(&self) -> Arc<BTreeMap<TableId, TableEntry>> {

@@ -143,7 +143,7 @@ impl Tables {
         };
         // It is so from now on. Whom this does not reach now hears of it later.
         if let Err(error) = self.open_everywhere(&altered).await {
-            tracing::info!(table = name, %error, "not every partition knows yet what the table has become");
+            tracing::debug!(table = name, %error, "not every partition knows yet what the table has become");
         }
         self.heard_of(&altered).await;
         Ok(altered)
@@ -206,7 +206,7 @@ impl Tables {
                     _ => self.open_everywhere(entry).await.map(drop),
                 };
                 if let Err(error) = outcome {
-                    tracing::info!(table = entry.schema.name, %error, "an unfinished table waits for the next look");
+                    tracing::debug!(table = entry.schema.name, %error, "an unfinished table waits for the next look");
                 }
                 still.push(mark);
             }

@@ -33,6 +33,11 @@ pub fn partition_name(group: GroupId) -> String {
     format!("p{}", group.saturating_sub(1))
 }
 
+/// A group's name in the status and the log.
+pub(super) fn group_name(group: GroupId) -> String {
+    if group == CATALOGUE { String::from("catalogue") } else { partition_name(group) }
+}
+
 /// A request between nodes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Request {

@@ -16,7 +16,7 @@ use super::frame::{Frame, FrameKind, MAX_FRAME};
 use super::greeting::{Identity, greet};
 use super::{CallError, DIAL, Lane, RETRY, SILENCE};
 use crate::bugs::{Bug, Bugs};
-use crate::world::{BoxStream, Mono, World};
+use crate::world::{BoxStream, Mono, Seldom, World};
 
 /// How many calls may wait for the connection; more fail at once.
 const QUEUE: usize = 4096;
@@ -133,6 +133,7 @@ impl Dialler {
         let mut down_until = self.world.clock.now();
         let mut why = String::from("it was not dialled yet");
         let mut kept = Waiting::new();
+        let mut log = LinkLog::new(self.peer.clone(), self.lane);
         while let Some(first) = self.queue.recv().await {
             if self.world.clock.now() < down_until {
                 self.refuse(first, &why);
@@ -142,10 +143,12 @@ impl Dialler {
             self.reached.store(dialled.is_ok(), Ordering::Release);
             match dialled {
                 Ok(stream) => {
+                    log.up();
                     let connection =
                         Connection::new(&self.world, stream, self.heard.clone(), std::mem::take(&mut kept));
                     let (error, open) = connection.run(first, &mut self.queue, self.bugs).await;
                     tracing::debug!(peer = %self.peer, %error, "connection lost");
+                    log.down(&error);
                     if self.bugs.has(Bug::AnswersMixedUp) {
                         kept = open;
                         continue;
@@ -156,6 +159,7 @@ impl Dialler {
                     }
                 }
                 Err(error) => {
+                    log.down(&error);
                     why = error.to_string();
                     self.refuse(first, &why);
                     while let Ok(call) = self.queue.try_recv() {
@@ -185,6 +189,35 @@ impl Dialler {
             biased;
             stream = greeted => stream,
             () = self.world.clock.sleep(DIAL) => Err(io::Error::new(io::ErrorKind::TimedOut, "dialling took too long")),
+        }
+    }
+}
+
+/// Logs when a peer is lost and reached again: at most once a second, and only for the main lane.
+struct LinkLog {
+    peer: Option<Arc<str>>,
+    /// What was logged last.
+    is_up: Option<bool>,
+    losses: Seldom,
+}
+
+impl LinkLog {
+    fn new(peer: Arc<str>, lane: Lane) -> Self {
+        Self { peer: (lane == Lane::Main).then_some(peer), is_up: None, losses: Seldom::default() }
+    }
+
+    fn up(&mut self) {
+        let Some(peer) = &self.peer else { return };
+        if self.is_up.replace(true) != Some(true) {
+            tracing::info!("connected to peer {peer}");
+        }
+    }
+
+    fn down(&mut self, error: &io::Error) {
+        let Some(peer) = &self.peer else { return };
+        if self.is_up != Some(false) && self.losses.is_due() {
+            let what = if self.is_up.replace(false).is_some() { "lost" } else { "cannot reach" };
+            tracing::info!("{what} peer {peer}: {error}");
         }
     }
 }
@@ -307,7 +340,7 @@ async fn watch(world: &World, shared: &Shared) -> io::Error {
         };
         let since = oldest.map(|sent| sent.max(*shared.heard.lock()));
         if since.is_some_and(|since| world.clock.now() - since > SILENCE) {
-            return io::Error::new(io::ErrorKind::TimedOut, "nothing was heard for too long");
+            return io::Error::new(io::ErrorKind::TimedOut, format!("no response for {SILENCE:?}"));
         }
     }
 }

@@ -15,7 +15,7 @@ use super::replica::Replica;
 use super::version::State;
 use super::wire::{Answer, Request};
 use crate::bugs::Bug;
-use crate::world::Clock;
+use crate::world::{Clock, Seldom};
 
 /// How often hints are looked at.
 const EVERY: Duration = Duration::from_millis(200);
@@ -44,11 +44,18 @@ impl HintedHandoff {
 
     /// Hands hints over, for as long as it is polled.
     pub(super) async fn run(self) {
+        // Hints handed off since the last summary, by their owner.
+        let (mut handed, summaries) = (BTreeMap::new(), Seldom::default());
         loop {
             self.clock.sleep(EVERY).await;
             for node in self.replica.hint_counts().into_keys() {
-                if let Err(reason) = self.hand_over_to(&node).await {
+                if let Err(reason) = self.hand_over_to(&node, &mut handed).await {
                     tracing::debug!(node, reason, "hints wait");
+                }
+            }
+            if !handed.is_empty() && summaries.is_due() {
+                for (node, count) in std::mem::take(&mut handed) {
+                    tracing::info!("handed off hints for {node}: {count}");
                 }
             }
             if let Err(error) = self.expire() {
@@ -57,7 +64,7 @@ impl HintedHandoff {
         }
     }
 
-    async fn hand_over_to(&self, node: &str) -> Result<(), String> {
+    async fn hand_over_to(&self, node: &str, handed: &mut BTreeMap<String, usize>) -> Result<(), String> {
         let bugs = self.replica.rules().bugs;
         if bugs.has(Bug::NeverHandsBack) {
             return Ok(());
@@ -83,6 +90,7 @@ impl HintedHandoff {
                 let delivered: Vec<_> =
                     hints.into_iter().map(|(hint, state)| (hint, state.digest())).collect();
                 self.replica.drop_hints(&delivered).map_err(|error| error.to_string())?;
+                *handed.entry(node.to_owned()).or_default() += delivered.len();
             }
         }
         Ok(())

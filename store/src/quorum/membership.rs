@@ -27,7 +27,7 @@ use parking_lot::{Mutex, RwLock};
 use rand::rngs::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
 
-use crate::world::World;
+use crate::world::{Seldom, World};
 
 /// A node in one of its lives.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,6 +84,8 @@ struct Inner {
     detector: Mutex<Detector>,
     up: RwLock<BTreeMap<String, bool>>,
     knock_every: Duration,
+    /// Limits the log lines about each member's suspicion, which a partial partition repeats.
+    suspicions: BTreeMap<String, Seldom>,
 }
 
 impl Membership {
@@ -99,7 +101,9 @@ impl Membership {
         );
         let up = members.iter().filter(|node| *node != me).map(|node| (node.clone(), true)).collect();
         let knock_every = pace.gossip * 4;
-        let inner = Inner { world, send, detector: Mutex::new(detector), up: RwLock::new(up), knock_every };
+        let suspicions = members.iter().map(|node| (node.clone(), Seldom::default())).collect();
+        let (detector, up) = (Mutex::new(detector), RwLock::new(up));
+        let inner = Inner { world, send, detector, up, knock_every, suspicions };
         let membership = Self { inner: Arc::new(inner) };
         let others = members.iter().filter(|node| *node != me);
         let known: Vec<_> = others.map(|node| foca::Member::alive(name(node, 0))).collect();
@@ -157,6 +161,9 @@ impl Membership {
             match news {
                 OwnedNotification::MemberUp(name) => self.believe(name.node, true),
                 OwnedNotification::MemberDown(name) => self.believe(name.node, false),
+                OwnedNotification::Rejoin(name) if self.may_log(&name) => {
+                    tracing::info!("rejoining: another member declared this node down");
+                }
                 _ => {}
             }
         }
@@ -165,6 +172,11 @@ impl Membership {
             (self.inner.send)(name.node, message);
         }
         while let Some((after, timer)) = runtime.to_schedule() {
+            if let Timer::ChangeSuspectToDown { member_id, .. } = &timer
+                && self.may_log(member_id)
+            {
+                tracing::info!("member {} is suspected: it did not respond to a probe", member_id.node);
+            }
             let later = Arc::downgrade(&self.inner);
             let sleep = self.inner.world.clock.sleep(after);
             self.inner.world.spawn.task(Box::pin(async move {
@@ -183,8 +195,14 @@ impl Membership {
     }
 
     fn believe(&self, node: String, is_up: bool) {
-        tracing::info!(node, is_up, "the view of the cluster changed");
+        if self.is_up(&node) != is_up {
+            tracing::info!("member {node} is {}", if is_up { "back" } else { "down" });
+        }
         self.inner.up.write().insert(node, is_up);
+    }
+
+    fn may_log(&self, name: &Name) -> bool {
+        self.inner.suspicions.get(&name.node).is_some_and(Seldom::is_due)
     }
 }
 

@@ -45,6 +45,8 @@ pub(super) struct Replayed {
     pub(super) needed: Needed,
     /// The last segment and its length without the torn tail; none when there is no segment.
     pub(super) end: Option<(SegmentNumber, u64)>,
+    /// The length of the torn tail, in bytes.
+    torn: usize,
 }
 
 /// Reads all segments of `disk`. Changes nothing but to remove what an interrupted birth left.
@@ -81,6 +83,22 @@ pub(super) fn read(disk: &dyn Disk, number: SegmentNumber) -> Result<Bytes, Engi
 }
 
 impl Replayed {
+    /// Logs what was recovered.
+    pub(super) fn log(&self) {
+        let Some((last, end)) = self.end else {
+            return tracing::info!("created an empty write-ahead log");
+        };
+        let entries: u64 = self.groups.values().map(|log| log.next().saturating_sub(log.range().start)).sum();
+        let tail = match self.torn {
+            0 => "no torn tail".to_owned(),
+            torn => format!("cut a torn tail of {torn} bytes at offset {end} of segment {last}"),
+        };
+        tracing::info!(
+            "recovered the write-ahead log (segments: {}, entries: {entries}); {tail}",
+            self.needed.len()
+        );
+    }
+
     /// Takes the records of one segment; gives where they end.
     fn segment(&mut self, number: SegmentNumber, bytes: &Bytes, last: bool) -> Result<usize, EngineError> {
         let damaged = |offset: usize, what: String| EngineError::Damaged {
@@ -96,10 +114,7 @@ impl Replayed {
                 Ok(placed) => placed,
                 Err(Invalid::Content(what)) => return Err(damaged(at, what.to_owned())),
                 Err(Invalid::Short | Invalid::Checksum) if last && at >= head && !was_durable(bytes, at) => {
-                    let torn = written(&bytes[at..]).len();
-                    if torn > 0 {
-                        tracing::info!(segment = number, at, torn, "cutting the log's torn tail");
-                    }
+                    self.torn = written(&bytes[at..]).len();
                     return Ok(at);
                 }
                 Err(_) => {

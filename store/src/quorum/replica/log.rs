@@ -270,6 +270,7 @@ impl Replica {
         let behind: Vec<(u64, Entry)> = behind.collect::<io::Result<_>>()?;
         if !behind.is_empty() {
             engine.write(GROUP, |rows| apply_entries(rows, &behind)).await?;
+            tracing::info!("replayed the log since the last checkpoint (entries: {})", behind.len());
         }
         let (tables, mut live) = load(&engine, &ring, &world)?;
         live.next = next;
