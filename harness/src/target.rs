@@ -10,6 +10,7 @@ mod cluster;
 mod connector;
 mod endpoints;
 mod excuses;
+mod leader_probe;
 mod ports;
 mod probe_client;
 mod scratch;
@@ -21,6 +22,7 @@ pub(crate) use cluster::{OwnCluster, Trial, enter_namespaces};
 pub(crate) use connector::Connector;
 pub(crate) use endpoints::Endpoints;
 pub(crate) use excuses::Excuses;
+pub(crate) use leader_probe::{Claims, LeaderProbe};
 pub(crate) use scratch::{Scratch, remove_abandoned_scratch};
 pub(crate) use shortage::told_of_start;
 
@@ -94,6 +96,15 @@ impl System {
             Self::Bundled(b) => b.cluster(),
             Self::Cluster(c) => c.cluster(),
             Self::Endpoints(e) => e.cluster(),
+        }
+    }
+
+    /// A probe for each node that can say what it leads.
+    pub(crate) fn leader_probes(&self) -> Vec<LeaderProbe> {
+        match self {
+            Self::Bundled(bundled) => bundled.leader_probes(),
+            Self::Cluster(cluster) => cluster.leader_probes(),
+            Self::Endpoints(_) => Vec::new(),
         }
     }
 

@@ -32,6 +32,8 @@ const PER_LINK: u64 = 2;
 const PER_PROXIED: u64 = 2;
 /// An external client has four pipes, and two processes to wait for.
 const PER_CLIENT_PROCESS: u64 = 6;
+/// A node's `node.times`, and its leader probe: a connection, or a command's output and process.
+const PER_SAMPLED: u64 = 6;
 
 /// Takes all that this process may have.
 pub(crate) fn raise() {
@@ -74,6 +76,8 @@ struct Load {
     bundled: bool,
     proxied: bool,
     external: bool,
+    /// Whether the nodes' logs and leaders are sampled.
+    sampled: bool,
     /// Keys that a probe asks for.
     probed: u64,
     /// So often a client may give up and connect anew while a node holds what it was sent.
@@ -94,6 +98,7 @@ impl Load {
             bundled: store.is_some(),
             proxied: store.is_some() || !spec.faults.kinds.is_empty(),
             external: spec.client.is_some(),
+            sampled: spec.target.endpoints().is_none(),
             probed: partitions.min(KEYS_TRIED as u64),
             given_up: longest_hold(plan).as_millis().div_ceil(timeout) as u64,
             burst: burst::Settings::of(spec).clients as u64,
@@ -128,14 +133,16 @@ impl Load {
                 (clients + nodes * (1 + self.burst)) * PER_CLIENT_PROCESS,
             ));
         }
-        parts.push(("itself".to_owned(), OF_A_PROCESS + nodes));
+        let sampling = if self.sampled { nodes * PER_SAMPLED } else { 0 };
+        parts.push(("itself".to_owned(), OF_A_PROCESS + nodes + sampling));
         parts
     }
 
     /// What a node of the bundled store may have open.
     fn node(self) -> u64 {
         let Self { clients, nodes, probed, given_up, .. } = self;
-        besides_clients(nodes as usize - 1) + clients * (1 + given_up) + probed * SERVICES + self.burst()
+        let probes = probed * SERVICES + u64::from(self.sampled);
+        besides_clients(nodes as usize - 1) + clients * (1 + given_up) + probes + self.burst()
     }
 
     /// Bursts shrink with the concurrency, also with one that is only proposed.
@@ -165,6 +172,7 @@ mod tests {
         bundled: true,
         proxied: true,
         external: false,
+        sampled: true,
         probed: 3,
         given_up: 2,
         burst: 32,

@@ -1,21 +1,32 @@
 //! What comes around the load: the system is brought up, the driver sets the workload up, and all of it goes again.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::Context;
 
 use super::driver::{Driver, DynamoDb, External, Prepared, SetUpFailure};
+use super::leaders::LeaderSampler;
+use super::log_times::LogTimes;
 use super::phases::Scene;
 use super::recovery::Probes;
 use super::{Run, SET_UP};
 use crate::target::System;
 
 impl Run {
-    /// Brings the system up, uses it, and takes it down.
+    /// Brings the system up, uses it, and takes it down, and timestamps its logs all that time.
     pub(super) async fn with_system(&mut self) {
+        let logs = self.folder.path().join("nodes");
+        let has_logs = self.spec.target.endpoints().is_none();
+        let times = has_logs.then(|| LogTimes::start(&logs, &self.spec.target.nodes(), self.clock));
+        self.run_system(logs).await;
+        self.notes.warnings.extend(times.into_iter().flat_map(LogTimes::stop));
+    }
+
+    async fn run_system(&mut self, logs: PathBuf) {
         let began = self.begin_phase(SET_UP, "starting the system under test");
         let system = tokio::select! {
-            system = System::start(&self.spec, self.folder.path().join("nodes")) => system,
+            system = System::start(&self.spec, logs) => system,
             () = self.interrupt.wait() => return self.end_phase(SET_UP, began),
         };
         let system = match system {
@@ -24,9 +35,11 @@ impl Run {
         };
         self.test.system = system.describe();
         self.test.nodes = system.nodes();
+        let leaders = LeaderSampler::start(system.leader_probes(), self.folder.path(), self.clock);
         if let Err(e) = self.with_driver(&system, began).await {
             self.notes.environment.push(format!("{e:#}"));
         }
+        self.notes.warnings.extend(leaders.stop().await);
         for crash in system.crashes(&self.clock) {
             // The nemesis may have met the same death, but knows neither when it came nor why.
             match self.notes.crashes.iter_mut().find(|known| known.node == crash.node) {

@@ -23,6 +23,7 @@ use growler_store::node::Style;
 use growler_store::peer::Secret;
 use growler_workloads::dynamodb::Endpoint;
 
+use super::leader_probe::LeaderProbe;
 use super::ports::Ports;
 use super::scratch::Scratch;
 use super::status::{NodeStatus, Observer};
@@ -36,6 +37,8 @@ const READY: Duration = Duration::from_secs(30);
 const SECRET: &str = "secret";
 /// Pause between two looks at a condition.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
+/// Pause between two leader probes of a node: shorter than an election takes.
+const PROBE_EVERY: Duration = Duration::from_millis(100);
 
 /// How the bundled store is started.
 #[derive(Debug)]
@@ -166,6 +169,27 @@ impl Bundled {
     /// What the nemesis may do.
     pub(crate) fn cluster(&self) -> Arc<dyn Cluster> {
         Arc::clone(&self.cluster) as Arc<dyn Cluster>
+    }
+
+    /// A probe for each node of a leader store.
+    pub(crate) fn leader_probes(&self) -> Vec<LeaderProbe> {
+        let probe = |(node, &port): (&NodeName, &SocketAddr)| {
+            let observer = self.cluster.observer.clone();
+            LeaderProbe {
+                node: node.clone(),
+                interval: PROBE_EVERY,
+                ask: Box::new(move || {
+                    let observer = observer.clone();
+                    Box::pin(async move {
+                        let replicas = observer.ask(port).await.ok()?.partitions.into_iter();
+                        Some(replicas.filter(|r| r.role == "leader").map(|r| r.id).collect())
+                    })
+                }),
+                cluster: self.cluster(),
+            }
+        };
+        let ports = self.cluster.client_ports.iter();
+        ports.filter(|_| self.cluster.style == Style::Leader).map(probe).collect()
     }
 
     /// Nodes that died unasked so far.

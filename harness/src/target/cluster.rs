@@ -28,9 +28,10 @@ use growler_results::test_file::SystemUnderTest;
 use growler_workloads::dynamodb::Endpoint;
 
 use super::Excuses;
+use super::leader_probe::LeaderProbe;
 use super::ports::Ports;
 use super::scratch::{Scratch, remove_abandoned_links};
-use crate::spec::{ClusterFile, Kept, Place};
+use crate::spec::{ClusterFile, Condition, Kept, Place};
 use journal::Journal;
 use layout::{choose_ports, commands, links, own_endpoints, places};
 use orders::{Orders, Shell};
@@ -41,6 +42,9 @@ pub(crate) use trial::Trial;
 
 /// How long a node may take to say whether it leads.
 const LEADS_WITHIN: Duration = Duration::from_millis(800);
+
+/// The same for the record of leaders, which no fault waits for: a command may be ssh or kubectl.
+const SAMPLED_WITHIN: Duration = Duration::from_secs(3);
 
 /// Between two looks whether the run must not go on.
 const HALTS_WITHIN: Duration = Duration::from_secs(1);
@@ -136,6 +140,30 @@ impl OwnCluster {
     /// What the nemesis may do.
     pub(crate) fn cluster(&self) -> Arc<dyn Cluster> {
         Arc::clone(&self.nodes) as Arc<dyn Cluster>
+    }
+
+    /// A probe for each node whose `leads` can be sampled.
+    pub(crate) fn leader_probes(&self) -> Vec<LeaderProbe> {
+        let probe = |(name, node): (&NodeName, &crate::spec::Node)| {
+            let (leads, place) = (node.leads.clone()?, self.nodes.places.get(name)?.clone());
+            let interval = sampling_interval(&leads, self.nodes.is_ours(name))?;
+            let nodes = Arc::clone(&self.nodes);
+            Some(LeaderProbe {
+                node: name.clone(),
+                interval,
+                ask: Box::new(move || {
+                    let (nodes, place, leads) = (Arc::clone(&nodes), place.clone(), leads.clone());
+                    Box::pin(async move {
+                        // Before the file's own deadline, whose timeout would read as "does not lead".
+                        let within = SAMPLED_WITHIN.min(nodes.file.deadline / 2);
+                        let asked = tokio::time::timeout(within, nodes.orders.holds("leads", &place, &leads));
+                        Some(if asked.await.ok()?.is_ok() { vec![String::new()] } else { Vec::new() })
+                    })
+                }),
+                cluster: self.cluster(),
+            })
+        };
+        self.nodes.file.nodes.iter().filter_map(probe).collect()
     }
 
     /// Nodes that died unasked so far, with no disk fault to excuse it.
@@ -257,6 +285,18 @@ impl Nodes {
         };
         outcome.map_err(|why| error("start", node, &why))
     }
+}
+
+/// How often `leads` is sampled. Nodes that growler does not run may be remote or shared, so they are asked less often.
+fn sampling_interval(leads: &Condition, is_ours: bool) -> Option<Duration> {
+    let ms = match (leads, is_ours) {
+        (Condition::Page(_), true) => 250,
+        (Condition::Page(_), false) | (Condition::Command(_), true) => 1_000,
+        (Condition::Command(_), false) => 5_000,
+        // A log never retracts a line, so every former leader would seem to lead still.
+        (Condition::Log(_), _) => return None,
+    };
+    Some(Duration::from_millis(ms))
 }
 
 fn error(action: &'static str, node: &str, reason: &str) -> ClusterError {

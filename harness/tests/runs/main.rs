@@ -26,6 +26,7 @@ mod main_job;
 mod memory_limit;
 mod mutated_responses;
 mod namespaces;
+mod node_logs;
 mod observations;
 mod quorum_store;
 mod recheck;

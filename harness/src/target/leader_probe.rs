@@ -1,0 +1,28 @@
+//! A probe that asks one node what it leads.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use growler_nemesis::cluster::{Cluster, NodeName, ProcessState};
+
+/// The partitions that the node claims to lead, with "" for a system that names none. None without a response.
+pub(crate) type Claims = Option<Vec<String>>;
+
+/// How to ask one node, and how often.
+pub(crate) struct LeaderProbe {
+    pub(crate) node: NodeName,
+    /// From the end of one probe to the start of the next.
+    pub(crate) interval: Duration,
+    /// Probes once, within a deadline of its own.
+    pub(crate) ask: Box<dyn Fn() -> BoxFuture<'static, Claims> + Send + Sync>,
+    pub(crate) cluster: Arc<dyn Cluster>,
+}
+
+impl LeaderProbe {
+    /// Whether the kernel says that the node is dead or paused. Never for a node that growler does not run itself.
+    pub(crate) fn is_down(&self) -> bool {
+        let processes = self.cluster.processes().filter(|processes| processes.is_ours(&self.node));
+        processes.is_some_and(|processes| processes.state(&self.node) != ProcessState::Running)
+    }
+}
