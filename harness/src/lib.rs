@@ -74,7 +74,7 @@ fn exit(verdict: Verdict) -> ExitCode {
 
 /// Logs go to standard error: warnings and a store node's events, unless `-q`, `-v` or `RUST_LOG` asks otherwise.
 fn start_logging(verbose: u8, quiet: bool) {
-    use tracing_subscriber::filter::Targets;
+    use tracing_subscriber::filter::{Targets, filter_fn};
     use tracing_subscriber::layer::{Layer, SubscriberExt};
     use tracing_subscriber::util::SubscriberInitExt;
     let default = match verbose {
@@ -88,13 +88,22 @@ fn start_logging(verbose: u8, quiet: bool) {
     // A filter that cannot be read is as none.
     let asked = std::env::var("RUST_LOG").ok().filter(|filter| !filter.is_empty());
     let filter = asked.and_then(|filter| filter.parse::<Targets>().ok());
-    let names_modules = verbose > 0 || filter.is_some();
     let filter = filter.unwrap_or_else(|| default.parse().unwrap_or_default());
     // The signer's trace includes the access key ID.
     let filter = filter.with_target("aws_sigv4", tracing::level_filters::LevelFilter::OFF);
     // What goes wrong with a line is not told on standard error by the library itself, which would panic where that is
     // what went away.
-    let lines = tracing_subscriber::fmt::layer().with_writer(|| terminal::Log).with_ansi(false);
-    let lines = lines.with_target(names_modules);
-    tracing_subscriber::registry().with(lines.log_internal_errors(false).with_filter(filter)).init();
+    let lines = || {
+        tracing_subscriber::fmt::layer()
+            .with_writer(|| terminal::Log)
+            .with_ansi(false)
+            .log_internal_errors(false)
+    };
+    // Reports show a node's events, where the module's name would only take room.
+    let is_event = |line: &tracing::Metadata<'_>| {
+        *line.level() == tracing::Level::INFO && line.target().starts_with("growler_store")
+    };
+    let events = lines().with_target(false).with_filter(filter_fn(is_event));
+    let others = lines().with_filter(filter_fn(move |line| !is_event(line)));
+    tracing_subscriber::registry().with(events.and_then(others).with_filter(filter)).init();
 }

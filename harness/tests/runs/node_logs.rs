@@ -9,6 +9,8 @@ use serde_json::{Value, json};
 use crate::support::{code, json, latest, run, stderr, stdout};
 
 const SECOND: u64 = 1_000_000_000;
+/// A fault that lasts the whole main phase, however long a busy machine takes to get there.
+const THROUGHOUT: [u64; 2] = [0, 600 * SECOND];
 
 /// The directory of a light run with these faults, and the faults as they happened.
 fn test(out: &Path, options: &[&str], faults: &Value) -> (PathBuf, Vec<Value>) {
@@ -77,7 +79,7 @@ fn successor(directory: &Path, partition: &str, kill: &Value) -> String {
 }
 
 fn kill_leader() -> Value {
-    json!({ "fault": "kill", "targets": ["n1"], "detail": { "role": "leader" }, "planned": [3 * SECOND, 8 * SECOND] })
+    json!({ "fault": "kill", "targets": ["n1"], "detail": { "role": "leader" }, "planned": THROUGHOUT })
 }
 
 #[test]
@@ -88,15 +90,16 @@ fn a_failover_is_recorded_on_the_runs_clock_while_the_nodes_clocks_are_wrong() {
         "fault": "clock",
         "targets": ["n1", "n2", "n3"],
         "detail": { "clocks": { "n1": skew, "n2": skew, "n3": skew } },
-        "planned": [2 * SECOND, 9 * SECOND],
+        "planned": THROUGHOUT,
     });
-    let options = ["--time", "9s", "--set", "partitions=1"];
+    let options = ["--time", "7s", "--set", "partitions=1"];
     let (directory, faults) = test(out.path(), &options, &json!([clock, kill_leader()]));
     let (kill, during) = (&faults[1], window(&faults[1]));
     let (killed, successor) = (kill["targets"][0].as_str().unwrap(), successor(&directory, "p0", kill));
     assert_logged(&directory, &successor, "p0: elected leader in term", &during);
     assert_logged(&directory, &successor, "p0: elected leader in term", &window(&faults[0]));
-    assert_logged(&directory, &successor, &format!(" peer {killed}: "), &during);
+    // A fault's window opens once the process is gone, which its peers may notice first.
+    assert_logged(&directory, &successor, &format!(" peer {killed}: "), &(0..during.end));
     assert_logged(&directory, killed, "members: n1, n2, n3", &(0..during.start));
     // The restart ends the fault, and a line is seen a moment after it was written.
     let restart = during.start + SECOND..during.end + 2 * SECOND;
@@ -114,7 +117,7 @@ fn a_cluster_file_gets_leaders_without_partitions_and_times_for_its_logs() {
     let leads = r#"json = "/partitions/0/role", is = "leader""#;
     let file = out.path().join("cluster.toml");
     fs::write(&file, example.replace(r#"line = ['"role":"leader"']"#, leads)).unwrap();
-    let options = ["--time", "9s", "--cluster", file.to_str().unwrap()];
+    let options = ["--time", "7s", "--cluster", file.to_str().unwrap()];
     let (directory, faults) = test(out.path(), &options, &json!([kill_leader()]));
     let successor = successor(&directory, "", &faults[0]);
     assert_logged(&directory, &successor, "p0: elected leader in term", &window(&faults[0]));
@@ -123,9 +126,8 @@ fn a_cluster_file_gets_leaders_without_partitions_and_times_for_its_logs() {
 #[test]
 fn a_quorum_store_logs_membership_and_has_no_leaders() {
     let out = tempfile::tempdir().unwrap();
-    let kill =
-        json!([{ "fault": "kill", "targets": ["n3"], "detail": {}, "planned": [2 * SECOND, 7 * SECOND] }]);
-    let (directory, faults) = test(out.path(), &["--store", "quorum", "--nodes", "3", "--time", "9s"], &kill);
+    let kill = json!([{ "fault": "kill", "targets": ["n3"], "detail": {}, "planned": THROUGHOUT }]);
+    let (directory, faults) = test(out.path(), &["--store", "quorum", "--nodes", "3", "--time", "7s"], &kill);
     let during = window(&faults[0]);
     assert_logged(&directory, "n1", "member n3 is down", &during);
     assert_logged(&directory, "n1", "member n3 is back", &(during.start..u64::MAX));
