@@ -38,7 +38,7 @@ const SECRET: &str = "secret";
 /// Pause between two looks at a condition.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// Pause between two leader probes of a node: shorter than an election takes.
-const PROBE_EVERY: Duration = Duration::from_millis(100);
+const PROBE_EVERY: Duration = Duration::from_millis(200);
 
 /// How the bundled store is started.
 #[derive(Debug)]
