@@ -1,0 +1,106 @@
+//! What the diagrams of a table's pages, stream and indexes share: finding operations, naming them, and folding rows.
+
+use std::ops::Range;
+
+use growler_checker::history::{Operation, Outcome};
+use serde::Serialize;
+use serde_json::Value;
+
+use super::Subject;
+use crate::visible::visible;
+use crate::words::{count, duration};
+
+/// Characters of a key or value that are shown.
+const TEXT_CHARS_MAX: usize = 64;
+
+/// The contradiction in words.
+#[derive(Debug, Serialize)]
+pub(super) struct Summary {
+    pub(super) headline: String,
+    pub(super) expected: String,
+    pub(super) observed: String,
+}
+
+/// Words that lead to an operation.
+#[derive(Debug, Serialize)]
+pub(super) struct Link {
+    index: u64,
+    text: String,
+}
+
+impl Link {
+    pub(super) fn new(operation: &Operation<'_>, text: String) -> Self {
+        Self { index: operation.index, text }
+    }
+
+    /// `PutItem by client 4`.
+    pub(super) fn to(operation: &Operation<'_>) -> Self {
+        let client = operation.session().map(|client| format!(" by client {client}")).unwrap_or_default();
+        Self::new(operation, format!("{}{client}", api(operation)))
+    }
+}
+
+/// The operations of a finding's proof. None if the history lacks one.
+pub(super) fn proof<'a>(subject: Subject<'a>) -> Option<Vec<&'a Operation<'a>>> {
+    let operations = subject.contents.operations;
+    let find = |index| operations.binary_search_by_key(index, |op| op.index).ok().map(|at| &operations[at]);
+    subject.anomaly.ops.iter().map(find).collect()
+}
+
+/// The API call, or else the function.
+pub(super) fn api(operation: &Operation<'_>) -> String {
+    text(operation.api().unwrap_or(operation.f()))
+}
+
+pub(super) fn is_write(operation: &Operation<'_>) -> bool {
+    matches!(operation.f(), "write" | "cas")
+}
+
+/// How long after the success of `first` the other began, if it did.
+pub(super) fn delay(first: &Operation<'_>, second: &Operation<'_>) -> Option<String> {
+    let precedes = first.outcome() == Outcome::Ok && first.ret? < second.call;
+    let ns = second.start_ns().saturating_sub(first.end_ns()?);
+    precedes.then(|| duration(ns))
+}
+
+/// Text from a history, bounded and without hidden characters.
+pub(super) fn text(text: &str) -> String {
+    match text.char_indices().nth(TEXT_CHARS_MAX) {
+        Some((end, _)) => format!("{}…", visible(&text[..end])),
+        None => visible(text).into_owned(),
+    }
+}
+
+/// A value as JSON, or `none`.
+pub(super) fn json(value: &Value) -> String {
+    if value.is_null() { "none".to_owned() } else { text(&value.to_string()) }
+}
+
+/// The elements of a list; none of anything else.
+pub(super) fn list(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// `1 page`, `2 pages`.
+pub(super) fn counted(number: usize, noun: &str) -> String {
+    format!("{} {noun}{}", count(number as u64), if number == 1 { "" } else { "s" })
+}
+
+/// A row that is shown, or a run of rows that are only counted.
+#[derive(Debug)]
+pub(super) enum Part {
+    Shown(usize),
+    Folded(Range<usize>),
+}
+
+pub(super) fn fold(rows: usize, is_shown: impl Fn(usize) -> bool) -> Vec<Part> {
+    let mut parts = Vec::new();
+    for at in 0..rows {
+        match parts.last_mut() {
+            _ if is_shown(at) => parts.push(Part::Shown(at)),
+            Some(Part::Folded(run)) => run.end = at + 1,
+            _ => parts.push(Part::Folded(at..at + 1)),
+        }
+    }
+    parts
+}
