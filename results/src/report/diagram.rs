@@ -6,6 +6,7 @@ mod index;
 mod pagination;
 mod range;
 mod stream;
+mod table;
 
 use growler_checker::verdict::Anomaly;
 use minijinja::Value;
