@@ -1,7 +1,157 @@
 //! The pages of a Query or Scan: expected against observed.
+//!
+//! One row for each page near the fault, with its request, its items and its cursor. The others are counted.
 
+mod fault;
+mod pages;
+
+use growler_checker::anomaly::dynamodb::is_specific;
+use serde::Serialize;
+
+use super::table::{Link, Part, Summary, counted, fold, json, proof, text};
 use super::{Diagram, Subject};
+use crate::words::seconds;
+use fault::{Case, Evidence, Fault};
+use pages::{Item, Page, Pages, is_paged};
 
-pub(super) fn draw(_subject: Subject<'_>) -> Option<Diagram> {
-    None
+/// Items that are shown on each side of a mark, and at each end of a page.
+const NEIGHBOURS: usize = 2;
+
+/// A page with no more items than this is shown whole.
+const ITEMS_MAX: usize = 7;
+
+#[derive(Debug, Serialize)]
+struct View {
+    summary: Summary,
+    read: Link,
+    /// When it ran, and the members that all its requests have.
+    request: String,
+    rows: Vec<Row>,
+    /// A skipped item whose place is unknown.
+    unplaced: Option<String>,
+    evidence: Vec<Evidence>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(untagged)]
+enum Row {
+    Page { name: String, before: [Member; 2], items: Vec<Chip>, after: [Member; 3] },
+    Folded { folded: String },
+}
+
+/// A member of a request or response.
+#[derive(Debug, Serialize)]
+struct Member {
+    text: String,
+    is_marked: bool,
+}
+
+/// An item, a gap, or a count of items.
+#[derive(Debug, Clone, Serialize)]
+struct Chip {
+    class: &'static str,
+    text: String,
+    label: &'static str,
+}
+
+pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
+    if !is_specific(&subject.anomaly.kind) {
+        return None;
+    }
+    let proof = proof(subject)?;
+    // A proof has few reads, unless its file is damaged.
+    proof.iter().rev().filter(|op| is_paged(op)).take(8).find_map(|read| {
+        let pages = Pages::of(read, subject.contents.operations)?;
+        let fault = Case { subject, proof: &proof, read, pages: &pages }.fault()?;
+        let marked = marked_pages(&fault);
+        let members = request(pages.list.get(marked.first().copied().unwrap_or(0))?);
+        let view = View {
+            read: Link::to(read),
+            request: format!("{} to {}{members}", seconds(read.start_ns()), seconds(read.end_ns()?)),
+            rows: rows(&pages, &fault, &marked),
+            unplaced: fault.skipped.filter(|(_, place)| place.is_none()).map(|(key, _)| key),
+            summary: fault.summary,
+            evidence: fault.evidence,
+        };
+        Some(Diagram::new("pagination.html", &view))
+    })
+}
+
+fn marked_pages(fault: &Fault) -> Vec<usize> {
+    let places =
+        fault.items.iter().map(|(place, _)| *place).chain(fault.skipped.iter().filter_map(|gap| gap.1));
+    places.map(|(page, _)| page).chain(fault.members.iter().map(|(page, _)| *page)).collect()
+}
+
+/// The members of a request that decide which items it returns, and in which order.
+fn request(page: &Page) -> String {
+    let plain = ["IndexName", "ConsistentRead", "ScanIndexForward", "TotalSegments"]
+        .map(|name| Some((name, json(page.request.get(name)?))));
+    let expressions = ["KeyConditionExpression", "FilterExpression"]
+        .map(|name| Some((name, text(&page.expression(name)?))));
+    expressions
+        .into_iter()
+        .chain(plain)
+        .flatten()
+        .map(|(name, value)| format!(" · {name}: {value}"))
+        .collect()
+}
+
+fn rows(pages: &Pages, fault: &Fault, marked: &[usize]) -> Vec<Row> {
+    let list = &pages.list;
+    // One read may consist of several segments, or of a Query for each partition key.
+    let part = |at: usize| (list[at].segment, &list[at].request["ExpressionAttributeValues"]);
+    let is_near = |at: usize, mark: usize| at.abs_diff(mark) <= 1 && part(at) == part(mark);
+    let is_shown = |at| if marked.is_empty() { at < 3 } else { marked.iter().any(|mark| is_near(at, *mark)) };
+    let row = |part| match part {
+        Part::Shown(at) => row(at, &list[at], fault),
+        Part::Folded(run) => {
+            let items = counted(list[run.clone()].iter().map(|page| page.items.len()).sum(), "item");
+            Row::Folded { folded: format!("{} with {items}", counted(run.len(), "other page")) }
+        }
+    };
+    fold(list.len(), is_shown).into_iter().map(row).collect()
+}
+
+fn row(at: usize, page: &Page, fault: &Fault) -> Row {
+    let member = |name, text| Member { text, is_marked: fault.members.contains(&(at, name)) };
+    let cursor = |cursor: &Option<Item>| cursor.as_ref().map_or("none".to_owned(), Item::name);
+    let segment = page.segment.map(|segment| format!("segment {segment}, ")).unwrap_or_default();
+    Row::Page {
+        name: format!("{segment}page {}", page.number),
+        before: [
+            member("ExclusiveStartKey", cursor(&page.start)),
+            member("Limit", json(&page.request["Limit"])),
+        ],
+        items: chips(at, page, fault),
+        after: [
+            member("LastEvaluatedKey", cursor(&page.last)),
+            member("Count", json(&page.count)),
+            member("ScannedCount", json(&page.scanned)),
+        ],
+    }
+}
+
+fn chips(at: usize, page: &Page, fault: &Fault) -> Vec<Chip> {
+    let chip = |(slot, item): (usize, &Item)| {
+        let label = fault.items.iter().find(|(place, _)| *place == (at, slot)).map_or("", |(_, label)| label);
+        Chip { class: if label.is_empty() { "plain" } else { "wrong" }, text: item.name(), label }
+    };
+    let mut chips: Vec<Chip> = page.items.iter().enumerate().map(chip).collect();
+    if let Some((key, Some((_, slot)))) =
+        fault.skipped.as_ref().filter(|gap| gap.1.is_some_and(|gap| gap.0 == at))
+    {
+        chips.insert(*slot, Chip { class: "missing", text: key.clone(), label: "skipped" });
+    }
+    let marks: Vec<usize> = (0..chips.len()).filter(|slot| !chips[*slot].label.is_empty()).collect();
+    let is_shown = |slot: usize| {
+        page.items.len() <= ITEMS_MAX
+            || !(NEIGHBOURS..chips.len() - NEIGHBOURS).contains(&slot)
+            || marks.iter().any(|mark| mark.abs_diff(slot) <= NEIGHBOURS)
+    };
+    let part = |part| match part {
+        Part::Shown(slot) => chips[slot].clone(),
+        Part::Folded(run) => Chip { class: "folded", text: format!("{} more", run.len()), label: "" },
+    };
+    fold(chips.len(), is_shown).into_iter().map(part).collect()
 }

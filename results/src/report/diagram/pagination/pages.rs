@@ -1,0 +1,228 @@
+//! The recorded pages of one Query or Scan (`docs/responses.md`), and the place among them of an item that they lack.
+
+use std::collections::BTreeMap;
+
+use growler_checker::dynamodb::indexes::LOCAL_INDEX;
+use growler_checker::dynamodb::item::INDEX_KEY;
+use growler_checker::history::{Operation, Outcome};
+use serde_json::Value;
+
+use crate::report::diagram::table::{list, text};
+
+/// Operations that one request can consist of.
+const OPERATIONS_MAX: usize = 5_000;
+
+/// Operations on an item that are searched for a Scan that returned it.
+const WITNESSES_MAX: usize = 32;
+
+/// An item or a cursor.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct Item {
+    /// As histories write it: `pk` or `pk/sk`.
+    pub(super) key: String,
+    pk: String,
+    pub(super) sk: String,
+    pub(super) index_key: Option<String>,
+    pub(super) value: Option<i64>,
+}
+
+impl Item {
+    /// From `[pk, sk, value, index key]`, or from DynamoDB's JSON.
+    fn new(item: &Value, prefix: &str) -> Self {
+        let part = |at: usize, name: &str| item[at].as_str().or(item[name]["S"].as_str());
+        let pk = part(0, "pk").map_or("(none)", |pk| pk.strip_prefix(prefix).unwrap_or(pk));
+        let sk = part(1, "sk").filter(|sk| *sk != "-");
+        Self {
+            key: sk.map_or_else(|| pk.to_owned(), |sk| format!("{pk}/{sk}")),
+            pk: pk.to_owned(),
+            sk: sk.unwrap_or_default().to_owned(),
+            index_key: part(3, INDEX_KEY).map(str::to_owned),
+            value: item[2].as_i64().or_else(|| item["v"]["N"].as_str()?.parse().ok()),
+        }
+    }
+
+    /// Its key for people, with its index key if it has one.
+    pub(super) fn name(&self) -> String {
+        let index_key = self.index_key.as_deref().map(|key| format!(" ({})", text(key))).unwrap_or_default();
+        text(&self.key) + &index_key
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Page {
+    pub(super) is_query: bool,
+    pub(super) request: Value,
+    pub(super) segment: Option<u64>,
+    /// The partition key that a Query of the table names.
+    partition: Option<String>,
+    /// From 1 in each segment, as the check counts.
+    pub(super) number: usize,
+    pub(super) start: Option<Item>,
+    pub(super) items: Vec<Item>,
+    pub(super) count: Value,
+    pub(super) scanned: Value,
+    pub(super) last: Option<Item>,
+}
+
+impl Page {
+    pub(super) fn name(&self) -> String {
+        let segment = self.segment.map(|segment| format!(" of segment {segment}")).unwrap_or_default();
+        format!("page {}{segment}", self.number)
+    }
+
+    pub(super) fn index(&self) -> Option<&str> {
+        self.request["IndexName"].as_str()
+    }
+
+    pub(super) fn is_descending(&self) -> bool {
+        self.request["ScanIndexForward"] == false
+    }
+
+    /// Whether a Query must return `one` before `other`.
+    pub(super) fn precedes(&self, one: &Item, other: &Item) -> bool {
+        let order = match self.index() {
+            None => one.sk.cmp(&other.sk),
+            Some(LOCAL_INDEX) => one.index_key.cmp(&other.index_key),
+            Some(_) => one.pk.cmp(&other.pk),
+        };
+        if self.is_descending() { order.is_gt() } else { order.is_lt() }
+    }
+
+    /// An expression of the request, with its values filled in.
+    pub(super) fn expression(&self, member: &str) -> Option<String> {
+        let fill = |word: &str| match &self.request["ExpressionAttributeValues"][word]["S"] {
+            Value::Null => word.to_owned(),
+            value => value.to_string(),
+        };
+        Some(self.request[member].as_str()?.splitn(16, ' ').map(fill).collect::<Vec<_>>().join(" "))
+    }
+}
+
+/// The position of a page, and of an item on it.
+pub(super) type Place = (usize, usize);
+
+/// The pages of one read, segment by segment.
+#[derive(Debug)]
+pub(super) struct Pages {
+    pub(super) list: Vec<Page>,
+    /// Some responses were too large to be recorded.
+    pub(super) is_truncated: bool,
+}
+
+pub(super) fn is_paged(operation: &Operation<'_>) -> bool {
+    matches!(operation.api(), Some("Query" | "Scan"))
+}
+
+impl Pages {
+    /// A request about several items has one operation for each, and the first holds the calls.
+    pub(super) fn of(read: &Operation<'_>, operations: &[Operation<'_>]) -> Option<Self> {
+        let earlier = &operations[..operations.partition_point(|other| other.call <= read.call)];
+        let same_client =
+            earlier.iter().rev().take(OPERATIONS_MAX).filter(|op| op.session() == read.session());
+        let mut request = same_client.take_while(|op| op.api() == read.api() && op.ret > Some(read.call));
+        // The checker exposes `calls` only as a field of the line.
+        request.find_map(|op| Some(Self::new(serde_json::to_value(op.completion?).ok()?.get("calls")?)))
+    }
+
+    fn new(calls: &Value) -> Self {
+        let prefix = calls["table"]["prefix"].as_str().unwrap_or_default();
+        let item = |item: &Value| Item::new(item, prefix);
+        let is_page = |call: &&Value| {
+            (call["api"] == "Query" || call["api"] == "Scan")
+                && call["error"].is_null()
+                && !call["response"].is_null()
+        };
+        let mut numbers = BTreeMap::new();
+        let page = |call: &Value| {
+            let (request, response) = (&call["request"], &call["response"]);
+            let segment = request["Segment"].as_u64();
+            Page {
+                is_query: call["api"] == "Query",
+                request: request.clone(),
+                segment,
+                partition: request["ExpressionAttributeValues"][":pk"]["S"]
+                    .as_str()
+                    .map(|pk| pk.strip_prefix(prefix).unwrap_or(pk).to_owned()),
+                number: *numbers.entry(segment).and_modify(|number| *number += 1).or_insert(1),
+                start: request.get("ExclusiveStartKey").map(item),
+                items: list(&response["Items"]).iter().map(item).collect(),
+                count: response["Count"].clone(),
+                scanned: response["ScannedCount"].clone(),
+                last: response.get("LastEvaluatedKey").map(item),
+            }
+        };
+        let mut list: Vec<Page> = list(&calls["list"]).iter().filter(is_page).map(page).collect();
+        list.sort_by_key(|page| page.segment);
+        Self { list, is_truncated: calls["truncated"] == true }
+    }
+
+    pub(super) fn items(&self) -> impl Iterator<Item = (Place, &Item)> {
+        let pages = self.list.iter().enumerate();
+        pages.flat_map(|(at, page)| page.items.iter().enumerate().map(move |(slot, item)| ((at, slot), item)))
+    }
+
+    pub(super) fn find(&self, key: &str) -> impl Iterator<Item = (Place, &Item)> {
+        self.items().filter(move |(_, item)| item.key == key)
+    }
+
+    /// Where the sort key puts an item that a Query lacks.
+    pub(super) fn place_in_query(&self, key: &str) -> Option<Place> {
+        let (pk, sk) = key.rsplit_once('/')?;
+        let first = self.list.first().filter(|page| page.is_query && page.index().is_none())?;
+        let missing = Item { sk: sk.to_owned(), ..Item::default() };
+        let covers = |page: &Page| page.partition.as_ref().is_none_or(|own| own == pk);
+        self.place(covers, |item| (item.pk == pk).then(|| first.precedes(item, &missing)))
+    }
+
+    /// A Scan has no documented order, so only another Scan that returned the item can show its place. Returns that too.
+    pub(super) fn place_in_scan<'h>(
+        &self,
+        key: &str,
+        read: &Operation<'_>,
+        operations: &'h [Operation<'h>],
+    ) -> Option<(Place, &'h Operation<'h>)> {
+        let segments = &self.list.first().filter(|page| !page.is_query)?.request["TotalSegments"];
+        let returned_it = |op: &&Operation<'_>| {
+            op.key() == read.key()
+                && op.api() == Some("Scan")
+                && op.outcome() == Outcome::Ok
+                && op.result().is_some_and(|value| !value.is_null())
+        };
+        let mut scans: Vec<_> = operations.iter().filter(returned_it).collect();
+        scans.sort_by_key(|scan| scan.call.abs_diff(read.call));
+        scans.into_iter().take(WITNESSES_MAX).find_map(|scan| {
+            let other = Self::of(scan, operations)?;
+            let (place, _) = other.find(key).next()?;
+            let page =
+                Some(&other.list[place.0]).filter(|page| page.request["TotalSegments"] == *segments)?;
+            let in_segment = other.items().filter(|((at, _), _)| other.list[*at].segment == page.segment);
+            let is_before: BTreeMap<_, _> = in_segment.map(|(at, item)| (&item.key, at < place)).collect();
+            Some((
+                self.place(|own| own.segment == page.segment, |item| is_before.get(&item.key).copied())?,
+                scan,
+            ))
+        })
+    }
+
+    /// The one gap on the covering pages between the items and cursors that come before an item and those that do not.
+    fn place(
+        &self,
+        covers: impl Fn(&Page) -> bool,
+        is_before: impl Fn(&Item) -> Option<bool>,
+    ) -> Option<Place> {
+        let pages = self.list.iter().enumerate().filter(|(_, page)| covers(page));
+        let start = (pages.clone().next()?.0, 0);
+        // Each item and cursor, with the gap that follows it.
+        let marks = pages.flat_map(|(at, page)| {
+            let items = page.items.iter().zip(1..).map(move |(item, slot)| (item, (at, slot)));
+            items.chain(page.last.iter().map(move |cursor| (cursor, (at + 1, 0))))
+        });
+        let marks: Vec<_> = marks.map(|(item, gap)| (is_before(item), gap)).collect();
+        let split = marks.iter().rposition(|(side, _)| *side == Some(true)).map_or(0, |at| at + 1);
+        let (before, after) = marks.split_at(split);
+        let is_certain = before.iter().all(|(side, _)| *side != Some(false))
+            && after.first().is_none_or(|(side, _)| side.is_some());
+        let gap = before.last().map_or(start, |(_, gap)| *gap);
+        (is_certain && covers(self.list.get(gap.0)?)).then_some(gap)
+    }
+}
