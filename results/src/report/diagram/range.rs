@@ -1,7 +1,31 @@
 //! A counter or balance against the range that it could have had.
+//!
+//! A range starts from a known value and follows the acknowledged and the possible changes since ([`bounds`]). It may be wider
+//! than the check's, never narrower than the truth. Where the value lies inside it, nothing is drawn.
+
+mod bank;
+mod bounds;
+mod chart;
+mod counter;
+pub(super) mod quote;
+
+use serde::Serialize;
 
 use super::{Diagram, Subject};
 
-pub(super) fn draw(_subject: Subject<'_>) -> Option<Diagram> {
-    None
+/// What the template shows, by model.
+#[derive(Debug, Serialize)]
+#[serde(untagged)]
+enum Figure {
+    Counter(counter::Figure),
+    Bank(bank::Figure),
+}
+
+pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
+    let figure = match quote::model(subject.contents)? {
+        "counter" => Figure::Counter(counter::figure(subject)?),
+        "bank" => Figure::Bank(bank::figure(subject)?),
+        _ => return None,
+    };
+    Some(Diagram::new("range.html", &figure))
 }

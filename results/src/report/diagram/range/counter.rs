@@ -1,0 +1,121 @@
+//! A counter's response outside its range, and two increments that found the same value.
+
+use growler_checker::anomaly::dynamodb::LOST_INCREMENT;
+use growler_checker::history::{Operation, Outcome};
+use serde::Serialize;
+use serde_json::Value;
+
+use super::bounds::{Base, Bounds, Change, Observation, earlier};
+use super::chart::{Chart, Term, chart, terms};
+use super::quote::{Quote, call, caller, starts_empty, text};
+use crate::report::diagram::Subject;
+
+/// How many of a finding's responses are tried, from the last.
+const TRIED_MAX: usize = 4;
+
+#[derive(Debug, Serialize)]
+pub(super) struct Figure {
+    headline: String,
+    collision: Option<Collision>,
+    chart: Option<Chart>,
+    terms: Vec<Term>,
+}
+
+/// Two increments from the same value, on a counter that moves in one direction only.
+#[derive(Debug, Serialize)]
+struct Collision {
+    found: String,
+    /// Each with its amount and the value that it left.
+    increments: [(Quote, String, String); 2],
+    /// What both together should have left.
+    sum: String,
+}
+
+/// An integer. A counter that does not exist yet is 0.
+fn integer(value: &Value) -> Option<i128> {
+    let number = value.as_i64().map(i128::from).or_else(|| value.as_u64().map(i128::from));
+    if value.is_null() { Some(0) } else { number }
+}
+
+fn observation<'h>(op: &Operation<'h>) -> Option<Observation<'h>> {
+    let (value, delta) = match (op.f(), op.outcome()) {
+        ("add", Outcome::Ok) => (op.observed()?, integer(op.argument())?),
+        ("read", Outcome::Ok) => (op.result()?, 0),
+        _ => return None,
+    };
+    Some(Observation { op: *op, value: integer(value)?, delta })
+}
+
+pub(super) fn figure(subject: Subject<'_>) -> Option<Figure> {
+    let Subject { anomaly, contents, check, .. } = subject;
+    let of_key = || contents.operations.iter().filter(|op| op.key() == anomaly.key.as_ref());
+    let adds = of_key().filter(|op| op.f() == "add" && op.outcome() != Outcome::Fail);
+    let changes: Vec<_> =
+        adds.map(|op| Some(Change { op: *op, delta: integer(op.argument())? })).collect::<Option<_>>()?;
+    let strong: Vec<_> = of_key().filter(|op| !op.is_eventual()).filter_map(observation).collect();
+    let named: Vec<_> =
+        of_key().filter(|op| anomaly.ops.contains(&op.index)).filter_map(observation).collect();
+    let name = anomaly.key.as_ref().map_or_else(|| "the counter".to_owned(), |key| text(&key.to_string()));
+    let grows = changes.iter().all(|change| change.delta >= 0);
+
+    // Only linearizability orders one response after another.
+    let is_ordered = check == "linearizable";
+    let initial = starts_empty(contents).then_some(match check {
+        "linearizable" | "bounds" | "final-sum" => Base::Initial(0),
+        _ => Base::Lagging(0),
+    });
+    let outside = |seen: &Observation<'_>| {
+        let responses = |all| earlier(all, &seen.op).filter(|_| is_ordered);
+        Bounds::violated(seen, responses(&named).chain(initial).chain(responses(&strong)), &changes)
+    };
+    let is_monotonic = grows || changes.iter().all(|change| change.delta <= 0);
+    let pair = collision(&named).filter(|_| is_ordered && is_monotonic);
+    let wrong = if pair.is_none() {
+        named.iter().rev().take(TRIED_MAX).find_map(|seen| Some((seen, outside(seen)?)))
+    } else {
+        // This name says that the last response lacks increments too.
+        let last = strong.last().filter(|_| anomaly.kind == LOST_INCREMENT);
+        last.and_then(|seen| Some((seen, Bounds::violated(seen, initial, &changes)?)))
+    };
+    let headline = match (pair, &wrong) {
+        (Some([one, other]), _) => {
+            let calls = if call(&one.op) == call(&other.op) { call(&one.op) } else { "increment".to_owned() };
+            format!("Two {calls} calls both found {name} at {}: neither saw the other’s increment", one.value)
+        }
+        (None, Some((seen, bounds))) => headline(&name, seen, bounds, grows),
+        (None, None) => return None,
+    };
+    let time_of = |position: usize| contents.events.get(position).map_or(0, |event| event.time);
+    Some(Figure {
+        headline,
+        collision: pair.map(|pair| Collision {
+            found: pair[0].value.to_string(),
+            increments: pair.map(|one| {
+                (Quote::of(&one.op), format!("{:+}", one.delta), (one.value + one.delta).to_string())
+            }),
+            sum: (pair[0].value + pair[0].delta + pair[1].delta).to_string(),
+        }),
+        chart: wrong.as_ref().map(|(seen, bounds)| chart(bounds, seen, &changes, &strong, time_of)),
+        terms: wrong.map(|(seen, bounds)| terms(&bounds, seen, "increment")).unwrap_or_default(),
+    })
+}
+
+fn collision<'h>(named: &[Observation<'h>]) -> Option<[Observation<'h>; 2]> {
+    let mut increments: Vec<_> = named.iter().filter(|seen| seen.delta != 0).copied().collect();
+    increments.sort_by_key(|seen| seen.value);
+    increments.windows(2).find(|two| two[0].value == two[1].value).map(|two| [two[0], two[1]])
+}
+
+fn headline(name: &str, seen: &Observation<'_>, bounds: &Bounds<'_>, grows: bool) -> String {
+    let (value, gap) = (seen.value, bounds.range.gap(seen.value));
+    let shown = format!("{} {} {value} for {name}", caller(&seen.op), seen.verb());
+    let earlier = bounds.base.value();
+    if grows && value < earlier && bounds.base.op().is_some() {
+        format!("{shown}, which had already reached {earlier}: it went backwards")
+    } else if gap < 0 && grows && !bounds.certain.is_empty() {
+        format!("{shown}, {} less than its acknowledged increments add up to", -gap)
+    } else {
+        let than = if gap < 0 { "less" } else { "more" };
+        format!("{shown}, {} {than} than its increments allow", gap.abs())
+    }
+}
