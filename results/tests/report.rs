@@ -110,14 +110,15 @@ fn the_page_needs_nothing_from_outside() {
 }
 
 #[test]
-fn a_long_run_is_sampled_and_says_so() {
+fn a_long_run_is_in_the_page_whole() {
     let out = tempfile::tempdir().unwrap();
     let run = support::run(out.path(), 30_000, true);
     let page = built(&run);
     let results: Results = run.read_json(&run.results_json()).unwrap().unwrap();
     assert!(results.stats.ops > 21_000, "{}", results.stats.ops);
-    assert!(page.contains(&format!("The timeline holds 20000 of {} operations", results.stats.ops)));
-    assert!(page.len() < 2_500_000, "{} bytes", page.len());
+    let (thousands, rest) = (results.stats.ops / 1000, results.stats.ops % 1000);
+    assert!(page.contains(&format!("This report holds all {thousands}\u{202f}{rest:03} operations.")));
+    assert!(page.len() < 1_000_000, "{} bytes", page.len());
 }
 
 #[test]
