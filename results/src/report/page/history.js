@@ -151,7 +151,7 @@ export async function loadHistory(json = document.getElementById("data")?.textCo
     f: mergeNames(forms.map(one => one.f), f),
     outcome: OUTCOME_NAMES,
   };
-  const findings = new Map(header.findings);
+  const findings = new Map(header.findings), words = header.words.map(unquoted);
 
   /** @type {Operations} */
   const operations = {
@@ -175,7 +175,6 @@ export async function loadHistory(json = document.getElementById("data")?.textCo
     },
     select: filter => selectOperations(operations, filter, { form, forms, slots, keyNames, words }),
   };
-  const words = header.words.map(unquoted);
   return operations;
 }
 
@@ -370,12 +369,13 @@ function markEntries(table, test) {
 }
 
 /**
- * Tests whether an operation holds an integer or one of the marked words. Follows the matches through each list's
+ * Sets `hits` for the operations that hold the integer or a marked word. Follows the matches through each list's
  * edits, so the cost depends on the edits and not on the lists' lengths.
- * @param {SlotContents} slots @param {string} integer @param {Uint8Array} words @returns {(p: number) => boolean}
+ * @param {Uint8Array} hits @param {SlotContents} slots @param {string} integer @param {Uint8Array} words
  */
-function holdsValue({ atoms, atomStart, lists }, integer, words) {
+function hitValues(hits, { atoms, atomStart, lists }, integer, words) {
   const wanted = /^-?(0|[1-9]\d*)$/.test(integer) ? Number(integer) * 4 : NaN;
+  if (Number.isNaN(wanted) && !words.includes(1)) return;
   /** @param {number} atom @returns {boolean} */
   const matches = atom => atom === wanted || ((atom & 3) === ATOM.word && words[(atom - ATOM.word) / 4] === 1);
   /** For each list, its matching stretches as pairs of offsets. @type {number[][]} */
@@ -400,21 +400,27 @@ function holdsValue({ atoms, atomStart, lists }, integer, words) {
     }
     found.push(own);
   }
-  return p => {
-    for (let a = atomStart[p]; a < atomStart[p + 1]; a++) {
-      const atom = atoms[a];
-      if ((atom & 3) === ATOM.list ? found[(atom - ATOM.list) / 4].length > 0 : matches(atom)) return true;
-    }
-    return false;
-  };
+  for (let a = 0, p = 0; a < atoms.length; a++) {
+    const atom = atoms[a];
+    if ((atom & 3) === ATOM.list ? found[(atom - ATOM.list) / 4].length === 0 : !matches(atom)) continue;
+    while (atomStart[p + 1] <= a) p++;
+    hits[p] = 1;
+  }
 }
 
-/** @param {SlotContents} slots @param {Uint8Array} marked @returns {(p: number) => boolean} */
-function holdsKey({ keys, keyStart }, marked) {
-  return p => {
-    for (let k = keyStart[p]; k < keyStart[p + 1]; k++) if (marked[keys[k]]) return true;
-    return false;
-  };
+/** @param {Uint8Array} hits @param {SlotContents} slots @param {Uint8Array} marked */
+function hitKeys(hits, { keys, keyStart }, marked) {
+  if (!marked.includes(1)) return;
+  for (let k = 0, p = 0; k < keys.length; k++) {
+    if (!marked[keys[k]]) continue;
+    while (keyStart[p + 1] <= k) p++;
+    hits[p] = 1;
+  }
+}
+
+/** @param {Uint8Array} hits @param {Uint8Array|Uint32Array} column @param {Uint8Array} marked */
+function hitColumn(hits, column, marked) {
+  if (marked.includes(1)) for (let p = 0; p < hits.length; p++) hits[p] |= marked[column[p]];
 }
 
 /**
@@ -424,16 +430,12 @@ function holdsKey({ keys, keyStart }, marked) {
  */
 function selectOperations(operations, filter, { form, forms, slots, keyNames, words }) {
   const { names, start, end } = operations;
-  const positions = new Uint32Array(operations.count);
-  let count = 0;
+  const positions = new Uint32Array(operations.count), hits = new Uint8Array(operations.count);
   const from = filter.from ?? -Infinity, to = filter.to ?? Infinity;
+  let count = 0;
   for (let p = 0; p < positions.length; p++) if (end[p] >= from && start[p] <= to) positions[count++] = p;
-  /** @param {(p: number) => boolean} test */
-  const keep = test => {
-    let kept = 0;
-    for (let i = 0; i < count; i++) if (test(positions[i])) positions[kept++] = positions[i];
-    count = kept;
-  };
+  // Each condition sets `hits` in one tight loop, which is several times as fast as a call for each operation.
+  const narrow = () => { count = keepHits(positions, count, hits); };
 
   for (const field of /** @type {const} */ (["client", "node", "api", "f", "outcome"])) {
     const wanted = filter[field], column = operations[field];
@@ -442,35 +444,52 @@ function selectOperations(operations, filter, { form, forms, slots, keyNames, wo
       (field === "client" && name === `client ${wanted}`) ||
       (field === "api" && name.toLowerCase() === wanted.toLowerCase()) ||
       (field === "outcome" && wanted.split(",").includes(name)));
-    keep(p => marked[column[p]] === 1);
+    hitColumn(hits, column, marked);
+    narrow();
   }
   /** @param {string} wanted @returns {(name: string) => boolean} */
   const exactly = wanted => {
     const bare = /^".*"$/.test(wanted) ? unquoted(wanted) : wanted;
     return name => name === wanted || name === bare;
   };
-  if (filter.key) keep(holdsKey(slots, markEntries(keyNames, exactly(filter.key))));
-  if (filter.value) keep(holdsValue(slots, filter.value, markEntries(words, exactly(filter.value))));
+  if (filter.key) {
+    hitKeys(hits, slots, markEntries(keyNames, exactly(filter.key)));
+    narrow();
+  }
+  if (filter.value) {
+    hitValues(hits, slots, filter.value, markEntries(words, exactly(filter.value)));
+    narrow();
+  }
 
   for (const [term] of (filter.text ?? "").matchAll(/client \d+\b|\S+/g)) {
     if (/^#\d+$/.test(term)) {
       const position = operations.positionOf(Number(term.slice(1)));
-      keep(p => p === position);
+      if (position >= 0) hits[position] = 1;
     } else if (term.startsWith("client ")) {
-      const id = names.client.indexOf(term);
-      keep(p => operations.client[p] === id);
+      hitColumn(hits, operations.client, markEntries(names.client, name => name === term));
     } else {
       const literal = term.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
       const pattern = new RegExp(/\d/.test(term) ? `(?<![\\w.]|(?:^|\\W)-)${literal}(?!\\w|\\.\\d)` : literal, "i");
       /** @param {string} name @returns {boolean} */
       const test = name => pattern.test(name);
-      const byForm = markEntries(forms, one => [one.f, one.api, one.via, one.partition, one.error, one.argument, one.result,
-        OUTCOME_NAMES[one.outcome], one.eventual ? "eventual" : ""].some(test));
-      const byNode = markEntries(names.node, test), { node } = operations;
-      const byKey = holdsKey(slots, markEntries(keyNames, test));
-      const byValue = holdsValue(slots, term, markEntries(words, test));
-      keep(p => byForm[form[p]] === 1 || byNode[node[p]] === 1 || byKey(p) || byValue(p));
+      hitColumn(hits, form, markEntries(forms, one => [one.f, one.api, one.via, one.partition, one.error, one.argument,
+        one.result, OUTCOME_NAMES[one.outcome], one.eventual ? "eventual" : ""].some(test)));
+      hitColumn(hits, operations.node, markEntries(names.node, test));
+      hitKeys(hits, slots, markEntries(keyNames, test));
+      hitValues(hits, slots, term, markEntries(words, test));
     }
+    narrow();
   }
   return positions.slice(0, count);
+}
+
+/**
+ * Keeps those of the first `count` positions that were hit, clears the hits, and returns the new count.
+ * @param {Uint32Array} positions @param {number} count @param {Uint8Array} hits @returns {number}
+ */
+function keepHits(positions, count, hits) {
+  let kept = 0;
+  for (let i = 0; i < count; i++) if (hits[positions[i]]) positions[kept++] = positions[i];
+  hits.fill(0);
+  return kept;
 }

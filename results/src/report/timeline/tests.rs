@@ -1,6 +1,6 @@
 //! Round trips through the page's own decoder, under Node.js. They are skipped, with a notice, where that is missing.
 
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Write};
 use std::process::Command;
 
 use growler_checker::history::{Event, pair};
@@ -73,7 +73,8 @@ fn round_trip(events: &[Event], cited: &[&[u64]], limit: usize, filters: &[&Valu
     .unwrap();
     let output = match Command::new("node").arg(&script).output() {
         Err(error) if error.kind() == ErrorKind::NotFound => {
-            eprintln!("skipped: node is not installed");
+            writeln!(std::io::stderr(), "skipped a test of the report's history: node is not installed")
+                .unwrap();
             return None;
         }
         output => output.unwrap(),
