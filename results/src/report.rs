@@ -17,6 +17,7 @@ mod meaning;
 mod overview;
 mod picture;
 mod replicas;
+mod script;
 mod sensitivity;
 mod tables;
 mod timeline;
@@ -38,7 +39,7 @@ use crate::verdict::Results;
 use growler_checker::history::History;
 
 /// The page's templates, by the names under which they include one another.
-const TEMPLATES: [(&str, &str); 12] = [
+const TEMPLATES: [(&str, &str); 13] = [
     ("page.html", include_str!("report/page/page.html")),
     ("findings.html", include_str!("report/page/findings.html")),
     ("finding.html", include_str!("report/page/finding.html")),
@@ -50,6 +51,7 @@ const TEMPLATES: [(&str, &str); 12] = [
     ("sensitivity.html", include_str!("report/page/sensitivity.html")),
     ("convergence.html", include_str!("report/page/convergence.html")),
     ("tracks.html", include_str!("report/page/tracks.html")),
+    ("explorer.html", include_str!("report/page/explorer/explorer.html")),
     ("tables.html", include_str!("report/page/tables.html")),
 ];
 
@@ -57,7 +59,7 @@ pub(crate) const STYLE: &str =
     concat!(include_str!("report/page/style.css"), include_str!("report/page/exchanges.css"));
 /// What only the report of an eventually consistent store needs.
 const CONVERGENCE_STYLE: &str = include_str!("report/page/convergence.css");
-const SCRIPTS: [&str; 2] = [include_str!("report/page/tracks.js"), include_str!("report/page/timeline.js")];
+const EXPLORER_STYLE: &str = include_str!("report/page/explorer/explorer.css");
 
 /// Builds `index.html` from the run's other files, and returns its path. All but the history may be missing.
 ///
@@ -112,10 +114,10 @@ fn render(contents: &Contents<'_>, folder: &str) -> Result<String, ReportError> 
     let convergence = convergence::section(contents);
     let needs_style = convergence.is_some() || findings.show_replicas();
     let style =
-        [STYLE, diagram::STYLE, cause::STYLE, if needs_style { CONVERGENCE_STYLE } else { "" }].concat();
+        [STYLE, EXPLORER_STYLE, diagram::STYLE, cause::STYLE, if needs_style { CONVERGENCE_STYLE } else { "" }].concat();
     let page = context! {
         style => Value::from_safe_string(style),
-        scripts => Value::from_safe_string(SCRIPTS.join("\n")),
+        scripts => Value::from_safe_string(script::bundle()),
         data => Value::from_safe_string(script_safe(&data)?),
         shown => Value::from(Serde(shown)),
         overview => Value::from(Serde(overview::overview(contents, folder, &availability))),

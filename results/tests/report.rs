@@ -314,7 +314,8 @@ fn findings_and_operations_have_addresses_and_every_link_leads_somewhere() {
         }
     }
     for link in page.split(" href=\"#").skip(1).map(|rest| &rest[..rest.find('"').unwrap()]) {
-        assert!(ids.contains(&link), "#{link}");
+        let in_explorer = link.strip_prefix("op-").is_some_and(|index| index.parse::<u64>().is_ok());
+        assert!(in_explorer || ids.contains(&link), "#{link}");
     }
 }
 

@@ -19,11 +19,13 @@ pub(super) struct Tick {
     pub(super) label: String,
 }
 
-/// A stretch of the axis, per cent.
+/// A stretch of the axis: per cent of the whole run, and in microseconds for the script that zooms.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 pub(super) struct Stretch {
     pub(super) at: f64,
     pub(super) width: f64,
+    pub(super) from_us: u64,
+    pub(super) to_us: u64,
 }
 
 impl Axis {
@@ -40,7 +42,8 @@ impl Axis {
     /// Where an interval lies.
     pub(super) fn stretch(self, from_ns: u64, to_ns: u64) -> Stretch {
         let at = self.at(from_ns);
-        Stretch { at, width: rounded((self.at(to_ns) - at).max(0.0)) }
+        let [from_us, to_us] = [from_ns, to_ns.max(from_ns)].map(|ns| ns.min(self.run_ns) / 1000);
+        Stretch { at, width: rounded((self.at(to_ns) - at).max(0.0)), from_us, to_us }
     }
 
     /// Round moments.
@@ -90,8 +93,8 @@ mod tests {
 
     #[test]
     fn moments_lie_within_the_axis() {
-        let axis = Axis::new(200);
-        assert_eq!([axis.at(0), axis.at(50), axis.at(900)], [0.0, 25.0, 100.0]);
-        assert_eq!(axis.stretch(50, 900), Stretch { at: 25.0, width: 75.0 });
+        let axis = Axis::new(200_000);
+        assert_eq!([axis.at(0), axis.at(50_000), axis.at(900_000)], [0.0, 25.0, 100.0]);
+        assert_eq!(axis.stretch(50_000, 900_000), Stretch { at: 25.0, width: 75.0, from_us: 50, to_us: 200 });
     }
 }

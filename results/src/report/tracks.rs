@@ -1,4 +1,6 @@
-//! The run over time: phases, faults, recoveries, charts and availability, one under the other on one axis.
+//! The run over time: phases, faults, recoveries, leaders, charts and availability, one under the other on one axis.
+
+use std::collections::BTreeMap;
 
 use serde::Serialize;
 
@@ -7,11 +9,16 @@ use super::charts::{Chart, charts};
 use super::findings;
 use crate::availability::{Availability, Part, Second, in_order};
 use crate::contents::Contents;
+use crate::leaders::Tenure;
 use crate::plan::{FaultEntry, FaultOutcome};
 use crate::series::Series;
 use crate::story::fault_sentence;
+use crate::visible::visible;
 use crate::words::{duration, seconds, share};
 use growler_checker::history::Operation;
+
+/// Rows of a leader track. Further claims at one time share the last.
+const LEADER_ROWS_MAX: usize = 4;
 
 /// Everything that is drawn along the time axis.
 #[derive(Debug, Serialize)]
@@ -23,6 +30,7 @@ pub(super) struct Tracks {
     shades: Vec<Stretch>,
     faults: Vec<FaultTrack>,
     recoveries: Vec<Back>,
+    leaders: Vec<LeaderTrack>,
     charts: Vec<Chart>,
     availability: Vec<Strip>,
 }
@@ -51,8 +59,25 @@ struct Back {
     place: Stretch,
     label: String,
     about: String,
-    /// How far the label may reach: to the next one.
-    until: f64,
+    /// The room for the label: from its end to the next one.
+    after: Stretch,
+}
+
+/// Who led one partition.
+#[derive(Debug, Serialize)]
+struct LeaderTrack {
+    partition: String,
+    /// More than one where several nodes claimed to lead at once.
+    rows: usize,
+    claims: Vec<Claim>,
+}
+
+#[derive(Debug, Serialize)]
+struct Claim {
+    place: Stretch,
+    node: String,
+    about: String,
+    row: usize,
 }
 
 /// The windows of one kind of fault.
@@ -68,6 +93,8 @@ struct Window {
     label: String,
     about: String,
     outcome: &'static str,
+    /// False for one that was only planned.
+    active: bool,
 }
 
 /// The seconds of one node or partition.
@@ -103,6 +130,7 @@ pub(super) fn tracks(
         shades: windows.map(|(from, to)| axis.stretch(from, to)).collect(),
         faults: fault_tracks(contents, axis),
         recoveries: recoveries(contents, axis),
+        leaders: leader_tracks(&contents.leaders, axis),
         charts: charts(series, axis.run_ns),
         availability: strips(availability, axis),
     }
@@ -113,8 +141,8 @@ fn phases(contents: &Contents<'_>, axis: Axis) -> Vec<Labelled> {
     let phases = phases.filter(|phase| phase.end_ns > phase.start_ns);
     let labelled = phases.map(|phase| Labelled {
         place: axis.stretch(phase.start_ns, phase.end_ns),
-        label: phase.name.clone(),
-        about: format!("{}: {} to {}", phase.name, seconds(phase.start_ns), seconds(phase.end_ns)),
+        label: visible(&phase.name).into_owned(),
+        about: format!("{}: {} to {}", visible(&phase.name), seconds(phase.start_ns), seconds(phase.end_ns)),
     });
     labelled.collect()
 }
@@ -130,7 +158,7 @@ fn anomalies(contents: &Contents<'_>, operations: &[Operation<'_>], axis: Axis) 
         });
         let from = ops.clone().map(Operation::start_ns).min()?;
         let to = ops.filter_map(Operation::end_ns).max().unwrap_or(from);
-        let about = format!("{}: {} to {}", anomaly.kind, seconds(from), seconds(to));
+        let about = format!("{}: {} to {}", visible(&anomaly.kind), seconds(from), seconds(to));
         Some(Found { place: axis.stretch(from, to), about, finding: number(anomaly) })
     });
     let mut marks: Vec<_> = marks.collect();
@@ -147,13 +175,15 @@ fn fault_tracks(contents: &Contents<'_>, axis: Axis) -> Vec<FaultTrack> {
             fault.particular().into_iter().chain(fault.targets.iter().map(String::as_str)).collect();
         let window = Window {
             place: axis.stretch(from, to),
-            label: words.join(" ") + fault.reach(),
-            about: about_fault(fault, axis.run_ns),
+            label: visible(&(words.join(" ") + fault.reach())).into_owned(),
+            about: visible(&about_fault(fault, axis.run_ns)).into_owned(),
             outcome: outcome_name(fault),
+            active: fault.window(axis.run_ns).is_some(),
         };
-        match tracks.iter_mut().find(|track| track.kind == fault.fault) {
+        let kind = visible(&fault.fault).into_owned();
+        match tracks.iter_mut().find(|track| track.kind == kind) {
             Some(track) => track.windows.push(window),
-            None => tracks.push(FaultTrack { kind: fault.fault.clone(), windows: vec![window] }),
+            None => tracks.push(FaultTrack { kind, windows: vec![window] }),
         }
     }
     tracks
@@ -171,7 +201,8 @@ pub(super) fn outcome_name(fault: &FaultEntry) -> &'static str {
 
 fn recoveries(contents: &Contents<'_>, axis: Axis) -> Vec<Back> {
     let recoveries = contents.test.iter().flat_map(|test| &test.timings.recoveries);
-    let measured = recoveries.map(|recovery| {
+    let next_heals = recoveries.clone().skip(1).map(|next| next.healed_ns).chain([axis.run_ns]);
+    let measured = recoveries.zip(next_heals).map(|(recovery, next_heal)| {
         let end = recovery.recovered_ns.or(recovery.cut_short_ns).unwrap_or(recovery.deadline_ns);
         let healed = recovery.healed_ns;
         let took = duration(end.saturating_sub(healed));
@@ -181,19 +212,39 @@ fn recoveries(contents: &Contents<'_>, axis: Axis) -> Vec<Back> {
             (None, None) => (format!("> {took}"), format!("not within {took}")),
         };
         let about = format!("healed at {}; every partition through every node: {words}", seconds(healed));
-        Back { place: axis.stretch(healed, end), label, about, until: 100.0 }
+        Back { place: axis.stretch(healed, end), label, about, after: axis.stretch(end, next_heal) }
     });
-    let mut measured: Vec<Back> = measured.collect();
-    for next in (1..measured.len()).rev() {
-        measured[next - 1].until = measured[next].place.at;
+    measured.collect()
+}
+
+/// A track for each partition, `p2` before `p10`.
+fn leader_tracks(tenures: &[Tenure], axis: Axis) -> Vec<LeaderTrack> {
+    let mut partitions: BTreeMap<_, Vec<&Tenure>> = BTreeMap::new();
+    for tenure in tenures {
+        partitions.entry((tenure.partition.len(), &tenure.partition)).or_default().push(tenure);
     }
-    measured
+    partitions.into_iter().map(|((_, partition), tenures)| leader_track(partition, &tenures, axis)).collect()
+}
+
+fn leader_track(partition: &str, tenures: &[&Tenure], axis: Axis) -> LeaderTrack {
+    let partition = visible(partition).into_owned();
+    let led = if partition.is_empty() { "led".to_owned() } else { format!("led {partition}") };
+    let mut busy_until = [0; LEADER_ROWS_MAX];
+    let claims = tenures.iter().map(|tenure| {
+        let row = busy_until.iter().position(|&until| until <= tenure.from_ns).unwrap_or(LEADER_ROWS_MAX - 1);
+        busy_until[row] = tenure.to_ns;
+        let node = visible(&tenure.node).into_owned();
+        let about = format!("{node} {led} from {} to {}", seconds(tenure.from_ns), seconds(tenure.to_ns));
+        Claim { place: axis.stretch(tenure.from_ns, tenure.to_ns), node, about, row }
+    });
+    let claims: Vec<_> = claims.collect();
+    LeaderTrack { partition, rows: claims.iter().map(|claim| claim.row + 1).max().unwrap_or(1), claims }
 }
 
 fn strips(availability: &Availability, axis: Axis) -> Vec<Strip> {
     let strip = |what, (name, part): (&String, &Part)| Strip {
         what,
-        name: name.clone(),
+        name: visible(name).into_owned(),
         share: share(part.overall.served, part.overall.asked),
         runs: runs(part, axis),
     };

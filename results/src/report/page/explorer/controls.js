@@ -1,0 +1,124 @@
+// Connects the buttons, the keys and the pointer to the explorer.
+
+import { parseState } from "./address.js";
+import { elements, required, setText, targetOf } from "./dom.js";
+import { formatDuration, formatTime } from "./format.js";
+import { enableGestures, plotFraction } from "./gestures.js";
+import { padRange, panRange, zoomRange } from "./range.js";
+
+/** The command of each key. @type {Record<string, string>} */
+const SHORTCUTS = {
+  "+": "in", "=": "in", w: "in", "-": "out", s: "out", 0: "all", a: "earlier", ArrowLeft: "earlier", d: "later",
+  ArrowRight: "later", n: "next", p: "previous", f: "fit", "/": "search", Escape: "deselect",
+};
+
+/** Brings the filters, lanes and detail panel onto the screen. */
+export function showOperations() {
+  required("#explorer", HTMLElement).scrollIntoView();
+  required("#lanes", HTMLElement).focus({ preventScroll: true });
+}
+
+/** @param {import("./explorer.js").Explorer} explorer */
+export function enableControls(explorer) {
+  enableCommands(explorer);
+  enablePointer(explorer);
+  for (const radio of elements("[name=lanes]")) {
+    radio.addEventListener("change", () => explorer.change({ lanes: parseState(`lanes=${radio.getAttribute("value")}`).lanes }));
+  }
+  required("#match-rows", HTMLElement).addEventListener("click", event => {
+    explorer.zoomTo(Number(targetOf(event, "tr")?.dataset.position ?? -1));
+  });
+  required("#detail", HTMLElement).addEventListener("click", event => {
+    const { only, value } = targetOf(event, "[data-only]")?.dataset ?? {};
+    if (only) explorer.change({ filter: { [only]: value } });
+  });
+  for (const button of elements("[data-show-from]")) {
+    button.hidden = false;
+    button.addEventListener("click", () => {
+      const { showFrom, showTo, key } = button.dataset, view = padRange(Number(showFrom), Number(showTo), 0.1);
+      explorer.change({ view: Number.isFinite(view.to - view.from) ? view : null, filter: key ? { key } : {}, op: null });
+      showOperations();
+    });
+  }
+  const redraw = () => explorer.redraw();
+  required("#lanes", HTMLElement).addEventListener("scroll", redraw, { passive: true });
+  window.addEventListener("resize", redraw);
+  matchMedia("(prefers-color-scheme: dark)").addEventListener("change", redraw);
+}
+
+/** @param {import("./explorer.js").Explorer} explorer */
+function enableCommands(explorer) {
+  const search = required("#search", HTMLInputElement);
+  /** @type {Record<string, () => void>} */
+  const commands = {
+    in: () => explorer.setRange(zoomRange(explorer.range, 2), "zoom"),
+    out: () => explorer.setRange(zoomRange(explorer.range, 0.5), "zoom"),
+    all: () => explorer.change({ view: null }),
+    earlier: () => explorer.setRange(panRange(explorer.range, -0.25), "pan"),
+    later: () => explorer.setRange(panRange(explorer.range, 0.25), "pan"),
+    next: () => explorer.step(1),
+    previous: () => explorer.step(-1),
+    fit: () => explorer.zoomTo(explorer.selected),
+    search: () => search.focus(),
+    deselect: () => explorer.change({ op: null }),
+    clear: () => explorer.change({ filter: {} }),
+    limit: () => {
+      const [from, to] = [explorer.range.from, explorer.range.to].map(us => String(Math.round(us) / 1e6));
+      explorer.change({ filter: { ...explorer.state.filter, from, to } });
+    },
+  };
+  for (const button of elements("[data-command]")) button.addEventListener("click", commands[button.dataset.command ?? ""]);
+  required(".over-time", HTMLElement).addEventListener("keydown", event => {
+    if (event.ctrlKey || event.metaKey || event.altKey || event.isComposing) return;
+    let command = SHORTCUTS[event.key];
+    if (targetOf(event, "select, input:not([type=radio])")) {
+      command = event.key !== "Enter" || targetOf(event, "select") ? "" : event.shiftKey ? "previous" : "next";
+    } else if (event.key.startsWith("Arrow") && targetOf(event, "input, .scroll")) {
+      return;
+    }
+    if (!command) return;
+    event.preventDefault();
+    commands[command]();
+  });
+}
+
+/** @param {import("./explorer.js").Explorer} explorer */
+function enablePointer(explorer) {
+  const { operations, lanes } = explorer, readout = required("#readout", HTMLElement), hint = readout.textContent ?? "";
+  const cursors = elements(".explorer-cursor");
+  /** @param {MouseEvent} event */
+  const pointedAt = event => targetOf(event, "#timeline") ? lanes.operationAt(event) : -1;
+  /** @param {PointerEvent} event */
+  const describe = event => {
+    const fraction = plotFraction(event.clientX), { from, to } = explorer.range, us = from + fraction * (to - from);
+    const isInside = event.type !== "pointerleave" && fraction >= 0 && fraction <= 1;
+    for (const cursor of cursors) {
+      cursor.hidden = !isInside;
+      cursor.style.left = `${fraction * 100}%`;
+    }
+    // A finger cannot hover, so what it tapped stays.
+    if (!isInside) return setText(readout, event.pointerType === "touch" ? readout.textContent ?? "" : hint);
+    const p = event.buttons ? -1 : pointedAt(event);
+    let text = targetOf(event, "[title]")?.title ?? explorer.charts.describe(us);
+    if (p >= 0) {
+      const [client, key, node, outcome] = /** @type {const} */ (["client", "key", "node", "outcome"])
+        .map(field => operations.names[field][operations[field][p]]);
+      const took = operations.completion[p] < 0 ? "no response" : formatDuration(operations.end[p] - operations.start[p]);
+      text = [client, operations.label(p), key, node, outcome, took].filter(part => part).join(" · ");
+    }
+    setText(readout, `${formatTime(us, (to - from) / 1000)}: ${text}`);
+  };
+  for (const surface of elements("#tracks, #explorer-lanes")) {
+    enableGestures(surface, explorer, false, event => {
+      describe(event);
+      if (targetOf(event, "#timeline")) explorer.change({ op: operations.index[pointedAt(event)] ?? null });
+    });
+    surface.addEventListener("pointermove", describe);
+    surface.addEventListener("pointerleave", describe);
+  }
+  required("#timeline", HTMLElement).addEventListener("dblclick", event => explorer.zoomTo(pointedAt(event)));
+  enableGestures(required("#explorer-overview", HTMLElement), explorer, true, event => {
+    const { from, to } = explorer.range, centre = plotFraction(event.clientX) * explorer.runUs;
+    explorer.setRange({ from: centre - (to - from) / 2, to: centre + (to - from) / 2 });
+  });
+}

@@ -1,0 +1,68 @@
+// The panel about the selected operation.
+
+import { create, required } from "./dom.js";
+import { OUTCOME_SIGNS, formatDuration, formatTime } from "./format.js";
+
+/** @type {Record<string, string>} */
+const OUTCOME_MEANINGS = { ok: "ok", fail: "fail: not applied", info: "info: may or may not have been applied" };
+const KEY_BUTTONS_MAX = 6;
+
+/**
+ * @param {import("../history.js").Operations} operations @param {number|null} index A history index.
+ * @param {import("./tracks.js").Tracks} tracks
+ */
+export function drawDetail(operations, index, tracks) {
+  const panel = required("#detail", HTMLElement), position = index === null ? -1 : operations.positionOf(index);
+  if (position < 0) {
+    const missing = `No operation on this page has index ${index}. ${operations.omitted.count ? operations.omitted.sentence : ""}`;
+    panel.replaceChildren(create("p", "small", index === null ? "Select an operation in the lanes or the table." : missing));
+    return;
+  }
+  const op = operations.operation(position), isOpen = op.completion < 0;
+  // An operation without a response overlaps the rest of the run, which says nothing about it.
+  const until = isOpen ? op.start : op.end;
+  const faults = tracks.during("[data-active]", op.start, until).map(fault => fault.title);
+  const claims = tracks.during("[data-partition]", op.start, until);
+  const own = claims.filter(claim => claim.dataset.partition === op.partition);
+  const leaders = (own.length ? own : claims).map(claim => claim.title);
+  /** @type {[string, ...(string|Node)[]][]} */
+  const fields = [
+    ["findings", ...op.findings.map(number => link(`#finding-${number}`, `finding ${number}`))],
+    ["outcome", create("span", `explorer-${op.outcome}`, `${OUTCOME_SIGNS[op.outcome]} ${OUTCOME_MEANINGS[op.outcome]}`)],
+    ["error", op.error],
+    ["client", op.client],
+    ["node", op.node],
+    ["call", [op.api, op.api ? `(${op.f})` : op.f, op.eventual ? "eventually consistent" : ""].join(" ").trim()],
+    [op.keys.length > 1 ? "keys" : "key", op.keys.join(", ")],
+    ["partition", op.partition],
+    ["via", op.via],
+    ["argument", op.argument],
+    ["result", op.result],
+    ["old image", op.observed],
+    ["invoked", `${formatTime(op.start)}, index ${op.index}`],
+    ["completed", isOpen ? "no response" : `${formatTime(op.end)}, index ${op.completion}, after ${formatDuration(op.end - op.start)}`],
+    ["faults", ...faults.length || !document.querySelector(".track.faults") ? faults : ["none active"]],
+    ["leader", ...leaders.length || !document.querySelector(".track.leaders") ? leaders : ["none known"]],
+  ];
+  const list = create("dl", "");
+  for (const [name, ...values] of fields) {
+    if (values[0]) list.append(create("dt", "", name), create("dd", "", ...values.slice(0, 50).map(value => create("div", "", value))));
+  }
+  const keys = op.keys.slice(0, KEY_BUTTONS_MAX);
+  const actions = create("p", "explorer-actions",
+    ...keys.map(key => filterButton("key", key, keys.length > 1 ? `Only key ${key}` : "Only this key")),
+    op.client ? filterButton("client", op.client, "Only this client") : "", link(`#op-${op.index}`, "Link"));
+  panel.replaceChildren(create("h3", "", `Operation ${op.index}: ${op.label}`), actions, list);
+}
+
+/** @param {string} href @param {string} text */
+function link(href, text) {
+  return Object.assign(create("a", "", text), { href });
+}
+
+/** @param {string} field @param {string} value @param {string} text */
+function filterButton(field, value, text) {
+  const button = create("button", "", text);
+  Object.assign(button.dataset, { only: field, value });
+  return button;
+}
