@@ -42,7 +42,7 @@ export function enableControls(explorer) {
   }
   const redraw = () => explorer.redraw();
   required("#lanes", HTMLElement).addEventListener("scroll", redraw, { passive: true });
-  window.addEventListener("resize", redraw);
+  new ResizeObserver(redraw).observe(required("#lanes", HTMLElement));
   matchMedia("(prefers-color-scheme: dark)").addEventListener("change", redraw);
 }
 

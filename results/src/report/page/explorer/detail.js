@@ -23,8 +23,11 @@ export function drawDetail(operations, index, tracks) {
   const until = isOpen ? op.start : op.end;
   const faults = tracks.during("[data-active]", op.start, until).map(fault => fault.title);
   const claims = tracks.during("[data-partition]", op.start, until);
-  const own = claims.filter(claim => claim.dataset.partition === op.partition);
-  const leaders = (own.length ? own : claims).map(claim => claim.title);
+  /** @param {HTMLElement} claim */
+  const isOwn = claim => claim.dataset.partition === op.partition;
+  // If the operation's partition has no track, any of the leaders may have served it.
+  const hasTrack = tracks.during("[data-partition]", 0, Infinity).some(isOwn);
+  const leaders = (hasTrack ? claims.filter(isOwn) : claims).map(claim => claim.title);
   /** @type {[string, ...(string|Node)[]][]} */
   const fields = [
     ["findings", ...op.findings.map(number => link(`#finding-${number}`, `finding ${number}`))],

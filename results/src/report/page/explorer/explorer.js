@@ -115,8 +115,8 @@ export class Explorer {
       this.#table.draw(matches, selected, follows ? selected : this.#firstInView());
     }
     this.lanes.draw(width, selected);
-    // The keys must go on working when the focused row or button has been replaced.
-    if (focused && !focused.isConnected) required("#lanes", HTMLElement).focus({ preventScroll: true });
+    // The keys must go on working when the focused element has been replaced, or has left the range.
+    if (focused?.getClientRects().length === 0) required("#lanes", HTMLElement).focus({ preventScroll: true });
   }
 
   /** The first match that begins in or after the range, else the first of all. */

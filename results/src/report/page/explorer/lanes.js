@@ -33,8 +33,6 @@ export class Lanes {
     this.#cited = new Uint8Array(operations.count);
     for (const p of operations.findings.keys()) this.#cited[p] = 1;
     this.#layout = layOutLanes(operations, new Uint32Array(0), this.#range, this.#field);
-    // A fixed height keeps the table below in place while the lanes change.
-    this.#box.style.height = `${Math.min(Math.max(operations.names.client.length, 10), 16) * ROW_HEIGHT + 2}px`;
   }
 
   /** @param {Uint32Array} matches @param {import("./range.js").TimeRange} range @param {import("./address.js").LaneField} field */
@@ -175,10 +173,12 @@ export class Lanes {
     pen.stroke();
     pen.setLineDash([]);
     const left = Math.max(x, 0) + (this.#cited[p] ? 14 : 4), letters = Math.floor((x + width - point - left - 2) / 7.3);
-    if (letters < 4) return;
+    if (letters < 1) return;
     const other = this.#field === "key" ? "client" : "key", context = names[other][this.#operations[other][p]];
     const label = this.#operations.label(p), full = context ? `${label} · ${context}` : label;
-    const text = full.length <= letters ? full : label.length <= letters ? label : `${label.slice(0, letters - 1)}…`;
+    // A number that is cut short reads as another number, so a label loses whole values only.
+    const forms = [full, label, label.replace(/^(\w)\S*/, "$1"), label.split(" ")[0], label.slice(0, 1)];
+    const text = forms.find(form => form.length <= letters) ?? "";
     pen.fillStyle = this.#colours.ink;
     pen.fillText(text, left, y + height / 2 + 1);
   }

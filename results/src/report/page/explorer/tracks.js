@@ -20,6 +20,7 @@ export class Tracks {
       const isOutside = to < range.from || from > range.to;
       if (element.hidden !== isOutside) element.hidden = isOutside;
       if (isOutside) continue;
+      element.classList.toggle("explorer-continued", from < range.from);
       element.style.left = `${percent(from)}%`;
       element.style.width = `${percent(to) - percent(from)}%`;
     }
