@@ -172,7 +172,8 @@ export class Lanes {
     pen.fill();
     pen.stroke();
     pen.setLineDash([]);
-    const left = Math.max(x, 0) + (this.#cited[p] ? 14 : 4), letters = Math.floor((x + width - point - left - 2) / 7.3);
+    const left = Math.max(x, 0) + (this.#cited[p] ? 14 : 4), right = Math.min(x + width - point, this.#width);
+    const letters = Math.floor((right - left - 2) / 7.3);
     if (letters < 1) return;
     const other = this.#field === "key" ? "client" : "key", context = names[other][this.#operations[other][p]];
     const label = this.#operations.label(p), full = context ? `${label} · ${context}` : label;
