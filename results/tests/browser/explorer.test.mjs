@@ -271,3 +271,32 @@ test("it fits 390 px, and follows the colour scheme", async t => {
   assert.notEqual(await fill(), dark);
   await eventually(() => paints(page, "--ok-fill"), true);
 });
+
+test("the overview and Shift pan, and two fingers zoom", async t => {
+  const page = await openReport(t, run, { hasTouch: true, fragment: "#view=1,2" });
+  const [overview, lanes] = await Promise.all(["#explorer-overview .plot", "#timeline"].map(part => page.locator(part).boundingBox()));
+  const point = (box, fraction) => ({ x: box.x + box.width * fraction, y: box.y + 10 });
+  const drag = async (box, from, to) => {
+    await page.mouse.move(...Object.values(point(box, from)));
+    await page.mouse.down();
+    await page.mouse.move(...Object.values(point(box, to)));
+    await page.mouse.up();
+  };
+  await drag(overview, 0.2, 0.45);
+  await shows(page, "#explorer-range", /^3\.00 s to 4\.00 s/);
+  await page.keyboard.down("Shift");
+  await drag(lanes, 0.75, 0.25);
+  await page.keyboard.up("Shift");
+  await shows(page, "#explorer-range", /^3\.50 s to 4\.50 s/);
+  const devtools = await page.context().newCDPSession(page);
+  for (const [type, ...fingers] of [["touchStart", 0.4, 0.6], ["touchMove", 0.3, 0.7], ["touchEnd"]]) {
+    await devtools.send("Input.dispatchTouchEvent", { type, touchPoints: fingers.map(at => point(lanes, at)) });
+  }
+  await shows(page, "#explorer-range", /\((49\d|50\d) ms\)/);
+});
+
+test("a history without operations has an empty explorer", async t => {
+  const page = await openReport(t, buildRun({ operations: [] }), { fragment: "#view=1,2&lanes=key" });
+  await page.press("#search", "Enter");
+  await shows(page, "#matches", "0 of 0 operations match");
+});

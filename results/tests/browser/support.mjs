@@ -76,7 +76,7 @@ export function buildRun({ operations, faults = [], leaders = [], logs = {}, mod
 
   const nodes = [...new Set([...operations.map(op => op.node), ...Object.keys(logs)])].filter(Boolean);
   const timings = { phases: [{ name: "main", start_ns: 0, end_ns: events.at(-1)?.time ?? 0 }] };
-  write("test.json", JSON.stringify({ schema: 1, name: "browser", workload: model, model, promise, nodes, timings }));
+  write("test.json", JSON.stringify({ schema: 1, name: "browser", workload: model, model, promise, nodes, timings, end: {} }));
   write("plan.json", JSON.stringify({ schema: 1, faults: faults.map(({ from, to, ...fault }) =>
     ({ planned: [ns(from), ns(to)], actual: [ns(from), ns(to)], outcome: "installed", ...fault })) }));
   if (leaders.length) write("leaders.jsonl", lines(leaders.map(({ at, leaders }) => ({ time: ns(at), leaders }))));
@@ -85,7 +85,8 @@ export function buildRun({ operations, faults = [], leaders = [], logs = {}, mod
     write(`nodes/${node}/node.log`, log.map(([, line]) => `${line}\n`).join(""));
     write(`nodes/${node}/node.times`, log.map(([at, line]) => `${ns(at)} ${bytes += Buffer.byteLength(line) + 1}\n`).join(""));
   }
-  const results = growler(["check", directory, "--json"], [0, 1, 2]);
+  // Pass, violation, unknown or vacuous.
+  const results = growler(["check", directory, "--json"], [0, 1, 2, 3]);
   write("results.json", results);
   growler(["report", directory], [0]);
   return { file: join(directory, "index.html"), results: JSON.parse(results), indexes: invocations.map(event => event.index) };
