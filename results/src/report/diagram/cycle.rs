@@ -1,7 +1,106 @@
-//! A cycle of transactions as a graph.
+//! Transactions as a graph: a box for each, with the steps that matter, and an arrow for each dependency of a cycle.
+//!
+//! Findings about one or two transactions that have no cycle get the same boxes, with the contradicting steps marked.
+
+mod conflict;
+mod edges;
+mod headline;
+mod layout;
+mod transaction;
+
+use std::collections::BTreeSet;
+
+use growler_checker::history::Operation;
+use growler_checker::verdict::Anomaly;
+use serde::Serialize;
 
 use super::{Diagram, Subject};
+use edges::Edge;
+use layout::{Card, Graph};
+use transaction::Transaction;
 
-pub(super) fn draw(_subject: Subject<'_>) -> Option<Diagram> {
-    None
+/// Boxes in a graph. In a longer cycle the last one represents all the rest.
+const BOXES_MAX: usize = 12;
+
+/// Edges that get a sentence.
+const SENTENCES_MAX: usize = 60;
+
+/// What the template draws.
+#[derive(Debug, Serialize)]
+struct View {
+    headline: String,
+    graph: Graph,
+    edges: Vec<Edge>,
+    /// Edges without a sentence.
+    omitted: usize,
+    /// Whether the cycle assumes one of several possible orders of the writes.
+    assumed: bool,
+}
+
+pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
+    let Subject { anomaly, check, contents, .. } = subject;
+    let view = match anomaly.dependencies.len() {
+        0 if check == "isolation" => without_cycle(anomaly, contents.operations),
+        0 | 1 => None,
+        _ => cycle(anomaly, contents.operations),
+    }?;
+    Some(Diagram::new("cycle.html", &view))
+}
+
+fn find<'h>(operations: &[Operation<'h>], index: u64) -> Option<Operation<'h>> {
+    operations.binary_search_by_key(&index, |op| op.index).ok().map(|at| operations[at])
+}
+
+/// The transactions with these indexes, named in this order. None if one is repeated, or is no transaction.
+fn transactions<'h>(
+    operations: &[Operation<'h>],
+    indexes: impl Iterator<Item = u64>,
+) -> Option<Vec<Transaction<'h>>> {
+    let mut seen = BTreeSet::new();
+    let named = indexes.zip(1..).map(|(index, number)| {
+        Transaction::new(find(operations, index).filter(|_| seen.insert(index))?, number)
+    });
+    named.collect()
+}
+
+fn cycle(anomaly: &Anomaly, operations: &[Operation<'_>]) -> Option<View> {
+    let dependencies = &anomaly.dependencies;
+    let count = dependencies.len();
+    if (0..count).any(|at| dependencies[at].after != dependencies[(at + 1) % count].before) {
+        return None;
+    }
+    // The explanation numbers them in the same order.
+    let mut members = transactions(operations, dependencies.iter().map(|edge| edge.before))?;
+    let assumed = anomaly.explanation.contains("in every order of their writes");
+    let mut edges = Vec::new();
+    for (at, dependency) in dependencies.iter().enumerate() {
+        let [before, after] = members.get_disjoint_mut([at, (at + 1) % count]).ok()?;
+        let witness = dependency.witness.filter(|_| at < SENTENCES_MAX).and_then(|op| find(operations, op));
+        edges.push(Edge::new(dependency, before, after, witness.and_then(|op| Transaction::new(op, 0)))?);
+    }
+    let unapplied = conflict::unapplied(anomaly, &mut members);
+    if !edges.iter().any(|edge| edge.marked) {
+        // The edge into the transaction whose write is missing, or else the one that closes the cycle.
+        let target = unapplied.as_ref().map_or(0, |(at, _)| *at);
+        edges[(target + count - 1) % count].marked = true;
+    }
+    let headline =
+        unapplied.map_or_else(|| headline::of(anomaly, &members, assumed), |(_, headline)| headline);
+    let drawn = if count > BOXES_MAX { BOXES_MAX - 1 } else { count };
+    let mut cards: Vec<Card> = members[..drawn].iter().map(Transaction::card).collect();
+    let mut labels: Vec<_> = edges[..drawn].iter().map(Edge::label).collect();
+    if drawn < count {
+        cards.push(Card::folded(drawn + 1, count));
+        labels.push(edges[count - 1].label());
+    }
+    edges.truncate(SENTENCES_MAX);
+    Some(View { headline, graph: layout::ring(cards, labels), omitted: count - edges.len(), edges, assumed })
+}
+
+fn without_cycle(anomaly: &Anomaly, operations: &[Operation<'_>]) -> Option<View> {
+    let indexes: BTreeSet<u64> = anomaly.ops.iter().chain(&anomaly.context).copied().collect();
+    let mut members = transactions(operations, indexes.into_iter()).filter(|members| members.len() <= 3)?;
+    let headline = conflict::mark(anomaly, &mut members)?;
+    let graph = layout::row(members.iter().map(Transaction::card).collect());
+    Some(View { headline, graph, edges: Vec::new(), omitted: 0, assumed: false })
 }
