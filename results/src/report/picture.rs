@@ -3,23 +3,34 @@
 //! Operations that prove something may lie seconds apart and take a millisecond each, so time is not to
 //! scale here. The order is exact, and that is what a proof is about: every moment that begins or ends
 //! something has a place of its own, in the history's order, and a long gap is wider than a short one, up
-//! to a limit. Bars are wide enough for their label.
+//! to a limit. Bars are wide enough for their label. The impossible one is marked, and context gives way where room is short.
+
+mod call;
+mod contradiction;
 
 use std::collections::BTreeMap;
 
 use serde::Serialize;
 
 use super::axis::rounded;
-use crate::story::{Story, label};
-use growler_checker::history::Operation;
+use crate::story::{Step, Story};
+use crate::visible::visible;
+use contradiction::Contradiction;
+use growler_checker::verdict::Anomaly;
 
 const GUTTER: f64 = 92.0;
-const LANE: f64 = 44.0;
-const BAR: f64 = 26.0;
+const LANE: f64 = 46.0;
+const BAR: f64 = 36.0;
+/// What a callout adds to its lane.
+const CALLOUT: f64 = 30.0;
+/// The least length of an arrow.
+const ARROW: f64 = 36.0;
 const BAND_ROW: f64 = 20.0;
 const FOOT: f64 = 28.0;
 /// The width that a picture fills if it can.
 const WIDTH: f64 = 1040.0;
+/// The width beyond which context is left out. The page scales a picture down a little before it scrolls.
+const WIDTH_MAX: f64 = 1200.0;
 /// The width of a letter in a bar.
 const LETTER: f64 = 7.3;
 /// Room in a bar beside its label: padding and the sign of its outcome.
@@ -40,6 +51,33 @@ pub(super) struct Picture {
     bars: Vec<Bar>,
     bands: Vec<Band>,
     ticks: Vec<Moment>,
+    headline: Option<String>,
+    callout: Option<Callout>,
+    arrows: Vec<Arrow>,
+    /// Operations of the context that had no room.
+    omitted: usize,
+}
+
+/// Why the marked bar is impossible.
+#[derive(Debug, Serialize)]
+struct Callout {
+    x: f64,
+    y: f64,
+    width: f64,
+    /// Where it points at the bar.
+    pointer: f64,
+    text: String,
+}
+
+/// From the end of one bar to the start of another.
+#[derive(Debug, Serialize)]
+struct Arrow {
+    path: String,
+    /// Its tip.
+    x: f64,
+    y: f64,
+    /// Whether it touches the marked bar.
+    marked: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -55,10 +93,12 @@ struct Bar {
     width: f64,
     height: f64,
     label: String,
+    detail: String,
     outcome: &'static str,
     /// Whether it never ended.
     open: bool,
     proof: bool,
+    marked: bool,
     index: u64,
 }
 
@@ -87,108 +127,180 @@ enum Mark {
     FaultEnd(usize),
 }
 
-/// Draws a story.
-pub(super) fn draw(story: &Story<'_>, run_end_ns: u64) -> Picture {
-    let lanes = lanes(story);
-    let (places, end) = places(story, &lanes, run_end_ns);
+/// Draws a story, with the contradiction of its anomaly.
+pub(super) fn draw(story: &Story<'_>, anomaly: &Anomaly, run_end_ns: u64) -> Picture {
+    let contradiction = contradiction::find(anomaly, story);
+    let is_needed = |step: &Step<'_>| {
+        let index = step.op.index;
+        step.proof || contradiction.iter().any(|found| found.culprit == index || found.cited.contains(&index))
+    };
+    let steps = story.steps.iter().map(|step| Step { op: step.op, proof: is_needed(step) }).collect();
+    let mut shown = Story { steps, untold: 0, faults: story.faults.clone(), span: story.span };
+    let centre = shown.steps.iter().rfind(|step| step.proof).map_or(0, |step| step.op.index);
+    loop {
+        let picture = lay_out(&shown, contradiction.as_ref(), run_end_ns);
+        let context = shown.steps.iter().enumerate().filter(|(_, step)| !step.proof);
+        match context.max_by_key(|(_, step)| step.op.index.abs_diff(centre)) {
+            Some((farthest, _)) if picture.width > WIDTH_MAX && shown.steps.len() > 1 => {
+                shown.steps.remove(farthest);
+            }
+            _ => return Picture { omitted: story.steps.len() - shown.steps.len(), ..picture },
+        }
+    }
+}
+
+fn lay_out(story: &Story<'_>, contradiction: Option<&Contradiction>, run_end_ns: u64) -> Picture {
+    let (names, mut bars) = lanes(story);
+    let step_of = |index: u64| story.steps.iter().position(|step| step.op.index == index);
+    let culprit = contradiction.and_then(|found| step_of(found.culprit));
+    let arrows = contradiction.iter().flat_map(|found| &found.arrows);
+    let arrows: Vec<_> = arrows.filter_map(|&(from, to)| step_of(from).zip(step_of(to))).collect();
+    let (places, end) = places(story, &bars, &arrows, run_end_ns);
     let stretch = ((WIDTH - GUTTER) / end).clamp(1.0, 2.5);
     let end = rounded(end * stretch);
     let x_of = |mark: Mark| {
         places.iter().find(|(m, _, _)| *m == mark).map(|(_, _, x)| rounded(GUTTER + x * stretch))
     };
     let top = BAND_ROW * story.faults.len() as f64 + 4.0;
-    let bars = story.steps.iter().enumerate().map(|(i, step)| {
-        let x = x_of(Mark::Start(i)).unwrap_or(GUTTER);
-        let right = x_of(Mark::End(i)).unwrap_or(GUTTER + end);
-        Bar {
-            x,
-            y: top + LANE * lane_of(&lanes, &step.op) as f64 + (LANE - BAR) / 2.0,
-            width: rounded((right - x).max(1.0)),
-            height: BAR,
-            label: bar_label(&step.op),
-            outcome: step.op.outcome().name(),
-            open: step.op.completion.is_none(),
-            proof: step.proof,
-            index: step.op.invocation.index,
-        }
-    });
+    let callout_lane = culprit.map(|step| bars[step].0);
+    let y_of = |lane: usize| {
+        top + LANE * lane as f64 + if callout_lane.is_some_and(|above| above < lane) { CALLOUT } else { 0.0 }
+    };
+    for (i, (lane, bar)) in bars.iter_mut().enumerate() {
+        bar.x = x_of(Mark::Start(i)).unwrap_or(GUTTER);
+        bar.y = y_of(*lane) + (LANE - BAR) / 2.0;
+        bar.width = rounded((x_of(Mark::End(i)).unwrap_or(GUTTER + end) - bar.x).max(1.0));
+        bar.marked = culprit == Some(i);
+    }
+    let bars: Vec<Bar> = bars.into_iter().map(|(_, bar)| bar).collect();
     let bands = story.faults.iter().enumerate().map(|(i, fault)| {
         let x = x_of(Mark::FaultStart(i)).unwrap_or(GUTTER);
         let right = x_of(Mark::FaultEnd(i)).unwrap_or(GUTTER + end);
-        Band { x, width: rounded((right - x).max(2.0)), y: BAND_ROW * i as f64, label: fault.title() }
+        let label = visible(&fault.title()).into_owned();
+        Band { x, width: rounded((right - x).max(2.0)), y: BAND_ROW * i as f64, label }
     });
-    let bottom = top + LANE * lanes.len() as f64;
+    let callout =
+        contradiction.zip(culprit).map(|(found, step)| callout(&found.callout, &bars[step], GUTTER + end));
+    let right = callout.iter().map(|callout| callout.x + callout.width).fold(GUTTER + end, f64::max);
+    let bottom = y_of(names.len());
     Picture {
-        width: rounded(GUTTER + end + 12.0),
+        width: rounded(right + 12.0),
         height: bottom + FOOT,
         top,
         bottom,
-        bars: bars.collect(),
+        arrows: arrows.iter().map(|&(from, to)| arrow(&bars[from], &bars[to])).collect(),
+        bars,
         bands: bands.collect(),
         ticks: ticks(story, &places, stretch, end),
-        lanes: lanes
-            .into_iter()
-            .map(|(session, lane)| Lane { y: top + LANE * lane as f64, label: lane_label(session) })
-            .collect(),
+        lanes: names.into_iter().enumerate().map(|(lane, label)| Lane { y: y_of(lane), label }).collect(),
+        headline: contradiction.map(|found| found.headline.clone()),
+        callout,
+        omitted: 0,
     }
 }
 
-/// Clients in the order in which they first do something.
-fn lanes(story: &Story<'_>) -> Vec<(Option<u64>, usize)> {
-    let mut lanes: Vec<(Option<u64>, usize)> = Vec::new();
-    for step in &story.steps {
-        let session = step.op.invocation.session();
-        if !lanes.iter().any(|(known, _)| *known == session) {
-            lanes.push((session, lanes.len()));
+/// The lanes' names, and each step's lane with its bar, which is as narrow as its text allows and has no place yet.
+///
+/// Clients come in the order in which they first do something. Those with context only share the last lanes.
+fn lanes(story: &Story<'_>) -> (Vec<String>, Vec<(usize, Bar)>) {
+    let steps = &story.steps;
+    let has_proof = |session| steps.iter().any(|step| step.proof && step.op.session() == session);
+    let with_keys = steps.iter().any(|step| step.op.key() != steps[0].op.key());
+    // The name of each lane, and where its last operation ends in the history.
+    let mut lanes: Vec<(String, usize)> = Vec::new();
+    let mut bars = BTreeMap::new();
+    for own_lane in [true, false] {
+        for (i, step) in steps.iter().enumerate().filter(|(_, step)| has_proof(step.op.session()) == own_lane)
+        {
+            let op = &step.op;
+            let client = op.session().map_or_else(|| "nemesis".to_owned(), |s| format!("client {s}"));
+            let detail = call::detail(op, with_keys);
+            let (name, detail) = match detail {
+                _ if own_lane => (client, detail),
+                _ if detail.is_empty() => ("others".to_owned(), client),
+                _ => ("others".to_owned(), format!("{detail} · {client}")),
+            };
+            let free = lanes.iter().position(|(known, end)| *known == name && *end < op.call);
+            let lane = free.unwrap_or_else(|| {
+                lanes.push((name, 0));
+                lanes.len() - 1
+            });
+            lanes[lane].1 = op.ret.unwrap_or(usize::MAX);
+            bars.insert(i, (lane, bar(step, detail)));
         }
     }
-    lanes
+    (lanes.into_iter().map(|(name, _)| name).collect(), bars.into_values().collect())
 }
 
-fn lane_of(lanes: &[(Option<u64>, usize)], op: &Operation<'_>) -> usize {
-    let session = op.invocation.session();
-    lanes.iter().find(|(known, _)| *known == session).map_or(0, |(_, lane)| *lane)
+fn bar(step: &Step<'_>, detail: String) -> Bar {
+    let label = call::title(&step.op);
+    let width = (text_width(&label) + PADDING).max(text_width(&detail) * 0.88 + 20.0);
+    Bar {
+        x: 0.0,
+        y: 0.0,
+        width,
+        height: BAR,
+        label,
+        detail,
+        outcome: step.op.outcome().name(),
+        open: step.op.completion.is_none(),
+        proof: step.proof,
+        marked: false,
+        index: step.op.invocation.index,
+    }
 }
 
-fn lane_label(session: Option<u64>) -> String {
-    session.map_or_else(|| "nemesis".to_owned(), |s| format!("client {s}"))
+fn text_width(text: &str) -> f64 {
+    text.chars().count() as f64 * LETTER
 }
 
-fn bar_label(op: &Operation<'_>) -> String {
-    let node = op.node().map(|n| format!(" · {n}")).unwrap_or_default();
-    format!("{}{node}", label(op))
+/// Under its bar, and left of `right` if it fits.
+fn callout(text: &str, bar: &Bar, right: f64) -> Callout {
+    let width = rounded(text_width(text) + 20.0);
+    let x = rounded(bar.x.min(right - width).max(GUTTER));
+    Callout { x, y: bar.y + BAR + 8.0, width, pointer: rounded(bar.x + 20.0), text: text.to_owned() }
+}
+
+/// It turns just after the first bar, where no bar can begin or end.
+fn arrow(from: &Bar, to: &Bar) -> Arrow {
+    let (start, y) = (rounded(from.x + from.width), to.y + BAR / 2.0);
+    let path = format!("M{start} {}h4V{y}H{}", from.y + BAR / 2.0, rounded(to.x - 8.0));
+    Arrow { path, x: to.x, y, marked: from.marked || to.marked }
 }
 
 /// Every mark with its time and its place, in order, and the place of the right edge.
 fn places(
     story: &Story<'_>,
-    lanes: &[(Option<u64>, usize)],
+    bars: &[(usize, Bar)],
+    arrows: &[(usize, usize)],
     run_end_ns: u64,
 ) -> (Vec<(Mark, u64, f64)>, f64) {
     let mut places = Vec::new();
     let mut x: f64 = 10.0;
     let mut before = story.span.0;
-    let mut starts = BTreeMap::new();
+    let (mut starts, mut ends) = (BTreeMap::new(), BTreeMap::new());
     let mut lane_ends: BTreeMap<usize, f64> = BTreeMap::new();
     for (mark, ns) in marks(story, run_end_ns) {
         x += gap(ns.saturating_sub(before));
         before = ns;
         match mark {
             Mark::Start(i) => {
-                let lane = lane_of(lanes, &story.steps[i].op);
-                x = x.max(lane_ends.get(&lane).map_or(0.0, |end| end + 8.0));
+                x = x.max(lane_ends.get(&bars[i].0).map_or(0.0, |end| end + 8.0));
+                let sources = arrows.iter().filter(|(_, to)| *to == i).filter_map(|(from, _)| ends.get(from));
+                x = sources.fold(x, |x, end: &f64| x.max(end + ARROW));
                 starts.insert(i, x);
             }
             Mark::End(i) => {
-                x = x.max(starts.get(&i).copied().unwrap_or(0.0) + bar_width(&story.steps[i].op));
-                lane_ends.insert(lane_of(lanes, &story.steps[i].op), x);
+                x = x.max(starts.get(&i).copied().unwrap_or(0.0) + bars[i].1.width);
+                lane_ends.insert(bars[i].0, x);
+                ends.insert(i, x);
             }
             Mark::FaultStart(_) | Mark::FaultEnd(_) => {}
         }
         places.push((mark, ns, x));
     }
     let open = story.steps.iter().enumerate().filter(|(_, step)| step.op.completion.is_none());
-    let open = open.map(|(i, step)| starts.get(&i).copied().unwrap_or(0.0) + bar_width(&step.op));
+    let open = open.map(|(i, _)| starts.get(&i).copied().unwrap_or(0.0) + bars[i].1.width);
     let end = open.fold(x + 10.0, f64::max);
     (places, end)
 }
@@ -218,15 +330,15 @@ fn marks(story: &Story<'_>, run_end_ns: u64) -> Vec<(Mark, u64)> {
 
 /// The room that a pause in the history gets: more for a longer one, within limits.
 fn gap(ns: u64) -> f64 {
-    (8.0 + 7.0 * (1.0 + ns as f64 / 1e6).log2()).min(80.0)
-}
-
-fn bar_width(op: &Operation<'_>) -> f64 {
-    bar_label(op).chars().count() as f64 * LETTER + PADDING
+    (8.0 + 4.0 * (1.0 + ns as f64 / 1e6).log2()).min(48.0)
 }
 
 /// Names as many moments as fit. At the right edge a name stands before its moment.
 fn ticks(story: &Story<'_>, places: &[(Mark, u64, f64)], stretch: f64, end: f64) -> Vec<Moment> {
+    if story.span.1 == 0 {
+        // The history has no times.
+        return Vec::new();
+    }
     let digits = if story.span.1 - story.span.0 < 20_000_000 { 5 } else { 3 };
     let mut ticks = Vec::new();
     let mut free_from = 0.0;
@@ -250,7 +362,6 @@ mod tests {
 
     use super::*;
     use crate::plan::PlanFile;
-    use crate::story::Step;
 
     fn event(index: u64, process: u64, kind: EventType, time: u64) -> Event {
         Event { index, time, ..Event::new(Process::Client(process), kind, "write", json!(process)) }
@@ -273,7 +384,7 @@ mod tests {
         let steps = operations.iter().map(|op| Step { op: *op, proof: true }).collect();
         let story =
             Story { steps, untold: 0, faults: plan.faults.iter().collect(), span: (5, 9_000_000_001) };
-        let picture = draw(&story, 10_000_000_000);
+        let picture = draw(&story, &Anomaly::claim("nonlinearizable", &[0, 1, 3]), 10_000_000_000);
         let bar = |i: usize| (picture.bars[i].x, picture.bars[i].x + picture.bars[i].width);
         assert!(bar(0).0 < bar(1).0 && bar(1).0 < bar(0).1, "they overlap");
         assert!(bar(0).1 < bar(2).0, "one after the other");

@@ -1,0 +1,142 @@
+//! What an operation asked for and what it returned, in the few words that fit a bar.
+
+use growler_checker::history::{Event, Operation, Outcome, is_transaction};
+use serde_json::Value;
+
+use crate::story::{clip, label};
+use crate::visible::visible;
+
+/// Characters of a value or a name.
+const VALUE_CHARS_MAX: usize = 32;
+
+/// Steps of a transaction that are spelled out.
+const STEPS_MAX: usize = 2;
+
+pub(super) fn short(text: &str) -> String {
+    clip(&visible(&clip(text, VALUE_CHARS_MAX)), VALUE_CHARS_MAX)
+}
+
+/// A value, where null is absence, and a long list is its end.
+pub(super) fn text(value: &Value) -> String {
+    match value {
+        Value::Null => "nothing".to_owned(),
+        Value::Array(items) if items.len() > 4 => {
+            format!("[…, {}] ({} elements)", short(&items[items.len() - 1].to_string()), items.len())
+        }
+        Value::Object(members) => {
+            let members = members.iter().take(VALUE_CHARS_MAX).map(|(name, value)| format!("{name}:{value}"));
+            short(&format!("{{{}}}", members.collect::<Vec<_>>().join(" ")))
+        }
+        _ => short(&value.to_string()),
+    }
+}
+
+/// The value that a write sets; null for a delete.
+pub(super) fn written<'h>(op: &Operation<'h>) -> Option<&'h Value> {
+    match op.f() {
+        "write" => Some(op.argument()),
+        "cas" => op.argument().get(1),
+        _ => None,
+    }
+}
+
+/// The value that a condition requires.
+pub(super) fn required<'h>(op: &Operation<'h>) -> Option<&'h Value> {
+    op.argument().get(0).filter(|_| op.f() == "cas")
+}
+
+/// The result of an operation that succeeded.
+pub(super) fn returned<'h>(op: &Operation<'h>) -> Option<&'h Value> {
+    op.result().filter(|_| op.outcome() == Outcome::Ok)
+}
+
+/// The value that a response shows a register to have had: by a read, an old image, or a condition that held.
+pub(super) fn seen<'h>(op: &Operation<'h>) -> Option<&'h Value> {
+    if op.f() == "read" {
+        return returned(op);
+    }
+    op.observed().or_else(|| required(op).filter(|_| op.outcome() == Outcome::Ok))
+}
+
+/// The API call, or else the function: `GetItem`.
+pub(super) fn name(op: &Operation<'_>) -> String {
+    let is_delete = op.f() == "write" && op.argument().is_null();
+    short(op.api().unwrap_or(if is_delete { "delete" } else { op.f() }))
+}
+
+/// The call with the value that it writes: `PutItem 17`.
+pub(super) fn request(op: &Operation<'_>) -> String {
+    let value = written(op).filter(|value| !value.is_null());
+    value.map_or_else(|| name(op), |value| format!("{} {}", name(op), text(value)))
+}
+
+/// What a conditional write requires: `value = 12`, `absent`.
+pub(super) fn condition(required: &Value) -> String {
+    if required.is_null() { "absent".to_owned() } else { format!("value = {}", text(required)) }
+}
+
+/// The result, or else the argument.
+fn payload<'h>(op: &Operation<'h>) -> &'h Value {
+    returned(op).filter(|value| !value.is_null()).unwrap_or_else(|| op.argument())
+}
+
+/// A bar's first line: `GetItem → 12`, `UpdateItem 17 if value = 12`.
+pub(super) fn title(op: &Operation<'_>) -> String {
+    let value = payload(op);
+    let is_register = |value: &Value| !value.is_object() || op.key().is_some();
+    match (op.f(), required(op)) {
+        (_, Some(required)) => format!("{} if {}", request(op), condition(required)),
+        ("write", _) => request(op),
+        ("read" | "dequeue" | "get", _) if is_register(value) => {
+            returned(op).map_or_else(|| name(op), |value| format!("{} → {}", name(op), text(value)))
+        }
+        (f @ ("acquire" | "release"), _) if op.api().is_some() && !value.is_null() => {
+            format!("{}: {f}, token {}", name(op), text(value))
+        }
+        _ if is_transaction(value) => name(op),
+        _ => {
+            let label = label(op);
+            op.api().map_or_else(|| visible(&label).into_owned(), |api| format!("{api}: {}", visible(&label)))
+        }
+    }
+}
+
+fn steps(transaction: &Value) -> String {
+    let steps = transaction.as_array().map_or(&[][..], Vec::as_slice);
+    let step = |step: &Value| {
+        let key = step[1].as_str().map_or_else(|| text(&step[1]), short);
+        let sign = match step[0].as_str() {
+            Some("r" | "read") => "→",
+            Some("append") => "+=",
+            _ => ":=",
+        };
+        match step[2].get("last").unwrap_or(&step[2]).as_array().map(Vec::as_slice) {
+            Some([_, .., last]) => format!("{key} {sign} […, {}]", text(last)),
+            _ => format!("{key} {sign} {}", text(&step[2])),
+        }
+    };
+    let mut words: Vec<String> = steps.iter().take(STEPS_MAX).map(step).collect();
+    words.extend((steps.len() > STEPS_MAX).then(|| format!("{} more", steps.len() - STEPS_MAX)));
+    words.join(", ")
+}
+
+/// A bar's second line: the key if it is wanted, a transaction's steps, the old image or the error, and the node.
+pub(super) fn detail(op: &Operation<'_>, with_key: bool) -> String {
+    let key = op.key().filter(|_| with_key).map(|key| short(&key.to_string()));
+    let steps = Some(payload(op)).filter(|value| is_transaction(value)).map(steps);
+    let response = match op.observed() {
+        Some(found) if op.condition_failed() => Some(format!("rejected: found {}", text(found))),
+        Some(old) => Some(format!("old: {}", text(old))),
+        None => op.completion.and_then(Event::error_name).map(short),
+    };
+    let manner = match op.via() {
+        Some("renewed") => Some("extends TTL"),
+        Some("expires-soon") => Some("short TTL"),
+        _ => op.is_eventual().then_some("eventual"),
+    };
+    [key, steps, response, manner.map(str::to_owned), op.node().map(short)]
+        .into_iter()
+        .flatten()
+        .collect::<Vec<_>>()
+        .join(" · ")
+}
