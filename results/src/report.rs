@@ -113,8 +113,14 @@ fn render(contents: &Contents<'_>, folder: &str) -> Result<String, ReportError> 
     let findings = findings::findings(contents, folder, operations, axis.run_ns);
     let convergence = convergence::section(contents);
     let needs_style = convergence.is_some() || findings.show_replicas();
-    let style =
-        [STYLE, EXPLORER_STYLE, diagram::STYLE, cause::STYLE, if needs_style { CONVERGENCE_STYLE } else { "" }].concat();
+    let style = [
+        STYLE,
+        EXPLORER_STYLE,
+        diagram::STYLE,
+        cause::STYLE,
+        if needs_style { CONVERGENCE_STYLE } else { "" },
+    ]
+    .concat();
     let page = context! {
         style => Value::from_safe_string(style),
         scripts => Value::from_safe_string(script::bundle()),

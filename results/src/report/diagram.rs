@@ -29,6 +29,7 @@ pub(super) const STYLE: &str = concat!(
     include_str!("diagram/cycle.css"),
     include_str!("diagram/range.css"),
     include_str!("diagram/table.css"),
+    include_str!("picture/picture.css"),
 );
 
 /// What a diagram is drawn from.

@@ -185,7 +185,7 @@ fn finding(
         untold: story.as_ref().map_or(0, |story| story.untold),
         dropped: join_and(&anomaly.dropped.iter().map(set_aside).collect::<Vec<_>>(), "and"),
         cause: cause(contents, anomaly, replicas.as_ref().map(|replicas| replicas.since_ns)),
-        picture: story.as_ref().filter(is_drawable).map(|story| draw(story, run_ns)),
+        picture: story.as_ref().filter(is_drawable).map(|story| draw(story, anomaly, run_ns)),
         replicas,
     }
 }
