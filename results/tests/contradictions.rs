@@ -312,6 +312,15 @@ fn an_arrow_joins_only_operations_that_did_not_overlap() {
 }
 
 #[test]
+fn an_absence_that_a_delete_explains_is_not_called_stale() {
+    let created = HistoryBuilder::new().on("k").invoke(0, "write", 1).ok_observed(0, ());
+    let deleted = created.invoke(1, "read", ()).invoke(2, "write", ()).ok(1, 1).invoke(3, "write", 3);
+    let history = deleted.invoke(1, "write", 4).ok_observed(2, 1).ok_observed(3, ()).ok_observed(1, ());
+    let picture = picture(history, "register", "stale-image");
+    assert_says(&picture, &["write 3 and write 4 both found k absent, and created it"]);
+}
+
+#[test]
 fn a_queue_names_the_element() {
     let history = HistoryBuilder::new().invoke(0, "enqueue", 4).ok(0, 4);
     let history = history.invoke(1, "dequeue", ()).ok(1, 4).invoke(2, "dequeue", ()).ok(2, 4);

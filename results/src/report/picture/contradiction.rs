@@ -191,9 +191,12 @@ impl<'h> Case<'_, 'h> {
 
     /// Two writes that replaced the same value.
     fn rivals(&self) -> Option<Contradiction> {
-        let [one, other] = self.proof.as_slice() else { return None };
+        if !admits(anomaly::LOST_UPDATE, self.kind) || (self.proof.len() > 2 && self.outdated().is_some()) {
+            return None;
+        }
+        let writes: Vec<_> = self.proof.iter().filter(|op| applied(op).is_some()).collect();
+        let [one, other] = writes[..] else { return None };
         let old = seen(one).filter(|&old| seen(other) == Some(old))?;
-        applied(one).and(applied(other)).filter(|_| admits(anomaly::LOST_UPDATE, self.kind))?;
         // A delete of an absent item replaces nothing.
         if old.is_null() && [one, other].into_iter().any(|op| written(op) == Some(old)) {
             return None;
@@ -219,6 +222,15 @@ impl<'h> Case<'_, 'h> {
         let found = pairs.filter_map(|(op, newer)| {
             let (old, new) = (seen(op)?, applied(newer).or(seen(newer))?);
             (precedes(newer, op) && old != new && newer.key() == op.key() && !old.is_array()).then_some(())?;
+            // If a delete may have come in between, these two alone are no contradiction.
+            let may_empty = |delete: &Operation<'_>| {
+                let is_between =
+                    !precedes(delete, newer) && !precedes(op, delete) && delete.index != op.index;
+                written(delete) == Some(old) && delete.outcome() != Outcome::Fail && is_between
+            };
+            if old.is_null() && self.all.iter().any(may_empty) {
+                return None;
+            }
             // Something must show that the value is the older one.
             let had_it = |older: &&Operation<'_>| {
                 applied(older).or(seen(older)) == Some(old) && precedes(older, newer)
