@@ -18,7 +18,7 @@ import { isDeepStrictEqual } from "node:util";
 const { chromium } = createRequire(new URL("../../../.ci/package.json", import.meta.url))("playwright-core");
 /** Only a failing test waits this long. */
 const PATIENCE_MS = 60_000;
-const FLAGS = ["--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
+const FLAGS = ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
   "--disable-component-update", "--disable-sync"];
 
 const scratch = mkdtempSync(join(tmpdir(), "growler-browser-"));
