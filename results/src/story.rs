@@ -142,6 +142,11 @@ fn total(value: &Value) -> Option<i128> {
     balances.values().map(|balance| balance.as_i64().map(i128::from)).sum()
 }
 
+/// The total that a read of a bank found. A read with a key found the attributes of one item, which have no total.
+fn total_read(op: &Operation<'_>, end: &Event) -> Option<i128> {
+    total(&end.value).filter(|_| op.invocation.key.is_none())
+}
+
 /// How much a transfer moves, from where to where.
 fn transfer(value: &Value) -> Option<(i64, &str, &str)> {
     Some((value.get("amount")?.as_i64()?, value.get("from")?.as_str()?, value.get("to")?.as_str()?))
@@ -188,7 +193,7 @@ impl Room {
         let error = end.error_name().map(|name| format!(" ({})", clip(name, self.0))).unwrap_or_default();
         match op.outcome() {
             Outcome::Ok => {
-                let balances = total(&end.value).map(|_| format!(": {}", self.value(&end.value)));
+                let balances = total_read(op, end).map(|_| format!(": {}", self.value(&end.value)));
                 let (result, replaced) = (self.result(op, end), self.replaced(end));
                 format!("{result}{after}{replaced}{}", balances.unwrap_or_default())
             }
@@ -203,7 +208,7 @@ impl Room {
 
     fn result(self, op: &Operation<'_>, end: &Event) -> String {
         match op.invocation.f.as_str() {
-            "read" | REPLICA_READ => match total(&end.value) {
+            "read" | REPLICA_READ => match total_read(op, end) {
                 Some(total) => format!("found a total of {total}"),
                 None => format!("found {}", self.present(&end.value)),
             },

@@ -220,7 +220,8 @@ impl OwnCluster {
     /// What `test.json` says of it.
     pub(crate) fn describe(&self) -> SystemUnderTest {
         let urls: Vec<_> = self.endpoints.iter().map(|endpoint| endpoint.url.clone()).collect();
-        let description = format!("{}, {} nodes", self.nodes.file.name, self.endpoints.len());
+        let nodes = if urls.len() == 1 { "node" } else { "nodes" };
+        let description = format!("{}, {} {nodes}", self.nodes.file.name, urls.len());
         SystemUnderTest::new(description, &urls)
     }
 

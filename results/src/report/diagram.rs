@@ -35,8 +35,6 @@ pub(super) const STYLE: &str = concat!(
 /// What a diagram is drawn from.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Subject<'a> {
-    /// The finding's number, which keeps the ids in a page apart.
-    pub(super) number: usize,
     /// The check that found it.
     pub(super) check: &'a str,
     pub(super) anomaly: &'a Anomaly,
