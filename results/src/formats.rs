@@ -7,7 +7,7 @@
 //! that was not written to its end is forgiven, with a warning.
 //!
 //! [`edn`] is the notation, [`values`] what its values become, [`jepsen_edn`], [`porcupine`] and [`json_array`] the
-//! formats, [`independent`] the keys inside Jepsen's values, [`collect`] the shape of a history; [`mod@export`] writes. The
+//! formats, [`independent`] the keys inside Jepsen's values, [`collect`] the shape of a history; [`mod@export`] and [`perfetto`] write. The
 //! notation has a reader of its own: the one on crates.io wants the whole file as one text and counts lines
 //! from wherever it was called, and a history can be larger than memory allows to hold twice.
 
@@ -17,6 +17,7 @@ mod export;
 mod independent;
 mod jepsen_edn;
 mod json_array;
+mod perfetto;
 mod porcupine;
 mod process_names;
 mod values;
@@ -26,7 +27,8 @@ use std::path::Path;
 
 use serde::Serialize;
 
-pub use export::{ExportError, ExportOptions, Exported, export};
+pub use export::{ExportError, ExportOptions, Exported, export, export_annotated};
+pub use perfetto::Annotations;
 
 use crate::history::{MARK, ReadError, ReadHistory, Source, read_lines, skip_mark};
 use edn::Flaw;
@@ -50,6 +52,8 @@ pub enum Format {
     PorcupineEtcd,
     /// Porcupine's key-value files.
     PorcupineKv,
+    /// A trace for Perfetto. It is only written.
+    Perfetto,
 }
 
 /// A format as `growler list formats` shows it.
@@ -66,7 +70,7 @@ pub struct Info {
 }
 
 impl Format {
-    /// All of them.
+    /// Those that growler reads. The length is part of the public API, so new formats go in [`Self::all`].
     pub const ALL: [Self; 7] = [
         Self::Jsonl,
         Self::JsonlZst,
@@ -76,6 +80,11 @@ impl Format {
         Self::PorcupineEtcd,
         Self::PorcupineKv,
     ];
+
+    /// All of them, including those that are only written.
+    pub fn all() -> impl Iterator<Item = Self> {
+        Self::ALL.into_iter().chain([Self::Perfetto])
+    }
 
     /// What it is.
     #[must_use]
@@ -123,13 +132,20 @@ impl Format {
                 reads: true,
                 writes: false,
             },
+            Self::Perfetto => Info {
+                name: "perfetto",
+                about: "A trace for ui.perfetto.dev, in Chrome's JSON trace format: operations by node and client, \
+                     with a run's findings, faults and leaders",
+                reads: false,
+                writes: true,
+            },
         }
     }
 
     /// The format of this name.
     #[must_use]
     pub fn find(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|format| format.info().name == name)
+        Self::all().find(|format| format.info().name == name)
     }
 
     /// The model that a history in this format has where it holds no operation to tell it. For Jepsen's it is
@@ -137,7 +153,7 @@ impl Format {
     #[must_use]
     pub fn model(self) -> Option<&'static str> {
         match self {
-            Self::Jsonl | Self::JsonlZst | Self::JsonArray => None,
+            Self::Jsonl | Self::JsonlZst | Self::JsonArray | Self::Perfetto => None,
             Self::JepsenEdn | Self::JepsenTxt | Self::PorcupineEtcd => Some("cas-register"),
             Self::PorcupineKv => Some("kv"),
         }
@@ -187,6 +203,11 @@ pub fn read_from(mut input: impl BufRead, file: &Path, format: Format) -> Result
         Format::PorcupineKv => named(file, jepsen_edn::read(input, size(), Dialect::KeyValue)),
         Format::JepsenTxt => named(file, porcupine::read(input, Beside::Nothing)),
         Format::PorcupineEtcd => named(file, porcupine::read(input, Beside::ALog)),
+        Format::Perfetto => Err(ReadError {
+            file: file.to_owned(),
+            line: None,
+            reason: "growler writes perfetto, but does not read it".to_owned(),
+        }),
     }
 }
 

@@ -7,15 +7,20 @@ use std::path::{Path, PathBuf};
 use anyhow::anyhow;
 use clap::{Args, ValueEnum};
 use growler_checker::history::Event;
-use growler_results::formats::{self, ExportError, ExportOptions, Exported, Format};
-use growler_results::run::make_beside;
+use growler_results::formats::{self, Annotations, ExportError, ExportOptions, Exported, Format};
+use growler_results::run::{RunFolder, make_beside};
 use growler_results::verdict::Verdict;
 
 use crate::error::{Blame, CommandError};
 use crate::terminal::warn;
 
-const LOST: &str =
-    "Jepsen's tools check less than growler does. Knossos drops failed operations, ignores old images, \
+const DETAILS: &str =
+    "A Perfetto trace has a track for each client of each node and, for a run, tracks for its findings, phases, \
+     faults, recoveries and leaders. Open the file at ui.perfetto.dev:
+
+  growler export runs/latest --format perfetto --out trace.json
+
+Jepsen's tools check less than growler does. Knossos drops failed operations, ignores old images, \
      and treats a read of nil as unknown. It finds violations that depend on these, including most lost \
      updates, only with --for knossos:
 
@@ -28,13 +33,13 @@ This exports a put with an old image as a compare-and-set, a failed condition \
 
 /// Options of `growler export`.
 #[derive(Debug, Args)]
-#[command(after_long_help = LOST)]
+#[command(after_long_help = DETAILS)]
 pub(crate) struct ExportCommand {
     /// A run directory, or a history in any format that growler reads
     #[arg(value_name = "RUN")]
     run: PathBuf,
 
-    /// The format to write: jepsen-edn, jsonl or jsonl.zst
+    /// The format to write: jepsen-edn, jsonl, jsonl.zst or perfetto
     #[arg(long, value_name = "NAME", value_parser = super::format)]
     format: Format,
 
@@ -65,14 +70,20 @@ impl ExportCommand {
         for warning in &history.warnings {
             warn(&format!("growler: warning: {warning}"));
         }
+        let annotations = self.annotations(&history.events)?;
+        for warning in annotations.warnings() {
+            warn(&format!("growler: warning: {warning}"));
+        }
         let options = ExportOptions {
             format: self.format,
             key: self.key,
             for_knossos: self.tool == Some(Tool::Knossos),
         };
+        let export =
+            |out: &mut dyn Write| formats::export_annotated(&history.events, &annotations, &options, out);
         let exported = match &self.out {
-            Some(path) => to_file(path, &history.events, &options)?,
-            None => to_standard_output(&history.events, &options)?,
+            Some(path) => to_file(path, &export)?,
+            None => to_standard_output(&export)?,
         };
         if exported.left_out > 0 {
             warn(&format!(
@@ -82,19 +93,37 @@ impl ExportCommand {
         }
         Ok(Verdict::Pass)
     }
+
+    /// What a trace shows beside the history. Another history that lies in a run's directory is not the run's.
+    fn annotations(&self, events: &[Event]) -> Result<Annotations, CommandError> {
+        let is_its_history = |run: &RunFolder| {
+            self.run.is_dir() || run.find_history().is_some_and(|own| own.file_name() == self.run.file_name())
+        };
+        match RunFolder::open(&self.run) {
+            Ok(run)
+                if self.format == Format::Perfetto && run.test_json().is_file() && is_its_history(&run) =>
+            {
+                Annotations::of_run(&run, events).usage()
+            }
+            _ => Ok(Annotations::default()),
+        }
+    }
 }
 
+/// Writes the history in the chosen format.
+type Export<'e> = &'e dyn Fn(&mut dyn Write) -> Result<Exported, ExportError>;
+
 /// Writes to standard output; a reader that goes away (`growler export … | head`) has seen enough.
-fn to_standard_output(events: &[Event], options: &ExportOptions) -> Result<Exported, CommandError> {
+fn to_standard_output(export: Export<'_>) -> Result<Exported, CommandError> {
     let mut out = BufWriter::new(io::stdout().lock());
-    match formats::export(events, options, &mut out) {
+    match export(&mut out) {
         Err(ExportError::Io(e)) if e.kind() == io::ErrorKind::BrokenPipe => Ok(Exported::default()),
         written => sorted(written, "standard output"),
     }
 }
 
 /// Writes the file whole: beside its place, and then onto it. What was there stays until then.
-fn to_file(path: &Path, events: &[Event], options: &ExportOptions) -> Result<Exported, CommandError> {
+fn to_file(path: &Path, export: Export<'_>) -> Result<Exported, CommandError> {
     let shown = path.display().to_string();
     // A device or a pipe is written to; nothing can be put in its place.
     let in_place = fs::metadata(path).is_ok_and(|found| !found.is_file());
@@ -111,7 +140,7 @@ fn to_file(path: &Path, events: &[Event], options: &ExportOptions) -> Result<Exp
     };
     let written = (|| {
         let mut out = BufWriter::new(file);
-        let exported = formats::export(events, options, &mut out)?;
+        let exported = export(&mut out)?;
         out.flush()?;
         if !in_place {
             out.get_ref().sync_data()?;

@@ -61,7 +61,7 @@ fn rows(what: What) -> serde_json::Result<Vec<Value>> {
         What::Anomalies => serde_json::to_value(growler_checker::anomaly::catalogue())?,
         What::Bugs => serde_json::to_value(growler_store::bugs::catalogue())?,
         What::Settings => serde_json::to_value(growler_store::node::settings())?,
-        What::Formats => serde_json::to_value(Format::ALL.map(Format::info))?,
+        What::Formats => serde_json::to_value(Format::all().map(Format::info).collect::<Vec<_>>())?,
     };
     match value {
         Value::Array(rows) => Ok(rows),

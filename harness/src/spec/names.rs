@@ -68,7 +68,7 @@ impl What {
             Self::Anomalies => growler_checker::anomaly::catalogue().iter().map(|known| known.name).collect(),
             Self::Bugs => growler_store::bugs::catalogue().iter().map(|known| known.name).collect(),
             Self::Settings => growler_store::node::settings().iter().map(|known| known.name).collect(),
-            Self::Formats => Format::ALL.iter().map(|known| known.info().name).collect(),
+            Self::Formats => Format::all().map(|known| known.info().name).collect(),
         }
     }
 

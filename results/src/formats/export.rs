@@ -23,10 +23,13 @@ use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
 use std::io::{self, Write};
 
-use growler_checker::history::{Event, EventType, Key, PairError, Process, TRANSACTION};
+use growler_checker::history::{
+    Event, EventType, Key, PairError, Process, TRANSACTION, has_only_completions, pair, with_invocations,
+};
 use serde_json::Value;
 
 use super::Format;
+use super::perfetto::{self, Annotations};
 use edn_text::{name, value as edn};
 
 /// How a history is written.
@@ -87,7 +90,7 @@ pub enum ExportError {
 }
 
 fn written() -> String {
-    let names = Format::ALL.into_iter().map(Format::info).filter(|info| info.writes).map(|info| info.name);
+    let names = Format::all().map(Format::info).filter(|info| info.writes).map(|info| info.name);
     names.collect::<Vec<_>>().join(", ")
 }
 
@@ -97,6 +100,19 @@ fn written() -> String {
 /// [`ExportError`] when the options do not fit the history, or `out` refuses.
 pub fn export(
     events: &[Event],
+    options: &ExportOptions,
+    out: &mut dyn Write,
+) -> Result<Exported, ExportError> {
+    export_annotated(events, &Annotations::default(), options, out)
+}
+
+/// Like [`export`], and adds a run's `annotations` if the format is [`Format::Perfetto`].
+///
+/// # Errors
+/// Those of [`export`].
+pub fn export_annotated(
+    events: &[Event],
+    annotations: &Annotations,
     options: &ExportOptions,
     out: &mut dyn Write,
 ) -> Result<Exported, ExportError> {
@@ -123,6 +139,11 @@ pub fn export(
             let mut encoder = zstd::stream::write::Encoder::new(out, 3)?;
             write_json(&chosen, &mut encoder)?;
             encoder.finish()?.flush()?;
+        }
+        Format::Perfetto => {
+            let invoked = has_only_completions(&chosen).then(|| with_invocations(chosen.to_vec()));
+            let events = invoked.as_deref().unwrap_or(&chosen);
+            perfetto::write(events, &pair(events)?, annotations, options.key.as_deref(), out)?;
         }
         _ => write_edn(&chosen, &[], one_key, out)?,
     }
