@@ -11,6 +11,7 @@ mod mark;
 mod packaging;
 mod report;
 mod repro;
+mod runs;
 mod store;
 mod suite;
 mod test;
@@ -55,10 +56,12 @@ enum Command {
     Suite(suite::SuiteCommand),
     /// Check a recorded history
     Check(check::CheckCommand),
-    /// Convert a history to another tool's format
+    /// Convert a history to another tool's format, or to a Perfetto trace
     Export(export::ExportCommand),
     /// Rebuild a run's HTML report
     Report(report::ReportCommand),
+    /// List past runs and write an index page of their reports
+    Runs(runs::RunsCommand),
     /// Write a bug report and a standalone boto3 script for a finding
     Repro(repro::ReproCommand),
     /// Annotate a running test; the note appears in its report
@@ -86,6 +89,7 @@ pub(crate) fn run(cli: Cli) -> Result<Verdict, CommandError> {
         Command::Check(c) => c.run(),
         Command::Export(c) => c.run(),
         Command::Report(c) => c.run(),
+        Command::Runs(c) => c.run(),
         Command::Repro(c) => c.run(),
         Command::Mark(c) => c.run(),
         Command::Store(c) => c.run(),

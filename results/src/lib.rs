@@ -31,6 +31,7 @@ pub mod report;
 pub mod repro;
 pub mod run;
 mod run_file;
+pub mod runs_index;
 pub mod schema;
 pub mod secrets;
 pub mod series;

@@ -22,6 +22,7 @@ mod formats;
 mod guarantees;
 mod hostile;
 mod hostile_files;
+mod listing;
 mod main_job;
 mod memory_limit;
 mod mutated_responses;

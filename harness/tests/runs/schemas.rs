@@ -15,6 +15,7 @@ use growler_checker::dynamodb::recording::observe;
 use growler_checker::history::{Consistency, Event, EventType, Extra, LazyValue, Number, Process, Reason};
 use growler_nemesis::plan::Plan;
 use growler_results::audit::Audit;
+use growler_results::runs_index::Listing;
 use growler_results::schema::Versioned;
 use growler_results::suite::SuiteFile;
 use growler_results::{Results, TestFile};
@@ -116,6 +117,7 @@ fn schemas_are_those_of_the_types_that_are_written() {
         ),
         ("suite", derived::<SuiteFile>("suite.json", "docs/contract.md#suites")),
         ("audit", derived::<Audit>("audit.json", "docs/contract.md#audits")),
+        ("runs", derived::<Listing>("growler runs --json", "docs/contract.md#commands")),
     ];
     for (name, schema) in files {
         if std::env::var_os("WRITE_SCHEMAS").is_some() {
@@ -140,6 +142,10 @@ fn what_runs_write_is_what_the_schemas_say() {
     let folder = latest(out.path());
     let suite = read(&folder.join("suite.json"));
     hold(&schema("suite"), &suite, &["schema", "rows", "verdict"], "suite.json");
+    let listing: Value =
+        serde_json::from_slice(&run(&["runs", out.path().to_str().unwrap(), "--json"]).stdout).unwrap();
+    hold(&schema("runs"), &listing, &["schema", "runs", "index"], "growler runs --json");
+    assert_eq!(listing["runs"][0]["kind"], "suite");
     let rows = suite["rows"].as_array().unwrap();
     assert_eq!(rows.len(), 3);
     let of_a_run = [

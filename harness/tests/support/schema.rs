@@ -63,6 +63,9 @@ impl Schema {
                 let (items, bound) = (items.len() as u64, wanted.as_u64().unwrap());
                 if word == "minItems" { items >= bound } else { items <= bound }
             })),
+            "uniqueItems" => wrong(value.as_array().is_none_or(|items| {
+                wanted == false || (1..items.len()).all(|nth| !items[..nth].contains(&items[nth]))
+            })),
             "items" => {
                 let before = schema["prefixItems"].as_array().map_or(0, Vec::len);
                 let mut items = value.as_array().into_iter().flatten().enumerate().skip(before);

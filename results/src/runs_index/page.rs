@@ -1,0 +1,151 @@
+//! The index page: one self-contained table with a relative link to each report. A script adds sorting.
+
+use std::fs::File;
+use std::io::{ErrorKind, Read};
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+
+use minijinja::value::Serde;
+use minijinja::{Value, context};
+use serde::Serialize;
+
+use super::entry::{Entry, Status};
+use super::table::COLUMNS;
+use crate::contents::ReportError;
+use crate::report::{STYLE, environment};
+use crate::run::{RunError, replace_file};
+use crate::story::clip;
+use crate::verdict::Verdict;
+use crate::visible::visible;
+
+const TEMPLATE: &str = include_str!("index.html");
+
+/// How the page begins. Only a file that begins so is replaced, so this must not change.
+const SIGNATURE: &str = "<!doctype html>\n<!-- growler runs index -->";
+
+/// The most characters in a cell or a note.
+const TEXT_CHARS_MAX: usize = 1_000;
+
+/// Why the index page was not written.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum PageError {
+    /// Its place belongs to something else, or the directory is read-only.
+    #[error("{} was not written: {reason}", path.display())]
+    Skipped {
+        /// The page.
+        path: PathBuf,
+        /// Why not.
+        reason: &'static str,
+    },
+    /// Rendering or writing failed.
+    #[error(transparent)]
+    Failed(#[from] ReportError),
+}
+
+/// Writes the page and returns its path. None if there are no entries and no page to update.
+pub(super) fn write(
+    directory: &Path,
+    entries: &[Entry],
+    notes: &[String],
+) -> Result<Option<PathBuf>, PageError> {
+    let path = directory.join("index.html");
+    let skipped = |reason| Err(PageError::Skipped { path: path.clone(), reason });
+    if entries.iter().any(|entry| entry.relative.as_os_str().is_empty()) {
+        return skipped("the directory is itself a run or a suite, whose report has that name");
+    }
+    match path.symlink_metadata() {
+        Ok(found) if found.is_file() && is_index(&path) => {}
+        _ if entries.is_empty() => return Ok(None),
+        Ok(_) => return skipped("it exists and is not an index of runs"),
+        Err(_) => {}
+    }
+    match replace_file(&path, render(entries, notes)?.as_bytes()) {
+        Ok(()) => Ok(Some(path)),
+        Err(RunError::Io { source, .. })
+            if matches!(source.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) =>
+        {
+            skipped("the directory is not writable")
+        }
+        Err(error) => Err(ReportError::from(error).into()),
+    }
+}
+
+fn is_index(path: &Path) -> bool {
+    let mut head = [0; SIGNATURE.len()];
+    File::open(path).and_then(|mut file| file.read_exact(&mut head)).is_ok() && head == SIGNATURE.as_bytes()
+}
+
+#[derive(Debug, Serialize)]
+struct Row {
+    cells: Vec<Cell>,
+    link: Option<String>,
+    /// The class that colours the verdict.
+    tone: &'static str,
+    sign: &'static str,
+    notes: Vec<String>,
+}
+
+#[derive(Debug, Serialize)]
+struct Cell {
+    text: String,
+    /// What to sort by, if not the text.
+    key: Option<String>,
+}
+
+fn shown(text: &str) -> String {
+    visible(&clip(text, TEXT_CHARS_MAX)).into_owned()
+}
+
+fn row(entry: &Entry) -> Row {
+    let cells = COLUMNS.iter().map(|column| Cell {
+        text: shown(&(column.text)(entry)),
+        key: column.number.and_then(|number| number(entry)).map(|number| number.to_string()),
+    });
+    // Damaged files must not look like a clean pass.
+    let verdict =
+        entry.verdict.filter(|&verdict| entry.status == Status::Finished || verdict != Verdict::Pass);
+    Row {
+        cells: cells.collect(),
+        link: entry.page.map(|page| url(&entry.relative.join(page))),
+        tone: verdict.map_or("none", Verdict::name),
+        sign: verdict.map_or("?", Verdict::sign),
+        notes: entry.notes.iter().map(|note| shown(note)).collect(),
+    }
+}
+
+/// A relative path as a URL. Colons are encoded too, so no name can pose as a scheme.
+fn url(path: &Path) -> String {
+    let encode = |&byte: &u8| match byte {
+        _ if byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte) => char::from(byte).to_string(),
+        _ => format!("%{byte:02X}"),
+    };
+    path.as_os_str().as_bytes().iter().map(encode).collect()
+}
+
+/// `3 pass, 1 violation, 1 without a verdict`.
+fn tally(entries: &[Entry]) -> String {
+    let counts = Verdict::ALL.into_iter().map(Some).chain([None]).filter_map(|verdict| {
+        let count = entries.iter().filter(|entry| entry.verdict == verdict).count();
+        (count > 0).then(|| format!("{count} {}", verdict.map_or("without a verdict", Verdict::name)))
+    });
+    counts.collect::<Vec<_>>().join(", ")
+}
+
+fn render(entries: &[Entry], notes: &[String]) -> Result<String, ReportError> {
+    // The page may be moved or published with its directory, so it shows relative paths.
+    let relative = |entry: &Entry| Entry { directory: entry.relative.display().to_string(), ..entry.clone() };
+    let columns: Vec<_> = COLUMNS.iter().map(|column| (column.title, column.number.is_some())).collect();
+    let page = context! {
+        signature => Value::from_safe_string(SIGNATURE.to_owned()),
+        style => Value::from_safe_string([STYLE, include_str!("index.css")].concat()),
+        script => Value::from_safe_string(include_str!("sort.js").to_owned()),
+        tally => tally(entries),
+        columns => Value::from(Serde(columns)),
+        rows => Value::from(Serde(entries.iter().map(|entry| row(&relative(entry))).collect::<Vec<_>>())),
+        notes => notes.iter().map(|note| shown(note)).collect::<Vec<_>>(),
+    };
+    let failed = |e: minijinja::Error| ReportError::Render { what: "index.html", reason: format!("{e:#}") };
+    let environment = environment(&[("index.html", TEMPLATE)]).map_err(failed)?;
+    environment.get_template("index.html").and_then(|template| template.render(page)).map_err(failed)
+}
