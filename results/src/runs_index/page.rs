@@ -1,7 +1,7 @@
 //! The index page: one self-contained table with a relative link to each report. A script adds sorting.
 
 use std::fs::File;
-use std::io::{ErrorKind, Read};
+use std::io::{self, ErrorKind, Read};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
@@ -38,7 +38,15 @@ pub enum PageError {
         /// Why not.
         reason: &'static str,
     },
-    /// Rendering or writing failed.
+    /// The file system failed, for example because the disk is full.
+    #[error("cannot write {}", path.display())]
+    Io {
+        /// The page.
+        path: PathBuf,
+        /// The operating system's error.
+        source: io::Error,
+    },
+    /// Rendering failed.
     #[error(transparent)]
     Failed(#[from] ReportError),
 }
@@ -67,6 +75,7 @@ pub(super) fn write(
         {
             skipped("the directory is not writable")
         }
+        Err(RunError::Io { path, source, .. }) => Err(PageError::Io { path, source }),
         Err(error) => Err(ReportError::from(error).into()),
     }
 }
