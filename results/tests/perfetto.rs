@@ -121,6 +121,22 @@ fn a_run_has_its_operations_findings_phases_faults_recoveries_and_throughput() {
 }
 
 #[test]
+fn two_leaders_of_a_partition_are_side_by_side() {
+    let out = tempfile::tempdir().unwrap();
+    let run = support::run(out.path(), 50, false);
+    let claims = [(1, &["n1"][..]), (2, &["n1", "n2"]), (3, &["n2"]), (4, &[])].map(|(time, nodes)| {
+        let leaders: Vec<_> = nodes.iter().map(|node| json!({"partition": "p0", "node": node})).collect();
+        format!("{}\n", json!({"time": time, "leaders": leaders}))
+    });
+    std::fs::write(run.path().join("leaders.jsonl"), claims.concat()).unwrap();
+    let events = read_history(run.path()).unwrap().events;
+    let (slices, _) = trace(&events, &Annotations::of_run(&run, &events).unwrap(), None);
+    let leaders = slices.iter().filter(|slice| slice.category == "leader");
+    let found: Vec<_> = leaders.map(|slice| (&*slice.thread, &*slice.name, slice.span)).collect();
+    assert_eq!(found, [("leader of p0", "n1", (1, 3)), ("leader of p0 (+1)", "n2", (2, 4))]);
+}
+
+#[test]
 fn overlapping_operations_of_a_client_get_further_lanes() {
     let slices = bare(&[
         event(0, "invoke", 1_001),
