@@ -91,7 +91,7 @@ impl<'a> Situation<'a> {
         Some(match (during.is_empty(), between.is_empty(), self.healed.first()) {
             (false, true, _) => format!("During {}", titles(&during)),
             (false, false, _) => format!("During {}, with {} in between", titles(&during), titles(&between)),
-            (true, false, _) => format!("With {} between the operations", titles(&between)),
+            (true, false, _) => format!("Between the operations: {}", titles(&between)),
             (true, true, Some((fault, ns))) if *ns <= RECENT_NS => {
                 format!("{} after {} ended", duration(*ns), title(fault))
             }

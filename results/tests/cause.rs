@@ -19,6 +19,10 @@ const MS: u64 = 1_000_000;
 fn stale_read() -> (TempDir, RunFolder) {
     let out = tempfile::tempdir().unwrap();
     let run = support::run(out.path(), 100, true);
+    let mut results: Results = run.read_json(&run.results_json()).unwrap().unwrap();
+    // The second one is shorter, and would come first.
+    results.checks.get_mut("linearizable").unwrap().anomalies.truncate(1);
+    run.write_json(&run.results_json(), &results).unwrap();
     (out, run)
 }
 
@@ -208,11 +212,11 @@ fn only_regular_files_inside_the_run_directory_are_read() {
     let page = page(&run);
     assert!(!page.contains("private") && !page.contains("href=\"nodes/n1"));
     let notes = [
+        "capture times of n4: it is not a regular file",
         "n1/node.log: it is a link out of the run directory",
         "n2/node.log: it is a link out of the run directory",
         "n3/node.log: it is not a regular file",
         "leaders.jsonl: it is not a regular file",
-        "capture times of n4: it is not a regular file",
     ];
     assert_in_order(&page, &notes);
 }

@@ -164,6 +164,15 @@ fn an_assumed_order_of_writes_is_not_stated_as_a_fact() {
 }
 
 #[test]
+fn of_several_repeated_elements_that_of_the_named_writer_is_marked() {
+    let history = serial(&json!([[["append", "a", 1]], [["append", "a", 2]], [["r", "a", [1, 1, 2, 2]]]]));
+    let page = page(history.events(), LISTS, "duplicate-element", |found| {
+        (found.kind, found.context) = ("token-applied-twice".to_owned(), vec![2]);
+    });
+    assert_says(&figure(&page, "cycle").unwrap(), &["was applied twice", "a has 2 at positions 3 and 4"]);
+}
+
+#[test]
 fn findings_without_a_cycle_have_their_steps_marked() {
     let cases = [
         ("internal", json!([[["append", "a", 1], ["r", "a", []]]]), "T1 did not see its own write of 1 to a"),

@@ -183,6 +183,18 @@ fn the_final_reads_of_an_eventually_consistent_store_are_shown() {
 }
 
 #[test]
+fn a_lost_remove_marks_only_its_own_element() {
+    let history = write(write(added([1, 2]), "remove", 1), "remove", 2).read(1, json!([1, 2]));
+    let events = history.events();
+    let lost = Anomaly { key: events[0].key.clone(), ..Anomaly::claim("lost-write", &[6, 8]) };
+    let result = CheckResult { valid: Validity::Invalid, anomalies: vec![lost], ..CheckResult::valid() };
+    let judgement = Judgement { checks: [("convergence".to_owned(), result)].into(), ..Judgement::default() };
+    let shown = diagrams(&events, &judgement).concat();
+    assert!(shown.contains("element 2 of k, although it was removed"), "{shown}");
+    assert!(shown.contains("1 either present") && !shown.contains("more"), "{shown}");
+}
+
+#[test]
 fn an_element_that_a_stale_read_may_lack_is_not_marked() {
     let history = added([1]).read(1, json!([7])).read(1, json!([1]));
     assert_shows(history, &checks("set", "eventual"), &["1 either absent the read may be stale"]);

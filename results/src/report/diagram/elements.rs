@@ -8,7 +8,9 @@ mod life;
 
 use std::collections::{BTreeSet, HashSet};
 
-use growler_checker::anomaly::{DUPLICATE_ELEMENT, LOST_ELEMENT, SIBLING_LOST, UNEXPECTED_ELEMENT};
+use growler_checker::anomaly::{
+    DUPLICATE_ELEMENT, LOST_ELEMENT, LOST_WRITE, SIBLING_LOST, UNEXPECTED_ELEMENT,
+};
 use growler_checker::history::{Operation, Outcome};
 use serde::Serialize;
 use serde_json::Value;
@@ -57,8 +59,8 @@ enum Row {
 
 pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
     let Subject { anomaly, contents, check, .. } = subject;
-    // What replicas hold in the end is drawn by `replicas`.
-    if check == "convergence" || !matches!(model(contents)?, "set" | "cart") {
+    // Replicas that disagree are drawn by `replicas`.
+    if check == "convergence" && anomaly.kind != LOST_WRITE || !matches!(model(contents)?, "set" | "cart") {
         return None;
     }
     let of_key: Vec<_> = contents.operations.iter().filter(|op| op.key() == anomaly.key.as_ref()).collect();
@@ -98,6 +100,13 @@ fn figure<'h>(
         elements.iter_mut().filter(|other| check != "linearizable" && other.flaw().is_some_and(may_lag))
     {
         other.expected = Expected::Lagging;
+    }
+    // Merging concurrent versions may rightly bring a removed element back, and only the check knows which.
+    if check == "convergence" || model(contents) == Some("cart") {
+        let others = elements.iter_mut().enumerate().filter(|(place, _)| *place != at);
+        for (_, other) in others.filter(|(_, other)| other.flaw() == Some(Flaw::Removed)) {
+            other.expected = Expected::Either;
+        }
     }
     let element = &elements[at];
     let key = anomaly.key.as_ref().map_or_else(|| "the set".to_owned(), |key| text(&key.to_string()));
@@ -155,7 +164,7 @@ fn headline(kind: &str, key: &str, element: &Element<'_>, flaw: Flaw, read: &Ope
         (Flaw::Missing, Expected::Present(op)) => {
             let done = if op.f() == "add" { "was acknowledged" } else { "returned it" };
             let whose = if op.f() == "add" { "its" } else { "another" };
-            let what = if kind == LOST_ELEMENT {
+            let what = if kind == LOST_ELEMENT || kind == LOST_WRITE {
                 format!("Element {value} of {key} was lost: {reader} did not return it")
             } else {
                 format!("{reader} did not return element {value} of {key}")

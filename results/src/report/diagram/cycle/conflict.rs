@@ -27,6 +27,12 @@ struct Steps<'a, 'h> {
 
 /// Marks the contradicting steps, and returns the headline. None if they are not found.
 pub(super) fn mark(found: &Anomaly, members: &mut [Transaction<'_>]) -> Option<String> {
+    // A read may repeat several elements. The finding is about the one whose writer it names.
+    let is_duplicate = found.kind == anomaly::DUPLICATE_ELEMENT;
+    mark_with(found, members, true).or_else(|| is_duplicate.then(|| mark_with(found, members, false))?)
+}
+
+fn mark_with(found: &Anomaly, members: &mut [Transaction<'_>], needs_writer: bool) -> Option<String> {
     let is_named = |key: &&Value| {
         let name = || key.as_str().map_or_else(|| key.to_string(), str::to_owned);
         found.key.as_ref().is_none_or(|named| named.to_string() == name())
@@ -43,7 +49,9 @@ pub(super) fn mark(found: &Anomaly, members: &mut [Transaction<'_>]) -> Option<S
             anomaly::LOST_UPDATE => steps.lost_update(),
             anomaly::PHANTOM_VALUE => steps.phantom(&found.explanation),
             kind if admits(anomaly::ABORTED_READ, kind) => steps.aborted(),
-            kind @ (anomaly::DUPLICATE_ELEMENT | dynamodb::TOKEN_APPLIED_TWICE) => steps.duplicate(kind),
+            kind @ (anomaly::DUPLICATE_ELEMENT | dynamodb::TOKEN_APPLIED_TWICE) => {
+                steps.duplicate(kind, needs_writer)
+            }
             _ => None,
         }
     })
@@ -239,13 +247,14 @@ impl<'a, 'h> Steps<'a, 'h> {
         Some(format!("{}, which no transaction wrote", self.saw(read, &value)))
     }
 
-    fn duplicate(&mut self, kind: &str) -> Option<String> {
+    fn duplicate(&mut self, kind: &str, needs_writer: bool) -> Option<String> {
         let mut seen = HashMap::new();
         let (value, sightings) = self.reads.iter().find_map(|&read| {
             let (skipped, elements) = self.step(read).list()?;
             elements.iter().zip(skipped + 1..).find_map(|(value, position)| {
                 let first = *seen.entry(value).or_insert((read, position));
-                (first.1 != position).then_some((value, [first, (read, position)]))
+                let fits = || !needs_writer || self.writes.iter().any(|&write| self.value(write) == value);
+                (first.1 != position && fits()).then_some((value, [first, (read, position)]))
             })
         })?;
         let [(one, first), (other, second)] = sightings;
