@@ -45,7 +45,7 @@ impl Run {
             match self.notes.crashes.iter_mut().find(|known| known.node == crash.node) {
                 Some(known) => {
                     known.at_ns = known.at_ns.min(crash.at_ns);
-                    known.reason = format!("{}; {}", known.reason, crash.reason);
+                    known.reason = format!("{}; {}", without_log(&known.reason), crash.reason);
                 }
                 None => self.notes.crashes.push(crash),
             }
@@ -110,5 +110,23 @@ impl Run {
         let missed = self.test.timings.recoveries.iter().filter(|recovery| recovery.missed());
         let hindrances: Option<Vec<_>> = missed.map(|recovery| driver.hindrance(recovery)).collect();
         self.notes.shortage = self.notes.shortage.take().or_else(|| hindrances?.pop());
+    }
+}
+
+/// The reason for a crash without its closing reference to the log, which the next reason repeats.
+fn without_log(reason: &str) -> &str {
+    let references = ["; see /", "; its log is nodes/"].iter().filter_map(|start| reason.rfind(start));
+    &reason[..references.max().unwrap_or(reason.len())]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_reference_to_the_log_is_dropped() {
+        assert_eq!(without_log("it exited; see /runs/a/nodes/n1/node.log"), "it exited");
+        assert_eq!(without_log("a; b; its log is nodes/n1/node.log"), "a; b");
+        assert_eq!(without_log("its process crashed"), "its process crashed");
     }
 }

@@ -116,8 +116,14 @@ fn violated(contents: &Contents<'_>, promised: &str) -> String {
     let (broken, others): (BTreeMap<&str, _>, BTreeMap<&str, _>) =
         found.map(|(check, anomaly)| (anomaly.kind.as_str(), check)).partition(|(_, c)| is_of_the_promise(c));
     let names = |found: BTreeMap<&str, &str>| join_and(&found.into_keys().collect::<Vec<_>>(), "and");
+    let mut checks = contents.results.iter().flat_map(|results| &results.checks);
+    let is_undecided =
+        checks.any(|(name, check)| is_of_the_promise(name) && check.valid == Validity::Unknown);
     match (broken.is_empty(), others.is_empty()) {
         (true, true) => "The expected anomaly was not found.".to_owned(),
+        (true, false) if is_undecided => {
+            format!("{promised} was not decided, but the run found: {}.", names(others))
+        }
         (true, false) => format!("{promised} was not violated, but the run found: {}.", names(others)),
         (false, true) => format!("{promised} was violated: {}.", names(broken)),
         (false, false) => {

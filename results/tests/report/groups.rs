@@ -1,6 +1,6 @@
 //! Findings are grouped by kind.
 
-use growler_checker::verdict::Anomaly;
+use growler_checker::verdict::{Anomaly, CheckResult, Validity};
 use growler_results::Results;
 use serde_json::json;
 
@@ -34,4 +34,20 @@ fn a_kind_is_counted_and_its_simplest_finding_comes_first() {
         "results.json lists 1 of the 300.",
     ];
     assert!(order.map(|text| findings.find(text).unwrap_or_else(|| panic!("no {text}"))).is_sorted());
+}
+
+#[test]
+fn a_crash_does_not_clear_an_undecided_model() {
+    let out = tempfile::tempdir().unwrap();
+    let run = support::run(out.path(), 100, true);
+    let mut results: Results = run.read_json(&run.results_json()).unwrap().unwrap();
+    let anomalies = vec![Anomaly::claim("node-crashed", &[])];
+    let crashed = CheckResult { valid: Validity::Invalid, anomalies, ..CheckResult::valid() };
+    for (check, lead) in
+        [(CheckResult::valid(), "was not violated"), (CheckResult::undecided("no time"), "was not decided")]
+    {
+        results.checks = [("crashes".to_owned(), crashed.clone()), ("linearizable".to_owned(), check)].into();
+        run.write_json(&run.results_json(), &results).unwrap();
+        assert!(section(&built(&run), "verdict").contains(lead), "{lead}");
+    }
 }
