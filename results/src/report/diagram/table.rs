@@ -7,6 +7,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::Subject;
+use crate::story::clip;
 use crate::visible::visible;
 use crate::words::{count, duration};
 
@@ -65,10 +66,7 @@ pub(super) fn delay(first: &Operation<'_>, second: &Operation<'_>) -> Option<Str
 
 /// Text from a history, bounded and without hidden characters.
 pub(super) fn text(text: &str) -> String {
-    match text.char_indices().nth(TEXT_CHARS_MAX) {
-        Some((end, _)) => format!("{}…", visible(&text[..end])),
-        None => visible(text).into_owned(),
-    }
+    visible(&clip(text, TEXT_CHARS_MAX)).into_owned()
 }
 
 /// A value as JSON, or `none`.
