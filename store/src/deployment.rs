@@ -8,6 +8,10 @@ mod placement;
 mod splits;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::world::Disk;
 
 pub(crate) use capacity::{CapacityOptions, Scaling};
 pub(crate) use cells::CellOptions;
@@ -28,6 +32,12 @@ pub struct Deployment {
     pub zones: BTreeMap<String, String>,
     /// Addresses of nodes that are not among the plan's members, by name. They override advertised ones.
     pub addresses: BTreeMap<String, String>,
+    /// Where backups and the log for point-in-time recovery go. All nodes of a cluster must share it. Leader mode only.
+    pub archive: Option<Arc<dyn Disk>>,
+    /// How often the log is archived; none for the default.
+    pub(crate) archive_interval: Option<Duration>,
+    /// The region of each node, by name. Empty without regions.
+    pub(crate) regions: BTreeMap<String, String>,
     pub(crate) placement: PlacementOptions,
     pub(crate) splits: SplitOptions,
     pub(crate) capacity: CapacityOptions,
@@ -39,5 +49,11 @@ impl Deployment {
     /// [`addresses`](Self::addresses) must have.
     pub fn set_cells(&mut self, cells: BTreeMap<String, String>) {
         self.cells.nodes = cells;
+    }
+
+    /// Sets the region of every node of every region, by node name. A node of another region is reached at its peer port, which
+    /// [`addresses`](Self::addresses) must have. All regions share one secret. Leader mode only.
+    pub fn set_regions(&mut self, regions: BTreeMap<String, String>) {
+        self.regions = regions;
     }
 }
