@@ -19,7 +19,7 @@
 
 pub mod availability;
 pub mod causal;
-mod faults;
+pub(crate) mod faults;
 mod final_state;
 pub mod lww;
 pub mod replicas;

@@ -3,11 +3,13 @@
 //! [`call`] and [`item`] define what is recorded of a response, and [`projection`] how it maps onto the registers that the
 //! general engines check. [`responses`] and [`pagination`] compare responses with their requests. [`indexes`], [`stream`] and
 //! [`ttl`] compare them with the writes. [`diagnosis`] names what the general engines found after its cause.
+//! [`global_table`] and [`restore`] check copies of a table: in other regions, and from backups.
 
 pub mod call;
 pub mod deadline;
 mod description;
 pub mod diagnosis;
+pub mod global_table;
 pub mod indexes;
 pub mod item;
 pub(crate) mod pagination;
@@ -15,6 +17,7 @@ pub mod projection;
 pub mod recording;
 pub mod redaction;
 mod responses;
+pub mod restore;
 mod rule;
 pub mod stream;
 mod ttl;

@@ -58,6 +58,12 @@ const CATALOGUE: &[Info] = &[
          consistent reads, transactions are serializable, and eventually consistent reads return only \
          values that were written",
     ),
+    promise(
+        "dynamodb-global",
+        true,
+        "DynamoDB's eventually consistent global tables: regions converge, the last writer wins, and a write \
+         supersedes what its region had before",
+    ),
     promise("read-uncommitted", true, "no cycles of write-write dependencies (G0)"),
     promise("strong-session-read-uncommitted", true, "read uncommitted in each client's session order"),
     promise("strong-read-uncommitted", true, "read uncommitted in real-time order"),
@@ -156,10 +162,10 @@ pub fn checks_for(model: &str, promise: &str) -> Result<Vec<Box<dyn Check>>, Pro
 }
 
 /// Whether it can be said of a read of this model how far it is behind. Of a set it cannot: each element is an
-/// item of its own, and `set-full` says how long each was missed.
+/// item of its own, and `set-full` says how long each was missed. Global tables and restores have their own bounds.
 #[must_use]
 pub fn can_be_stale(model: &str) -> bool {
-    model != "set"
+    !matches!(model, "set" | "global-table" | "restore")
 }
 
 /// What is known of a store, and what it is held to beyond its promise.
@@ -278,13 +284,11 @@ mod tests {
             for promise in *promises {
                 let checks = checks_for(model, promise).unwrap();
                 // Who judges transactions looks at where values come from, too.
+                let complete = ["isolation", "stream", "global-table", "restore"];
                 let traces =
-                    |check: &dyn Check| ["provenance", "isolation", "stream"].contains(&check.name());
+                    |check: &dyn Check| check.name() == "provenance" || complete.contains(&check.name());
                 assert!(checks.iter().any(|check| traces(&**check)), "{model} as {promise}");
-                assert!(
-                    checks.len() > 1 || ["isolation", "stream"].contains(&checks[0].name()),
-                    "{model} as {promise}"
-                );
+                assert!(checks.len() > 1 || complete.contains(&checks[0].name()), "{model} as {promise}");
                 assert!(find(promise).is_some_and(|promise| promise.checked));
             }
             let is_checked = crate::model::find(model).unwrap().checked;

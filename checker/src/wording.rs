@@ -33,7 +33,8 @@ pub(crate) fn call(operation: &Operation<'_>) -> String {
     format!("{api} by {} {}", who(operation), when(operation, operation.end_ns() != Some(0)))
 }
 
-fn seconds(nanoseconds: u64) -> String {
+/// A time on the history's clock: `0.951 s`.
+pub(crate) fn seconds(nanoseconds: u64) -> String {
     let milliseconds = nanoseconds / 1_000_000;
     format!("{}.{:03} s", milliseconds / 1000, milliseconds % 1000)
 }

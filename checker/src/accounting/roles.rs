@@ -1,6 +1,8 @@
 //! What each operation is to each check. The names of the rules appear in `stats` and in `docs/checks.md#accounting`.
 
+use crate::dynamodb::global_table::FINAL_READ;
 use crate::dynamodb::pagination::is_paged;
+use crate::dynamodb::restore::{RESTORE, RESTORE_STEP};
 use crate::history::{INDEX_READ, Operation, Outcome, POLL, REPLICA_READ, TRANSACTION};
 use crate::initial::is_initial;
 
@@ -34,7 +36,7 @@ pub(super) fn of(check: &str) -> fn(&Operation<'_>) -> Role {
             _ => data(op),
         },
         // A value that only a failed write brought is an aborted read.
-        "provenance" | "isolation" | "set-full" => |op| match data(op) {
+        "provenance" | "isolation" | "set-full" | "global-table" => |op| match data(op) {
             FAILED if !is_read(op) => Context,
             role => role,
         },
@@ -45,6 +47,13 @@ pub(super) fn of(check: &str) -> fn(&Operation<'_>) -> Role {
         },
         // A poll that failed still lists records.
         "stream" => |op| if op.f() == POLL && op.result().is_some() { Examined } else { Context },
+        "restore" => |op| match (op.f(), op.outcome()) {
+            (RESTORE, Outcome::Ok) => Examined,
+            (RESTORE, Outcome::Fail) => FAILED,
+            (RESTORE, Outcome::Info) => UNANSWERED,
+            ("read" | RESTORE_STEP, _) => OTHER,
+            _ => Context,
+        },
         "availability" => |op| if op.is_replica_read() { REPLICA } else { Examined },
         "responses" | "ttl" => |op| if op.api().is_some() { Examined } else { OTHER },
         "pagination" => |op| if is_paged(op) { Examined } else { Context },
@@ -53,7 +62,7 @@ pub(super) fn of(check: &str) -> fn(&Operation<'_>) -> Role {
 }
 
 fn is_read(operation: &Operation<'_>) -> bool {
-    matches!(operation.f(), "read" | "get" | REPLICA_READ | INDEX_READ)
+    matches!(operation.f(), "read" | "get" | FINAL_READ | REPLICA_READ | INDEX_READ)
 }
 
 fn any(operation: &Operation<'_>) -> Role {

@@ -5,7 +5,9 @@
 use serde::Deserialize;
 use serde_json::Value;
 
+use crate::dynamodb::global_table;
 use crate::dynamodb::indexes::is_well_formed;
+use crate::dynamodb::restore::{self, BACKUP, RESTORE, Request};
 use crate::dynamodb::stream::{Change, StreamRecord};
 use crate::history::{INDEX_READ, Operation, Outcome, POLL, REPLICA_READ, TRANSACTION};
 use crate::invariants::bank::Transfer;
@@ -68,6 +70,14 @@ fn wrong_argument(model: &str, operation: &Operation<'_>) -> Option<&'static str
             operation.key().is_some() && Change::of(value).is_some(),
             "a key, and an integer or [integer, null]",
         ),
+        (global_table::NAME, _) => (global_table::is_well_formed(operation), "a key and a region"),
+        (restore::NAME, "write" | TRANSACTION) => {
+            (restore::changes(operation).is_some(), "a key, or steps [\"w\", key, value] with distinct keys")
+        }
+        (restore::NAME, BACKUP) => (value.is_u64(), "a number"),
+        (restore::NAME, RESTORE) => {
+            (Request::from_value(value).is_some(), "[{source, tolerance_ns, transactions}]")
+        }
         (_, "cas") => (value.as_array().is_some_and(|pair| pair.len() == 2), "[old, new]"),
         ("counter", "add") => (is_integer(value), "an integer"),
         ("kv", "put" | "append") => (value.is_string(), "a string"),
@@ -84,6 +94,9 @@ fn wrong_result(model: &str, operation: &Operation<'_>, value: &Value) -> Option
     let (fits, expected) = match (model, operation.f()) {
         ("bank", "read") => (value.is_object(), "an object of balances"),
         (_, INDEX_READ) => (is_well_formed(operation), "`via`, and pages of [key, value]"),
+        (restore::NAME, RESTORE) => {
+            (restore::is_contents(value), "[{items, index}] with rows of [key, value]")
+        }
         _ if value.is_null() => return None,
         ("set" | "cart", "read" | REPLICA_READ) | ("queue" | "unordered-queue", "drain" | REPLICA_READ) => {
             (value.is_array(), "a list of elements")

@@ -101,6 +101,27 @@ anomalies! {
         "a stream delivered a change that no write made";
     WRONG_STREAM_RECORD = "wrong-stream-record", Some(STREAM_VIOLATED),
         "a stream record has the wrong eventName or OldImage";
+    GLOBAL_TABLE_VIOLATED = "global-table-violated", None,
+        "the regions of a global table contradict last-writer-wins replication";
+    REGIONS_DIVERGED = "regions-diverged", Some(GLOBAL_TABLE_VIOLATED),
+        "regions still disagree on an item after the writes stopped and the deadline passed";
+    REPLICATED_WRITE_LOST = "replicated-write-lost", Some(GLOBAL_TABLE_VIOLATED),
+        "a region lost a write without a conflict: it went back to an older state, or never got the last write of \
+         the only region that writes the item";
+    REPLICATED_DELETE_UNDONE = "replicated-delete-undone", Some(GLOBAL_TABLE_VIOLATED),
+        "a region shows a value again that a delete had superseded";
+    RESTORE_VIOLATED = "restore-violated", None,
+        "a restored table contradicts the writes to its source";
+    RESTORE_MISSING_WRITE = "restore-missing-write", Some(RESTORE_VIOLATED),
+        "a restored table lacks a write that was acknowledged before the restore's window";
+    RESTORE_FUTURE_WRITE = "restore-future-write", Some(RESTORE_VIOLATED),
+        "a restored table has a write that began after the restore's window";
+    RESTORE_PHANTOM = "restore-phantom", Some(RESTORE_VIOLATED),
+        "a restored table has an item that was never written, or whose write definitely failed";
+    RESTORE_INDEX_MISMATCH = "restore-index-mismatch", Some(RESTORE_VIOLATED),
+        "the index of a restored table does not match its items";
+    RESTORE_TORN_TRANSACTION = "restore-torn-transaction", Some(RESTORE_VIOLATED),
+        "a restored table has only part of a transaction, although the store declares whole ones";
 }
 
 /// The names under which earlier releases reported the same defect. They still match it in `--allow` and `--expect`.

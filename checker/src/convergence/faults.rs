@@ -20,7 +20,7 @@ const HEALS: [(&str, &str); 5] = [
 
 /// One fault.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Fault<'h> {
+pub(crate) struct Fault<'h> {
     /// Its kind: the function of the event.
     pub(super) kind: &'h str,
     /// What was done to whom.
@@ -28,15 +28,15 @@ pub(super) struct Fault<'h> {
     /// The `index` of the event that began it.
     pub(super) index: u64,
     /// The position of that event in the history.
-    pub(super) begun: usize,
+    pub(crate) begun: usize,
     /// The position of the event that ended it.
-    pub(super) healed: Option<usize>,
+    pub(crate) healed: Option<usize>,
 }
 
 impl Fault<'_> {
     /// Whether it keeps a node, or a link, from answering; a clock that is wrong does not.
-    pub(super) fn keeps_from_answering(&self) -> bool {
-        self.kind != "clock"
+    pub(crate) fn keeps_from_answering(&self) -> bool {
+        !matches!(self.kind, "clock" | "region-clock")
     }
 
     /// Whether it can destroy what one node alone held, at some time between two positions.
@@ -48,7 +48,7 @@ impl Fault<'_> {
 }
 
 /// All faults, in the order in which they began.
-pub(super) fn faults(events: &[Event]) -> Vec<Fault<'_>> {
+pub(crate) fn faults(events: &[Event]) -> Vec<Fault<'_>> {
     let mut all: Vec<Fault<'_>> = Vec::new();
     for (position, event) in events.iter().enumerate().filter(|(_, event)| event.process == Process::Nemesis)
     {

@@ -113,6 +113,18 @@ const CATALOGUE: &[Info] = &[
         functions: &["write", "cas", POLL],
         checked: true,
     },
+    Info {
+        name: "global-table",
+        about: "items in several regions, where the last writer wins: `write` v (null deletes), `read`, `final-read`",
+        functions: &["write", "read", "final-read"],
+        checked: true,
+    },
+    Info {
+        name: "restore",
+        about: "items and their restored copies: `write` v, `txn` of `[\"w\", k, v]`, `backup` n, `restore`",
+        functions: &["write", "txn", "read", "backup", "restore", "restore-step"],
+        checked: true,
+    },
 ];
 
 /// The catalogue's entry of this name.
@@ -183,7 +195,9 @@ pub fn infer_model(events: &[Event]) -> Result<&'static str, InferError> {
         let told = CATALOGUE.iter().filter(|model| model.name != "cart" && fits(model.functions));
         told.map(|model| model.name).collect()
     };
-    fitting.retain(|&name| name != "stream" || functions.contains(POLL));
+    for (model, mark) in [("stream", POLL), ("global-table", "final-read"), ("restore", "restore")] {
+        fitting.retain(|&name| name != model || functions.contains(mark));
+    }
     // Where a register will do, a cas-register says the same.
     if fitting.starts_with(&["register", "cas-register"]) && functions.contains("write") {
         fitting.truncate(1);

@@ -6,6 +6,8 @@
 //! a reading of its own (`evidence/certificate/reading/`, `evidence/provenance.rs`).
 
 use super::EVENTUAL;
+use crate::dynamodb::global_table::GlobalTable;
+use crate::dynamodb::restore::Restores;
 use crate::dynamodb::stream::Stream;
 use crate::history::History;
 use crate::invariants::bank::{Bank, malformed};
@@ -103,6 +105,11 @@ pub(super) const MODELS: &[Judged] = &[
         ..Judged::new("rw-register", ISOLATION, "dynamodb-region")
     },
     Judged { checks: |_| one(Stream), ..Judged::new("stream", &["dynamodb-region"], "dynamodb-region") },
+    Judged {
+        checks: |_| one(GlobalTable),
+        ..Judged::new("global-table", &["dynamodb-global"], "dynamodb-global")
+    },
+    Judged { checks: |_| one(Restores), ..Judged::new("restore", &["dynamodb-region"], "dynamodb-region") },
 ];
 
 /// A model whose objects are held against its specification.

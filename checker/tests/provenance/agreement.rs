@@ -28,7 +28,10 @@ fn pairs() -> Vec<(&'static str, &'static str, Box<dyn Check>)> {
         for promise in promises() {
             let Ok(checks) = checks_for(model.name, promise.name) else { continue };
             // Who judges transactions looks at their values, too, and is compared with an oracle of his own.
-            if checks.iter().any(|check| ["isolation", "stream"].contains(&check.name())) {
+            if checks
+                .iter()
+                .any(|check| ["isolation", "stream", "global-table", "restore"].contains(&check.name()))
+            {
                 continue;
             }
             let mut own: Vec<_> = checks.into_iter().filter(|check| check.name() == "provenance").collect();
@@ -117,7 +120,7 @@ fn certificates(model: &str, events: &[Event], anomalies: &[Anomaly], name: &str
 
 #[test]
 fn every_model_that_can_be_checked_is_among_them() {
-    let with_own_oracle = ["list-append", "rw-register", "stream"];
+    let with_own_oracle = ["list-append", "rw-register", "stream", "global-table", "restore"];
     let others = model::catalogue().iter().filter(|model| !with_own_oracle.contains(&model.name));
     for model in others.filter(|model| model.checked) {
         assert!(pairs().iter().any(|(name, ..)| *name == model.name), "{}", model.name);

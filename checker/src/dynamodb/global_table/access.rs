@@ -1,0 +1,91 @@
+//! The writes and successful reads of one key, each with its region.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use serde_json::Value;
+
+use crate::history::{Operation, Outcome};
+use crate::wording::{clipped, shown, when, who};
+
+/// The function of a strongly consistent read after the last write of its key. It is marked eventual while the regions
+/// still have time to converge.
+pub const FINAL_READ: &str = "final-read";
+
+/// The region of an operation on a global table: its `region`, or else its `via`.
+#[must_use]
+pub fn region<'h>(operation: &Operation<'h>) -> Option<&'h str> {
+    let mut events = [Some(operation.invocation), operation.completion].into_iter().flatten();
+    events.find_map(|event| event.extra().region.as_deref()).or_else(|| operation.via())
+}
+
+/// The end of a write that may take effect at any later time, or never.
+pub(super) const OPEN: usize = usize::MAX;
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Access<'h> {
+    pub(super) operation: Operation<'h>,
+    pub(super) region: &'h str,
+    pub(super) is_write: bool,
+    /// What it wrote or returned. Null is a delete, or absence.
+    pub(super) value: &'h Value,
+    pub(super) call: usize,
+    /// The position of its acknowledgement, or [`OPEN`].
+    pub(super) ret: usize,
+}
+
+impl<'h> Access<'h> {
+    /// In order of invocation. None if an operation is malformed, or a value is written twice.
+    pub(super) fn all(operations: &[Operation<'h>]) -> Option<Vec<Self>> {
+        let (mut all, mut values) = (Vec::new(), BTreeSet::new());
+        for &operation in operations {
+            let ret = operation.ret.filter(|_| operation.outcome() == Outcome::Ok).unwrap_or(OPEN);
+            let (is_write, value) = match operation.f() {
+                "write" => (true, operation.argument()),
+                "read" | FINAL_READ if ret == OPEN => continue,
+                "read" if operation.is_eventual() => return None,
+                "read" | FINAL_READ => (false, operation.result()?),
+                _ => return None,
+            };
+            if is_write && !value.is_null() && !values.insert(value.to_string()) {
+                return None;
+            }
+            all.push(Self {
+                operation,
+                region: region(&operation)?,
+                is_write,
+                value,
+                call: operation.call,
+                ret,
+            });
+        }
+        Some(all)
+    }
+
+    pub(super) fn index(&self) -> u64 {
+        self.operation.index
+    }
+
+    pub(super) fn is_final(&self) -> bool {
+        self.operation.f() == FINAL_READ
+    }
+
+    pub(super) fn is_acknowledged_write(&self) -> bool {
+        self.is_write && self.ret != OPEN
+    }
+}
+
+/// `client 3 wrote 17 in us-east-1 (0.951 s to 0.958 s)`.
+impl fmt::Display for Access<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let operation = &self.operation;
+        let action = match (self.is_write, self.value.is_null()) {
+            (true, true) => "deleted it".to_owned(),
+            (true, false) => format!("wrote {}", shown(Some(self.value))),
+            (false, _) => format!("read {}", shown(Some(self.value))),
+        };
+        let time = when(operation, operation.end_ns() != Some(0));
+        let doubt = if operation.outcome() == Outcome::Info { ", without acknowledgement" } else { "" };
+        write!(f, "{} {action} in {} {time}{doubt}", who(operation), clipped(self.region))
+    }
+}

@@ -1,0 +1,120 @@
+//! Replication lag, and the acknowledged writes that lost a conflict. Neither is a violation.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+
+use super::access::Access;
+use crate::convergence::faults::faults;
+use crate::findings::{Findings, distribution};
+use crate::history::{History, Key};
+
+/// Losses that are listed, with and without a clock fault each. All are counted.
+const LISTED: usize = 50;
+
+/// Reads only sample a region, so a write's lag lies between the last read that missed it and the first that showed it.
+#[derive(Default)]
+struct Lag {
+    at_least: Vec<u64>,
+    at_most: Vec<u64>,
+}
+
+#[derive(Default)]
+struct Losses {
+    to_concurrent: u64,
+    to_earlier: u64,
+    listed: Vec<Value>,
+}
+
+pub(super) struct Figures<'h> {
+    /// The positions between which a clock was wrong.
+    skewed: Vec<(usize, usize)>,
+    lag: BTreeMap<(&'h str, &'h str), Lag>,
+    /// Without and with a clock fault.
+    losses: [Losses; 2],
+}
+
+impl<'h> Figures<'h> {
+    pub(super) fn new(history: &History<'h>) -> Self {
+        let clocks = faults(history.events()).into_iter().filter(|fault| !fault.keeps_from_answering());
+        let skewed = clocks.map(|fault| (fault.begun, fault.healed.unwrap_or(usize::MAX))).collect();
+        Self { skewed, lag: BTreeMap::new(), losses: Default::default() }
+    }
+
+    /// Measures a key without violations.
+    pub(super) fn add(&mut self, key: &Key, accesses: &[Access<'h>]) {
+        let regions: BTreeSet<_> = accesses.iter().map(|access| access.region).collect();
+        for write in accesses.iter().filter(|access| access.is_acknowledged_write()) {
+            for region in regions.iter().filter(|region| **region != write.region && !write.value.is_null()) {
+                self.measure_lag(write, region, accesses);
+            }
+            if let Some(winner) = winner_over(write, accesses) {
+                self.count_loss(key, write, winner);
+            }
+        }
+    }
+
+    fn measure_lag(&mut self, put: &Access<'h>, region: &'h str, accesses: &[Access<'h>]) {
+        let reads = || accesses.iter().filter(|read| !read.is_write && read.region == region);
+        let Some(first) = reads().filter(|read| read.value == put.value).min_by_key(|read| read.ret) else {
+            return;
+        };
+        let since = |time: u64| time.saturating_sub(put.operation.end_ns().unwrap_or(time));
+        let missed = reads().rfind(|read| read.ret < first.call);
+        let lag = self.lag.entry((put.region, region)).or_default();
+        lag.at_least.push(missed.map_or(0, |read| since(read.operation.start_ns())));
+        // A final read comes whenever the load ends, however long ago the key retired.
+        if !first.is_final() {
+            lag.at_most.extend(first.operation.end_ns().map(since));
+        }
+    }
+
+    fn count_loss(&mut self, key: &Key, loser: &Access<'h>, winner: &Access<'h>) {
+        let is_skewed = |write: &&Access<'_>| {
+            let end = write.operation.ret.unwrap_or(usize::MAX);
+            self.skewed.iter().any(|&(from, to)| from < end && write.call < to)
+        };
+        let losses = &mut self.losses[usize::from([loser, winner].iter().any(is_skewed))];
+        let is_earlier = winner.ret < loser.call;
+        *(if is_earlier { &mut losses.to_earlier } else { &mut losses.to_concurrent }) += 1;
+        if losses.listed.len() < LISTED {
+            let side = |write: &Access<'_>| {
+                let time = write.operation.start_ns();
+                json!({"op": write.index(), "region": write.region, "value": write.value, "time_ns": time})
+            };
+            losses
+                .listed
+                .push(json!({"key": key, "lost": side(loser), "won": side(winner), "earlier": is_earlier}));
+        }
+    }
+
+    pub(super) fn record(self, findings: &mut Findings) {
+        let lag = self.lag.into_iter().map(|((from, to), lag)| {
+            let (at_least, at_most) = (distribution(lag.at_least), distribution(lag.at_most));
+            json!({"from": from, "to": to, "at_least_ns": at_least, "at_most_ns": at_most})
+        });
+        findings.stat("lag", lag.collect::<Value>());
+        for (name, losses) in ["conflicts_without_skew", "conflicts_with_skew"].into_iter().zip(self.losses) {
+            let Losses { to_concurrent, to_earlier, listed } = losses;
+            findings.stat(
+                name,
+                json!({"to_concurrent": to_concurrent, "to_earlier": to_earlier, "listed": listed}),
+            );
+        }
+    }
+}
+
+/// A write of another region that began before this one completed, and that a later read shows in its place.
+fn winner_over<'a, 'h>(loser: &Access<'h>, accesses: &'a [Access<'h>]) -> Option<&'a Access<'h>> {
+    let is_later =
+        |read: &&Access<'_>| !read.is_write && read.region == loser.region && read.call > loser.ret;
+    let is_superseded = |write: &Access<'_>| write.region == loser.region && write.ret < loser.call;
+    accesses.iter().filter(is_later).find_map(|read| {
+        let explains =
+            |write: &&Access<'_>| write.is_write && write.value == read.value && write.call < read.ret;
+        // Absence may come from several deletes. It counts only if each of them would make this a conflict.
+        let sources = || accesses.iter().filter(explains).filter(|write| !is_superseded(write));
+        let conflicts = sources().all(|write| write.region != loser.region && write.call < loser.ret);
+        sources().max_by_key(|write| write.ret).filter(|_| conflicts)
+    })
+}

@@ -1,0 +1,129 @@
+//! The check `restore`: restored tables against the writes to their source (`docs/restore-checks.md`).
+//!
+//! AWS promises no consistent cut, so each item is checked by itself: it must have been current at some instant of the
+//! restore's window. Unlike other checks, this one compares the times of events, since a restore names a time.
+
+mod format;
+mod table;
+mod writes;
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use crate::findings::Findings;
+use crate::history::{History, Operation, Outcome};
+use crate::verdict::{Budget, Check, CheckResult, NOT_TESTED};
+use crate::wording::{call, seconds};
+pub(crate) use format::is_contents;
+pub use format::{BACKUP, Contents, RESTORE, RESTORE_STEP, Request, Source};
+use table::Restored;
+pub(crate) use writes::changes;
+use writes::{Window, Writes};
+
+/// The name of the model and of its check.
+pub const NAME: &str = "restore";
+
+pub(crate) struct Restores;
+
+/// The instants that a restore may show, and the operation that took its backup.
+fn window<'h>(request: &Request, history: &History<'h>) -> Result<(Window, Option<Operation<'h>>), String> {
+    let (from, to, backup) = match request.source {
+        Source::Time(time) => (time, time, None),
+        Source::Backup(id) => {
+            let is_it = |op: &&Operation<'_>| {
+                op.f() == BACKUP && *op.argument() == id && op.outcome() != Outcome::Fail
+            };
+            let [backup] = history.operations().iter().filter(is_it).collect::<Vec<_>>()[..] else {
+                return Err(format!("it needs exactly one `backup` {id} that did not fail"));
+            };
+            let end = backup.end_ns().filter(|_| backup.outcome() == Outcome::Ok);
+            (backup.start_ns(), end.unwrap_or(u64::MAX), Some(*backup))
+        }
+    };
+    let tolerance = request.tolerance_ns;
+    Ok((Window { from: from.saturating_sub(tolerance), to: to.saturating_add(tolerance) }, backup))
+}
+
+/// Checks a successful restore, and returns its row for the report.
+fn check<'h>(
+    operation: &Operation<'h>,
+    history: &History<'h>,
+    writes: &Writes<'h>,
+    findings: &mut Findings,
+) -> Result<Value, String> {
+    let request = Request::from_value(operation.argument()).ok_or("its request is malformed")?;
+    let contents = operation.result().and_then(Contents::from_value).ok_or("its result is malformed")?;
+    let (window, backup) = window(&request, history)?;
+    let source = match (request.source, &backup) {
+        (Source::Time(time), _) => format!("to {}", seconds(time)),
+        (Source::Backup(id), backup) => {
+            format!("of backup {id}, taken by {},", backup.as_ref().map(call).unwrap_or_default())
+        }
+    };
+    let name = format!("The restore {source} in operation {}", operation.index);
+    let ended = operation.end_ns().unwrap_or(u64::MAX);
+    let restored = Restored { operation, backup, name, window, ended, writes };
+    let before = findings.count();
+    restored.check(&contents, request.transactions, findings);
+    Ok(json!({
+        "op": operation.index,
+        "source": request.source,
+        "from_ns": window.from,
+        "to_ns": (window.to != u64::MAX).then_some(window.to),
+        "items": contents.items.len(),
+        "index_entries": contents.index.as_ref().map(Vec::len),
+        "transactions": request.transactions,
+        "usable": writes.surround(window, ended),
+        "violations": findings.count() - before,
+    }))
+}
+
+impl Check for Restores {
+    fn name(&self) -> &'static str {
+        NAME
+    }
+
+    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
+        let writes = match Writes::new(history) {
+            Ok(writes) => writes,
+            Err(index) => {
+                return CheckResult::undecided(format!(
+                    "event {index}: restores need writes with keys and unique values"
+                ));
+            }
+        };
+        let (mut findings, mut rows, mut errors) = (Findings::new(), Vec::new(), BTreeMap::<_, u64>::new());
+        for operation in history.operations().iter().filter(|operation| operation.f() == RESTORE) {
+            if operation.outcome() != Outcome::Ok {
+                let error = operation.completion.and_then(|event| event.error_name());
+                *errors.entry(error.unwrap_or("no response")).or_default() += 1;
+                continue;
+            }
+            match check(operation, history, &writes, &mut findings) {
+                Ok(row) => rows.push(row),
+                Err(why) => {
+                    findings.undecided(format!("the restore in operation {}: {why}", operation.index));
+                }
+            }
+        }
+        let usable = rows.iter().filter(|row| row["usable"] == true).count();
+        if rows.is_empty() {
+            let errors: Vec<_> = errors.iter().map(|(error, count)| format!("; {error}: {count}")).collect();
+            findings.undecided(format!("no restore completed{}", errors.concat()));
+        } else if usable == 0 {
+            findings.undecided(
+                "no restore could tell a right state from a wrong one: that takes a write acknowledged before its window \
+                 and one invoked after it (use more --time, or a smaller --restore-tolerance)"
+                    .to_owned(),
+            );
+        }
+        if !rows.is_empty() && rows.iter().all(|row| row["index_entries"].is_null()) {
+            findings.warning(format!("{NOT_TESTED}the indexes of restored tables, because none was scanned"));
+        }
+        findings.stat("restores_usable", usable);
+        findings.stat("restores_incomplete", errors.values().sum::<u64>());
+        findings.stat("restores", rows);
+        findings.answer()
+    }
+}

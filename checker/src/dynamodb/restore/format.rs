@@ -1,0 +1,100 @@
+//! How backups and restores appear in a history.
+//!
+//! A restore's argument and result are lists of one object, since only a list may be completed with another value.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+/// The function that takes a backup. Its value is a unique number.
+pub const BACKUP: &str = "backup";
+/// The function that asks for a [`Request`] and returns the restored [`Contents`].
+pub const RESTORE: &str = "restore";
+/// The function of any other request on the way to a restored table. No check reads it.
+pub const RESTORE_STEP: &str = "restore-step";
+
+/// The state to restore.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Source {
+    /// That of the [`BACKUP`] with this number.
+    #[serde(rename = "backup")]
+    Backup(u64),
+    /// That at this time, in nanoseconds on the history's clock.
+    #[serde(rename = "time_ns")]
+    Time(u64),
+}
+
+/// What a restore asks for, and what it is held to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Request {
+    /// The state to restore.
+    pub source: Source,
+    /// How much older or newer an item may be.
+    pub tolerance_ns: u64,
+    /// Whether the store declares that a restore holds whole transactions.
+    pub transactions: bool,
+}
+
+impl Request {
+    /// A request with these fields.
+    #[must_use]
+    pub fn new(source: Source, tolerance: Duration, transactions: bool) -> Self {
+        Self { source, tolerance_ns: u64::try_from(tolerance.as_nanos()).unwrap_or(u64::MAX), transactions }
+    }
+
+    /// The argument of a [`RESTORE`].
+    #[must_use]
+    pub fn to_value(&self) -> Value {
+        json!([self])
+    }
+
+    /// The request in the argument of a [`RESTORE`].
+    #[must_use]
+    pub fn from_value(value: &Value) -> Option<Self> {
+        <[Self; 1]>::deserialize(value).ok().map(|[request]| request)
+    }
+}
+
+/// The scans of a restored table. A row is `[key, value]`, and may have further elements.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Contents {
+    /// The rows of the table.
+    pub items: Vec<Value>,
+    /// The rows of its global index, which covers every item. None if it has no index.
+    pub index: Option<Vec<Value>>,
+}
+
+impl Contents {
+    /// Contents with these rows.
+    #[must_use]
+    pub fn new(items: Vec<Value>, index: Option<Vec<Value>>) -> Self {
+        Self { items, index }
+    }
+
+    /// The result of a [`RESTORE`].
+    #[must_use]
+    pub fn to_value(&self) -> Value {
+        json!([self])
+    }
+
+    /// The contents in the result of a [`RESTORE`].
+    #[must_use]
+    pub fn from_value(value: &Value) -> Option<Self> {
+        let [contents] = <[Self; 1]>::deserialize(value).ok()?;
+        let is_well_formed =
+            contents.items.iter().chain(contents.index.iter().flatten()).all(|row| row.get(1).is_some());
+        is_well_formed.then_some(contents)
+    }
+}
+
+pub(crate) fn is_contents(value: &Value) -> bool {
+    Contents::from_value(value).is_some()
+}
+
+/// The name of the key in a row or in a transaction's step.
+pub(super) fn key_name(key: &Value) -> String {
+    key.as_str().map_or_else(|| key.to_string(), str::to_owned)
+}

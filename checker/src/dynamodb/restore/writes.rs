@@ -1,0 +1,100 @@
+//! The writes to the source table, by key, and when each can have been current.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use serde_json::Value;
+
+use super::format::key_name;
+use crate::history::{History, Operation, Outcome, TRANSACTION};
+use crate::wording::{call, seconds, shown};
+
+/// The instants that a restore may show, both ends included.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Window {
+    pub(super) from: u64,
+    pub(super) to: u64,
+}
+
+impl fmt::Display for Window {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let to = if self.to == u64::MAX { "the restore".to_owned() } else { seconds(self.to) };
+        write!(f, "between {} and {to}", seconds(self.from))
+    }
+}
+
+/// What one operation did to one key.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Write<'h> {
+    pub(super) operation: Operation<'h>,
+    /// Null for a delete.
+    pub(super) value: &'h Value,
+    pub(super) start: u64,
+    /// The time of its acknowledgement. Without one it may take effect at any later time.
+    pub(super) end: u64,
+}
+
+impl Write<'_> {
+    pub(super) fn failed(&self) -> bool {
+        self.operation.outcome() == Outcome::Fail
+    }
+}
+
+/// `the write of 17 in PutItem by client 3 (0.951 s to 0.958 s)`.
+impl fmt::Display for Write<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.value {
+            Value::Null => write!(f, "the delete in {}", call(&self.operation)),
+            value => write!(f, "the write of {} in {}", shown(Some(value)), call(&self.operation)),
+        }
+    }
+}
+
+/// The keys and values that an operation writes. None if it is a malformed write or transaction.
+pub(crate) fn changes<'h>(operation: &Operation<'h>) -> Option<BTreeMap<String, &'h Value>> {
+    match operation.f() {
+        "write" => Some([(operation.key()?.to_string(), operation.argument())].into()),
+        TRANSACTION => {
+            let steps = operation.argument().as_array()?;
+            let change = |step: &'h Value| match step.as_array()?.as_slice() {
+                [act, key, value] if act == "w" => Some((key_name(key), value)),
+                _ => None,
+            };
+            let changes: BTreeMap<_, _> = steps.iter().map(change).collect::<Option<_>>()?;
+            (changes.len() == steps.len()).then_some(changes)
+        }
+        _ => Some(BTreeMap::new()),
+    }
+}
+
+/// Each key's writes, failed ones included, in order of invocation.
+pub(super) struct Writes<'h>(pub(super) BTreeMap<String, Vec<Write<'h>>>);
+
+impl<'h> Writes<'h> {
+    /// The error is the index of an operation that is malformed or repeats a value.
+    pub(super) fn new(history: &History<'h>) -> Result<Self, u64> {
+        let (mut by_key, mut values) = (BTreeMap::<_, Vec<_>>::new(), BTreeSet::new());
+        for &operation in history.operations() {
+            let end = operation.end_ns().filter(|_| operation.outcome() == Outcome::Ok).unwrap_or(u64::MAX);
+            for (key, value) in changes(&operation).ok_or(operation.index)? {
+                if !value.is_null() && !values.insert((key.clone(), value.to_string())) {
+                    return Err(operation.index);
+                }
+                by_key.entry(key).or_default().push(Write {
+                    operation,
+                    value,
+                    start: operation.start_ns(),
+                    end,
+                });
+            }
+        }
+        Ok(Self(by_key))
+    }
+
+    /// Whether a restore that `ended` then could have been too old, and could have been too new.
+    pub(super) fn surround(&self, window: Window, ended: u64) -> bool {
+        let all = || self.0.values().flatten().filter(|write| !write.failed());
+        all().any(|write| write.end < window.from)
+            && all().any(|write| window.to < write.start && write.start < ended)
+    }
+}
