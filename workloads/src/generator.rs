@@ -11,6 +11,7 @@ mod hops;
 mod keys;
 mod popularity;
 mod recent;
+mod regions;
 mod replica_reads;
 mod seen;
 
@@ -20,11 +21,13 @@ pub use catch_up::{CatchUp, Turn};
 pub use elements::{ElementsGenerator, Share};
 pub use ending::{Ending, OpenWrites, final_reads};
 pub use final_reads::FinalReads;
+pub(crate) use final_reads::{GIVE_UP_AFTER, refused_by_cap};
 pub use growler_checker::history::REPLICA_READ;
 pub use hops::Hops;
 pub use keys::{KeyPool, KeyState, MAX_INDETERMINATE};
 pub use popularity::Sampler;
 pub(crate) use recent::Recent;
+pub(crate) use regions::Regions;
 pub use replica_reads::{ReplicaReads, SETTLES_WITHIN, Through};
 pub(crate) use seen::Seen;
 

@@ -146,6 +146,10 @@ fn kind_of(failure: &Failure) -> Obstacle {
         Seen::Service("ThrottlingException"),
         Seen::Service("RequestLimitExceeded"),
         Seen::Service("TransactionConflictException"),
+        Seen::Service("ReplicatedWriteConflictException"),
+        Seen::Service("TableInUseException"),
+        Seen::Service("BackupInUseException"),
+        Seen::Service("ContinuousBackupsUnavailableException"),
     ];
     let is = |seen: &Seen| seen.row().error == failure.error;
     if is(&Seen::Untrusted) {

@@ -18,6 +18,9 @@ const ON_INDEXES: [&str; 2] = ["Query", "Scan"];
 /// What growler never does to an existing table, beside reading its stream.
 const ONLY_ON_OWN: [&str; 5] = ["CreateTable", "DeleteTable", "Scan", "UpdateTable", "UpdateTimeToLive"];
 
+/// The action that AWS does not allow to be limited to a resource.
+const ON_ANY: &str = "ListBackups";
+
 /// The actions that do not follow from [`Description::needs`]: those of optional requests and of transaction parts.
 fn further(workload: &str) -> &'static [&'static str] {
     match workload {
@@ -30,6 +33,11 @@ fn further(workload: &str) -> &'static [&'static str] {
         "list-append" | "ring" => &["ConditionCheckItem"],
         "rw-register" => &["BatchGetItem", "ConditionCheckItem", "Query"],
         "cancel" => &["Query"],
+        // AWS fills a replica or a restored table with the caller's permissions, so these need actions without a request.
+        "global-table" | "global-table-strong" => {
+            &["BatchWriteItem", "CreateTableReplica", "DeleteTableReplica", "Query", "Scan", "UpdateItem"]
+        }
+        "restore" => &["BatchWriteItem", "DescribeContinuousBackups", ON_ANY, "Query", "UpdateItem"],
         _ => &[],
     }
 }
@@ -37,6 +45,10 @@ fn further(workload: &str) -> &'static [&'static str] {
 fn names(workload: &Description, existing: bool) -> BTreeSet<&'static str> {
     // The canary's.
     let mut names = BTreeSet::from(["GetItem", "PutItem"]);
+    if existing && workload.is_opt_in() {
+        // It does not run in an existing table.
+        return names;
+    }
     names.extend(workload.needs.iter().filter(|operation| !operation.starts_with("Transact")));
     names.extend(further(workload.name));
     if existing {
@@ -82,15 +94,22 @@ impl Policy {
             name => format!("arn:{}:dynamodb:*:*:table/{}", partition(endpoint), name.unwrap_or("growler-*")),
         };
         let all = workloads.iter().flat_map(|workload| names(workload, existing.is_some()));
-        let (streams, tables): (BTreeSet<_>, BTreeSet<_>) = all.partition(|name| ON_STREAMS.contains(name));
-        let has_indexes = tables.contains("UpdateTable");
+        let (streams, mut tables): (BTreeSet<_>, BTreeSet<_>) =
+            all.partition(|name| ON_STREAMS.contains(name));
+        let anywhere = tables.take(ON_ANY).into_iter().collect();
+        let has_indexes = existing.is_none()
+            && workloads.iter().any(|workload| matches!(workload.name, "index" | "restore"));
         let indexes = ON_INDEXES.into_iter().filter(|_| has_indexes).collect();
-        let statement = |(names, below): (BTreeSet<&str>, &str)| Statement {
+        let statement = |(names, resource): (BTreeSet<&str>, String)| Statement {
             effect: "Allow",
             action: names.into_iter().map(action).collect(),
-            resource: format!("{table}{below}"),
+            resource,
         };
+        // The wildcard in a table's name also covers its backups.
         let parts = [(tables, ""), (indexes, "/index/*"), (streams, "/stream/*")].into_iter();
+        let parts = parts
+            .map(|(names, below)| (names, format!("{table}{below}")))
+            .chain([(anywhere, "*".to_owned())]);
         let statement = parts.filter(|(names, _)| !names.is_empty()).map(statement).collect();
         Self { version: "2012-10-17", statement }
     }
@@ -149,7 +168,10 @@ mod tests {
         };
         let own =
             ["", "/index/*", "/stream/*"].map(|below| format!("arn:aws:dynamodb:*:*:table/growler-*{below}"));
-        assert_eq!(resources("https://dynamodb.eu-west-1.amazonaws.com", None), own);
+        assert_eq!(
+            resources("https://dynamodb.eu-west-1.amazonaws.com", None),
+            [&own[..], &["*".to_owned()]].concat()
+        );
         let china = "https://dynamodb.cn-northwest-1.amazonaws.com.cn";
         assert_eq!(resources(china, Some("ours")), ["arn:aws-cn:dynamodb:*:*:table/ours"]);
         let arn = "arn:aws:dynamodb:eu-west-1:123456789012:table/ours";

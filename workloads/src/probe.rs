@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 
+use futures_util::future::join_all;
 use serde::Serialize;
 
 use crate::dynamodb::request::{Expressions, GetItem, PutItem};
@@ -139,7 +140,7 @@ impl Canary {
         Ok(keys.into_iter().map(|(partition, key)| (key, partition)).collect())
     }
 
-    /// Marks the run as alive at this moment, in seconds since 1970: whoever finds its tables leaves them.
+    /// Marks the run as alive at this moment, in seconds since 1970, in every region: whoever finds its tables leaves them.
     ///
     /// # Errors
     /// When the mark was not acknowledged.
@@ -148,7 +149,10 @@ impl Canary {
         let item = Mark { key: self.table.only(&partition), alive: Number(at_s) };
         let (table_name, expressions) = (self.table.name(), Expressions::default());
         let request = PutItem { table_name, item, expressions, return_values: None };
-        client.send_uncapped(node, &request).await.outcome.into_result().map(drop)
+        let others = client.regions().iter().filter(|region| !region.nodes.contains(&node));
+        let nodes = others.map(|region| region.nodes[node % region.nodes.len()]).chain([node]);
+        let answers = join_all(nodes.map(|node| client.send_uncapped(node, &request))).await;
+        answers.into_iter().try_for_each(|answer| answer.outcome.into_result().map(drop))
     }
 
     /// When the run marked itself last. None: it never did, or its canary is gone.

@@ -112,6 +112,27 @@ pub const PROMISES: &[Row] = &[
     },
     Row {
         store: Some("leader"),
+        workloads: &["global-table"],
+        when: &[],
+        promise: Some("dynamodb-global"),
+        why: "regions replicate asynchronously, and the last writer wins",
+    },
+    Row {
+        store: Some("leader"),
+        workloads: &["global-table-strong"],
+        when: &[],
+        promise: Some("linearizable"),
+        why: "a majority of the regions orders every write and strong read of an item",
+    },
+    Row {
+        store: Some("leader"),
+        workloads: &["restore"],
+        when: &[],
+        promise: Some("dynamodb-region"),
+        why: "a restore holds each item as it was at the requested time, within the tolerance",
+    },
+    Row {
+        store: Some("leader"),
         workloads: &[],
         when: &[],
         promise: Some("linearizable"),
@@ -171,6 +192,20 @@ pub const PROMISES: &[Row] = &[
     },
     Row {
         store: None,
+        workloads: &["global-table"],
+        when: &[],
+        promise: Some("dynamodb-global"),
+        why: "the replicas of a DynamoDB global table converge, and the last writer wins",
+    },
+    Row {
+        store: None,
+        workloads: &["global-table-strong"],
+        when: &[],
+        promise: Some("linearizable"),
+        why: "with multi-region strong consistency, strong reads and conditions see the latest write anywhere",
+    },
+    Row {
+        store: None,
         workloads: &[],
         when: &[],
         promise: Some("dynamodb-region"),
@@ -201,8 +236,12 @@ impl System<'_> {
     pub fn has(&self, when: When) -> bool {
         let (n, r, w) = (self.number("n"), self.number("r"), self.number("w"));
         // Each of these is a kill, and more.
-        let kills = ["power-loss", "zone", "cell", "replace", "membership"];
-        let is = |kind: &str, fault: &str| kind == fault || (fault == "kill" && kills.contains(&kind));
+        let kills = ["power-loss", "zone", "cell", "region", "replace", "membership"];
+        let is = |kind: &str, fault: &str| {
+            kind == fault
+                || (fault == "kill" && kills.contains(&kind))
+                || (fault, kind) == ("clock", "region-clock")
+        };
         let injected = |fault: &str| self.faults.iter().any(|kind| is(kind, fault));
         match when {
             When::Set(name, value) => self.setting(name) == value,

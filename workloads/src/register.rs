@@ -13,6 +13,7 @@ mod choose;
 mod eventual;
 pub mod neighbours;
 mod probes;
+pub(crate) mod strong;
 
 use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
@@ -94,6 +95,15 @@ pub(crate) struct Registers {
 }
 
 impl Registers {
+    /// Registers with plain reads and writes that never ask for old images, for a workload with its own generator.
+    pub(crate) fn blind(description: &'static Description, shape: &Shape) -> Self {
+        Self { images: OldImages::UNASKED, ..Self::new(description, shape) }
+    }
+
+    pub(crate) fn table(&self) -> &Table {
+        &self.table
+    }
+
     /// The workload that `description`, one of this module's, describes.
     #[must_use]
     pub(crate) fn new(description: &'static Description, shape: &Shape) -> Self {
@@ -118,7 +128,7 @@ impl Registers {
     }
 
     fn conditional(&self) -> bool {
-        self.description.name == CAS_REGISTER.name
+        self.description.model == CAS_REGISTER.model
     }
 
     async fn read(&self, client: &Client, node: usize, key: &str, op: &Invocation) -> Completion {

@@ -1,22 +1,28 @@
 //! The workloads that there are, by name.
 
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
 use crate::append::{LIST_APPEND, Lists, RING};
 use crate::bank::{BANK, Bank};
 use crate::cart::{CART, Carts};
 use crate::counter::{COUNTER, Counters};
+use crate::global_table::{GLOBAL_TABLE, GlobalTable};
 use crate::indexes::{INDEX, Indexes};
 use crate::items::{BATCHES, CANCEL, Habits, ITEM, Items, LONG_FORK, RW_REGISTER, Transactions, UPSERT};
 use crate::mutex::{Locks, MUTEX};
 use crate::pagination::{Pagination, SCAN_PAGES};
 use crate::register::neighbours::{NOISY_NEIGHBOUR, Neighbours};
+use crate::register::strong::{GLOBAL_TABLE_STRONG, StrongRegisters};
 use crate::register::{CAS_REGISTER, LWW, REGISTER, Registers, SESSION};
+use crate::restore::{RESTORE, Restores};
 use crate::set::{SET, Sets};
 use crate::stream::{STREAM, Streamed};
 use crate::ttl::{Expiring, TTL};
-use crate::workload::{Description, Shape, Workload};
+use crate::workload::{Description, Options, Shape, Workload};
 
 /// Every workload, in the order in which they are listed.
-static WORKLOADS: [&Description; 22] = [
+static WORKLOADS: [&Description; 25] = [
     &REGISTER,
     &CAS_REGISTER,
     &UPSERT.description,
@@ -39,6 +45,9 @@ static WORKLOADS: [&Description; 22] = [
     &TTL,
     &STREAM,
     &NOISY_NEIGHBOUR,
+    &GLOBAL_TABLE,
+    &GLOBAL_TABLE_STRONG,
+    &RESTORE,
 ];
 
 /// Those that differ only in how items are asked.
@@ -55,6 +64,40 @@ pub struct UnknownWorkload {
     pub name: String,
 }
 
+impl Description {
+    /// How many regions it runs in. None if it uses one region and no replicas.
+    #[must_use]
+    pub fn regions(&self) -> Option<RangeInclusive<usize>> {
+        match self.name {
+            name if name == GLOBAL_TABLE.name => Some(2..=usize::MAX),
+            name if name == GLOBAL_TABLE_STRONG.name => Some(3..=3),
+            _ => None,
+        }
+    }
+
+    /// Whether the bundled store needs an archive for it.
+    #[must_use]
+    pub fn needs_archive(&self) -> bool {
+        self.name == RESTORE.name
+    }
+
+    /// Whether a remote endpoint gets it only on request, because it creates replicas or backups.
+    #[must_use]
+    pub fn is_opt_in(&self) -> bool {
+        self.regions().is_some() || self.needs_archive()
+    }
+
+    /// The shortest load that can decide anything. A restore needs writes before and after the tolerated window.
+    #[must_use]
+    pub fn min_duration(&self, restore_tolerance: Duration) -> Duration {
+        if self.name == RESTORE.name {
+            restore_tolerance.saturating_mul(2).saturating_add(Duration::from_secs(4))
+        } else {
+            Duration::ZERO
+        }
+    }
+}
+
 /// What `growler list workloads` shows.
 #[must_use]
 pub fn workloads() -> &'static [&'static Description] {
@@ -66,6 +109,18 @@ pub fn workloads() -> &'static [&'static Description] {
 /// # Errors
 /// When there is none; the message lists the names.
 pub fn create(name: &str, shape: &Shape) -> Result<Box<dyn Workload>, UnknownWorkload> {
+    create_with(name, shape, &Options::default())
+}
+
+/// As [`create`], with options.
+///
+/// # Errors
+/// The same.
+pub fn create_with(
+    name: &str,
+    shape: &Shape,
+    options: &Options,
+) -> Result<Box<dyn Workload>, UnknownWorkload> {
     if let Some(habits) = OF_ITEMS.iter().find(|habits| habits.description.name == name) {
         return Ok(Box::new(Items::new(habits, shape)));
     }
@@ -86,6 +141,9 @@ pub fn create(name: &str, shape: &Shape) -> Result<Box<dyn Workload>, UnknownWor
         Some(description) if description.name == TTL.name => Ok(Box::new(Expiring::new(shape))),
         Some(description) if description.name == STREAM.name => Ok(Box::new(Streamed::new(shape))),
         Some(_) if name == NOISY_NEIGHBOUR.name => Ok(Box::new(Neighbours::new(shape))),
+        Some(_) if name == GLOBAL_TABLE.name => Ok(Box::new(GlobalTable::new(shape, options))),
+        Some(_) if name == GLOBAL_TABLE_STRONG.name => Ok(Box::new(StrongRegisters::new(shape, options))),
+        Some(_) if name == RESTORE.name => Ok(Box::new(Restores::new(shape, options))),
         Some(description) => Ok(Box::new(Registers::new(description, shape))),
         None => Err(UnknownWorkload { name: name.to_owned() }),
     }
@@ -101,7 +159,6 @@ pub(crate) mod tests {
     use crate::tables::Tables;
     use crate::workload::{Mode, Popularity};
     use growler_checker::promise::Terms;
-    use std::time::Duration;
 
     /// A small load.
     pub(crate) fn shape() -> Shape {

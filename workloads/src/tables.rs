@@ -7,9 +7,12 @@
 //!
 //! All keys are strings, called [`PK`] and, where there is a sort key, [`SK`].
 
+mod backups;
+mod dissolution;
 mod leftovers;
 mod lent;
 mod own;
+mod regions;
 mod tracker;
 
 use std::borrow::Cow;
@@ -18,7 +21,10 @@ use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::item::Layout;
 use serde::Serialize;
 
+pub(crate) use backups::Copies;
+pub use backups::{Backup, backups, remove_backup};
 pub use leftovers::{Left, items, list, made_at, remove, remove_items};
+pub(crate) use regions::Replicated;
 pub use tracker::{TABLE_WAIT, Tracker};
 
 use crate::dynamodb::request::{DescribeTable, TableDescription};
@@ -199,14 +205,26 @@ impl Table {
         ItemKey { pk: Text(partition), sk: has_sort_key.then_some(Text(ONLY)) }
     }
 
-    /// Makes it, and waits until every node knows it as active. One that exists is looked at.
+    /// Makes it, separately in each region, and waits until every node knows it as active. One that exists is looked at.
     ///
     /// # Errors
     /// When it is refused or unfit, or nobody answers in time.
     pub(crate) async fn create(&self, client: &Client) -> Result<(), SetUpError> {
         match &self.0 {
+            Place::Own(own) if client.regions().len() > 1 => regions::create_in_each(client, own).await,
             Place::Own(own) => own.create(client).await,
             Place::Lent(lent) => lent.look_at(client).await,
+        }
+    }
+
+    /// Makes it a global table with a replica in each of the client's regions.
+    ///
+    /// # Errors
+    /// As [`Table::create`], and when the server does not replicate in this mode.
+    pub(crate) async fn create_global(&self, client: &Client, mode: Replicated) -> Result<(), SetUpError> {
+        match &self.0 {
+            Place::Own(own) => regions::create_global(client, own, mode).await,
+            Place::Lent(lent) => Err(lent.lacking(client, "replicas")),
         }
     }
 
@@ -216,6 +234,7 @@ impl Table {
     /// When something stays: the message names it.
     pub(crate) async fn delete(&self, client: &Client) -> Result<(), SetUpError> {
         match &self.0 {
+            Place::Own(own) if client.regions().len() > 1 => regions::delete(client, own).await,
             Place::Own(own) => own.delete(client).await,
             Place::Lent(lent) => lent.empty(client).await,
         }
@@ -257,6 +276,10 @@ async fn describe_until(
 }
 
 /// How a node describes a table, asked once.
-async fn describe(client: &Client, node: usize, table_name: &str) -> Result<TableDescription, Failure> {
+pub(crate) async fn describe(
+    client: &Client,
+    node: usize,
+    table_name: &str,
+) -> Result<TableDescription, Failure> {
     client.send(node, &DescribeTable { table_name }).await.outcome.into_result().map(|answer| answer.table)
 }

@@ -25,6 +25,7 @@ use growler_checker::verdict::Check;
 use serde_json::Value;
 
 use crate::dynamodb::{Answer, Client, Outcome, Versioning};
+pub use crate::options::Options;
 pub use crate::set_up::SetUpError;
 use crate::tables::Tables;
 

@@ -49,6 +49,9 @@ causes! {
     BatchReads = "batch-reads", "BatchGetItem returns the wrong items";
     Indexes = "indexes", "A secondary index contradicts its table";
     Streams = "streams", "A stream contradicts the writes to its table";
+    Replication = "replication", "The regions of a global table diverge or lose writes";
+    StrongReplication = "strong-replication", "A strongly consistent global table is not linearizable";
+    Restores = "restores", "A restored table contradicts the writes to its source";
     StaleImages = "stale-images", "Writes return outdated items, or earlier writes were lost";
     ReturnValues = "return-values", "Writes return the wrong attributes";
     Availability = "availability", "Nodes crash or do not recover";

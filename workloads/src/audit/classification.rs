@@ -78,6 +78,13 @@ const RULES: &[(Rule, &[&str])] = &[
         names::STREAM_VIOLATED, names::LOST_STREAM_RECORD, names::PHANTOM_STREAM_RECORD, names::WRONG_STREAM_RECORD,
     ]),
     (Rule::Inferred(Cause::Expiry), &[names::EARLY_EXPIRY, names::WRONG_TTL]),
+    (Rule::Inferred(Cause::Replication), &[
+        names::REGIONS_DIVERGED, names::REPLICATED_WRITE_LOST, names::REPLICATED_DELETE_UNDONE,
+    ]),
+    (Rule::Inferred(Cause::Restores), &[
+        names::RESTORE_MISSING_WRITE, names::RESTORE_FUTURE_WRITE, names::RESTORE_PHANTOM,
+        names::RESTORE_INDEX_MISMATCH, names::RESTORE_TORN_TRANSACTION,
+    ]),
     // The rest contradicts no guarantee of the table.
     (Rule::Certain(Cause::Availability), &[general::NODE_CRASHED, general::NOT_RECOVERED, general::SLO_MISSED, general::UNAVAILABLE]),
     (Rule::Certain(Cause::Availability), &[general::UNDER_REPLICATED, general::MISPLACED_REPLICA, general::METASTABLE_FAILURE]),
@@ -122,6 +129,7 @@ impl Evidence {
 
     pub(super) fn cause(&self) -> Cause {
         match self.rule() {
+            Rule::Inferred(_) if self.run.causes == [Cause::StrongReplication] => Cause::StrongReplication,
             Rule::Certain(cause) | Rule::Inferred(cause) => cause,
             Rule::General(default) => self.cause_by_calls(default),
             Rule::Response => match (self.features().next(), self.calls.first()) {
@@ -144,6 +152,8 @@ impl Evidence {
         let involved = self.features().filter(|feature| self.facet.is_none() || feature.damages_data()).min();
         let suspect = disputed.filter(|_| is_response).or(involved);
         match (self.facet, suspect, self.run.causes) {
+            // A stale read in another region says nothing against a table in one region.
+            (_, _, [own @ (Cause::Replication | Cause::StrongReplication)]) => *own,
             (Some(Facet::Conditions), ..) if disputed == Some(Cause::Isolation) => {
                 Cause::TransactionConditions
             }

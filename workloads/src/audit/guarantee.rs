@@ -1,6 +1,8 @@
 //! DynamoDB's guarantees, where AWS documents them, and the workload that tests each.
 
 use super::cause::Cause;
+use crate::registry::workloads;
+use crate::workload::Description;
 
 /// One row of an audit.
 #[derive(Debug)]
@@ -17,6 +19,12 @@ pub struct Guarantee {
 }
 
 impl Guarantee {
+    /// The description of its workload.
+    #[must_use]
+    pub fn description(&self) -> Option<&'static Description> {
+        workloads().iter().copied().find(|description| description.name == self.workload)
+    }
+
     /// The guarantee that this cause breaks wherever it is found.
     pub(super) fn broken_by(cause: Cause) -> Option<&'static str> {
         GUARANTEES
@@ -27,6 +35,7 @@ impl Guarantee {
 }
 
 const READS: &str = "Developer Guide, DynamoDB read consistency";
+const GLOBAL_TABLES: &str = "Developer Guide, How DynamoDB global tables work";
 const CONDITIONS: &str = "Developer Guide, Condition expressions";
 const TRANSACTIONS: &str = "Developer Guide, DynamoDB transactions: how it works";
 
@@ -139,6 +148,24 @@ pub const GUARANTEES: &[Guarantee] = &[
         statement: "an item does not expire before its time to live, including an extended one",
         source: "Developer Guide, Using time to live (TTL) in DynamoDB",
         causes: &[Cause::Expiry],
+    },
+    Guarantee {
+        workload: "global-table",
+        statement: "the regions of a global table converge, and lose a write only to a conflicting one",
+        source: GLOBAL_TABLES,
+        causes: &[Cause::Replication],
+    },
+    Guarantee {
+        workload: "global-table-strong",
+        statement: "with multi-region strong consistency, an item is linearizable across regions",
+        source: GLOBAL_TABLES,
+        causes: &[Cause::StrongReplication],
+    },
+    Guarantee {
+        workload: "restore",
+        statement: "a restored table and its indexes hold each item as it was around the requested time",
+        source: "API Reference, CreateBackup and RestoreTableToPointInTime",
+        causes: &[Cause::Restores],
     },
 ];
 

@@ -20,7 +20,7 @@ use serde_json::Value;
 use tokio::sync::Notify;
 
 use super::mishaps::Mishap;
-use super::outcome::{Class, Failure, Seen, TABLE};
+use super::outcome::{Class, Failure, REPLICATED_WRITE_CONFLICT, Seen, TABLE};
 use super::request::{Request, RequestKind};
 use cost::{Cost, Inventory, READS, REQUESTS, WRITES};
 
@@ -80,8 +80,12 @@ pub struct CapReached {
 const NAMES: [&str; 3] = ["requests", "write units", "read units"];
 
 /// Errors of requests that DynamoDB evaluated, and so bills, although they had no effect.
-const BILLED: [&str; 3] =
-    ["ConditionalCheckFailedException", "TransactionCanceledException", "TransactionConflictException"];
+const BILLED: [&str; 4] = [
+    "ConditionalCheckFailedException",
+    "TransactionCanceledException",
+    "TransactionConflictException",
+    REPLICATED_WRITE_CONFLICT,
+];
 
 impl Caps {
     /// Caps with nothing used yet.
@@ -131,12 +135,18 @@ impl Caps {
         capped: bool,
         mishap: Option<(Mishap, Duration)>,
     ) -> Result<Reservation<'_>, CapReached> {
-        let mut reservation =
-            Reservation { caps: None, kind: R::KIND, held: Cost::default(), charge: Cost::default() };
+        let mut reservation = Reservation {
+            caps: None,
+            kind: R::KIND,
+            regions: 1.0,
+            held: Cost::default(),
+            charge: Cost::default(),
+        };
         if self.limits() == [None; 3] {
             return Ok(reservation);
         }
         let request: Value = serde_json::from_slice(body).unwrap_or_default();
+        reservation.regions = self.ledger.lock().inventory.regions(&request);
         let copies = if matches!(mishap, Some((Mishap::Twice, _))) { 2.0 } else { 1.0 };
         loop {
             // Created first, so that no settlement is missed.
@@ -223,6 +233,8 @@ pub(super) struct Reservation<'a> {
     /// None if the run has no caps.
     caps: Option<&'a Caps>,
     kind: RequestKind,
+    /// A write is billed in each region of its table, and its response reports only one.
+    regions: f64,
     held: Cost,
     charge: Cost,
 }
@@ -240,7 +252,7 @@ impl Reservation<'_> {
             (None, None) => None,
         };
         if let Some([writes, reads]) = units {
-            (self.charge[WRITES], self.charge[READS]) = (writes, reads);
+            (self.charge[WRITES], self.charge[READS]) = (writes * self.regions, reads);
         }
     }
 }

@@ -4,6 +4,7 @@
 //! complete answer is *unknown*. Connecting may take half of the deadline, so that a connection that never
 //! comes is told apart from an answer that never comes. How connections are kept is in `connection`.
 
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -26,6 +27,7 @@ use super::mishaps::{MADE, Mishap, Mishaps};
 use super::outcome::{Answer, Failure, Outcome, Seen};
 use super::proxy::HttpsProxy;
 use super::reading::read;
+use super::region::{self, Region};
 use super::request::Request;
 use super::shapes::{OddShapes, ShapeCounts};
 use super::tls::Tls;
@@ -63,6 +65,8 @@ pub struct ClientOptions {
     pub streams_endpoint: Option<String>,
     /// The proxy for https endpoints.
     pub proxy: HttpsProxy,
+    /// The region of each endpoint, for which its requests are signed. Empty if there is only one region.
+    pub regions: Vec<String>,
 }
 
 /// Makes clients.
@@ -74,6 +78,7 @@ pub struct ClientFactory {
 #[derive(Debug)]
 struct Shared {
     endpoints: Vec<Endpoint>,
+    regions: Vec<Region>,
     /// The route to each node, then those to separate streams endpoints.
     routes: Vec<Route>,
     /// For each node, the index of the route for streams requests.
@@ -96,6 +101,8 @@ pub struct Client {
     /// For each node, the one that gets its requests: see [`Client::avoid`].
     stand_ins: Vec<AtomicUsize>,
     home: usize,
+    /// The regions that it reaches, as indexes.
+    regions: Range<usize>,
 }
 
 impl ClientFactory {
@@ -118,11 +125,14 @@ impl ClientFactory {
         let (streams, stream_routes) =
             streams_endpoints(&config.endpoints, options.streams_endpoint.as_deref());
         let all = || config.endpoints.iter().chain(&streams);
-        let routes = all().map(|endpoint| endpoint.route(&options.proxy)).collect::<Result<_, _>>()?;
+        let mut routes =
+            all().map(|endpoint| endpoint.route(&options.proxy)).collect::<Result<Vec<_>, _>>()?;
+        region::assign(&options.regions, &config.endpoints, &mut routes)?;
         let tls =
             if all().any(Endpoint::is_https) { Tls::new(config.cacert.as_deref())? } else { Tls::none() };
         let shared = Shared {
             endpoints: config.endpoints,
+            regions: Region::group(&options.regions),
             routes,
             stream_routes,
             credentials: options.credentials.unwrap_or_else(|| CredentialCache::new(config.identity, None)),
@@ -151,6 +161,7 @@ impl ClientFactory {
             streams,
             stand_ins,
             home: home % shared.endpoints.len(),
+            regions: 0..shared.regions.len(),
             shared: Arc::clone(shared),
         })
     }
@@ -192,12 +203,53 @@ impl Client {
         self.home
     }
 
-    /// Sends what is meant for these nodes to another one. For set-up and tear-down, while they are not members.
+    /// The regions that it reaches, in the order of their first endpoints. Empty if endpoints have no regions.
+    #[must_use]
+    pub fn regions(&self) -> &[Region] {
+        &self.shared.regions[self.regions.clone()]
+    }
+
+    /// The region of its home node.
+    #[must_use]
+    pub fn region(&self) -> Option<&str> {
+        self.regions()
+            .iter()
+            .find(|region| region.nodes.contains(&self.home))
+            .map(|region| region.name.as_str())
+    }
+
+    /// One new client for each region, which sends every request to that region. Without regions, one like this.
+    ///
+    /// # Errors
+    /// When the HTTP library refuses its configuration.
+    pub fn by_region(&self) -> Result<Vec<Self>, ClientError> {
+        let factory = ClientFactory { shared: Arc::clone(&self.shared) };
+        let confined = |nodes: &[usize], regions| {
+            let client = Self { regions, ..factory.client(nodes[0])? };
+            for (node, stand_in) in client.stand_ins.iter().enumerate() {
+                let inside = if nodes.contains(&node) { node } else { nodes[node % nodes.len()] };
+                stand_in.store(self.stand_in(inside), Ordering::Relaxed);
+            }
+            Ok(client)
+        };
+        if self.regions.is_empty() {
+            return Ok(vec![confined(&Vec::from_iter(0..self.nodes()), 0..0)?]);
+        }
+        self.regions.clone().map(|at| confined(&self.shared.regions[at].nodes, at..at + 1)).collect()
+    }
+
+    /// Sends what is meant for these nodes to another one of the same region. For set-up and tear-down, while they are not members.
     pub fn avoid(&self, absent: &[usize]) {
-        let other = (0..self.nodes.len()).find(|node| !absent.contains(node));
+        let region = |node: usize| &self.shared.routes[node].region;
         for (node, stand_in) in self.stand_ins.iter().enumerate() {
+            let fits = |other: &usize| !absent.contains(other) && region(*other) == region(node);
+            let other = (0..self.nodes.len()).find(fits);
             stand_in.store(other.filter(|_| absent.contains(&node)).unwrap_or(node), Ordering::Relaxed);
         }
+    }
+
+    fn stand_in(&self, node: usize) -> usize {
+        self.stand_ins[node % self.nodes.len()].load(Ordering::Relaxed)
     }
 
     /// Whether the run has a cap on capacity units.
@@ -215,10 +267,10 @@ impl Client {
         self.shared.shapes.note(operation, &[what].into());
     }
 
-    /// The node with this index, which wraps around.
+    /// The node that gets the requests for this index, which wraps around.
     #[must_use]
     pub fn endpoint(&self, node: usize) -> &Endpoint {
-        &self.shared.endpoints[node % self.nodes.len()]
+        &self.shared.endpoints[self.stand_in(node)]
     }
 
     /// Whether a write without a token that was just sent to this node (it wraps around) is to arrive there once more.
@@ -263,7 +315,7 @@ impl Client {
             Err(e) => return failed(Seen::Unsendable, Failure::new("", e.to_string())),
         };
         let signer = self.shared.credentials.fresh_signer().await;
-        let node = self.stand_ins[node % self.nodes.len()].load(Ordering::Relaxed);
+        let node = self.stand_in(node);
         let mishap = caps.and_then(|_| self.shared.mishaps.next(node, R::KIND));
         let reservation = self.shared.caps.reserve::<R>(&mut body, caps.is_some(), mishap).await;
         let reached = reservation.as_ref().err().copied();
@@ -279,7 +331,7 @@ impl Client {
                     Ok(output) => Outcome::Ok(output),
                     Err((seen, why)) => {
                         failed(
-                            seen,
+                            seen.in_response_to(R::OPERATION),
                             Failure {
                                 message: self.shared.credentials.signer().redact(&why.message),
                                 ..*why

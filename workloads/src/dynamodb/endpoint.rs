@@ -69,7 +69,7 @@ pub(super) struct Route {
     pub(super) host: HeaderValue,
     /// The real URL's path.
     pub(super) path: String,
-    /// The region in an AWS host name. AWS rejects a signature for any other.
+    /// The region that is given for it, or that an AWS host name has. AWS rejects a signature for any other.
     pub(super) region: Option<String>,
     /// How the connection is made.
     pub(super) way: Way,

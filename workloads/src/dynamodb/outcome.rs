@@ -80,6 +80,9 @@ pub struct Row {
 /// What the history records when a cap refused the request.
 pub const CAP_REACHED: &str = "cap-reached";
 
+/// Another region of a strongly consistent global table is writing the item.
+pub(super) const REPLICATED_WRITE_CONFLICT: &str = "ReplicatedWriteConflictException";
+
 const fn row(seen: Seen, class: Class, error: &'static str) -> Row {
     Row { seen, class, error, refusal: false }
 }
@@ -131,7 +134,16 @@ pub const TABLE: &[Row] = &[
     rejected("RequestLimitExceeded"),
     rejected("TransactionCanceledException"),
     rejected("TransactionConflictException"),
-    rejected("ReplicatedWriteConflictException"),
+    rejected(REPLICATED_WRITE_CONFLICT),
+    // Backups and restores.
+    refused("TableNotFoundException"),
+    refused("TableAlreadyExistsException"),
+    refused("BackupNotFoundException"),
+    refused("PointInTimeRecoveryUnavailableException"),
+    rejected("TableInUseException"),
+    rejected("BackupInUseException"),
+    rejected("ContinuousBackupsUnavailableException"),
+    rejected("InvalidRestoreTimeException"),
     // Not applied by this request; the token's first request did something else.
     refused("IdempotentParameterMismatchException"),
     // The same token is still running.
@@ -156,6 +168,14 @@ impl Seen {
                 .find(|seen| matches!(seen, Self::Service(name) if *name == error))
                 .unwrap_or(Self::UnknownService),
             _ => Self::OtherStatus,
+        }
+    }
+
+    /// What it means in response to this operation. A batch may have applied some writes before one met a conflict.
+    pub(super) fn in_response_to(self, operation: &str) -> Self {
+        match (self, operation) {
+            (Self::Service(REPLICATED_WRITE_CONFLICT), "BatchWriteItem") => Self::UnknownService,
+            _ => self,
         }
     }
 

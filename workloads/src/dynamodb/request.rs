@@ -54,7 +54,9 @@ macro_rules! request {
     };
 }
 
+pub(crate) mod backup;
 mod batch;
+pub(crate) mod replica;
 mod stream;
 mod table;
 

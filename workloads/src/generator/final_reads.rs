@@ -18,7 +18,7 @@ use crate::workload::{Context, Invocation, Next};
 const SPREAD: usize = 3;
 
 /// How long no read may succeed before all are given up: nobody is there any more.
-const GIVE_UP_AFTER: Duration = Duration::from_secs(10);
+pub(crate) const GIVE_UP_AFTER: Duration = Duration::from_secs(10);
 
 /// Reads that are still to be made, and those under way.
 #[derive(Debug, Clone)]
@@ -96,7 +96,7 @@ impl FinalReads {
 }
 
 /// True where the request was not sent, and never will be.
-pub(super) fn refused_by_cap(event: &Event) -> bool {
+pub(crate) fn refused_by_cap(event: &Event) -> bool {
     let name = event.error.as_deref().map(|error| error.get(0).unwrap_or(error));
     name.and_then(Value::as_str) == Some(CAP_REACHED)
 }

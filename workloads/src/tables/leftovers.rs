@@ -14,7 +14,7 @@ use crate::patience::Patient;
 use crate::set_up::SetUpError;
 
 /// Who speaks, in messages about tables that no workload is at.
-const LISTER: &str = "clean";
+pub(super) const LISTER: &str = "clean";
 
 /// Items that are removed at a time.
 const AT_ONCE: usize = 16;
@@ -23,7 +23,7 @@ const AT_ONCE: usize = 16;
 const PAGE: u32 = 5_000;
 
 /// Pages of table names that are read: DynamoDB shows a hundred names on one, and an account has some thousand tables.
-const PAGES_OF_NAMES: usize = 1000;
+pub(super) const PAGES_OF_NAMES: usize = 1000;
 
 /// Names that are kept of them.
 const MOST_NAMES: usize = 100_000;
@@ -62,7 +62,7 @@ pub async fn list(client: &Client, prefix: &str) -> Result<Vec<String>, SetUpErr
 }
 
 /// A list whose pages lead back to one that came before, or on for ever.
-fn endless(client: &Client, operation: &'static str, page: &str) -> SetUpError {
+pub(super) fn endless(client: &Client, operation: &'static str, page: &str) -> SetUpError {
     let endpoint = client.endpoint(client.home()).url.clone();
     let page = &page[..page.floor_char_boundary(LONGEST_NAME)];
     let reason = format!("pagination does not terminate: the last page requested started after {page}");
@@ -90,7 +90,7 @@ fn seconds(moment: &Value) -> Result<i64, Failure> {
 /// # Errors
 /// When it could not be removed.
 pub async fn remove(client: &Client, table: &str) -> Result<(), SetUpError> {
-    Own::made(table.to_owned(), LISTER).delete(client).await
+    Own::made(client, table.to_owned(), LISTER).delete(client).await
 }
 
 /// The items of a table whose partition keys begin with `prefix`. The whole table is read for it.

@@ -60,9 +60,7 @@ impl Lent {
     /// When it is not, or nobody answers in time.
     pub(super) async fn look_at(&self, client: &Client) -> Result<(), SetUpError> {
         if let Some(lacks) = self.lacks {
-            let why =
-                format!("it needs {lacks}, so it must create its own table and cannot use {}", self.name);
-            return Err(SetUpError::untestable(client, self.owner, &why));
+            return Err(self.lacking(client, lacks));
         }
         let patient = Patient::new(client, self.owner);
         for node in 0..client.nodes() {
@@ -85,6 +83,12 @@ impl Lent {
             self.has_sort_key.store(sorted, Ordering::Relaxed);
         }
         Ok(())
+    }
+
+    /// The workload needs something that only a table of its own can have.
+    pub(super) fn lacking(&self, client: &Client, what: &str) -> SetUpError {
+        let why = format!("it needs {what}, so it must create its own table and cannot use {}", self.name);
+        SetUpError::untestable(client, self.owner, &why)
     }
 
     fn unfit(&self, client: &Client, node: usize, reason: String) -> SetUpError {

@@ -1,5 +1,6 @@
 //! A table that a run makes for itself, and removes.
 
+use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use serde::Serialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
-use super::{IndexedBy, PK, SK, active, describe, describe_until, tracker};
+use super::{IndexedBy, PK, SK, active, describe, describe_until, dissolution, tracker};
 use crate::dynamodb::request::{
     AttributeDefinition, CreateTable, DeleteTable, Index, IndexUpdate, KeySchema, Projection, RequestKind,
     StreamSpecification, TableDescription, UpdateTable,
@@ -31,13 +32,14 @@ const IN_USE: &str = "ResourceInUseException";
 pub(super) struct Own {
     pub(super) name: String,
     /// Who needs it, in messages.
-    owner: &'static str,
+    pub(super) owner: &'static str,
     pub(super) sorted: bool,
     pub(super) indexes: &'static [IndexedBy],
     pub(super) has_stream: bool,
     /// Its provisioned read units, and write units. None: it is billed on demand.
     pub(super) units: Option<u32>,
-    trace: Mutex<Trace>,
+    /// By region. A table of this name may exist in each.
+    traces: Mutex<BTreeMap<Option<String>, Trace>>,
 }
 
 /// A [`CreateTable`], which may provision capacity.
@@ -58,7 +60,7 @@ impl Request for Creation<'_> {
 
 /// What a table's creation has left on the server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Trace {
+pub(super) enum Trace {
     Nothing,
     /// It was asked for, and that was not answered.
     Perhaps,
@@ -68,29 +70,26 @@ enum Trace {
 impl Own {
     /// A table that is not there yet; `sorted`: with a sort key.
     pub(super) fn new(name: String, owner: &'static str, sorted: bool) -> Self {
-        Self {
-            name,
-            owner,
-            sorted,
-            indexes: &[],
-            has_stream: false,
-            units: None,
-            trace: Mutex::new(Trace::Nothing),
-        }
+        Self { name, owner, sorted, indexes: &[], has_stream: false, units: None, traces: Mutex::default() }
     }
 
-    /// One that somebody has made.
-    pub(super) fn made(name: String, owner: &'static str) -> Self {
-        Self { trace: Mutex::new(Trace::Made), ..Self::new(name, owner, false) }
+    /// One that somebody has made in the client's region.
+    pub(super) fn made(client: &Client, name: String, owner: &'static str) -> Self {
+        let traces = Mutex::new([(client.region().map(str::to_owned), Trace::Made)].into());
+        Self { traces, ..Self::new(name, owner, false) }
     }
 
-    fn trace(&self) -> Trace {
-        *self.trace.lock().unwrap_or_else(PoisonError::into_inner)
+    fn trace(&self, client: &Client) -> Trace {
+        let traces = self.traces.lock().unwrap_or_else(PoisonError::into_inner);
+        traces.get(&client.region().map(str::to_owned)).copied().unwrap_or(Trace::Nothing)
     }
 
-    fn leave(&self, trace: Trace) {
-        *self.trace.lock().unwrap_or_else(PoisonError::into_inner) = trace;
-        tracker::note(&self.name, (trace != Trace::Nothing).then_some(trace == Trace::Made));
+    /// Records whether it exists in the client's region.
+    pub(super) fn leave(&self, client: &Client, trace: Trace) {
+        let region = client.region();
+        self.traces.lock().unwrap_or_else(PoisonError::into_inner).insert(region.map(str::to_owned), trace);
+        let label = region.map_or_else(|| self.name.clone(), |region| format!("{} in {region}", self.name));
+        tracker::note(&label, (trace != Trace::Nothing).then_some(trace == Trace::Made));
     }
 
     /// Makes it, and waits until every node knows it as active.
@@ -150,25 +149,25 @@ impl Own {
         };
         let throughput = |units| json!({"ReadCapacityUnits": units, "WriteCapacityUnits": units});
         let request = Creation { table: request, provisioned_throughput: self.units.map(throughput) };
-        let before = self.trace();
+        let before = self.trace(client);
         // Before it is sent: an interruption drops this future in the middle.
-        self.leave(Trace::Perhaps);
+        self.leave(client, Trace::Perhaps);
         let failure = match client.send(node, &request).await.outcome {
             Outcome::Ok(_) => None,
             // The name carries the run's id: who has it already is an attempt of ours whose answer got lost.
             Outcome::Fail(failure) if failure.error == IN_USE => None,
             Outcome::Fail(failure) => {
-                self.leave(before);
+                self.leave(client, before);
                 return Some(failure);
             }
             // An error that growler does not know, or a 4xx status: the server rejected the request.
             Outcome::Info(failure) if failure.is_refusal() => {
-                self.leave(before);
+                self.leave(client, before);
                 return Some(failure);
             }
             Outcome::Info(failure) => return Some(failure),
         };
-        self.leave(Trace::Made);
+        self.leave(client, Trace::Made);
         failure
     }
 
@@ -177,38 +176,40 @@ impl Own {
     /// # Errors
     /// When no node could be brought to remove it: the message names it.
     pub(super) async fn delete(&self, client: &Client) -> Result<(), SetUpError> {
-        if self.trace() == Trace::Nothing {
+        if self.trace(client) == Trace::Nothing {
             return Ok(());
         }
         let patient = Patient::new(client, self.owner);
         let mut node = client.home();
         while let Err(failure) = self.ask_away(client, node).await {
-            let late = self.trace() == Trace::Perhaps && patient.waited() < SETTLES_WITHIN;
+            let late = self.trace(client) == Trace::Perhaps && patient.waited() < SETTLES_WITHIN;
             if failure.error == "ResourceNotFoundException" && !late {
                 break;
             }
             let message = format!("{} (table {})", failure.message, self.name).trim_start().to_owned();
             let failure = Failure { message, ..failure };
-            if failure.error == IN_USE {
-                self.leave(Trace::Made);
+            if failure.error == IN_USE || dissolution::unblock(client, &self.name, &failure).await? {
+                self.leave(client, Trace::Made);
                 let state = format!("cannot delete yet: {failure}");
                 tracker::wait(client, &patient, node, DeleteTable::OPERATION, state).await?;
             } else if let Err(error) = patient.give_up_or_wait(node, DeleteTable::OPERATION, failure).await {
                 self.find_out(client, node).await;
-                return if self.trace() == Trace::Nothing { Ok(()) } else { Err(error) };
+                return if self.trace(client) == Trace::Nothing { Ok(()) } else { Err(error) };
             }
             node += 1;
         }
-        self.leave(Trace::Nothing);
+        self.leave(client, Trace::Nothing);
         Ok(())
     }
 
     /// If its creation was never answered, asks whether it exists.
     async fn find_out(&self, client: &Client, node: usize) {
-        if self.trace() == Trace::Perhaps {
+        if self.trace(client) == Trace::Perhaps {
             match describe(client, node, &self.name).await {
-                Ok(_) => self.leave(Trace::Made),
-                Err(failure) if failure.error == "ResourceNotFoundException" => self.leave(Trace::Nothing),
+                Ok(_) => self.leave(client, Trace::Made),
+                Err(failure) if failure.error == "ResourceNotFoundException" => {
+                    self.leave(client, Trace::Nothing)
+                }
                 Err(_) => {}
             }
         }

@@ -56,3 +56,12 @@ fn a_rollback_is_blamed_only_if_writes_survive_elsewhere() {
     assert_eq!(summary([erased]), "cancellation -> cancel");
     assert_eq!(summary([erased, "register lost-write acknowledgements PutItem"]), "lost-writes -> register");
 }
+
+#[test]
+fn a_defect_between_regions_or_in_a_restore_breaks_only_its_own_guarantee() {
+    let strong = "global-table-strong stale-read reads GetItem";
+    assert_eq!(summary([strong]), "strong-replication -> global-table-strong");
+    assert_eq!(summary([strong, "register stale-read reads GetItem"]), "reads -> register");
+    assert_eq!(summary(["global-table aborted-read reads GetItem"]), "replication -> global-table");
+    assert_eq!(summary(["restore restore-future-write -"]), "restores -> restore");
+}

@@ -1,5 +1,5 @@
 //! What requests cost, by DynamoDB's rules: a unit per KB written or 4 KB read, half for an eventual read, twice in a
-//! transaction, and up to two writes per index, since an entry that moves is deleted and put.
+//! transaction, and up to two writes per index, since an entry that moves is deleted and put. A write to a global table is billed in each region.
 //!
 //! A request does not show the size of the item that it reads or replaces. A run touches only its own items, so the
 //! largest that it has sent to a table bounds them all.
@@ -47,6 +47,8 @@ struct Table {
     has_stream: bool,
     is_read_in_transactions: bool,
     indexes: usize,
+    /// The other regions that it is replicated to.
+    replicas: HashSet<String>,
     item_bytes_max: usize,
     /// The sort keys that requests have named, by partition key.
     partitions: HashMap<String, HashSet<String>>,
@@ -108,7 +110,13 @@ fn count_indexes(table: &Value) -> usize {
 
 impl Table {
     fn write_units(&self, bytes: usize) -> f64 {
-        units(self.item_bytes_max.max(bytes), WRITE_UNIT_BYTES) * (1 + 2 * self.indexes) as f64
+        units(self.item_bytes_max.max(bytes), WRITE_UNIT_BYTES)
+            * (1 + 2 * self.indexes) as f64
+            * self.regions()
+    }
+
+    fn regions(&self) -> f64 {
+        (1 + self.replicas.len()) as f64
     }
 
     /// Of a strong Query or Scan. Its limit counts the items that a filter drops.
@@ -131,7 +139,9 @@ impl Inventory {
     /// The most units that a request can cost.
     pub(super) fn upper_bound(&self, operation: &str, request: &Value) -> Cost {
         let unknown = Table::default();
-        let table = |name: &str| self.0.get(name).unwrap_or(&unknown);
+        // A restored table has its source's name with a suffix, and at most its items.
+        let source = |name: &str| self.0.get(name.rsplit_once('-')?.0);
+        let table = |name: &str| self.0.get(name).or_else(|| source(name)).unwrap_or(&unknown);
         let (named, accesses) = (table(text(&request["TableName"])), accesses(request));
         let writes = || accesses.iter().map(|one| table(one.table).write_units(one.bytes())).sum::<f64>();
         let read = |one: &Access<'_>| units(table(one.table).item_bytes_max, READ_UNIT_BYTES);
@@ -156,6 +166,15 @@ impl Inventory {
         [0.0, writes, reads]
     }
 
+    /// The number of regions in which a request's writes are applied.
+    pub(super) fn regions(&self, request: &Value) -> f64 {
+        accesses(request)
+            .iter()
+            .filter_map(|one| self.0.get(one.table))
+            .map(Table::regions)
+            .fold(1.0, f64::max)
+    }
+
     /// Learns from a request that is about to be sent.
     pub(super) fn note_request(&mut self, operation: &str, request: &Value) {
         if matches!(operation, "CreateTable" | "UpdateTable") {
@@ -165,6 +184,10 @@ impl Inventory {
                 table.has_stream = request.get("StreamSpecification").is_some();
             }
             table.indexes += added_indexes(request);
+            let added = elements(&request["ReplicaUpdates"])
+                .iter()
+                .filter_map(|update| update["Create"]["RegionName"].as_str());
+            table.replicas.extend(added.map(str::to_owned));
         }
         for access in accesses(request) {
             let (table, (partition, sort)) =
@@ -188,7 +211,7 @@ impl Inventory {
     /// table has a stream.
     pub(super) fn final_phase(&self) -> Cost {
         self.0.values().fold(Cost::default(), |[requests, writes, reads], table| {
-            let items = table.items as f64;
+            let items = table.items as f64 * table.regions();
             let closing = if table.has_stream { items } else { 0.0 };
             let each = if table.is_read_in_transactions { 2.0 } else { 1.0 };
             [requests + items + closing, writes + closing * table.write_units(0), reads + each * items]
