@@ -29,6 +29,8 @@ ESTIMATE = re.compile(r"requests: about (\d+).*about (\d+) read units, (\d+) wri
 NEGLIGIBLE = 20
 # The proxy drops growler's version headers, which DynamoDB does not have either.
 NOT_ON_AWS = {"cart"}
+# These need several regions or an archive, which the store that is metered here lacks.
+OPT_IN = ("global-table", "global-table-strong", "restore")
 
 
 def free_port() -> int:
@@ -134,7 +136,7 @@ def main() -> int:
     parser.add_argument("--no-caps", action="store_true", help="skip the two capped runs")
     options = parser.parse_args()
     listed = json.loads(subprocess.check_output([options.growler, "list", "workloads", "--json"]))
-    workloads = options.workloads or [one["name"] for one in listed if one["name"] not in NOT_ON_AWS]
+    workloads = options.workloads or [one["name"] for one in listed if one["name"] not in (*NOT_ON_AWS, *OPT_IN)]
     port = free_port()
     with tempfile.TemporaryDirectory() as scratch:
         bench = Bench(options.growler, options.proxy, port, Path(scratch), ["--time", options.time, "--rate", options.rate])

@@ -205,7 +205,7 @@ impl<'a> Restoration<'a> {
                         table.table_status.iter().chain(index.map(|index| &index.index_status));
                     match statuses.find(|status| !status.eq_ignore_ascii_case("ACTIVE")) {
                         Some(status) => {
-                            self.pause(format!("the restored table or its index is {status}")).await?
+                            self.pause(format!("the restored table or its index is {status}")).await?;
                         }
                         None => return Ok(index.is_some()),
                     }

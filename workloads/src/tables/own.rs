@@ -208,7 +208,7 @@ impl Own {
             match describe(client, node, &self.name).await {
                 Ok(_) => self.leave(client, Trace::Made),
                 Err(failure) if failure.error == "ResourceNotFoundException" => {
-                    self.leave(client, Trace::Nothing)
+                    self.leave(client, Trace::Nothing);
                 }
                 Err(_) => {}
             }

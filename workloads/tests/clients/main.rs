@@ -6,9 +6,11 @@
 mod aws_settings;
 mod connections;
 mod eventual_workloads;
+mod global_tables;
 mod mishaps;
 mod outcomes;
 mod probes;
+mod restores;
 mod shapes;
 mod support;
 mod waiting;

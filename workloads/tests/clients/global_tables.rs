@@ -1,0 +1,207 @@
+//! Global tables on one URL that serves several regions: set-up, signing, caps and tear-down.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+
+use growler_checker::history::EventType;
+use growler_workloads::audit::Limitation;
+use growler_workloads::dynamodb::request::RequestKind;
+use growler_workloads::dynamodb::{
+    Caps, Client, ClientConfig, ClientFactory, ClientOptions, Credentials, Endpoint, Identity, Outcome,
+    Request,
+};
+use growler_workloads::generator::invocation;
+use growler_workloads::probe::Canary;
+use growler_workloads::tables::{Tables, Tracker};
+use growler_workloads::workload::{Invocation, Mode, Options, Workload};
+use serde_json::{Value, json};
+
+use crate::support::{DEADLINE, Reply, Seen, Server, endpoint, shape};
+
+const REGIONS: [&str; 3] = ["us-east-1", "us-west-2", "eu-west-1"];
+
+#[derive(Clone, Copy, PartialEq)]
+enum Quirk {
+    None,
+    IgnoresReplicas,
+    IgnoresStrong,
+    ProtectsSeed,
+}
+
+/// One table, and the regions that have it.
+#[derive(Default)]
+struct Table {
+    regions: BTreeSet<String>,
+    is_strong: bool,
+}
+
+fn region(seen: &Seen) -> String {
+    seen.header("authorization").unwrap().split('/').nth(2).unwrap().to_owned()
+}
+
+fn respond(table: &mut Table, seen: &Seen, quirk: Quirk) -> Reply {
+    let error = |name: &str, message: &str| Reply::json(400, &json!({"__type": name, "message": message}));
+    let here = region(seen);
+    match seen.operation.as_str() {
+        "CreateTable" => drop(table.regions.insert(here)),
+        _ if !table.regions.contains(&here) => return error("ResourceNotFoundException", ""),
+        "DescribeTable" => {
+            let others = table.regions.iter().filter(|other| **other != here);
+            let replicas: Vec<_> =
+                others.map(|name| json!({"RegionName": name, "ReplicaStatus": "ACTIVE"})).collect();
+            let mode = if table.is_strong { "STRONG" } else { "EVENTUAL" };
+            return Reply::json(
+                200,
+                &json!({"Table": {"Replicas": replicas, "MultiRegionConsistency": mode}}),
+            );
+        }
+        "UpdateTable" if quirk != Quirk::IgnoresReplicas => {
+            table.is_strong =
+                seen.body["MultiRegionConsistency"] == "STRONG" && quirk != Quirk::IgnoresStrong;
+            for update in seen.body["ReplicaUpdates"].as_array().unwrap() {
+                table.regions.extend(update["Create"]["RegionName"].as_str().map(str::to_owned));
+                table.regions.retain(|name| update["Delete"]["RegionName"] != *name);
+            }
+        }
+        "DeleteTable" if table.is_strong => return error("ValidationException", "it has strong replicas"),
+        "DeleteTable" if quirk == Quirk::ProtectsSeed && here == REGIONS[0] => {
+            return error("ValidationException", "it has acted as a source region in the last 24 hours");
+        }
+        "DeleteTable" => drop(table.regions.remove(&here)),
+        "PutItem" => return Reply::json(200, &json!({"ConsumedCapacity": {"CapacityUnits": 1.0}})),
+        _ => {}
+    }
+    Reply::json(200, &json!({}))
+}
+
+struct Bench {
+    server: Server,
+    table: Arc<Mutex<Table>>,
+    clients: ClientFactory,
+    client: Client,
+    workload: Box<dyn Workload>,
+    tracker: Tracker,
+}
+
+async fn bench(workload: &str, quirk: Quirk) -> Bench {
+    let table = Arc::<Mutex<Table>>::default();
+    let shared = Arc::clone(&table);
+    let server = Server::start(move |seen| respond(&mut shared.lock().unwrap(), seen, quirk)).await;
+    let endpoints: Vec<Endpoint> = REGIONS.map(|_| endpoint(&server.url(), None)).into();
+    let credentials = Credentials::from_keys("AKIDEXAMPLE", "secret", None);
+    let identity = Identity { credentials, region: "local".into(), source: "test".into() };
+    let caps = Arc::new(Caps::new(None, Some(1000), None));
+    let (mut client_options, mut options) = (ClientOptions::default(), Options::default());
+    client_options.regions = REGIONS.map(str::to_owned).into();
+    options.regions.clone_from(&client_options.regions);
+    let config = ClientConfig { endpoints, identity, timeout: DEADLINE, cacert: None, caps };
+    let clients = ClientFactory::with_options(config, client_options).unwrap();
+    let workload = growler_workloads::create_with(workload, &shape(Mode::Strong, 4), &options).unwrap();
+    let tracker = Tracker::new(DEADLINE, |_| ());
+    Bench { server, table, client: clients.client(0).unwrap(), clients, workload, tracker }
+}
+
+impl Bench {
+    async fn set_up(&mut self) -> Result<(), String> {
+        self.tracker.track(self.workload.set_up(&self.client)).await.map_err(|error| error.to_string())
+    }
+
+    async fn tear_down(&self) -> Result<(), String> {
+        self.tracker.track(self.workload.tear_down(&self.client)).await.map_err(|error| error.to_string())
+    }
+
+    fn regions(&self) -> usize {
+        self.table.lock().unwrap().regions.len()
+    }
+}
+
+#[tokio::test]
+async fn replicas_are_added_tracked_and_removed() {
+    for (workload, updates) in [("global-table", vec![1, 1]), ("global-table-strong", vec![2])] {
+        let mut bench = bench(workload, Quirk::None).await;
+        bench.set_up().await.unwrap();
+        assert_eq!((bench.regions(), bench.tracker.remaining().len()), (3, 3));
+        let seen = bench.server.seen.lock().unwrap().clone();
+        let sizes = seen.iter().filter_map(|seen| Some(seen.body["ReplicaUpdates"].as_array()?.len()));
+        assert_eq!(sizes.collect::<Vec<_>>(), updates);
+        bench.tear_down().await.unwrap();
+        assert_eq!((bench.regions(), bench.tracker.remaining()), (0, vec![]));
+    }
+}
+
+#[tokio::test]
+async fn a_write_is_signed_for_its_region_and_counted_in_all() {
+    let mut bench = bench("global-table", Quirk::None).await;
+    bench.set_up().await.unwrap();
+    let write = |node| Invocation {
+        key: Some("k".into()),
+        via: Some(REGIONS[2].into()),
+        node: Some(node),
+        ..invocation("write", json!(1))
+    };
+    assert_eq!(bench.workload.invoke(&bench.client, &write(2)).await.kind, EventType::Ok);
+    assert_eq!(bench.workload.invoke(&bench.client, &write(1)).await.kind, EventType::Fail);
+    assert_eq!(region(bench.server.seen.lock().unwrap().last().unwrap()), REGIONS[2]);
+    assert_eq!(bench.clients.caps().spent(), [1, 3, 0]);
+}
+
+#[tokio::test]
+async fn a_server_that_ignores_the_request_does_not_offer_the_workload() {
+    let refusal = async |workload, quirk| {
+        let mut bench = bench(workload, quirk).await;
+        let error = bench.set_up().await.unwrap_err();
+        assert_eq!(Limitation::of(&error), Some(Limitation::NotOffered), "{error}");
+        bench.tear_down().await.unwrap();
+        assert_eq!((bench.regions(), bench.tracker.remaining()), (0, vec![]));
+    };
+    tokio::join!(
+        refusal("global-table", Quirk::IgnoresReplicas),
+        refusal("global-table-strong", Quirk::IgnoresStrong)
+    );
+}
+
+#[tokio::test]
+async fn a_protected_seed_stays_with_an_explanation() {
+    let mut bench = bench("global-table", Quirk::ProtectsSeed).await;
+    bench.set_up().await.unwrap();
+    let error = bench.tear_down().await.unwrap_err();
+    assert!(error.contains("run `growler clean` tomorrow"), "{error}");
+    assert_eq!(bench.tracker.remaining(), [("run1-global-table in us-east-1".to_owned(), true)]);
+}
+
+#[tokio::test]
+async fn the_canary_lives_in_every_region() {
+    let bench = bench("global-table", Quirk::None).await;
+    let canary = Canary::new(&Tables::own("run1-"));
+    canary.set_up(&bench.client).await.unwrap();
+    canary.mark(&bench.client, 1, 7).await.unwrap();
+    let seen = bench.server.seen.lock().unwrap().clone();
+    assert_eq!(
+        seen.iter().filter(|seen| seen.operation == "PutItem").map(region).collect::<BTreeSet<_>>().len(),
+        3
+    );
+    canary.tear_down(&bench.client).await.unwrap();
+    assert_eq!(bench.regions(), 0);
+}
+
+#[tokio::test]
+async fn a_conflict_leaves_only_a_batch_indeterminate() {
+    #[derive(serde::Serialize)]
+    struct Write<const IS_BATCH: bool>(Value);
+
+    impl<const IS_BATCH: bool> Request for Write<IS_BATCH> {
+        type Output = Value;
+        const OPERATION: &'static str = if IS_BATCH { "BatchWriteItem" } else { "PutItem" };
+        const KIND: RequestKind = RequestKind::Write;
+    }
+
+    let name = "ReplicatedWriteConflictException";
+    let server = Server::start(move |_| Reply::json(400, &json!({ "__type": name }))).await;
+    let client = server.client();
+    assert!(
+        matches!(client.send(0, &Write::<false>(json!({}))).await.outcome, Outcome::Fail(why) if why.error == name)
+    );
+    assert!(
+        matches!(client.send(0, &Write::<true>(json!({}))).await.outcome, Outcome::Info(why) if why.error == name)
+    );
+}
