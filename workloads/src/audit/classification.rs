@@ -80,10 +80,11 @@ const RULES: &[(Rule, &[&str])] = &[
     (Rule::Inferred(Cause::Expiry), &[names::EARLY_EXPIRY, names::WRONG_TTL]),
     (Rule::Inferred(Cause::Replication), &[
         names::REGIONS_DIVERGED, names::REPLICATED_WRITE_LOST, names::REPLICATED_DELETE_UNDONE,
+        names::GLOBAL_TABLE_VIOLATED,
     ]),
     (Rule::Inferred(Cause::Restores), &[
         names::RESTORE_MISSING_WRITE, names::RESTORE_FUTURE_WRITE, names::RESTORE_PHANTOM,
-        names::RESTORE_INDEX_MISMATCH, names::RESTORE_TORN_TRANSACTION,
+        names::RESTORE_INDEX_MISMATCH, names::RESTORE_TORN_TRANSACTION, names::RESTORE_VIOLATED,
     ]),
     // The rest contradicts no guarantee of the table.
     (Rule::Certain(Cause::Availability), &[general::NODE_CRASHED, general::NOT_RECOVERED, general::SLO_MISSED, general::UNAVAILABLE]),
