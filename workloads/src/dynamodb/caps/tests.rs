@@ -25,7 +25,7 @@ fn own(caps: Caps) -> Caps {
 fn reserve<'a>(caps: &'a Caps, request: &Value) -> Result<Option<Reservation<'a>>, CapReached> {
     let kind = RequestKind::Write;
     let cost = caps.try_reserve("PutItem", kind, request, true, 1.0)?;
-    Ok(cost.map(|cost| Reservation { caps: Some(caps), kind, held: cost, charge: cost }))
+    Ok(cost.map(|cost| Reservation { caps: Some(caps), kind, regions: 1.0, held: cost, charge: cost }))
 }
 
 #[test]
