@@ -10,6 +10,7 @@ mod axis;
 mod cause;
 mod charts;
 mod convergence;
+mod copies;
 mod diagram;
 mod exchanges;
 mod findings;
@@ -40,7 +41,7 @@ use crate::verdict::Results;
 use growler_checker::history::History;
 
 /// The page's templates, by the names under which they include one another.
-const TEMPLATES: [(&str, &str); 16] = [
+const TEMPLATES: [(&str, &str); 17] = [
     ("page.html", include_str!("report/page/page.html")),
     ("findings.html", include_str!("report/page/findings.html")),
     ("finding.html", include_str!("report/page/finding.html")),
@@ -54,6 +55,7 @@ const TEMPLATES: [(&str, &str); 16] = [
     ("placement.html", include_str!("report/page/placement.html")),
     ("sensitivity.html", include_str!("report/page/sensitivity.html")),
     ("convergence.html", include_str!("report/page/convergence.html")),
+    ("copies.html", include_str!("report/page/copies.html")),
     ("tracks.html", include_str!("report/page/tracks.html")),
     ("explorer.html", include_str!("report/page/explorer/explorer.html")),
     ("tables.html", include_str!("report/page/tables.html")),
@@ -137,6 +139,7 @@ fn render(contents: &Contents<'_>, folder: &str) -> Result<String, ReportError> 
         placement => Value::from(Serde(contents.test.as_ref().map(|test| &test.placement))),
         findings => Value::from(Serde(findings)),
         convergence => Value::from(Serde(convergence)),
+        copies => Value::from(Serde(copies::sections(contents))),
         exposure => contents.results.as_ref().and_then(|results| Some(results.exposure.as_ref()?.words())),
         sensitivity => Value::from(Serde(sensitivity::rows(contents))),
         tracks => Value::from(Serde(tracks::tracks(contents, operations, &series, &availability, axis))),

@@ -7,6 +7,8 @@
 
 mod purpose;
 
+use growler_checker::dynamodb::global_table::FINAL_READ;
+use growler_checker::dynamodb::restore::{BACKUP, RESTORE, Request, Source};
 use growler_checker::history::{Event, INDEX_READ, POLL, REPLICA_READ};
 use growler_checker::verdict::Anomaly;
 use serde_json::Value;
@@ -92,7 +94,8 @@ impl Step<'_> {
         let op = &self.op;
         let who = op.invocation.session().map_or_else(|| "someone".to_owned(), |s| format!("client {s}"));
         let through = op.node().map(|n| format!(" through {n}")).unwrap_or_default();
-        format!("{who} {}{through}: {}", room.action(op), room.ending(op))
+        let region = op.invocation.extra().region.as_ref().map(|r| format!(" in {r}")).unwrap_or_default();
+        format!("{who} {}{through}{region}: {}", room.action(op), room.ending(op))
     }
 }
 
@@ -103,8 +106,9 @@ pub(crate) fn label(op: &Operation<'_>) -> String {
     match (op.invocation.f.as_str(), pair) {
         ("write", _) if argument.is_null() => "delete".to_owned(),
         ("cas", Some(pair)) => format!("cas {} → {}", brief(&pair[0]), brief(&pair[1])),
-        ("read", _) => format!("read {}", read_value(op).map_or_else(|| "?".to_owned(), brief)),
+        ("read" | FINAL_READ, _) => format!("read {}", read_value(op).map_or_else(|| "?".to_owned(), brief)),
         (REPLICA_READ, _) => format!("holds {}", read_value(op).map_or_else(|| "?".to_owned(), brief)),
+        (RESTORE, _) => format!("restore {}", source(argument)),
         (POLL, _) => "poll".to_owned(),
         (INDEX_READ, _) => clipped(&format!("read {}", op.via().unwrap_or("index"))),
         ("transfer", _) if transfer(argument).is_some() => {
@@ -116,6 +120,15 @@ pub(crate) fn label(op: &Operation<'_>) -> String {
             let value = if value.is_null() { String::new() } else { format!(" {}", brief(value)) };
             format!("{}{value}", clipped(f))
         }
+    }
+}
+
+/// What a restore asked for: `backup 3`, `the table as of 4.100 s`.
+fn source(argument: &Value) -> String {
+    match Request::from_value(argument).map(|request| request.source) {
+        Some(Source::Backup(id)) => format!("backup {id}"),
+        Some(Source::Time(time)) => format!("the table as of {}", seconds(time)),
+        None => brief(argument),
     }
 }
 
@@ -165,7 +178,9 @@ impl Room {
         match (op.invocation.f.as_str(), argument) {
             ("write", Value::Null) => format!("deleted{}", on(" ")),
             ("write", value) => format!("wrote {}{}", self.value(value), on(" to ")),
-            ("read", _) => format!("read{}", on(" ")),
+            ("read" | FINAL_READ, _) => format!("read{}", on(" ")),
+            (BACKUP, id) => format!("took backup {}", self.value(id)),
+            (RESTORE, request) => format!("restored {}", source(request)),
             (POLL, _) => "polled the stream".to_owned(),
             (INDEX_READ, _) => format!("read index{}", on(" ")),
             ("add", value) => format!("added {}{}", self.value(value), on(" to ")),
@@ -208,10 +223,11 @@ impl Room {
 
     fn result(self, op: &Operation<'_>, end: &Event) -> String {
         match op.invocation.f.as_str() {
-            "read" | REPLICA_READ => match total_read(op, end) {
+            "read" | FINAL_READ | REPLICA_READ => match total_read(op, end) {
                 Some(total) => format!("found a total of {total}"),
                 None => format!("found {}", self.present(&end.value)),
             },
+            RESTORE => format!("{} items", length(&end.value[0]["items"])),
             POLL => format!("{} records", length(&end.value)),
             INDEX_READ => {
                 let pages = end.value.as_array().into_iter().flatten();

@@ -2,7 +2,7 @@
 
 /// A time or a length in seconds, to the millisecond: `12.031 s`.
 pub(crate) fn seconds(ns: u64) -> String {
-    let ms = (ns + 500_000) / 1_000_000;
+    let ms = ns.saturating_add(500_000) / 1_000_000;
     format!("{}.{:03} s", ms / 1000, ms % 1000)
 }
 

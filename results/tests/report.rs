@@ -1,6 +1,8 @@
 //! What is made of a run for people and for CI: complete, escaped, and the same bytes every time.
 #![allow(clippy::unwrap_used)]
 
+#[path = "report/copies.rs"]
+mod copies;
 #[path = "report/eventual.rs"]
 mod eventual;
 #[path = "report/groups.rs"]

@@ -88,7 +88,14 @@ fn step(model: &str, held: &mut Vec<i64>, n: i64, is_read: bool) -> (&'static st
         json!({"sequence": format!("${new}"), "event": event, "key": name(7), "old": old, "new": new})
     };
     let (f, argument) = match (model, is_read) {
-        ("register" | "cas-register", true) => return ("read", Value::Null, last),
+        ("restore", _) if n == LAST => {
+            let request = json!({"source": {"time_ns": 100}, "tolerance_ns": 0, "transactions": true});
+            let items: Value = held.last().iter().map(|last| json!([name(7), name(last)])).collect();
+            return ("restore", json!([request]), json!([{"items": items}]));
+        }
+        ("register" | "cas-register" | "global-table" | "restore", true) => {
+            return ("read", Value::Null, last);
+        }
         ("set" | "cart", true) => return ("read", Value::Null, all),
         ("counter", true) => return ("read", Value::Null, sum.into()),
         ("kv", true) => {
@@ -112,7 +119,7 @@ fn step(model: &str, held: &mut Vec<i64>, n: i64, is_read: bool) -> (&'static st
         ("mutex", _) => ("acquire", Value::Null),
         ("stream", _) => ("write", n.into()),
         ("cas-register", _) if n % 2 == 0 => ("cas", json!([last, name(n)])),
-        ("register" | "cas-register", _) => ("write", name(n)),
+        ("register" | "cas-register" | "global-table" | "restore", _) => ("write", name(n)),
         ("set" | "cart", _) if n % 4 == 0 && held.pop().is_some() => return ("remove", last.clone(), last),
         ("set" | "cart", _) => ("add", name(n)),
         ("counter", _) => ("add", n.into()),
@@ -132,7 +139,7 @@ const LAST: i64 = 14;
 /// Operations that overlap in pairs, some of them indeterminate, and a final read. A faulty object forgets some changes.
 fn history(model: &str, seed: u64, is_faulty: bool) -> Vec<Value> {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    let has_key = model == "stream"
+    let has_key = ["stream", "global-table", "restore"].contains(&model)
         || (seed.is_multiple_of(2) && !["bank", "list-append", "rw-register"].contains(&model));
     let (mut held, mut events) = (Vec::new(), Vec::new());
     for n in 1..=LAST {
@@ -147,6 +154,11 @@ fn history(model: &str, seed: u64, is_faulty: bool) -> Vec<Value> {
             let mut event = json!({"process": name(n), "type": kind, "f": f, "value": value, "time": time});
             if has_key {
                 event["key"] = name(7);
+            }
+            match model {
+                "global-table" => event["region"] = json!("$east"),
+                "restore" if n < LAST => event["time"] = json!(n),
+                _ => {}
             }
             events.push(event);
         }
@@ -228,6 +240,8 @@ fn malformed(model: &str) -> Vec<(&'static str, Value, Value, bool)> {
         ],
         "queue" => vec![argument("replica-read", Value::Null)],
         "unordered-queue" => vec![result("drain", json!(1))],
+        "global-table" => vec![argument("write", json!(1))],
+        "restore" => vec![argument("backup", json!(-1)), argument("txn", json!([["r", 1, null]]))],
         "stream" => vec![result("poll", json!(1)), argument("write", json!("$1"))],
         "multi-register" | "list-append" | "rw-register" => {
             vec![argument("txn", json!(1)), argument("txn", json!([["r", 1, null], ["pop", 1, 2]]))]

@@ -67,6 +67,11 @@ const DOCUMENTED: &[(&str, &str)] = &[
         "DynamoDB's Developer Guide forbids it: each change appears in the stream exactly once, in order per item.",
     ),
     (
+        "restore",
+        "The restore's guarantees forbid it: items are as they were at the requested time, within --restore-tolerance, \
+         indexes match them, and transactions are whole if the store declares so.",
+    ),
+    (
         "ttl",
         "DynamoDB's Developer Guide forbids it: an item expires by the time that was last written to it.",
     ),

@@ -6,8 +6,8 @@ use growler_checker::verdict::Validity;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::convergence::tells;
 use super::tracks::outcome_name;
+use super::{convergence, copies};
 use crate::availability::{Availability, Part, in_order};
 use crate::contents::Contents;
 use crate::plan::FaultEntry;
@@ -121,7 +121,8 @@ fn checks(contents: &Contents<'_>) -> Vec<Check> {
         let shown = |kind: &String| check.anomalies.iter().filter(|a| a.kind == *kind).count() as u64;
         let counted = |kind: &String| check.stats.get(kind).and_then(Value::as_u64).unwrap_or(0);
         let number = |kind: &String| shown(kind).max(counted(kind));
-        let is_told = |value: &Value| tells(name) && (value.is_object() || value.is_array());
+        let has_section = convergence::tells(name) || copies::tells(name);
+        let is_told = |value: &Value| has_section && (value.is_object() || value.is_array());
         Check {
             name: name.clone(),
             answer: match check.valid {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use growler_checker::anomaly::{self, admits, dynamodb};
+use growler_checker::dynamodb::{global_table, restore};
 use growler_checker::verdict::Anomaly;
 use serde_json::{Value, json};
 
@@ -63,6 +64,9 @@ impl Case {
             return Err(
                 "the quorum store's guarantees depend on versions and replicas that boto3 cannot see",
             );
+        }
+        if finding.check == restore::NAME || test.workload.starts_with(global_table::NAME) {
+            return Err("scripts use one table in one region, and cannot replicate or restore it");
         }
         if BEYOND_DYNAMODB.iter().any(|name| admits(name, &anomaly.kind)) {
             return Err(

@@ -7,6 +7,7 @@
 use serde_json::Value;
 
 use super::total;
+use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::history::{Operation, Outcome, REPLICA_READ};
 
 /// The purpose in a few words, by the first of the others that has to do with it.
@@ -63,7 +64,7 @@ fn asked_for<'a>(op: &Operation<'a>) -> Option<&'a Value> {
 
 /// What a read returned.
 fn answer<'a>(op: &Operation<'a>) -> Option<&'a Value> {
-    let is_read = ["read", REPLICA_READ].contains(&op.invocation.f.as_str());
+    let is_read = ["read", FINAL_READ, REPLICA_READ].contains(&op.invocation.f.as_str());
     op.completion.filter(|_| is_read && op.outcome() == Outcome::Ok).map(|end| &*end.value)
 }
 

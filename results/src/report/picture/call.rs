@@ -1,5 +1,6 @@
 //! What an operation asked for and what it returned, in the few words that fit a bar.
 
+use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::history::{Event, Operation, Outcome, is_transaction};
 use serde_json::Value;
 
@@ -52,7 +53,7 @@ pub(super) fn returned<'h>(op: &Operation<'h>) -> Option<&'h Value> {
 
 /// The value that a response shows a register to have had: by a read, an old image, or a condition that held.
 pub(super) fn seen<'h>(op: &Operation<'h>) -> Option<&'h Value> {
-    if op.f() == "read" {
+    if matches!(op.f(), "read" | FINAL_READ) {
         return returned(op);
     }
     op.observed().or_else(|| required(op).filter(|_| op.outcome() == Outcome::Ok))
@@ -132,6 +133,8 @@ pub(super) fn detail(op: &Operation<'_>, with_key: bool) -> String {
     let manner = match op.via() {
         Some("renewed") => Some("extends TTL"),
         Some("expires-soon") => Some("short TTL"),
+        // Its mark says that the regions still had time; the read itself is strongly consistent.
+        _ if op.f() == FINAL_READ => Some("final"),
         _ => op.is_eventual().then_some("eventual"),
     };
     [key, steps, response, manner.map(str::to_owned), op.node().map(short)]

@@ -1,0 +1,48 @@
+//! The checks of global tables and of restores, against brute-force oracles and on a history for each anomaly.
+#![allow(clippy::unwrap_used)]
+
+mod regions;
+mod regions_oracle;
+mod restores;
+mod restores_oracle;
+
+use std::collections::BTreeSet;
+
+use growler_checker::accounting::account;
+use growler_checker::history::{Event, History};
+use growler_checker::verdict::{Budget, CheckResult};
+use growler_checker::{anomaly, checks_for, default_promise};
+
+fn check(model: &str, events: &[Event]) -> CheckResult {
+    let history = History::new(events).unwrap();
+    let check = checks_for(model, default_promise(model)).unwrap().remove(0);
+    let mut result = check.judge(&history, &Budget::default());
+    account(check.name(), model, &history, &mut result);
+    assert!(result.anomalies.iter().all(|found| anomaly::find(&found.kind).is_some()));
+    result
+}
+
+/// The names of the anomalies, sorted and separated by spaces.
+fn names(result: &CheckResult) -> String {
+    let names: BTreeSet<_> = result.anomalies.iter().map(|found| found.kind.as_str()).collect();
+    Vec::from_iter(names).join(" ")
+}
+
+/// Whether `accepts` holds for some sequence that extends `chosen` by distinct numbers below `count`, each of which `may_follow`.
+fn any_sequence(
+    chosen: &mut Vec<usize>,
+    count: usize,
+    may_follow: &impl Fn(&[usize], usize) -> bool,
+    accepts: &mut impl FnMut(&[usize]) -> bool,
+) -> bool {
+    accepts(chosen)
+        || (0..count).any(|next| {
+            if chosen.contains(&next) || !may_follow(chosen, next) {
+                return false;
+            }
+            chosen.push(next);
+            let found = any_sequence(chosen, count, may_follow, accepts);
+            chosen.pop();
+            found
+        })
+}

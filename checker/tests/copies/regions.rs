@@ -1,0 +1,133 @@
+//! Histories of global tables for each anomaly, for what is allowed, and for the figures.
+
+use growler_checker::history::{Consistency, Event, EventType, HistoryBuilder, Process};
+use growler_checker::infer_model;
+use growler_checker::verdict::{CheckResult, Validity};
+use serde_json::{Value, json};
+
+use super::{check, names};
+
+/// Operations in sequence, each a region, an action and a value (`-` for none). The actions are `w` write, `?` indeterminate
+/// write, `x` failed write, `r` read, `f` final read before the deadline and `F` at it.
+fn history(text: &str) -> Vec<Event> {
+    let mut history = HistoryBuilder::new().on("k");
+    for (word, process) in text.split_whitespace().zip(0..) {
+        let (region, action, value) = (&word[..1], &word[1..2], word[2..].parse::<i64>().ok());
+        history = match action {
+            "r" => history.invoke(process, "read", ()),
+            "f" | "F" => history.invoke(process, "final-read", ()),
+            _ => history.invoke(process, "write", value),
+        };
+        history = history.edit(|event| {
+            event.extra_mut().region = Some(region.into());
+            event.consistency = (action == "f").then_some(Consistency::Eventual);
+        });
+        history = match action {
+            "?" => history.info(process),
+            "x" => history.fail(process),
+            _ => history.ok(process, value),
+        };
+    }
+    history.events()
+}
+
+fn run(text: &str) -> CheckResult {
+    check("global-table", &history(text))
+}
+
+#[test]
+fn each_anomaly_has_its_name() {
+    for (text, expected) in [
+        ("Aw1 Bw2 AF1 BF2", "regions-diverged"),
+        ("Aw1 Aw2 AF2 BF1", "regions-diverged replicated-write-lost"),
+        ("Aw1 Aw- AF- BF1", "regions-diverged replicated-write-lost"),
+        ("A?1 Af1 Bf- AF1 BF-", "regions-diverged"),
+        ("Aw1 Aw2 Af1 Bf1", "replicated-write-lost"),
+        ("Aw1 Af- Bf-", "replicated-write-lost"),
+        ("Aw1 Br1 Bw2 Cr2 Cw3 Af1 Bf1 Cf1", "replicated-write-lost"),
+        ("Aw1 Br1 Bw- Af1 Bf1", "replicated-delete-undone"),
+        ("Aw1 A?- Br1 Br- Br1", "replicated-delete-undone"),
+        ("Aw1 Aw2 Ar1 Af2 Bf2", "stale-read"),
+        ("Ax1 Br1", "aborted-read"),
+        ("Aw1 Br7", "phantom-value"),
+        ("Br1 Aw1", "future-read"),
+    ] {
+        assert_eq!(names(&run(text)), expected, "{text}");
+    }
+}
+
+#[test]
+fn what_last_writer_wins_allows_is_valid() {
+    for text in [
+        "Aw1 Bw2 Af1 Bf1",
+        "Aw1 Bw- Br- Af1 Bf1",
+        "Aw1 Aw2 Br- Br1 Af2 Bf1 Af2 Bf2",
+        "A?1 Aw2 Ar2 Af1 Bf1",
+        "Aw1 A?- Ar1 Af- Bf-",
+    ] {
+        assert_eq!(run(text).valid, Validity::Valid, "{text}");
+        assert_eq!(infer_model(&history(text)), Ok("global-table"));
+    }
+}
+
+#[test]
+fn unproven_convergence_is_unknown() {
+    for (text, why) in [
+        ("Aw1 Br1 Af1", "no successful final read in B"),
+        ("Aw1 Af1 Bf1 Aw2", "no successful final read in A"),
+        ("Aw1 Af1 Bf-", "may only be late"),
+        ("Aw1 A?2 Af1 Bf1 AF2 BF1", "indeterminate write"),
+        ("Aw1 Af1", "fewer than two regions"),
+        ("Ax1 Af- Bf-", "no key was written"),
+        ("Aw1 Bw1 Af1 Bf1", "unique values"),
+    ] {
+        let result = run(text);
+        assert_eq!(result.valid, Validity::Unknown, "{text}");
+        assert!(result.unknown[0].contains(why), "{text}: {:?}", result.unknown);
+    }
+}
+
+#[test]
+fn a_finding_cites_only_what_it_needs() {
+    let found = run("Aw1 Ar1 Cw5 Br1 Bw- Cr5 Br1 Br1").anomalies.remove(0);
+    assert_eq!(found.ops, [0, 6, 8, 12]);
+    for part in ["On key k", "process 6 read 1 in B", "process 4 deleted it in B"] {
+        assert!(found.explanation.contains(part), "{}", found.explanation);
+    }
+}
+
+#[test]
+fn lag_lies_between_the_last_miss_and_the_first_hit() {
+    let lag = &run("Aw1 Br- Br- Br1 Af1 Bf1").stats["lag"][0];
+    assert_eq!((&lag["from"], &lag["to"]), (&json!("A"), &json!("B")));
+    assert_eq!(
+        (&lag["at_least_ns"]["p50"], &lag["at_most_ns"]["p50"]),
+        (&json!(3_000_000), &json!(6_000_000))
+    );
+}
+
+#[test]
+fn conflicts_are_counted_apart_during_clock_faults() {
+    let counts = |events: &[Event]| {
+        let stats = check("global-table", events).stats;
+        ["conflicts_without_skew", "conflicts_with_skew"]
+            .map(|name| stats[name]["to_earlier"].as_u64().unwrap())
+    };
+    assert_eq!(counts(&history("Aw1 Bw2 Af2 Bf2")), [0, 0]);
+    assert_eq!(counts(&history("Aw- Bw2 Af- Bf-")), [1, 0]);
+    for (healed_at, expected) in [(1, [1, 0]), (5, [0, 1])] {
+        let mut events = history("Aw1 Bw2 Af1 Bf1");
+        let value: Value = json!({"fault": 0});
+        for (at, f) in [(0, "region-clock"), (healed_at, "reset-region-clock")] {
+            events.insert(at, Event::new(Process::Nemesis, EventType::Info, f, value.clone()));
+        }
+        events.iter_mut().zip(0..).for_each(|(event, index)| event.index = index);
+        assert_eq!(counts(&events), expected);
+    }
+}
+
+#[test]
+fn the_strong_workload_is_linearizable_across_regions() {
+    assert_eq!(check("register", &history("Aw1 Br1 Cw2 Ar2")).valid, Validity::Valid);
+    assert_eq!(names(&check("register", &history("Aw1 Aw2 Br1 Cr2"))), "stale-read");
+}
