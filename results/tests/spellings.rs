@@ -30,6 +30,11 @@ const SPELLINGS: [(&str, Names); 7] = [
     ("edn", Names::Keywords),
 ];
 
+/// The spellings of a model's histories. Jepsen's EDN has no field for a region.
+fn spellings(model: &str) -> impl Iterator<Item = (&'static str, Names)> {
+    SPELLINGS.into_iter().filter(move |(format, _)| model != "global-table" || *format != "edn")
+}
+
 /// A name, until it is spelled. Text starts with `$`; all other strings are keywords in EDN.
 fn name(number: impl std::fmt::Display) -> Value {
     format!("@{number}").into()
@@ -202,13 +207,14 @@ fn every_spelling_gets_the_same_verdict_in_every_model() {
         let mut found = 0;
         for (seed, is_faulty) in (0..4).flat_map(|seed| [(seed, false), (seed, true)]) {
             let events = history(model, seed, is_faulty);
-            let all = SPELLINGS.map(|spelling| {
+            let all = spellings(model).map(|spelling| {
                 let (_, read) = formats::read(&write(directory.path(), &events, spelling), None).unwrap();
                 let history = History::new(&read.events).unwrap();
                 assert_eq!((understand(model, &history), validate(model, &history)), (Ok(()), Ok(())));
                 (infer_model(&read.events), verdicts(model, &history))
             });
-            for (spelling, verdicts) in SPELLINGS.iter().zip(&all) {
+            let all: Vec<_> = all.collect();
+            for (spelling, verdicts) in spellings(model).zip(&all) {
                 assert_eq!(verdicts, &all[0], "{model}, seed {seed}, {spelling:?}");
             }
             let is_invalid = all[0].1.values().any(|(valid, ..)| *valid == Validity::Invalid);
@@ -262,7 +268,7 @@ fn an_operation_that_is_not_understood_is_an_error_that_names_its_line() {
             for (kind, value) in [("invoke", &argument), ("ok", &result)] {
                 events.push(json!({"process": name(99), "type": kind, "f": f, "value": value}));
             }
-            for spelling in SPELLINGS {
+            for spelling in spellings(model) {
                 let file = write(directory.path(), &events, spelling);
                 let (_, read) = formats::read(&file, None).unwrap();
                 let history = History::new(&read.events).unwrap();

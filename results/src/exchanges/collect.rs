@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::dynamodb::redaction::redact;
 use growler_checker::history::{Operation, Outcome};
 use growler_checker::verdict::Anomaly;
@@ -164,7 +165,8 @@ impl Collector<'_> {
         });
         let preceding = all[..first].iter().rev().take(200_000).filter(|op| op.outcome() == Outcome::Ok);
         let may_concern = |op: &&Operation<'_>| {
-            op.f() != "read" && op.key().zip(anomaly.key.as_ref()).is_none_or(|(its, ours)| its == ours)
+            !matches!(op.f(), "read" | FINAL_READ)
+                && op.key().zip(anomaly.key.as_ref()).is_none_or(|(its, ours)| its == ours)
         };
         let searches: [(Vec<_>, _); 2] = [
             (overlapping.filter(may_concern).take(CANDIDATES_MAX).collect(), OVERLAPPING_WRITES_MAX),

@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 
+use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::history::{Key, Operation, Outcome, POLL, REPLICA_READ, TRANSACTION, objects_of};
 use serde::{Deserialize, Serialize};
 
@@ -57,7 +58,7 @@ fn touched<'h>(operation: &Operation<'h>) -> Vec<(Object<'h>, bool)> {
             objects.map(|(name, is_written)| (Object::OfSteps(name), is_written)).collect()
         }
         _ if operation.is_on_index() => Vec::new(),
-        f => vec![(Object::Key(operation.key()), !matches!(f, "read" | REPLICA_READ | POLL))],
+        f => vec![(Object::Key(operation.key()), !matches!(f, "read" | FINAL_READ | REPLICA_READ | POLL))],
     }
 }
 
@@ -160,7 +161,7 @@ mod tests {
             operation("never-written", "write", 5, Fail),
             operation("unasked", "read", 6, Ok),
             operation("answered", "read", 100, Fail),
-            operation("answered", "read", 110, Ok),
+            operation("answered", FINAL_READ, 110, Ok),
             operation("answered", "read", 120, Info),
             operation("replica", REPLICA_READ, 130, Ok),
             operation("refused", "read", 140, Fail),

@@ -16,6 +16,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use growler_checker::dynamodb::global_table::FINAL_READ;
+use growler_checker::dynamodb::restore::{BACKUP, RESTORE, RESTORE_STEP};
 use growler_checker::history::{Key, Operation, Outcome, Overlaps, TRANSACTION, objects_of};
 use growler_checker::verdict::{Dropped, Facet};
 use serde::{Deserialize, Serialize};
@@ -151,7 +153,7 @@ impl Exposure {
 /// What sort of write it is, if any.
 fn sort_of(f: &str, argument: &Value) -> Option<WriteKind> {
     match f {
-        "read" | "replica-read" | "get" => None,
+        "read" | "replica-read" | "get" | FINAL_READ | BACKUP | RESTORE | RESTORE_STEP => None,
         "cas" => Some(WriteKind::Conditional),
         // A transfer is made on the condition that there is enough.
         "transfer" => Some(WriteKind::Conditional),

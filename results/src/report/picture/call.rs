@@ -88,7 +88,7 @@ pub(super) fn title(op: &Operation<'_>) -> String {
     match (op.f(), required(op)) {
         (_, Some(required)) => format!("{} if {}", request(op), condition(required)),
         ("write", _) => request(op),
-        ("read" | "dequeue" | "get", _) if is_register(value) => {
+        ("read" | FINAL_READ | "dequeue" | "get", _) if is_register(value) => {
             returned(op).map_or_else(|| name(op), |value| format!("{} → {}", name(op), text(value)))
         }
         (f @ ("acquire" | "release"), _) if op.api().is_some() && !value.is_null() => {

@@ -4,6 +4,7 @@
 //! response that the check excluded is marked without a reason.
 
 use growler_checker::anomaly::{self, admits, dynamodb};
+use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::history::{Operation, Outcome};
 use growler_checker::verdict::{Anomaly, Facet};
 use serde_json::Value;
@@ -83,7 +84,7 @@ fn applied<'h>(op: &Operation<'h>) -> Option<&'h Value> {
 /// How a response showed a value: `returned 12`.
 fn showed(op: &Operation<'_>, value: &Value) -> String {
     match (op.f(), op.observed()) {
-        ("read", _) => format!("returned {}", text(value)),
+        ("read" | FINAL_READ, _) => format!("returned {}", text(value)),
         (_, Some(Value::Null)) => "found no item".to_owned(),
         (_, Some(_)) => format!("returned {} as the old value", text(value)),
         (_, None) => format!("passed its condition ({})", condition(value)),
