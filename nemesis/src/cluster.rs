@@ -52,6 +52,11 @@ pub trait Cluster: Send + Sync {
         BTreeMap::new()
     }
 
+    /// The region of each node that has one.
+    fn regions(&self) -> BTreeMap<NodeName, String> {
+        BTreeMap::new()
+    }
+
     /// Adding and removing of nodes.
     fn membership(&self) -> Option<&dyn Membership> {
         None

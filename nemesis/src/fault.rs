@@ -20,6 +20,7 @@ mod packet;
 mod partition;
 mod pause;
 mod power_loss;
+mod region;
 mod request;
 mod restart;
 mod split;
@@ -154,6 +155,10 @@ pub(crate) enum Draws {
     Membership,
     /// A number, by which the fault chooses its target when it begins.
     Pick,
+    /// As [`Draws::Pick`], and a delay.
+    RegionDelay,
+    /// As [`Draws::Pick`], and a clock offset.
+    RegionClock,
     /// A load factor.
     Surge,
 }
@@ -181,6 +186,10 @@ const KINDS: &[FaultKind] = &[
     surge::KIND,
     domain::ZONE,
     domain::CELL,
+    region::LOSS,
+    region::PARTITION,
+    region::DELAY,
+    region::CLOCK,
     split::KIND,
     membership::KIND,
     membership::REPLACE,
@@ -200,6 +209,7 @@ pub(crate) mod kinds {
     pub(crate) use super::membership::KIND as MEMBERSHIP;
     pub(crate) use super::partition::KIND as PARTITION;
     pub(crate) use super::pause::KIND as PAUSE;
+    pub(crate) use super::region::CLOCK as REGION_CLOCK;
     pub(crate) use super::surge::FACTOR as SURGE_FACTOR;
 }
 

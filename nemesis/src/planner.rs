@@ -10,6 +10,7 @@ mod membership;
 mod packets;
 pub mod recipes;
 mod schedule;
+mod skew;
 mod strobes;
 
 use rand::RngExt;

@@ -75,6 +75,8 @@ pub enum Capability {
     Cells,
     /// The clients' load can be raised.
     Load,
+    /// Its nodes are in several regions.
+    Regions,
 }
 
 impl Capability {
@@ -96,6 +98,7 @@ impl Capability {
             Self::Zones => "zones",
             Self::Cells => "cells",
             Self::Load => "load",
+            Self::Regions => "regions",
         }
     }
 }
@@ -190,6 +193,7 @@ impl Stage {
             Capability::Zones => self.cluster.zones().is_empty(),
             Capability::Cells => self.cluster.cells().is_empty(),
             Capability::Load => self.load.get().is_none(),
+            Capability::Regions => self.cluster.regions().is_empty(),
         })
     }
 

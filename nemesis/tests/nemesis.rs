@@ -419,3 +419,26 @@ async fn every_recipe_can_be_carried_out_and_leaves_nothing_broken() {
         assert!(fake.is_healed() && report.heal_errors.is_empty(), "{}: {:?}", recipe.name, fake.done());
     }
 }
+
+#[tokio::test]
+async fn region_faults_hit_one_whole_region_and_spare_its_clients() {
+    let faults = [
+        ("region", json!({ "pick": 2 })),
+        ("region-partition", json!({ "name": "east" })),
+        ("region-delay", json!({ "delay_ms": 30 })),
+        ("region-clock", json!({ "offset_ns": -2_000_000_000 })),
+        ("region-partition", json!({ "name": "north" })),
+    ];
+    let faults = faults.into_iter().map(|(kind, detail)| planned(kind, &[], detail, [0, 300]));
+    let fake = Fake::new();
+    let faults = carry_out(&fake, plan(faults.collect())).await.0.plan.faults;
+    for fault in &faults[..4] {
+        assert_eq!(outcome(fault), INSTALLED, "{fault:?}");
+        assert_eq!((json!(fault.targets), &fault.detail["name"]), (json!(["n1", "n2"]), &json!("east")));
+    }
+    let between = json!({ "n1": ["n3"], "n2": ["n3"], "n3": ["n1", "n2"] });
+    assert_eq!((&faults[1].detail["grudge"], &faults[2].detail["links"]), (&between, &between));
+    assert_eq!(faults[3].detail["clocks"]["n2"]["offset_ns"], -2_000_000_000);
+    assert_eq!(outcome(&faults[4]), (Some(Outcome::Skipped), Some("no member is in that region")));
+    assert!(fake.is_healed(), "{:?}", fake.done());
+}

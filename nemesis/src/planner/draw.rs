@@ -25,6 +25,12 @@ const LONG_JUMP_MS: [f64; 2] = [5_000.0, 60_000.0];
 const MIN_DRIFT_PPM: i64 = 20_000;
 /// How late a delayed byte is, in milliseconds.
 const DELAY_MS: std::ops::RangeInclusive<u64> = 20..=300;
+/// The same between regions: as between continents, and too little to act as a partition.
+const REGION_DELAY_MS: std::ops::RangeInclusive<u64> = 20..=80;
+
+/// The offset of a region's clocks: longer than replication takes, so that it decides conflicts.
+const REGION_JUMP_MS: [f64; 2] = [200.0, 5_000.0];
+
 /// One request in so many goes wrong, where some do.
 const EVERY: std::ops::RangeInclusive<u64> = 2..=10;
 /// How late a request is, in milliseconds.
@@ -111,7 +117,13 @@ impl Draw {
             Draws::Upgrade => (self.request.nodes.clone(), json!({ "shape": "rolling" })),
             Draws::Custom => self.custom(rng),
             Draws::Membership => (Vec::new(), json!({ "change": "join" })),
-            Draws::Pick => (Vec::new(), json!({ "pick": rng.random_range(0..1000) })),
+            Draws::Pick => (Vec::new(), json!({ "pick": pick(rng) })),
+            Draws::RegionDelay => {
+                (Vec::new(), json!({ "pick": pick(rng), "delay_ms": rng.random_range(REGION_DELAY_MS) }))
+            }
+            Draws::RegionClock => {
+                (Vec::new(), json!({ "pick": pick(rng), "offset_ns": sign(rng) * jump(REGION_JUMP_MS, rng) }))
+            }
             Draws::Surge => (Vec::new(), json!({ "factor": kinds::SURGE_FACTOR })),
         };
         PlannedFault { fault: kind.name.to_owned(), targets, detail, ..PlannedFault::default() }
@@ -374,6 +386,10 @@ fn drifts(nodes: &[NodeName], rng: &mut ChaCha8Rng) -> Settings {
 fn jump([least, most]: [f64; 2], rng: &mut ChaCha8Rng) -> i64 {
     let ms = (rng.random_range(least.ln()..most.ln())).exp().round();
     ms as i64 * 1_000_000
+}
+
+fn pick(rng: &mut ChaCha8Rng) -> i32 {
+    rng.random_range(0..1000)
 }
 
 fn sign(rng: &mut ChaCha8Rng) -> i64 {

@@ -24,9 +24,9 @@ impl Outage {
     pub fn of(fault: &PlannedFault) -> Option<Self> {
         match fault.fault.as_str() {
             "pause" => Some(Self::Paused),
-            "kill" | "power-loss" | "corrupt" | "zone" | "cell" => Some(Self::Unreachable),
+            "kill" | "power-loss" | "corrupt" | "zone" | "cell" | "region" => Some(Self::Unreachable),
             "partition" if cuts_clients(fault) => Some(Self::Unreachable),
-            "partition" => Some(Self::CutOff),
+            "partition" | "region-partition" => Some(Self::CutOff),
             _ => None,
         }
     }

@@ -93,6 +93,10 @@ impl Cluster for Fake {
         ["n1", "n2", "n3"].map(str::to_owned).into()
     }
 
+    fn regions(&self) -> BTreeMap<NodeName, String> {
+        self.nodes().into_iter().zip(["east", "east", "west"].map(str::to_owned)).collect()
+    }
+
     fn processes(&self) -> Option<&dyn Processes> {
         (!self.is(|b| &b.no_processes)).then_some(self as _)
     }
