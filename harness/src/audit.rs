@@ -44,7 +44,10 @@ pub(crate) fn evaluate(
     for outcome in &outcomes {
         let mut row = summary::row(outcome, &findings);
         let mut verdict = outcome.verdict(&findings);
-        if verdict == Verdict::Pass {
+        let is_undecided =
+            matches!(verdict, Verdict::Unknown | Verdict::Vacuous | Verdict::Environment | Verdict::Usage);
+        // Gates from before these rows existed must stay green.
+        if verdict == Verdict::Pass || (is_undecided && selection.is_optional(&row.workload)) {
             verdict = expectation::enforce(&mut row, selection, earlier);
         }
         record(suite, &row, verdict);

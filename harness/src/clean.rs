@@ -17,7 +17,7 @@
 //! Nothing here may touch a table whose name is not of that form, nor delete one without having asked for the
 //! mark just before.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::Path;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ use std::time::Duration;
 use growler_results::test_file::command_line;
 use growler_workloads::dynamodb::Client;
 use growler_workloads::probe::Canary;
-use growler_workloads::tables::{self, Left, Tables};
+use growler_workloads::tables::{self, Backup, Left, Tables};
 use growler_workloads::workload::SetUpError;
 use jiff::{SignedDuration, Timestamp};
 
@@ -74,10 +74,12 @@ pub(crate) async fn keep_marking(canary: Arc<Canary>, client: Arc<Client>) {
 /// What a run left.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Leftover {
-    /// A table's name, or what the partition keys of items begin with.
+    /// The name of a table or backup, or what the partition keys of items begin with.
     pub(crate) name: String,
     /// The items, where they stand in a table that was there before.
     pub(crate) items: Vec<Left>,
+    /// The backup, if it is one.
+    pub(crate) backup: Option<Backup>,
     pub(crate) fate: Fate,
 }
 
@@ -131,7 +133,7 @@ pub(crate) enum Fate {
 pub(crate) async fn survey(place: Place<'_>, now: Timestamp) -> Result<Vec<Leftover>, SetUpError> {
     let mut runs: BTreeMap<String, Fate> = BTreeMap::new();
     let mut found = Vec::new();
-    for (name, items) in names(place, PREFIX).await? {
+    for (name, items, backup) in names(place, PREFIX).await? {
         let fate = match run_of(&name) {
             None => Fate::Foreign,
             Some((prefix, started)) => {
@@ -139,10 +141,14 @@ pub(crate) async fn survey(place: Place<'_>, now: Timestamp) -> Result<Vec<Lefto
                     runs.insert(prefix.to_owned(), fate_of(place, prefix, started, now).await);
                 }
                 let of_run = runs[prefix].clone();
-                if items.is_empty() { of_table(place.client, &name, of_run, now).await } else { of_run }
+                if items.is_empty() && backup.is_none() {
+                    of_table(place.client, &name, of_run, now).await
+                } else {
+                    of_run
+                }
             }
         };
-        found.push(Leftover { name, items, fate });
+        found.push(Leftover { name, items, backup, fate });
     }
     Ok(found)
 }
@@ -159,7 +165,10 @@ pub(crate) async fn survey_run(
     let age = run_of(prefix).map_or(SignedDuration::ZERO, |(_, started)| now.duration_since(started));
     let names = names(place, prefix).await?;
     let fate = place.last_mark(prefix).await.map_or_else(Fate::Unsure, |mark| Fate::Abandoned { age, mark });
-    Ok(names.into_iter().map(|(name, items)| Leftover { name, items, fate: fate.clone() }).collect())
+    Ok(names
+        .into_iter()
+        .map(|(name, items, backup)| Leftover { name, items, backup, fate: fate.clone() })
+        .collect())
 }
 
 /// Reads `--run`: the prefix of a run's tables, or the name of one.
@@ -173,9 +182,10 @@ pub(crate) fn run_prefix(name: &str) -> Result<String, String> {
 
 /// The command that removes what a run left, with this process's options for reaching the endpoint. `name` is the run's
 /// prefix, or one of its tables.
-pub(crate) fn command(url: &str, table: Option<&str>, name: &str) -> String {
+pub(crate) fn command(endpoints: &[String], table: Option<&str>, name: &str) -> String {
     let run = run_of(name).map_or(name, |(prefix, _)| prefix).trim_end_matches('-');
-    let mut words = vec!["clean".to_owned(), "--endpoint".to_owned(), url.to_owned()];
+    let mut words = vec!["clean".to_owned()];
+    words.extend(endpoints.iter().flat_map(|endpoint| ["--endpoint".to_owned(), endpoint.clone()]));
     words.extend(table.map(|table| format!("--table={table}")));
     words.extend(access_options(std::env::args_os().map(|word| word.to_string_lossy().into_owned())));
     words.extend(["--run", run, "--yes"].map(str::to_owned));
@@ -198,18 +208,23 @@ fn access_options(mut arguments: impl Iterator<Item = String>) -> Vec<String> {
     kept
 }
 
-/// The tables with this prefix, or the items of a table, by their runs.
-async fn names(place: Place<'_>, prefix: &str) -> Result<BTreeMap<String, Vec<Left>>, SetUpError> {
+/// The tables and backups with this prefix, or the items of a table, by their runs.
+async fn names(
+    place: Place<'_>,
+    prefix: &str,
+) -> Result<Vec<(String, Vec<Left>, Option<Backup>)>, SetUpError> {
     let Some(table) = place.table else {
-        let tables = tables::list(place.client, prefix).await?;
-        return Ok(tables.into_iter().map(|name| (name, Vec::new())).collect());
+        let tables = BTreeSet::from_iter(tables::list(place.client, prefix).await?).into_iter();
+        let backups = tables::backups(place.client, prefix).await?.into_iter();
+        let backups = backups.map(|backup| (backup.name.clone(), Vec::new(), Some(backup)));
+        return Ok(tables.map(|name| (name, Vec::new(), None)).chain(backups).collect());
     };
     let mut runs: BTreeMap<String, Vec<Left>> = BTreeMap::new();
     for item in tables::items(place.client, table, prefix).await? {
         let name = run_of(&item.pk).map_or(item.pk.as_str(), |(prefix, _)| prefix).to_owned();
         runs.entry(name).or_default().push(item);
     }
-    Ok(runs)
+    Ok(runs.into_iter().map(|(name, items)| (name, items, None)).collect())
 }
 
 /// What may become of what the run has left that began then.
@@ -304,7 +319,11 @@ mod tests {
         let kept = access_options(given.map(str::to_owned).into_iter());
         assert_eq!(kept, ["--profile", "a b", "--allow-remote", "--cacert=ca.pem"]);
         assert_eq!(
-            command("http://[::1]:8000", None, "growler-20261130T235624123Z0a1b2c-cas-register"),
+            command(
+                &["http://[::1]:8000".to_owned()],
+                None,
+                "growler-20261130T235624123Z0a1b2c-cas-register"
+            ),
             "growler clean --endpoint 'http://[::1]:8000' --run growler-20261130T235624123Z0a1b2c --yes"
         );
         assert!(run_prefix("growler").is_err() && run_prefix("growler-2026").is_err());

@@ -21,6 +21,11 @@ impl RunClock {
         Self { began: now.checked_sub(ago).unwrap_or(now) }
     }
 
+    /// When the run began.
+    pub(crate) fn began(&self) -> Instant {
+        self.began
+    }
+
     /// Time since the run began.
     pub fn elapsed(&self) -> Duration {
         self.began.elapsed()

@@ -36,12 +36,18 @@ impl Journal for Unrecorded {
     fn end(&self, _completion: &Completion) {}
 }
 
-/// Tries all workloads, one after the other. An endpoint that cannot be reached is not asked again.
-pub(crate) async fn offers(client: &Client, existing: Option<&str>, interrupt: &Interrupt) -> Vec<Offer> {
+/// Tries the workloads one after the other, except those that run only on request. An endpoint
+/// that cannot be reached is not asked again.
+pub(crate) async fn offers(
+    client: &Client,
+    endpoint: &str,
+    existing: Option<&str>,
+    interrupt: &Interrupt,
+) -> Vec<Offer> {
     let now = jiff::Timestamp::now().strftime("%Y%m%dT%H%M%S%3fZ").to_string();
     let tables = Tables { prefix: table_prefix(Path::new(&now)), existing: existing.map(str::to_owned) };
     let mut offers: Vec<Offer> = Vec::new();
-    for workload in growler_workloads::workloads() {
+    for workload in growler_workloads::workloads().iter().filter(|workload| !workload.is_opt_in()) {
         let gone =
             offers.last().is_some_and(|last| matches!(last.answer, Err(SetUpError::Unreachable { .. })));
         if interrupt.requested() || gone {
@@ -49,7 +55,7 @@ pub(crate) async fn offers(client: &Client, existing: Option<&str>, interrupt: &
         }
         if let Ok(made) = growler_workloads::create(workload.name, &shape(workload, &tables)) {
             let tracker = Tracker::new(TABLE_WAIT, |line| say(&format!("waiting: {line}")));
-            let command = clean::command(&client.endpoint(client.home()).url, existing, &tables.prefix);
+            let command = clean::command(&[endpoint.to_owned()], existing, &tables.prefix);
             let offer = tokio::select! {
                 offer = tracker.track(offer(client, made)) => offer,
                 () = interrupt.wait_insisted() => {

@@ -163,7 +163,8 @@ pub(crate) fn run_test(spec: TestSpec) -> Result<Finished, CommandError> {
     prepare(&spec)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().environment()?;
     let finished = runtime.block_on(async {
-        let access = spec.target.access().cloned().unwrap_or_default();
+        let mut access = spec.target.access().cloned().unwrap_or_default();
+        access.regions = spec.target.regions();
         let connector = match spec.client {
             Some(_) => None,
             None => Some(Arc::new(Connector::new(&access).await.usage()?)),

@@ -13,7 +13,9 @@ mod names;
 mod objectives;
 mod options;
 mod planted;
+mod regions;
 mod resolve;
+mod restores;
 mod secrets;
 mod seeds;
 mod target;
@@ -37,7 +39,9 @@ pub(crate) use growler_results::secrets::redacted;
 pub(crate) use names::{What, proposal};
 pub(crate) use objectives::check_operations;
 pub(crate) use options::{AwsOptions, TestOptions};
+pub(crate) use regions::is_region;
 pub(crate) use resolve::check_anomalies;
+pub(crate) use restores::Restores;
 pub(crate) use secrets::Secrets;
 pub(crate) use seeds::{Seeds, any_seed};
 pub(crate) use target::{Endpoints, NodeState, Store, StoreNode, Target, Topology};
@@ -63,6 +67,8 @@ pub(crate) struct TestSpec {
     pub(crate) recovery: Duration,
     /// How long tables, streams and indexes are waited for.
     pub(crate) deadlines: Deadlines,
+    /// What a restored table is held to.
+    pub(crate) restores: Restores,
     /// What else the run must come to.
     pub(crate) demands: Demands,
     /// Where every random choice comes from.

@@ -4,16 +4,20 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use growler_results::audit::Audit;
 use growler_workloads::audit::{GUARANTEES, Guarantee};
+use serde_json::json;
 
 use super::outcome;
 use super::run_options::{RunOptions, Sharing};
+use super::selection::{Selection, is_opt_in};
+use crate::spec::{Endpoints, Restores, duration};
 use crate::suite::{self, Ready, Seeds};
 
 /// Concurrent runs: each has its own system, or mostly waits for a shared one.
 const PARALLEL: u32 = 2;
 
-/// The default `--time` for all guarantees. A selection gets its part of that.
+/// The default `--time` for all guarantees but the optional ones. Each run gets its part of that.
 const TIME: Duration = Duration::from_secs(300);
 
 /// The load of each run if `--time` is too short for any, and its time for checking. Released versions accepted every `--time`.
@@ -37,11 +41,62 @@ impl Plan {
         let parallel = runs.min(most);
         let slot = match time {
             Some(time) => time / runs.div_ceil(parallel),
-            None => TIME / count(GUARANTEES.len()).div_ceil(most),
+            None => TIME / count(GUARANTEES.iter().filter(|row| !is_opt_in(row)).count()).div_ceil(most),
         };
         let tenths = |time: Duration| Duration::new(time.as_secs(), time.subsec_millis() / 100 * 100_000_000);
         // What remains is for reading the history back, which the limit of the checks does not cover.
         Self { guarantees, parallel, load: tenths(slot * 2 / 3), check: tenths(slot * 3 / 10) }
+    }
+
+    /// Drops the optional guarantees that cannot run as a matter of course from `selection`. Returns a sentence for each.
+    pub(crate) fn leave_out(
+        &self,
+        selection: &mut Selection,
+        options: &RunOptions,
+        seed: u64,
+        earlier: Option<&Audit>,
+    ) -> Vec<String> {
+        let mut lines = Vec::new();
+        for &guarantee in &self.guarantees {
+            let name = guarantee.workload;
+            if selection.is_optional(name)
+                && let Some(why) = self.obstacle(guarantee, options, seed, earlier)
+            {
+                selection.skip.push(name.to_owned());
+                lines.push(format!("{name} is left out: {why}"));
+            }
+        }
+        lines
+    }
+
+    fn obstacle(
+        &self,
+        guarantee: &'static Guarantee,
+        options: &RunOptions,
+        seed: u64,
+        earlier: Option<&Audit>,
+    ) -> Option<String> {
+        let name = guarantee.workload;
+        let unless = |why: &str| Some(format!("{why}; add --include {name} to run it"));
+        if options.get("table").is_some() {
+            return Some("it needs tables of its own".to_owned());
+        }
+        if let Err(error) = (Self { guarantees: vec![guarantee], ..*self }).suite_with(
+            (self.load, self.check),
+            "",
+            options,
+            seed,
+        ) {
+            return Some(error.to_string());
+        }
+        if options.get("allow-remote").is_some() {
+            return unless("it may cost money on a remote endpoint");
+        }
+        if earlier.is_some_and(|earlier| earlier.table.promises.iter().all(|row| row.workload != name)) {
+            return unless("--expect-file does not have it");
+        }
+        let needed = least_load(guarantee, options);
+        if needed > self.load { unless(&format!("it needs {needed:?} of load")) } else { None }
     }
 
     /// The suite of these runs, checked, and sentences that report their limits.
@@ -92,6 +147,14 @@ impl Plan {
             let name = guarantee.workload;
             let own = if place < *parallel { first.as_str() } else { "" };
             write!(text, "[[test]]\nname = \"{name}\"\n[test.options]\nworkload = \"{name}\"\n{own}")?;
+            let needed = least_load(guarantee, options);
+            if needed > load {
+                writeln!(text, "time = \"{}ms\"", needed.as_millis())?;
+                limits.push(format!("{name} gets {needed:?} of load, which --restore-tolerance needs"));
+            }
+            if let Some(endpoints) = in_first_region(guarantee, options)? {
+                writeln!(text, "endpoint = {}", json!(endpoints))?;
+            }
         }
         // The line in a file that the user never saw would only confuse.
         let ready = suite::parse("audit", &text, Some(Seeds::These(vec![seed])), None).map_err(|e| {
@@ -100,6 +163,26 @@ impl Plan {
         })?;
         Ok((Ready { label: outcome::label, ..ready }, limits))
     }
+}
+
+/// The shortest load with which a run can decide its guarantee, with a margin.
+fn least_load(guarantee: &Guarantee, options: &RunOptions) -> Duration {
+    let is_bundled = options.get("endpoint").or(options.get("cluster")).is_none();
+    // The run itself rejects an invalid value.
+    let given = options.get("restore-tolerance").and_then(|value| duration(value.as_str()?).ok());
+    let tolerance = given.unwrap_or(Restores::default_tolerance(is_bundled));
+    guarantee
+        .description()
+        .map_or(Duration::ZERO, |workload| workload.min_duration(tolerance).saturating_mul(5) / 4)
+}
+
+/// The endpoints of a run that uses one region, if the audit has several.
+fn in_first_region(guarantee: &Guarantee, options: &RunOptions) -> anyhow::Result<Option<Vec<String>>> {
+    let given =
+        options.get("endpoint").and_then(|values| serde_json::from_value::<Vec<String>>(values.clone()).ok());
+    let endpoints = Endpoints::parse(&given.unwrap_or_default())?;
+    let is_global = guarantee.description().is_some_and(|workload| workload.regions().is_some());
+    Ok((!is_global && !endpoints.regions.is_empty()).then(|| endpoints.values_in_first_region()))
 }
 
 #[cfg(test)]
@@ -131,6 +214,30 @@ mod tests {
         let (suite, limits) = plan(18, Some(5), false).suite(&RunOptions::default(), 1).unwrap();
         assert_eq!(suite.specs().unwrap()[0].load.time, FALLBACK.0);
         assert!(limits[0].contains("--time is too short"), "{limits:?}");
+    }
+
+    #[test]
+    fn optional_rows_run_where_they_are_free_and_fit() {
+        let left_out = |endpoints: &[&str], include: &[&str], is_remote: bool| {
+            let mut options = RunOptions::default();
+            if !endpoints.is_empty() {
+                options.set("endpoint", json!(endpoints));
+            }
+            if is_remote {
+                options.set("allow-remote", json!(true));
+            }
+            let include = include.iter().map(|name| (*name).to_owned()).collect();
+            let mut selection = Selection { include, ..Selection::default() };
+            Plan::new(selection.guarantees(), None, false).leave_out(&mut selection, &options, 1, None);
+            let specs = specs(&Plan::new(selection.guarantees(), None, false), &options);
+            assert_eq!(specs.len() + selection.skip.len(), GUARANTEES.len());
+            selection.skip.join(" ")
+        };
+        let regions = ["us-east-1=http://127.0.0.1:1", "us-west-2=http://127.0.0.1:2"];
+        assert_eq!(left_out(&[], &[], false), "");
+        assert_eq!(left_out(&["http://127.0.0.1:1"], &[], false), "global-table global-table-strong restore");
+        assert_eq!(left_out(&regions, &[], false), "global-table-strong restore");
+        assert_eq!(left_out(&regions, &["restore"], true), "global-table global-table-strong");
     }
 
     #[test]

@@ -31,6 +31,8 @@ const PASSED: &[(&str, Sharing)] = &[
     ("streams-endpoint", Sharing::Same),
     ("faults", Sharing::Same),
     ("strict-indexes", Sharing::Same),
+    ("restore-tolerance", Sharing::Same),
+    ("restore-transactions", Sharing::Same),
     ("timeout", Sharing::Same),
     ("recovery", Sharing::Deadline("recovery")),
     ("table-wait", Sharing::Deadline("a table")),
@@ -51,12 +53,16 @@ impl RunOptions {
         self.0.push((name, Sharing::Same, value));
     }
 
+    /// The value of an option, if it was given.
+    pub(super) fn get(&self, name: &str) -> Option<&Value> {
+        self.0.iter().find(|(given, ..)| *given == name).map(|(.., value)| value)
+    }
+
     /// A sentence for each wait, with its deadline.
     pub(super) fn deadlines(&self) -> impl Iterator<Item = String> {
         definitions().filter_map(|(name, sharing, argument)| {
             let Sharing::Deadline(wait) = sharing else { return None };
-            let given =
-                self.0.iter().find(|(given, ..)| *given == name).and_then(|(.., value)| value.as_str());
+            let given = self.get(name).and_then(Value::as_str);
             let deadline = given.map(str::to_owned).or_else(|| default(&argument))?;
             Some(format!("waiting for {wait} comes on top, up to --{name}: {deadline}"))
         })

@@ -1,8 +1,9 @@
-//! `--only`, `--skip` and `--require`: which guarantees an audit tests, and which it must decide.
+//! `--only`, `--include`, `--skip` and `--require`: which guarantees an audit tests, and which it must decide.
 
 use anyhow::{bail, ensure};
 use clap::Args;
 use growler_workloads::audit::{GUARANTEES, Guarantee};
+use growler_workloads::workload::Description;
 
 use crate::spec::proposal;
 
@@ -16,6 +17,13 @@ pub(crate) struct Selection {
     /// Test only these guarantees
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     pub(super) only: Vec<String>,
+
+    /// Also test these guarantees, whatever they cost: global-table, global-table-strong, restore
+    ///
+    /// Unless they are named, those three run only where they are free and fit the time, and they fail an audit only with
+    /// a violation.
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    pub(super) include: Vec<String>,
 
     /// Do not test these guarantees
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
@@ -31,13 +39,21 @@ impl Selection {
     pub(crate) fn check(&self) -> anyhow::Result<()> {
         let known: Vec<_> = GUARANTEES.iter().map(|guarantee| guarantee.workload).collect();
         let required: Vec<_> = self.require.iter().filter(|name| *name != ALL).cloned().collect();
-        for (option, names) in [("--only", &self.only), ("--skip", &self.skip), ("--require", &required)] {
+        for (option, names) in [
+            ("--only", &self.only),
+            ("--include", &self.include),
+            ("--skip", &self.skip),
+            ("--require", &required),
+        ] {
             if let Some(name) = names.iter().find(|name| !known.contains(&name.as_str())) {
                 bail!("{option}: unknown guarantee `{name}`; {}", proposal(name, &known));
             }
         }
         if let Some(name) = required.iter().find(|name| !self.includes(name)) {
             bail!("--require {name}: --only or --skip leaves it out");
+        }
+        if let Some(name) = self.include.iter().find(|name| self.skip.contains(name)) {
+            bail!("--include {name}: --skip leaves it out");
         }
         ensure!(!self.guarantees().is_empty(), "--skip leaves no guarantee to test");
         Ok(())
@@ -55,11 +71,22 @@ impl Selection {
     }
 
     pub(super) fn requires(&self, workload: &str) -> bool {
-        self.require.iter().any(|name| name == workload || name == ALL)
+        self.require.iter().any(|name| name == workload || (name == ALL && !self.is_optional(workload)))
+    }
+
+    /// Whether this guarantee runs only on request where it costs money, and no option names it.
+    pub(super) fn is_optional(&self, workload: &str) -> bool {
+        let mut named = self.only.iter().chain(&self.include).chain(&self.require);
+        GUARANTEES.iter().any(|row| row.workload == workload && is_opt_in(row))
+            && !named.any(|name| name == workload)
     }
 
     fn includes(&self, workload: &str) -> bool {
         let lists = |names: &[String]| names.iter().any(|name| name == workload);
-        (self.only.is_empty() || lists(&self.only)) && !lists(&self.skip)
+        (self.only.is_empty() || lists(&self.only) || lists(&self.include)) && !lists(&self.skip)
     }
+}
+
+pub(super) fn is_opt_in(guarantee: &Guarantee) -> bool {
+    guarantee.description().is_some_and(Description::is_opt_in)
 }

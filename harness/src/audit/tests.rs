@@ -156,9 +156,29 @@ fn what_is_required_or_was_kept_must_be_decided() {
 }
 
 #[test]
+fn an_optional_row_fails_only_with_a_violation_unless_it_is_named() {
+    for verdict in [Vacuous, Verdict::Unknown, Verdict::Environment] {
+        let mut runs = Runs::new().ended("restore", verdict, &[]);
+        runs.selection.require = names(&["all"]);
+        let audit = runs.audit(None);
+        assert_eq!((audit.table.verdict, rows(&audit, NotShown)), (Pass, vec!["restore"]));
+        runs.selection.include = names(&["restore"]);
+        assert_eq!(runs.audit(None).table.verdict, verdict);
+    }
+    assert_eq!(
+        Runs::new().found("restore", "restore-missing-write", "").audit(None).table.verdict,
+        Violation
+    );
+}
+
+#[test]
 fn a_selection_is_checked() {
-    let select =
-        |only, skip, require| Selection { only: names(only), skip: names(skip), require: names(require) };
+    let select = |only, skip, require| Selection {
+        include: Vec::new(),
+        only: names(only),
+        skip: names(skip),
+        require: names(require),
+    };
     for (selection, error) in [
         (select(&["bnak"], &[], &[]), "did you mean `bank`"),
         (select(&[], &["cart"], &[]), "--skip: unknown guarantee"),

@@ -30,19 +30,19 @@ pub(super) struct Access {
 }
 
 impl Access {
-    /// The endpoints at these URLs, with these options.
-    fn endpoints(&self, urls: Vec<String>) -> Endpoints {
-        Endpoints { urls, cacert: self.cacert.clone(), aws: self.aws.clone(), ..Endpoints::default() }
+    /// These endpoints, with these options.
+    fn endpoints(&self, given: Endpoints) -> Endpoints {
+        Endpoints { cacert: self.cacert.clone(), aws: self.aws.clone(), ..given }
     }
 
     /// That these nodes may be asked, and can be.
     pub(super) fn check(&self, urls: Vec<String>) -> Result<(), CommandError> {
-        self.endpoints(urls).check(self.allow_remote).usage()
+        self.endpoints(Endpoints { urls, ..Endpoints::default() }).check(self.allow_remote).usage()
     }
 
-    /// A client of the endpoint at `url`, without any cap.
-    pub(super) async fn client(&self, url: &str) -> Result<Client, CommandError> {
-        let access = self.endpoints(vec![url.to_owned()]).with_proxy();
+    /// A client of these values of `--endpoint`, without any cap.
+    pub(super) async fn client(&self, values: &[String]) -> Result<Client, CommandError> {
+        let access = self.endpoints(Endpoints::parse(values).usage()?).with_proxy();
         access.check(self.allow_remote).usage()?;
         let connector = Connector::new(&access).await.usage()?;
         let factory = connector.factory(access.nodes(), self.timeout, Caps::new(None, None, None));

@@ -20,7 +20,8 @@ use crate::{suite, terminal};
 /// Options of `growler audit`.
 #[derive(Debug, Args)]
 pub(crate) struct AuditCommand {
-    /// Test this DynamoDB-compatible endpoint; repeat it for the nodes of one cluster. [default: the bundled store]
+    /// Test this DynamoDB-compatible endpoint; repeat it for the nodes of one cluster, or as `REGION=URL` for global
+    /// tables. [default: the bundled store]
     #[arg(long, value_name = "URL", group = "theirs")]
     endpoint: Vec<String>,
 
@@ -44,7 +45,7 @@ pub(crate) struct AuditCommand {
     #[arg(long, value_name = "NAME", conflicts_with_all = ["endpoint", "cluster"])]
     bug: Option<String>,
 
-    /// Time for load and checking, over all workloads; waits come on top [default: 5m for all guarantees]
+    /// Time for load and checking, over all workloads; waits come on top [default: 5m for all but the optional ones]
     #[arg(long, value_parser = duration, value_name = "TIME")]
     time: Option<Duration>,
 
@@ -88,7 +89,11 @@ impl AuditCommand {
         let is_serial = cluster.as_ref().is_some_and(|cluster| !cluster.is_ours());
         let plan = Plan::new(self.selection.guarantees(), self.time, is_serial);
         self.add_own_options(plan.parallel);
-        let (suite, limits) = plan.suite(&self.options, self.seed).usage()?;
+        let left_out = plan.leave_out(&mut self.selection, &self.options, self.seed, earlier.as_ref());
+        self.selection.check().usage()?;
+        let plan = Plan::new(self.selection.guarantees(), self.time, is_serial);
+        let (suite, mut limits) = plan.suite(&self.options, self.seed).usage()?;
+        limits.extend(left_out);
         let mut preview = limits.clone();
         if self.dry_run || self.allow_remote {
             preview.splice(..0, outlook_of_all(&suite.specs().internal()?, plan.parallel));

@@ -29,10 +29,10 @@ const MARKS: &str = "A run writes a heartbeat to its canary table every 30 s, ou
 #[derive(Debug, Args)]
 #[command(after_help = MARKS)]
 pub(crate) struct CleanCommand {
-    /// Look for growler's leftover tables on this endpoint. Tables of a live run, or less than an hour old,
-    /// are kept
+    /// Look for growler's leftover tables and backups on this endpoint. Those of a live run, or less than an hour
+    /// old, are kept. For a global table, repeat it as `REGION=URL`, in the order of the run
     #[arg(long, value_name = "URL", group = "theirs")]
-    endpoint: Option<String>,
+    endpoint: Vec<String>,
 
     /// Heal faults that killed runs left in this cluster: dead or paused nodes and cut links. The next run
     /// with the same file also does this
@@ -75,8 +75,8 @@ impl CleanCommand {
             super::print(&format!("{} healed", count(mended.len(), "fault")));
             return Ok(Verdict::Pass);
         }
-        match &self.endpoint {
-            None => {
+        match self.endpoint.is_empty() {
+            true => {
                 let removed = remove_abandoned_scratch();
                 for path in &removed {
                     super::print(&format!("removed {}", path.display()));
@@ -84,47 +84,58 @@ impl CleanCommand {
                 super::print(&format!("directories of killed runs removed: {}", removed.len()));
                 Ok(Verdict::Pass)
             }
-            Some(url) => {
+            false => {
                 let runtime = tokio::runtime::Runtime::new().environment()?;
                 let tracker = Tracker::new(self.table_wait.unwrap_or(TABLE_WAIT), |line| {
                     say(&format!("waiting: {line}"));
                 });
-                runtime.block_on(tracker.track(self.clean(url)))
+                runtime.block_on(tracker.track(self.clean()))
             }
         }
     }
 
-    async fn clean(&self, url: &str) -> Result<Verdict, CommandError> {
-        let client = self.access.client(url).await?;
-        let place = Place { client: &client, table: self.table.as_deref() };
-        let found = match &self.run {
-            Some(prefix) => survey_run(place, prefix, Timestamp::now()).await,
-            None => survey(place, Timestamp::now()).await,
-        };
-        let found = found.environment()?;
-        self.watch(&found).await;
-        let (mut watch, mut gone, mut failed) = (Watch::default(), 0, 0);
-        for leftover in &found {
-            let fate = if self.yes { watch.look_again(place, leftover).await } else { leftover.fate.clone() };
-            gone += usize::from(matches!(fate, Fate::Abandoned { .. }));
-            let settled = self.settle(place, leftover, &fate).await;
-            failed += usize::from(settled.is_err());
-            let line = settled.unwrap_or_else(|why| why);
-            let items = match leftover.items.len() {
-                0 => String::new(),
-                n => format!("  {}", count(n, "item")),
+    async fn clean(&self) -> Result<Verdict, CommandError> {
+        let clients = self.access.client(&self.endpoint).await?.by_region().environment()?;
+        let mut regions = Vec::new();
+        // Replicas go before the table that seeded them.
+        for client in clients.iter().rev() {
+            let place = Place { client, table: self.table.as_deref() };
+            let found = match &self.run {
+                Some(prefix) => survey_run(place, prefix, Timestamp::now()).await,
+                None => survey(place, Timestamp::now()).await,
             };
-            super::print(&format!("{}{items}  {line}", leftover.name));
+            regions.push((place, found.environment()?));
         }
-        super::print(&self.summary(gone, failed, found.len() - gone));
+        self.watch(regions.iter().flat_map(|(_, found)| found)).await;
+        let (mut all, mut gone, mut failed) = (0, 0, 0);
+        let mut has_backups = false;
+        for (place, found) in regions {
+            let mut watch = Watch::default();
+            for leftover in &found {
+                let fate =
+                    if self.yes { watch.look_again(place, leftover).await } else { leftover.fate.clone() };
+                gone += usize::from(matches!(fate, Fate::Abandoned { .. }));
+                let settled = self.settle(place, leftover, &fate).await;
+                failed += usize::from(settled.is_err());
+                has_backups |= leftover.backup.is_some();
+                super::print(&format!("{}  {}", label(place, leftover), settled.unwrap_or_else(|why| why)));
+            }
+            all += found.len();
+        }
+        let noun = match self.table {
+            Some(_) => "run",
+            None if has_backups => "leftover",
+            None => "table",
+        };
+        super::print(&self.summary(noun, gone, failed, all - gone));
         Ok(if failed == 0 { Verdict::Pass } else { Verdict::Environment })
     }
 
     /// Gives the runs that seem to be over the time to show that they are not.
-    async fn watch(&self, found: &[Leftover]) {
+    async fn watch(&self, mut found: impl Iterator<Item = &Leftover>) {
         // A named run without a heartbeat is not under load, so there is nothing to watch.
         let is_watched = |leftover: &Leftover| matches!(leftover.fate, Fate::Abandoned { mark, .. } if mark.is_some() || self.run.is_none());
-        if self.yes && found.iter().any(is_watched) {
+        if self.yes && found.any(is_watched) {
             let seconds = self.watch.as_secs_f64();
             say(&format!("watching for heartbeats for {seconds} s"));
             tokio::time::sleep(self.watch).await;
@@ -138,9 +149,12 @@ impl CleanCommand {
                 Ok(format!("safe to delete: its run began {} ago and has ended", words(*age)))
             }
             Fate::Abandoned { .. } => {
-                let removed = match place.table {
-                    None => tables::remove(place.client, &leftover.name).await,
-                    Some(table) => tables::remove_items(place.client, table, leftover.items.clone()).await,
+                let removed = match (&leftover.backup, place.table) {
+                    (Some(backup), _) => tables::remove_backup(place.client, backup).await,
+                    (None, None) => tables::remove(place.client, &leftover.name).await,
+                    (None, Some(table)) => {
+                        tables::remove_items(place.client, table, leftover.items.clone()).await
+                    }
                 };
                 removed.map(|()| "deleted".to_owned()).map_err(|e| format!("NOT deleted: {e}"))
             }
@@ -154,9 +168,9 @@ impl CleanCommand {
         }
     }
 
-    fn summary(&self, gone: usize, failed: usize, kept: usize) -> String {
+    fn summary(&self, noun: &str, gone: usize, failed: usize, kept: usize) -> String {
         let kept = format!("{kept} kept");
-        let count = |n| count(n, if self.table.is_some() { "run" } else { "table" });
+        let count = |n| count(n, noun);
         match (gone, self.yes) {
             (0, _) => format!("nothing to delete, {kept}"),
             (_, false) => {
@@ -168,6 +182,17 @@ impl CleanCommand {
             (_, true) => format!("{} deleted, {kept}", count(gone)),
         }
     }
+}
+
+/// A leftover's name, with its kind and place where they are not obvious.
+fn label(place: Place<'_>, leftover: &Leftover) -> String {
+    let kind = if leftover.backup.is_some() { "backup " } else { "" };
+    let region = place.client.region().map(|region| format!(" in {region}")).unwrap_or_default();
+    let items = match leftover.items.len() {
+        0 => String::new(),
+        n => format!("  {}", count(n, "item")),
+    };
+    format!("{kind}{}{region}{items}", leftover.name)
 }
 
 /// `1 table`, `2 tables`.

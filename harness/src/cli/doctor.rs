@@ -154,8 +154,8 @@ impl DoctorCommand {
 
     async fn ask(&self, url: &str) -> Result<Verdict, CommandError> {
         let interrupt = Interrupt::install().environment()?;
-        let client = self.access.client(url).await?;
-        let found = offers(&client, self.table.as_deref(), &interrupt).await;
+        let client = self.access.client(&[url.to_owned()]).await?;
+        let found = offers(&client, url, self.table.as_deref(), &interrupt).await;
         if let Some(Offer { answer: Err(e @ SetUpError::Unreachable { .. }), .. }) = found.last() {
             return Err(anyhow::anyhow!("{e}")).environment();
         }

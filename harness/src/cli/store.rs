@@ -7,6 +7,7 @@ mod node;
 mod secret;
 mod supervisor;
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
@@ -15,6 +16,7 @@ use growler_results::verdict::Verdict;
 use growler_store::migration::migrate;
 use growler_store::node::Style;
 use growler_store::world::HostDisk;
+use growler_workloads::dynamodb::Endpoint;
 use tokio::runtime::Builder;
 
 use self::manifest::Manifest;
@@ -36,7 +38,7 @@ pub(crate) struct StoreCommand {
     #[arg(long = "store", default_value_t, value_name = "STYLE")]
     style: Style,
 
-    /// Number of founding nodes, in each cell. [default: as the data directory records, else 3, or 5 in quorum mode]
+    /// Number of founding nodes, in each cell or region. [default: as the data directory records, else 3, or 5 in quorum mode]
     #[arg(long, value_name = "N")]
     nodes: Option<usize>,
 
@@ -47,6 +49,15 @@ pub(crate) struct StoreCommand {
     /// Run this many cells, each with its own nodes and tables
     #[arg(long, value_name = "N")]
     cells: Option<usize>,
+
+    /// Run this many regions, each a cluster of its own, for global tables
+    #[arg(long, value_name = "N")]
+    regions: Option<usize>,
+
+    /// Directory for backups and point-in-time recovery, with a subdirectory for each region. [default: as the data
+    /// directory records, else `archive` inside it]
+    #[arg(long, value_name = "DIR")]
+    archive: Option<PathBuf>,
 
     /// Loopback port of the first node; the others use the following ports
     #[arg(long, default_value_t = 8000, value_name = "P", value_parser = clap::value_parser!(u16).range(1..))]
@@ -99,15 +110,22 @@ impl StoreCommand {
     /// The store that the options ask for, in the shape that its data directory records.
     fn shape(&self) -> Result<(Store, Vec<StoreNode>), CommandError> {
         let stored = self.data.as_deref().map(Manifest::read).transpose().environment()?.flatten();
+        let given = Topology { zones: self.zones, cells: self.cells, regions: self.regions, spares: 0 };
         let (nodes, topology) = match &stored {
             Some(stored) => {
-                stored.check(self.nodes, self.zones, self.cells).environment()?;
-                (Some(stored.founders), Topology { zones: stored.zones, cells: stored.cells, spares: 0 })
+                stored.check(self.nodes, given).environment()?;
+                (Some(stored.founders), stored.topology())
             }
-            None => (self.nodes, Topology { zones: self.zones, cells: self.cells, spares: 0 }),
+            None => (self.nodes, given),
         };
-        let store =
+        let mut store =
             Store::new(self.style, nodes, &self.set, &self.bug).usage()?.arranged(topology).usage()?;
+        if self.archive.is_some() && !store.has_archive() {
+            return Err(anyhow!("--archive: only the leader store without --cells makes backups")).usage();
+        }
+        let archive =
+            self.archive.as_deref().map(std::path::absolute).transpose().context("--archive").usage()?;
+        store.archive = archive.or_else(|| stored.as_ref()?.archive.clone());
         let nodes = store.size();
         if u16::try_from(nodes - 1).ok().and_then(|n| self.port.checked_add(n)).is_none() {
             let why = anyhow!("--nodes {nodes} --port {}: the last port would exceed 65535", self.port);
@@ -124,11 +142,13 @@ impl StoreCommand {
             if control::is_served(data) {
                 return Err(anyhow!("another store is running in {}", data.display())).environment();
             }
-            if self.zones.is_some() || self.cells.is_some() {
-                // Cells would hide the tables that exist, and zones would be ignored.
+            if self.zones.or(self.cells).or(self.regions).is_some() {
+                // Cells and regions would hide the tables that exist, and zones would be ignored.
                 if Manifest::is_missing(data) {
-                    let why =
-                        anyhow!("the store in {} was created without --zones and --cells", data.display());
+                    let why = anyhow!(
+                        "the store in {} was created without --zones, --cells and --regions",
+                        data.display()
+                    );
                     return Err(why).environment();
                 }
                 // A first start that is interrupted must not leave such a directory.
@@ -158,7 +178,7 @@ impl StoreCommand {
             () = interrupt.wait() => return Ok(Verdict::Interrupted),
         };
         let supervisor = Supervisor::new(&store, chosen).environment()?;
-        super::print_lines(how_to_use(&store.endpoints()));
+        super::print_lines(how_to_use(&store.endpoints(), &store.cluster().regions()));
         tokio::select! {
             () = supervisor.run() => (),
             () = interrupt.wait() => (),
@@ -193,20 +213,32 @@ fn migrate_nodes(data: &Path, roster: &[StoreNode]) -> anyhow::Result<()> {
 }
 
 /// What to paste into a client.
-fn how_to_use(endpoints: &[growler_workloads::dynamodb::Endpoint]) -> Vec<String> {
-    let mut lines: Vec<String> =
-        endpoints.iter().map(|e| format!("{} http://{}", e.name, authority(e))).collect();
+fn how_to_use(endpoints: &[Endpoint], regions: &BTreeMap<String, String>) -> Vec<String> {
+    let line = |endpoint: &Endpoint| {
+        let region = regions.get(&endpoint.name).map(|region| format!(" {region}")).unwrap_or_default();
+        format!("{} http://{}{region}", endpoint.name, authority(endpoint))
+    };
+    let mut lines: Vec<String> = endpoints.iter().map(line).collect();
     let first = endpoints.first().map(authority).unwrap_or_default();
+    let scope = if regions.is_empty() { "" } else { " for its region" };
     lines.push(String::new());
-    lines.push("Every node accepts every request. To try it:".to_owned());
+    lines.push(format!("Every node accepts every request{scope}. To try it:"));
     lines
         .push("  export AWS_ACCESS_KEY_ID=local AWS_SECRET_ACCESS_KEY=local AWS_REGION=us-east-1".to_owned());
     lines.push(format!("  aws dynamodb list-tables --endpoint-url http://{first}"));
     lines.push(format!("  growler test --endpoint http://{first}"));
+    let mut regional: Vec<_> =
+        endpoints.iter().filter_map(|e| Some((regions.get(&e.name)?, authority(e)))).collect();
+    regional.dedup_by_key(|(region, _)| *region);
+    if regional.len() > 1 {
+        let options: Vec<_> =
+            regional.iter().map(|(region, at)| format!("--endpoint {region}=http://{at}")).collect();
+        lines.push(format!("  growler test --workload global-table {}", options.join(" ")));
+    }
     lines.push("Press Ctrl-C to stop.".to_owned());
     lines
 }
 
-fn authority(endpoint: &growler_workloads::dynamodb::Endpoint) -> String {
+fn authority(endpoint: &Endpoint) -> String {
     endpoint.url.trim_start_matches("http://").trim_end_matches('/').to_owned()
 }

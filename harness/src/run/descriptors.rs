@@ -163,8 +163,9 @@ fn total(parts: &[(String, u64)]) -> u64 {
 
 /// The longest time for which a fault keeps endings of connections from those who should hear of them.
 fn longest_hold(plan: &Plan) -> Duration {
-    let holds =
-        plan.faults.iter().filter(|fault| matches!(fault.fault.as_str(), "partition" | "pause" | "delay"));
+    let holds = plan.faults.iter().filter(|fault| {
+        matches!(fault.fault.as_str(), "partition" | "pause" | "delay" | "region-partition" | "region-delay")
+    });
     Duration::from_nanos(holds.map(|f| f.planned[1].saturating_sub(f.planned[0])).max().unwrap_or_default())
 }
 

@@ -134,6 +134,11 @@ impl Load {
         Self { exchanges: Some(exchanges), ..self }
     }
 
+    /// Keeps each operation in the region of its node. `regions` has one for each node.
+    pub(super) fn confine(&self, regions: Vec<String>) {
+        self.source.lock().outages.regions = regions;
+    }
+
     /// Sends nothing more to the nodes with these indexes.
     pub(super) fn avoid(&self, lost: &[usize]) {
         self.source.lock().detour = Detour::around(lost, self.nodes.len());

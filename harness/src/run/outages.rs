@@ -12,20 +12,24 @@ const LEAVES_CUT_OFF: usize = 4;
 
 /// The active outages, with the indexes of their nodes.
 #[derive(Debug, Default)]
-pub(super) struct Outages(BTreeMap<FaultId, (Outage, Vec<usize>)>);
+pub(super) struct Outages {
+    active: BTreeMap<FaultId, (Outage, Vec<usize>)>,
+    /// The region of each node, if there are regions. No client leaves its own.
+    pub(super) regions: Vec<String>,
+}
 
 impl Outages {
     pub(super) fn begin(&mut self, fault: FaultId, outage: Outage, nodes: Vec<usize>) {
-        self.0.insert(fault, (outage, nodes));
+        self.active.insert(fault, (outage, nodes));
     }
 
     pub(super) fn end(&mut self, fault: FaultId) -> Option<Outage> {
-        self.0.remove(&fault).map(|(outage, _)| outage)
+        self.active.remove(&fault).map(|(outage, _)| outage)
     }
 
     /// The nodes that will answer once this fault is healed.
     pub(super) fn returning(&self, fault: FaultId) -> Vec<usize> {
-        let nodes = self.0.get(&fault).map_or(&[][..], |(_, nodes)| nodes);
+        let nodes = self.active.get(&fault).map_or(&[][..], |(_, nodes)| nodes);
         let is_held = |node| self.of(node).any(|(other, outage)| other != fault && outage != Outage::CutOff);
         nodes.iter().copied().filter(|node| !is_held(*node)).collect()
     }
@@ -38,12 +42,13 @@ impl Outages {
         if !self.of(node).any(|(_, outage)| leaves(outage)) {
             return node;
         }
-        let healthy: Vec<_> = (0..nodes).filter(|node| self.of(*node).next().is_none()).collect();
+        let nearby = (0..nodes).filter(|other| self.regions.get(*other) == self.regions.get(node));
+        let healthy: Vec<_> = nearby.filter(|other| self.of(*other).next().is_none()).collect();
         if healthy.is_empty() { node } else { healthy[rank % healthy.len()] }
     }
 
     fn of(&self, node: usize) -> impl Iterator<Item = (FaultId, Outage)> {
-        let all = self.0.iter().filter(move |(_, (_, nodes))| nodes.contains(&node));
+        let all = self.active.iter().filter(move |(_, (_, nodes))| nodes.contains(&node));
         all.map(|(fault, (outage, _))| (*fault, *outage))
     }
 }
@@ -55,6 +60,16 @@ mod tests {
     /// Where the six clients of the first of three nodes go.
     fn routes(outages: &Outages) -> Vec<usize> {
         (0..6).map(|rank| outages.route(3 * rank, 0, 3)).collect()
+    }
+
+    #[test]
+    fn clients_stay_in_their_region() {
+        let mut outages =
+            Outages { regions: ["east", "west", "east"].map(str::to_owned).into(), ..Outages::default() };
+        outages.begin(0, Outage::Paused, vec![0]);
+        assert_eq!(routes(&outages), [0, 2, 2, 2, 2, 2]);
+        outages.begin(1, Outage::Unreachable, vec![2]);
+        assert_eq!(routes(&outages), [0; 6]);
     }
 
     #[test]

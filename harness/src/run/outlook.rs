@@ -27,7 +27,7 @@ const READS: f64 = 0.125;
 
 /// What this run would do, in a few lines.
 pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
-    super::check(spec)?;
+    let plan = super::check(spec)?;
     let mut lines = vec![
         "dry run: nothing was started or sent".to_owned(),
         format!(
@@ -54,12 +54,13 @@ pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
             lines.push(format!("target: {}", urls.join(", ")));
         }
         Target::Endpoints(endpoints) => {
-            lines.push(format!("target: {}", endpoints.urls.join(", ")));
+            lines.push(format!("target: {}", endpoints.values().join(", ")));
             lines.push(tables(spec, endpoints));
             lines.extend(on_aws(std::slice::from_ref(spec), endpoints));
         }
     }
     lines.extend(faults(spec)?);
+    lines.extend(super::shape::widened_tolerance(spec, &plan));
     Ok(lines.join("\n"))
 }
 
@@ -74,7 +75,7 @@ pub(crate) fn outlook_of_all(specs: &[TestSpec], at_a_time: u32) -> Vec<String> 
         None => "growler-<run>-… are created, and removed at the end".to_owned(),
         Some(table) => format!("{table}, under run-specific keys that are removed at the end"),
     };
-    lines.extend([format!("target: {}", endpoints.urls.join(", ")), format!("tables: {place}")]);
+    lines.extend([format!("target: {}", endpoints.values().join(", ")), format!("tables: {place}")]);
     lines.extend(on_aws(specs, endpoints));
     lines
 }
@@ -101,6 +102,16 @@ fn tables(spec: &TestSpec, endpoints: &Endpoints) -> String {
              growler-<run>-canary are created, and removed at the end"
                 .to_owned()
         }
+        None if spec.workload.regions().is_some() => format!(
+            "tables: growler-<run>-{} and growler-<run>-canary are created in every region, and removed at the end; on AWS, \
+                 a table that seeded a replica cannot be deleted for 24 hours",
+            spec.workload.name
+        ),
+        None if spec.workload.needs_archive() => format!(
+            "tables: growler-<run>-{} with point-in-time recovery, its backups, the tables restored from it and \
+                 growler-<run>-canary are created, and removed at the end; AWS bills backups and restores by size",
+            spec.workload.name
+        ),
         None => format!(
             "tables: growler-<run>-{} and growler-<run>-canary are created, and removed at the end",
             spec.workload.name

@@ -31,6 +31,9 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// How long final reads may take beyond the recovery deadline.
 const READING: Duration = Duration::from_secs(60);
 
+/// The backups and restores that the final reads may wait for, each up to `--table-wait`.
+const FINAL_RESTORES: u32 = 3;
+
 /// What the phases look at.
 pub(super) struct Scene<'a> {
     /// The system under test.
@@ -146,6 +149,8 @@ impl Run {
         scene.driver.begin_final_reads();
         load.begin_final_reads();
         control.tell_workers(Mode::Go);
+        let restores = if self.spec.workload.needs_archive() { FINAL_RESTORES } else { 0 };
+        let wait = wait.saturating_add(self.spec.deadlines.tables.saturating_mul(restores));
         let beyond = if alarmed { Duration::ZERO } else { READING.saturating_add(wait) };
         self.final_reads(workers, self.spec.recovery.saturating_add(beyond)).await;
         self.note_catch_up(lagging, began);
@@ -216,6 +221,7 @@ impl Run {
             self.spec.load.rate.map(|rate| (rate, seed)),
             control.mode(),
         );
+        load.confine(self.spec.target.regions());
         let feed = control.feed();
         if let Some(feed) = &feed {
             scene.before.iter().for_each(|event| feed.send(event.clone()));

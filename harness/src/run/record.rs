@@ -7,7 +7,7 @@ use growler_results::test_file::{SystemUnderTest, TestFile, Timings, without_out
 use growler_results::visible::without_secrets;
 use serde_json::{Map, Value, json};
 
-use crate::spec::{Target, TestSpec, redacted};
+use crate::spec::{Endpoints, Target, TestSpec, redacted};
 
 /// What is known before anything has been started.
 pub(super) fn test_file(spec: &TestSpec, started: jiff::Timestamp) -> TestFile {
@@ -31,7 +31,7 @@ pub(super) fn test_file(spec: &TestSpec, started: jiff::Timestamp) -> TestFile {
 fn options(spec: &TestSpec) -> Map<String, Value> {
     let TestSpec { target, faults, load, demands, .. } = spec;
     let (store, endpoints) = (target.store(), target.endpoints());
-    let urls = endpoints.map_or(&[][..], |endpoints| &endpoints.urls);
+    let urls = endpoints.map(Endpoints::values).unwrap_or_default();
     let aws = target.access().map(|access| &access.aws);
     let [max_requests, max_write_units, max_read_units] = load.caps;
     let mut options = json!({
@@ -42,7 +42,7 @@ fn options(spec: &TestSpec) -> Map<String, Value> {
         "store": store.map(|store| store.style.name()),
         "nodes": store.map(|store| store.nodes),
         "set": store.map(|store| &store.settings),
-        "endpoint": SystemUnderTest::new("", urls).endpoints,
+        "endpoint": SystemUnderTest::new("", &urls).endpoints,
         "cluster": match target {
             Target::Cluster(file) => Some(file.path.display().to_string()),
             Target::Bundled(_) | Target::Endpoints(_) => None,
@@ -83,6 +83,11 @@ fn options(spec: &TestSpec) -> Map<String, Value> {
     options["client"] = json!(spec.client.as_ref().map(|client| redacted(&client.command)));
     options["zones"] = json!(store.and_then(|store| store.topology.zones));
     options["cells"] = json!(store.and_then(|store| store.topology.cells));
+    options["regions"] = json!(store.and_then(|store| store.topology.regions));
+    if spec.workload.needs_archive() {
+        options["restore-tolerance"] = json!(time(spec.restores.tolerance));
+        options["restore-transactions"] = json!(spec.restores.transactions);
+    }
     options["spare-nodes"] = json!(store.map(|store| store.topology.spares));
     options["slo"] = demands.objectives.iter().map(ToString::to_string).collect();
     let given = given();

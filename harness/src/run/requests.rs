@@ -36,6 +36,10 @@ impl Cluster for WithClients {
         self.cluster.cells()
     }
 
+    fn regions(&self) -> BTreeMap<NodeName, String> {
+        self.cluster.regions()
+    }
+
     fn membership(&self) -> Option<&dyn Membership> {
         self.cluster.membership()
     }

@@ -1,9 +1,13 @@
 //! The shape of a run's load, as the workloads take it.
 
-use growler_checker::anomaly::{STALE_IMAGE, admits};
-use growler_workloads::tables::Tables;
-use growler_workloads::workload::{Mode, Shape};
+use std::time::Duration;
 
+use growler_checker::anomaly::{STALE_IMAGE, admits};
+use growler_nemesis::Plan;
+use growler_workloads::tables::Tables;
+use growler_workloads::workload::{Mode, Options, Shape};
+
+use crate::clock::RunClock;
 use crate::judge::terms;
 use crate::spec::TestSpec;
 
@@ -20,6 +24,35 @@ pub(super) fn shape(spec: &TestSpec, tables: Tables) -> Shape {
         terms: terms(&spec.target, spec.demands.bounds),
         convergence: spec.recovery,
         distrusts_images: spec.demands.allow.iter().any(|name| admits(name, STALE_IMAGE)),
-        clocks_jump: spec.faults.kinds.iter().any(|kind| kind == "clock"),
+        clocks_jump: spec.faults.kinds.iter().any(|kind| kind == "clock" || kind == "region-clock"),
     }
+}
+
+/// What else a workload is told of a run with this plan.
+pub(super) fn options(spec: &TestSpec, clock: RunClock, plan: &Plan) -> Options {
+    let mut options = Options::default();
+    options.regions = spec.target.regions();
+    options.clock_start = clock.began();
+    options.duration = spec.load.time;
+    options.restore_tolerance = restore_tolerance(spec, plan);
+    options.restore_transactions = spec.restores.transactions;
+    options.table_wait = spec.deadlines.tables;
+    options
+}
+
+/// A server stamps writes with its own clock, so a restore may be off by as much as that is.
+fn restore_tolerance(spec: &TestSpec, plan: &Plan) -> Duration {
+    spec.restores.tolerance.saturating_add(plan.largest_skew())
+}
+
+/// A note if the plan widens the tolerance of restores.
+pub(super) fn widened_tolerance(spec: &TestSpec, plan: &Plan) -> Option<String> {
+    let tolerance = restore_tolerance(spec, plan);
+    let needed = spec.workload.min_duration(tolerance);
+    let advice = match spec.load.time < needed {
+        true => format!(", which needs a --time of {needed:.0?} or more"),
+        false => String::new(),
+    };
+    let is_widened = spec.workload.needs_archive() && tolerance > spec.restores.tolerance;
+    is_widened.then(|| format!("clock faults widen the tolerance of restores to {tolerance:.1?}{advice}"))
 }

@@ -10,7 +10,18 @@ use crate::spec::{TestOptions, TestSpec};
 const DISPLACES: [(&str, &[&str]); 6] = [
     (
         "endpoint",
-        &["cluster", "store", "nodes", "zones", "cells", "spare-nodes", "set", "bug", "streams-endpoint"],
+        &[
+            "cluster",
+            "store",
+            "nodes",
+            "zones",
+            "cells",
+            "regions",
+            "spare-nodes",
+            "set",
+            "bug",
+            "streams-endpoint",
+        ],
     ),
     (
         "cluster",
@@ -23,6 +34,7 @@ const DISPLACES: [(&str, &[&str]); 6] = [
             "nodes",
             "zones",
             "cells",
+            "regions",
             "spare-nodes",
             "set",
             "bug",

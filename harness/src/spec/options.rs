@@ -24,7 +24,7 @@ const OUTPUT: &str = "Output";
 pub(crate) struct TestOptions {
     /// Test this DynamoDB-compatible endpoint
     ///
-    /// Repeat the option for each node of one cluster.
+    /// Repeat the option for each node of one cluster. For a global table, give each as `REGION=URL`.
     #[arg(long, value_name = "URL", group = "theirs")]
     #[arg(help_heading = TARGET)]
     pub(crate) endpoint: Vec<String>,
@@ -75,7 +75,7 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = TARGET)]
     pub(crate) store: Style,
 
-    /// Bundled store nodes, in each cell [default: 3, or 5 for quorum]
+    /// Bundled store nodes, in each cell or region [default: 3, or 5 for quorum]
     #[arg(long, value_name = "N", conflicts_with_all = ["endpoint", "cluster"])]
     #[arg(help_heading = TARGET, hide_short_help = true)]
     pub(crate) nodes: Option<usize>,
@@ -89,6 +89,11 @@ pub(crate) struct TestOptions {
     #[arg(long, value_name = "N", conflicts_with_all = ["endpoint", "cluster"])]
     #[arg(help_heading = TARGET, hide_short_help = true)]
     pub(crate) cells: Option<usize>,
+
+    /// Run the bundled store as this many regions, for the global-table workloads [default: 3 for those]
+    #[arg(long, value_name = "N", conflicts_with_all = ["endpoint", "cluster"])]
+    #[arg(help_heading = TARGET, hide_short_help = true)]
+    pub(crate) regions: Option<usize>,
 
     /// Bundled store nodes that the fault `membership` may add [default: 2 per cell with that fault]
     #[arg(long, value_name = "N", conflicts_with_all = ["endpoint", "cluster"])]
@@ -176,7 +181,7 @@ pub(crate) struct TestOptions {
     /// Comma-separated fault kinds, or `none`: see `growler list faults`
     ///
     /// [default: those of partition,kill,pause,clock that the cluster supports; none for endpoints and
-    /// externally managed nodes]
+    /// externally managed nodes. The global-table and restore workloads have their own: see docs/tests.md]
     #[arg(long, value_name = "KINDS", value_delimiter = ',')]
     #[arg(help_heading = FAULTS)]
     pub(crate) faults: Vec<String>,
@@ -265,6 +270,18 @@ pub(crate) struct TestOptions {
     #[arg(long, value_parser = duration, value_name = "TIME")]
     #[arg(help_heading = VERDICT, hide_short_help = true)]
     pub(crate) check_time: Option<Duration>,
+
+    /// How far from the requested time a restored item may be [default: 60s, or 100ms for the bundled store]
+    ///
+    /// For the restore workload. The largest clock skew in the fault plan is added.
+    #[arg(long, value_parser = duration, value_name = "TIME")]
+    #[arg(help_heading = VERDICT, hide_short_help = true)]
+    pub(crate) restore_tolerance: Option<Duration>,
+
+    /// Fail if a restore holds part of a transaction [default: only for the bundled store]
+    #[arg(long)]
+    #[arg(help_heading = VERDICT, hide_short_help = true)]
+    pub(crate) restore_transactions: bool,
 
     #[command(flatten, next_help_heading = VERDICT)]
     pub(crate) bounds: Bounds,

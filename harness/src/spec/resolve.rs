@@ -13,8 +13,8 @@ use growler_workloads::workload::Description;
 
 use super::client::{self, ClientCommand};
 use super::{
-    ClusterFile, Demands, Endpoints, Faults, Load, Seeds, Store, Target, TestOptions, TestSpec, What,
-    any_seed, needs, objectives,
+    ClusterFile, Demands, Endpoints, Faults, Load, Restores, Seeds, Store, Target, TestOptions, TestSpec,
+    What, any_seed, needs, objectives, regions,
 };
 use crate::error::CommandError;
 
@@ -27,6 +27,12 @@ const OF_ENDPOINTS: &[Capability] = &[Capability::Network, Capability::Requests,
 /// What a fault may need, and finds only where the user has written it into a cluster's file.
 const OF_FILES: &[Capability] =
     &[Capability::Custom, Capability::Upgrades, Capability::Packets, Capability::Disks];
+
+/// The default faults of the global-table workloads.
+const REGION_FAULTS: &[&str] = &["region", "region-partition", "region-delay", "region-clock", "kill"];
+
+/// The default faults of `restore`. A clock fault would widen its tolerance by up to a minute.
+const RESTORE_FAULTS: &[&str] = &["partition", "kill", "pause"];
 
 impl TestSpec {
     /// The run that these options ask for.
@@ -55,9 +61,10 @@ fn resolve(options: &TestOptions) -> anyhow::Result<TestSpec> {
     let wanted = match (&plan, recipe) {
         (Some(plan), _) => each_once(plan.faults.iter().map(|fault| &*fault.fault)).context("--plan")?,
         (None, Some(recipe)) => each_once(recipe.faults.iter().copied())?,
-        (None, None) => find_faults(options, &target)?,
+        (None, None) => find_faults(options, workload, &target)?,
     };
-    let target = target.arranged(options, &wanted)?;
+    let target = target.arranged(options, workload, &wanted)?;
+    regions::check(workload, &target)?;
     let (kinds, skipped) = possible(wanted, options, &target, has_client)?;
     check_combination(&kinds)?;
     let target = match target {
@@ -74,6 +81,7 @@ fn resolve(options: &TestOptions) -> anyhow::Result<TestSpec> {
     let skip_impossible = options.skip_impossible;
     Ok(TestSpec {
         deadlines: options.waits.resolve(&target, options.recovery, options.bounds.max_staleness),
+        restores: Restores::resolve(options, workload, &target)?,
         target,
         workload,
         client,
@@ -171,9 +179,12 @@ fn find_target(options: &TestOptions, file: Option<ClusterFile>, has_client: boo
              one with `growler store --bug {bug} --port 8000`, and test http://127.0.0.1:8000"
         );
     }
-    let urls = options.endpoint.clone();
+    let given = Endpoints::parse(&options.endpoint)?;
+    if has_client && !given.regions.is_empty() {
+        bail!("--endpoint REGION=URL needs growler's own client, not an external one");
+    }
     let (table, cacert, wait) = (options.table.clone(), options.cacert.clone(), options.wait);
-    let endpoints = Endpoints { urls, table, cacert, wait, aws: options.aws.clone(), ..Endpoints::default() };
+    let endpoints = Endpoints { table, cacert, wait, aws: options.aws.clone(), ..given };
     // An external client finds the user's proxy by itself.
     let endpoints = if has_client { endpoints } else { endpoints.with_proxy() };
     check(&endpoints, options.allow_remote)?;
@@ -203,10 +214,19 @@ fn find_workload(options: &TestOptions, target: &Target) -> anyhow::Result<&'sta
     Ok(found)
 }
 
-fn find_faults(options: &TestOptions, target: &Target) -> anyhow::Result<Vec<String>> {
+fn find_faults(
+    options: &TestOptions,
+    workload: &Description,
+    target: &Target,
+) -> anyhow::Result<Vec<String>> {
     if options.faults.is_empty() {
-        let default = DEFAULT_FAULTS.iter().chain(&["power-loss"]).filter(|kind| match target {
-            Target::Bundled(_) => DEFAULT_FAULTS.contains(kind),
+        let usual = match workload.regions() {
+            Some(_) => REGION_FAULTS,
+            None if workload.needs_archive() => RESTORE_FAULTS,
+            None => &DEFAULT_FAULTS,
+        };
+        let default = usual.iter().chain(&["power-loss"]).filter(|kind| match target {
+            Target::Bundled(_) => usual.contains(kind),
             // What is not growler's own is broken only when somebody says so.
             Target::Cluster(file) => file.is_ours() && file.lacks(kind).is_none(),
             Target::Endpoints(_) => false,
@@ -279,6 +299,10 @@ fn store_lacks(kind: &str, store: &Store) -> Option<&'static str> {
         "split" if store.style != Style::Leader => Some("the leader store"),
         "zone" if store.topology.zones.is_none() => Some("--zones"),
         "cell" if store.topology.cells.is_none() => Some("--cells"),
+        "membership" if store.topology.regions.is_some() => Some("a store without regions"),
+        _ if needs(kind).contains(&Capability::Regions) && store.topology.regions.is_none() => {
+            Some("regions, which --workload global-table and global-table-strong have")
+        }
         "replace" if store.nodes < 3 => Some("at least three nodes"),
         "replace" if is("w", "1") => Some("w > 1: a lost disk may hold the only copy of a write"),
         _ => None,

@@ -3,6 +3,7 @@
 //! What follows from that alone is said here, once: names of nodes, how the loss of nodes is borne, what a nemesis can
 //! do. How it is started and reached is the work of [`crate::target`].
 
+mod endpoints;
 mod topology;
 
 use std::collections::BTreeMap;
@@ -10,23 +11,29 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, anyhow, bail};
+use anyhow::bail;
 use growler_nemesis::Capabilities;
 use growler_results::test_file::TestFile;
 use growler_store::bugs::{self, Bug};
 use growler_store::node::{Limits, Style, complete_settings, limits, settings};
-use growler_workloads::dynamodb::{Endpoint, HttpsProxy, Settings};
-use growler_workloads::promises::System;
 
+use growler_workloads::promises::System;
+use growler_workloads::workload::Description;
+
+pub(crate) use endpoints::Endpoints;
 pub(crate) use topology::{NodeState, StoreNode, Topology};
 
-use super::{AwsOptions, ClusterFile, TestOptions, What, redacted};
+use self::endpoints::node_names;
+use super::{ClusterFile, TestOptions, What};
 
 /// How long endpoints are taken to take until they notice that a node is gone.
 const SLOW: Duration = Duration::from_secs(5);
 
 /// The spares of each cell where the fault `membership` needs some, and nobody says how many.
 const DEFAULT_SPARES: usize = 2;
+
+/// The regions of a global table where nobody says how many: what a strongly consistent one needs.
+const DEFAULT_REGIONS: usize = 3;
 
 /// What is tested.
 #[derive(Debug, Clone)]
@@ -44,31 +51,16 @@ pub(crate) enum Target {
 pub(crate) struct Store {
     /// How it replicates.
     pub(crate) style: Style,
-    /// How many nodes found it, or each of its cells.
+    /// How many nodes found it, or each of its cells or regions.
     pub(crate) nodes: usize,
-    /// Its zones, cells and spares.
+    /// Its zones, cells, regions and spares.
     pub(crate) topology: Topology,
+    /// Where backups go, if not into its data directory.
+    pub(crate) archive: Option<PathBuf>,
     /// Every setting that it has, by name.
     pub(crate) settings: BTreeMap<String, String>,
     /// Planted bugs.
     pub(crate) bugs: Vec<String>,
-}
-
-/// Endpoints of the user's own: the nodes of one cluster.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Endpoints {
-    /// Their addresses.
-    pub(crate) urls: Vec<String>,
-    /// The table to write to. None: tables of the run's own.
-    pub(crate) table: Option<String>,
-    /// Whose certificates are trusted besides the system's.
-    pub(crate) cacert: Option<PathBuf>,
-    /// How long they may take until they take connections.
-    pub(crate) wait: Duration,
-    /// Profile, region and streams endpoint.
-    pub(crate) aws: AwsOptions,
-    /// The user's proxy. The nodes of a cluster file have none.
-    pub(crate) proxy: HttpsProxy,
 }
 
 impl Target {
@@ -151,11 +143,23 @@ impl Target {
     }
 
     /// The bundled store, arranged as the options say for these kinds of fault. Other targets stay as they are.
-    pub(super) fn arranged(self, options: &TestOptions, faults: &[String]) -> anyhow::Result<Self> {
+    pub(super) fn arranged(
+        self,
+        options: &TestOptions,
+        workload: &Description,
+        faults: &[String],
+    ) -> anyhow::Result<Self> {
         let Self::Bundled(store) = self else { return Ok(self) };
-        let per_cell = if faults.iter().any(|kind| kind == "membership") { DEFAULT_SPARES } else { 0 };
+        let regions = options.regions.or(workload.regions().map(|_| DEFAULT_REGIONS));
+        let grows = regions.is_none() && faults.iter().any(|kind| kind == "membership");
+        let per_cell = if grows { DEFAULT_SPARES } else { 0 };
         let spares = options.spare_nodes.unwrap_or(per_cell.saturating_mul(options.cells.unwrap_or(1)));
-        Ok(Self::Bundled(store.arranged(Topology { zones: options.zones, cells: options.cells, spares })?))
+        Ok(Self::Bundled(store.arranged(Topology {
+            zones: options.zones,
+            cells: options.cells,
+            regions,
+            spares,
+        })?))
     }
 
     /// The system, as far as promises go, under these kinds of fault.
@@ -203,11 +207,12 @@ impl Target {
         let given: BTreeMap<String, String> = serde_json::from_value(given).unwrap_or_default();
         let count = |name: &str| usize::try_from(test.options.get(name)?.as_u64()?).ok();
         let spares = count("spare-nodes").unwrap_or(0);
-        let topology = Topology { zones: count("zones"), cells: count("cells"), spares };
+        let topology =
+            Topology { zones: count("zones"), cells: count("cells"), regions: count("regions"), spares };
         let nodes = count("nodes").unwrap_or(test.nodes.len());
         // Older runs kept only what had been set.
         let settings = complete_settings(style, nodes, &given).unwrap_or(given);
-        Self::Bundled(Store { style, nodes, topology, settings, bugs: Vec::new() })
+        Self::Bundled(Store { style, nodes, topology, archive: None, settings, bugs: Vec::new() })
     }
 }
 
@@ -220,11 +225,6 @@ fn groups(nodes: impl Iterator<Item = (String, Option<String>)>) -> Vec<Vec<Stri
         }
     }
     groups.into_values().collect()
-}
-
-/// `n1`, `n2`, …
-fn node_names(count: usize) -> Vec<String> {
-    (1..=count).map(|i| format!("n{i}")).collect()
 }
 
 impl Store {
@@ -244,16 +244,31 @@ impl Store {
         let found: Vec<Bug> =
             planted.iter().map(|name| bug_of(style, name)).collect::<anyhow::Result<_>>()?;
         bugs::together(&found)?;
-        Ok(Self { style, nodes, topology: Topology::default(), settings, bugs: planted.to_vec() })
+        Ok(Self {
+            style,
+            nodes,
+            topology: Topology::default(),
+            archive: None,
+            settings,
+            bugs: planted.to_vec(),
+        })
     }
 
     /// The same store with these zones, cells and spares.
     pub(crate) fn arranged(self, topology: Topology) -> anyhow::Result<Self> {
+        if topology.regions.is_some() && self.style != Style::Leader {
+            bail!("--regions: only the leader store has regions");
+        }
         topology.check(self.nodes)?;
         Ok(Self { topology, ..self })
     }
 
-    /// The number of nodes in all cells, with spares.
+    /// Whether it can make backups. A restored table might belong to another cell than its source.
+    pub(crate) fn has_archive(&self) -> bool {
+        self.style == Style::Leader && self.topology.cells.is_none()
+    }
+
+    /// The number of nodes in all cells or regions, with spares.
     pub(crate) fn size(&self) -> usize {
         self.topology.founders(self.nodes).saturating_add(self.topology.spares)
     }
@@ -265,12 +280,14 @@ impl Store {
 
     /// Its nodes in words: `3 nodes`, or `2 cells of 3 nodes in 3 zones and 1 spare`.
     pub(crate) fn shape(&self) -> String {
-        let Topology { zones, cells, spares } = self.topology;
+        let Topology { zones, cells, regions, spares } = self.topology;
         let count = |n: usize, noun: &str| format!("{n} {noun}{}", if n == 1 { "" } else { "s" });
-        let cells = cells.map(|cells| format!("{} of ", count(cells, "cell"))).unwrap_or_default();
+        let clusters =
+            cells.map(|cells| count(cells, "cell")).or(regions.map(|regions| count(regions, "region")));
+        let clusters = clusters.map(|clusters| format!("{clusters} of ")).unwrap_or_default();
         let zones = zones.map(|zones| format!(" in {}", count(zones, "zone"))).unwrap_or_default();
         let spares = if spares > 0 { format!(" and {}", count(spares, "spare")) } else { String::new() };
-        format!("{cells}{} nodes{zones}{spares}", self.nodes)
+        format!("{clusters}{} nodes{zones}{spares}", self.nodes)
     }
 
     /// How many replicas an item has.
@@ -317,113 +334,9 @@ fn bug_of(style: Style, name: &str) -> anyhow::Result<Bug> {
     Ok(found.bug)
 }
 
-impl Endpoints {
-    /// The same endpoints, reached through `HTTPS_PROXY` where it applies.
-    pub(crate) fn with_proxy(self) -> Self {
-        Self { proxy: HttpsProxy::resolve(&variable), ..self }
-    }
-
-    /// The nodes, without links of growler's in between.
-    pub(crate) fn nodes(&self) -> Vec<Endpoint> {
-        let named = node_names(self.urls.len()).into_iter().zip(&self.urls);
-        named.map(|(name, url)| Endpoint { name, url: url.clone(), connect_to: None }).collect()
-    }
-
-    /// The nodes, followed by the streams endpoint if one was given.
-    fn all(&self) -> Vec<Endpoint> {
-        let streams = |url| Endpoint { name: "streams".to_owned(), url, connect_to: None };
-        self.nodes().into_iter().chain(self.aws.streams_endpoint.clone().map(streams)).collect()
-    }
-
-    /// For each node, the URL that clients connect to: its own, or the proxy's.
-    pub(crate) fn next_hops(&self) -> anyhow::Result<Vec<String>> {
-        self.urls.iter().map(|url| self.proxy.next_hop(url).map_err(anyhow::Error::msg)).collect()
-    }
-
-    /// The AWS settings that follow from the options, the environment and the profile.
-    pub(crate) fn settings(&self) -> anyhow::Result<Settings> {
-        let (profile, region) = (self.aws.profile.as_deref(), self.aws.region.as_deref());
-        Ok(Settings::resolve(&variable, &self.all(), profile, region, self.cacert.as_deref())?)
-    }
-
-    /// That clients can be made for them, and may be.
-    pub(crate) fn check(&self, allow_remote: bool) -> anyhow::Result<()> {
-        let endpoints = self.all();
-        growler_workloads::dynamodb::check(&endpoints, self.cacert.as_deref())?;
-        for (index, Endpoint { url, .. }) in endpoints.iter().enumerate() {
-            if !is_loopback(url)? && !allow_remote {
-                let (option, verb) = if index < self.urls.len() {
-                    ("endpoint", "writes to")
-                } else {
-                    ("streams-endpoint", "reads from")
-                };
-                bail!(
-                    "--{option} {url} is not on this machine: a test {verb} it, and may cost money; add \
-                     --allow-remote if you mean it"
-                );
-            }
-            self.proxy.next_hop(url).map_err(anyhow::Error::msg)?;
-        }
-        self.settings().map(drop)
-    }
-
-    /// As [`Endpoints::check`], for an external client: a URL may have any scheme, and credentials.
-    pub(crate) fn check_for_client(&self, allow_remote: bool) -> anyhow::Result<()> {
-        for url in &self.urls {
-            let parsed = reqwest::Url::parse(url).ok().filter(|url| url.port_or_known_default().is_some());
-            let Some(host) = parsed.as_ref().and_then(reqwest::Url::host_str) else {
-                bail!("expected an endpoint with a scheme, a host and a port, not {}", redacted(url));
-            };
-            if !is_local(host) && !allow_remote {
-                bail!(
-                    "the endpoint's host {host} is not this machine: a test writes to it, and may cost money; \
-                     add --allow-remote if you mean it"
-                );
-            }
-        }
-        Ok(())
-    }
-}
-
-fn variable(name: &str) -> Option<String> {
-    std::env::var(name).ok()
-}
-
-/// True for an endpoint on this machine: an address of the loopback range, or `localhost`.
-fn is_loopback(url: &str) -> anyhow::Result<bool> {
-    let parsed = reqwest::Url::parse(url)
-        .with_context(|| format!("--endpoint {url}: not a URL; it must begin with http:// or https://"))?;
-    if !matches!(parsed.scheme(), "http" | "https") {
-        return Err(anyhow!("--endpoint {url}: the URL must begin with http:// or https://"));
-    }
-    let host = parsed.host_str().with_context(|| format!("--endpoint {url}: it has no host"))?;
-    Ok(is_local(host))
-}
-
-fn is_local(host: &str) -> bool {
-    let address = host.trim_matches(['[', ']']).parse::<std::net::IpAddr>();
-    address.map_or(host == "localhost", |a| a.is_loopback())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn loopback_is_told_from_the_world() {
-        for url in
-            ["http://127.0.0.1:8000", "https://localhost:8443", "http://[::1]:8000", "http://127.9.9.9"]
-        {
-            assert!(is_loopback(url).unwrap(), "{url}");
-        }
-        for url in
-            ["https://dynamodb.eu-west-1.amazonaws.com", "http://10.0.0.1:8000", "http://localhost.example"]
-        {
-            assert!(!is_loopback(url).unwrap(), "{url}");
-        }
-        assert!(is_loopback("ftp://127.0.0.1").is_err());
-        assert!(is_loopback("not a url").is_err());
-    }
 
     #[test]
     fn of_endpoints_little_is_taken_for_granted() {
@@ -437,7 +350,7 @@ mod tests {
         let writable = |nodes, replicas: &str, cells, spares| {
             let set = [("replicas".to_owned(), replicas.to_owned())];
             let store = Store::new(Style::Leader, Some(nodes), &set, &[]).unwrap();
-            Target::Bundled(store.arranged(Topology { zones: None, cells, spares }).unwrap())
+            Target::Bundled(store.arranged(Topology { cells, spares, ..Topology::default() }).unwrap())
                 .limits()
                 .writable
         };

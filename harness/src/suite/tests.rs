@@ -224,6 +224,8 @@ fn the_suite_in_the_docs_is_one() {
 fn the_examples_are_suites() {
     let main = read(include_str!("../../../examples/suites/main.toml")).unwrap();
     assert_eq!((main.suite.rows.len(), main.suite.seeds.len()), (14, 3));
+    let regions = read(include_str!("../../../examples/suites/regions.toml")).unwrap();
+    assert_eq!((regions.suite.rows.len(), regions.suite.seeds.len()), (3, 5));
     let gate = read(include_str!("../../../examples/suites/endpoint.toml")).unwrap();
     assert_eq!(gate.suite.rows.len(), 3);
     let text = include_str!("../../../examples/quorum-map.toml");

@@ -26,6 +26,7 @@ impl Connector {
         options.credentials = Some(Arc::clone(&credentials));
         options.streams_endpoint.clone_from(&access.aws.streams_endpoint);
         options.proxy = access.proxy.clone();
+        options.regions.clone_from(&access.regions);
         Ok(Self { credentials, cacert: settings.cacert, options })
     }
 

@@ -158,7 +158,7 @@ fn check(options: &WatchOptions, spec: &TestSpec) -> anyhow::Result<()> {
             "a watch cannot use an external client, whose protocol cannot delete old keys; use `growler test`"
         );
     }
-    if OWN_TABLE.contains(&workload) {
+    if OWN_TABLE.contains(&workload) || spec.workload.is_opt_in() {
         bail!(
             "the {workload} workload needs a table of its own, but a watch's windows share one; use `growler test`"
         );

@@ -37,6 +37,7 @@ mod quorum_store;
 mod recheck;
 mod recipes;
 mod recorder;
+mod regions;
 mod repro;
 mod resharding;
 mod schemas;

@@ -183,7 +183,9 @@ async fn every_workload_sends_exactly_what_its_policy_allows() {
         let policy = json!(Policy::new(&[description], store.url(), None));
         assert_eq!(needed, allowed(&policy), "{}", description.name);
     };
-    join_all(growler_workloads::workloads().iter().map(|description| check(description))).await;
+    // The others need regions, or a clock that is the store's own.
+    let plain = growler_workloads::workloads().iter().filter(|description| !description.is_opt_in());
+    join_all(plain.map(|description| check(description))).await;
 }
 
 #[tokio::test]

@@ -50,7 +50,7 @@ pub(super) struct MapCommand {
     #[command(flatten)]
     location: Location,
 
-    /// Print JSON: a list with one map for each cell
+    /// Print JSON: a list with one map for each cell or region
     #[arg(long)]
     json: bool,
 }
@@ -97,6 +97,10 @@ pub(super) struct SplitCommand {
     #[arg(long, value_name = "NAME", conflicts_with = "peer")]
     cell: Option<String>,
 
+    /// The partition's region, in a store with several
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["peer", "cell"])]
+    region: Option<String>,
+
     #[command(flatten)]
     location: Location,
 
@@ -109,6 +113,7 @@ struct Connection {
     /// None for standalone nodes.
     data: Option<PathBuf>,
     nodes: Vec<NodeStatus>,
+    /// A client of each cell or region.
     cells: BTreeMap<Option<String>, AdminClient>,
 }
 
@@ -131,10 +136,20 @@ impl Connection {
         let secret = Secret::read(&data.join(SECRET))?;
         let mut peers: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for status in &nodes {
-            peers.entry(status.node.cell.clone()).or_default().push((status.node.name.clone(), status.peer));
+            peers.entry(status.node.cluster()).or_default().push((status.node.name.clone(), status.peer));
         }
         let cells = peers.into_iter().map(|(cell, peers)| (cell, AdminClient::new(secret.clone(), &peers)));
         Ok(Self { data: Some(data), cells: cells.collect(), nodes })
+    }
+
+    /// What its clusters are called.
+    fn noun(&self) -> &'static str {
+        if self.nodes.iter().any(|status| status.node.region.is_some()) { "region" } else { "cell" }
+    }
+
+    /// What a message about one of them begins with.
+    fn prefix(&self, cell: &Option<String>) -> String {
+        cell.as_ref().map(|cell| format!("{} {cell}: ", self.noun())).unwrap_or_default()
     }
 
     /// Waits until a cell has settled and `is_done` holds for its map and the store's nodes.
@@ -190,18 +205,20 @@ impl MapCommand {
         for (cell, admin) in &store.cells {
             match admin.map().await {
                 Ok(view) => maps.push((cell, view)),
-                Err(error) => errors.push(format!("{}{error}", prefix(cell))),
+                Err(error) => errors.push(format!("{}{error}", store.prefix(cell))),
             }
         }
         if self.json && errors.is_empty() {
             let maps = maps.iter().map(|(cell, view)| {
                 let mut map = json!(view);
-                map["cell"] = json!(cell);
+                map["cell"] = json!(null);
+                map[store.noun()] = json!(cell);
                 map
             });
             print_json(&maps.collect::<Vec<_>>()).internal()?;
         } else if !self.json && !maps.is_empty() {
-            let blocks: Vec<_> = maps.iter().map(|(cell, view)| table(cell, view, &store.nodes)).collect();
+            let blocks: Vec<_> =
+                maps.iter().map(|(cell, view)| table(&store.prefix(cell), view, &store.nodes)).collect();
             print_lines(blocks.join(&String::new()));
         }
         if errors.is_empty() { Ok(()) } else { Err(anyhow!(errors.join("; "))).environment() }
@@ -266,11 +283,18 @@ impl SplitCommand {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let store = self.location.connect().await.environment()?;
         let only = store.cells.keys().next().filter(|_| store.cells.len() == 1).cloned().flatten();
-        let cell = self.cell.or(only);
+        let (noun, wrong) = match store.noun() {
+            "region" => ("region", self.cell.as_ref().map(|_| "cell")),
+            noun => (noun, self.region.as_ref().map(|_| "region")),
+        };
+        if let Some(wrong) = wrong {
+            return Err(anyhow!("--{wrong}: this store has no {wrong}s")).usage();
+        }
+        let cell = self.cell.or(self.region).or(only);
         let admin = store.cells.get(&cell).ok_or_else(|| {
             match store.cells.keys().flatten().cloned().collect::<Vec<_>>().join(", ") {
                 cells if cells.is_empty() => anyhow!("--cell: this store has no cells"),
-                cells => anyhow!("choose a cell with --cell: {cells}"),
+                cells => anyhow!("choose a {noun} with --{noun}: {cells}"),
             }
         });
         let admin = admin.usage()?;
@@ -305,15 +329,11 @@ fn progress(view: &ClusterView) -> String {
     busy.join(", ")
 }
 
-fn prefix(cell: &Option<String>) -> String {
-    cell.as_ref().map(|cell| format!("cell {cell}: ")).unwrap_or_default()
-}
-
-fn table(cell: &Option<String>, view: &ClusterView, nodes: &[NodeStatus]) -> Vec<String> {
+fn table(prefix: &str, view: &ClusterView, nodes: &[NodeStatus]) -> Vec<String> {
     let state = if view.is_settled { "settled" } else { "changing" };
     let (version, replicas) = (view.version, view.replication_factor);
     let mut lines = vec![
-        format!("{}map version {version}, replication factor {replicas}, {state}", prefix(cell)),
+        format!("{prefix}map version {version}, replication factor {replicas}, {state}"),
         format!("{:<10} {:<10} {:<8} {:<9} endpoint", "node", "state", "zone", "replicas"),
     ];
     for node in &view.nodes {

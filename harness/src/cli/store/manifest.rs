@@ -2,29 +2,37 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
 use serde::{Deserialize, Serialize};
 
-use crate::spec::{Store, StoreNode};
+use crate::spec::{Store, StoreNode, Topology};
 
 const FILE: &str = "nodes.json";
 
 /// A store's shape.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Manifest {
-    /// The number of founders of each cell.
+    /// The number of founders of each cell or region.
     pub(super) founders: usize,
-    pub(super) zones: Option<usize>,
-    pub(super) cells: Option<usize>,
+    zones: Option<usize>,
+    cells: Option<usize>,
+    regions: Option<usize>,
+    /// The archive, unless it is the default one.
+    pub(super) archive: Option<PathBuf>,
     /// Removed nodes stay, so that no name or port is used twice.
     pub(super) nodes: Vec<StoreNode>,
 }
 
 impl Manifest {
     pub(super) fn new(store: &Store, nodes: Vec<StoreNode>) -> Self {
-        Self { founders: store.nodes, zones: store.topology.zones, cells: store.topology.cells, nodes }
+        let Topology { zones, cells, regions, .. } = store.topology;
+        Self { founders: store.nodes, zones, cells, regions, archive: store.archive.clone(), nodes }
+    }
+
+    pub(super) fn topology(&self) -> Topology {
+        Topology { zones: self.zones, cells: self.cells, regions: self.regions, spares: 0 }
     }
 
     /// Whether a store has run in this directory and left no manifest, as earlier releases do.
@@ -59,16 +67,12 @@ impl Manifest {
     }
 
     /// Rejects options that contradict it.
-    pub(super) fn check(
-        &self,
-        nodes: Option<usize>,
-        zones: Option<usize>,
-        cells: Option<usize>,
-    ) -> anyhow::Result<()> {
+    pub(super) fn check(&self, nodes: Option<usize>, given: Topology) -> anyhow::Result<()> {
         let options = [
             ("nodes", nodes, Some(self.founders)),
-            ("zones", zones, self.zones),
-            ("cells", cells, self.cells),
+            ("zones", given.zones, self.zones),
+            ("cells", given.cells, self.cells),
+            ("regions", given.regions, self.regions),
         ];
         for (option, given, stored) in options {
             if let Some(given) = given.filter(|given| Some(*given) != stored) {

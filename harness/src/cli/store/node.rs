@@ -2,20 +2,22 @@
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::{io, thread};
 
-use anyhow::anyhow;
+use anyhow::{Context, anyhow, ensure};
 use clap::Args;
 use growler_results::verdict::Verdict;
 use growler_store::deployment::Deployment;
 use growler_store::node::{NodeConfig, Style, deployment, run_in};
 use growler_store::peer::Secret;
+use growler_store::world::HostDisk;
 use tokio::runtime::{Builder, Runtime};
 
 use super::secret;
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
-use crate::spec::key_value;
+use crate::spec::{is_region, key_value};
 
 /// Options of `growler store node`.
 #[derive(Debug, Args)]
@@ -52,7 +54,8 @@ pub(super) struct NodeCommand {
     #[arg(long, value_name = "ADDRESS")]
     advertise: Option<SocketAddr>,
 
-    /// The address of a node that is not among the peers; of a node in another cell, its client address (repeatable)
+    /// The address of a node that is not among the peers; of a node in another cell, its client address, and of
+    /// one in another region, its peer address (repeatable)
     #[arg(long, value_name = "NAME=ADDRESS", value_parser = peer)]
     address: Vec<(String, SocketAddr)>,
 
@@ -63,6 +66,15 @@ pub(super) struct NodeCommand {
     /// A node's cell, for every node of every cell (repeatable)
     #[arg(long, value_name = "NAME=CELL", value_parser = key_value)]
     cell: Vec<(String, String)>,
+
+    /// A node's region, for every node of every region (repeatable)
+    #[arg(long, value_name = "NAME=REGION", value_parser = key_value, conflicts_with = "cell")]
+    region: Vec<(String, String)>,
+
+    /// Directory for backups and point-in-time recovery, which all nodes must share; each region uses a subdirectory.
+    /// [default: none, so no backups]
+    #[arg(long, value_name = "DIR", conflicts_with = "cell")]
+    archive: Option<PathBuf>,
 
     /// Private file with the secret that all nodes share. [default: growler/secret under `$XDG_STATE_HOME` or
     /// ~/.local/state, created on first use]
@@ -102,13 +114,50 @@ impl NodeCommand {
             return Err(anyhow!("other nodes cannot connect to {advertised}: pass --advertise ADDRESS"))
                 .usage();
         }
+        self.check_regions().usage()?;
         let mut deployment = deployment(self.style, &self.set.iter().cloned().collect()).environment()?;
         deployment.join = self.join;
         deployment.address = is_reachable.then(|| advertised.to_string());
         deployment.zones = self.zone.iter().cloned().collect();
         deployment.addresses = self.address.iter().map(|(name, to)| (name.clone(), to.to_string())).collect();
         deployment.set_cells(self.cell.iter().cloned().collect());
+        deployment.set_regions(self.region.iter().cloned().collect());
+        if let Some(archive) = &self.archive {
+            let directory =
+                self.region_of(&self.name).map_or_else(|| archive.clone(), |region| archive.join(region));
+            let disk = HostDisk::open(&directory)
+                .with_context(|| format!("cannot open the archive {}", directory.display()));
+            let disk = disk.environment()?;
+            // As for the node's own data: what is written survives a kill, and a test has no other power loss.
+            deployment.archive = Some(Arc::new(if self.volatile_disk { disk.without_fsync() } else { disk }));
+        }
         Ok(deployment)
+    }
+
+    fn region_of(&self, node: &str) -> Option<&str> {
+        self.region.iter().rfind(|(name, _)| name == node).map(|(_, region)| region.as_str())
+    }
+
+    /// Checks `--region` and `--archive` against the other options.
+    fn check_regions(&self) -> anyhow::Result<()> {
+        let is_leader = self.style == Style::Leader;
+        ensure!(is_leader || self.archive.is_none(), "--archive: only the leader store makes backups");
+        if self.region.is_empty() {
+            return Ok(());
+        }
+        ensure!(is_leader, "--region: only the leader store has regions");
+        let own = self
+            .region_of(&self.name)
+            .with_context(|| format!("--region {}=REGION is missing", self.name))?;
+        for (peer, _) in &self.peer {
+            ensure!(self.region_of(peer) == Some(own), "--peer {peer}: a peer needs --region {peer}={own}");
+        }
+        for (node, region) in &self.region {
+            ensure!(is_region(region), "--region {node}={region}: expected a name such as us-east-1");
+            let is_reachable = region == own || self.address.iter().any(|(name, _)| name == node);
+            ensure!(is_reachable, "--address {node}=ADDRESS is missing: {node} is in another region");
+        }
+        Ok(())
     }
 
     /// All nodes are on this machine, and each takes its part of the processors: threads that only take turns spend

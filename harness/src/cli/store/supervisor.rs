@@ -102,13 +102,29 @@ impl<'a> Supervisor<'a> {
         self.bundled.roster().into_iter().filter(|node| node.state == NodeState::Member).collect()
     }
 
+    fn check_can_change(&self) -> anyhow::Result<()> {
+        ensure!(
+            self.store.topology.regions.is_none(),
+            "a store with regions cannot add or remove nodes: each region knows the others' nodes from its start"
+        );
+        Ok(())
+    }
+
     async fn add(&self, zone: Option<String>, cell: Option<String>) -> anyhow::Result<()> {
+        self.check_can_change()?;
         let (mut roster, mut members) = (self.bundled.roster(), self.members());
         let cell = choose("cell", cell, &members, &roster, |node| node.cell.as_ref())?;
         members.retain(|node| node.cell == cell);
         let zone = choose("zone", zone, &members, &roster, |node| node.zone.as_ref())?;
         let name = format!("n{}", roster.len() + 1);
-        let node = StoreNode { name: name.clone(), zone, cell, is_founder: false, state: NodeState::Member };
+        let node = StoreNode {
+            name: name.clone(),
+            zone,
+            cell,
+            region: None,
+            is_founder: false,
+            state: NodeState::Member,
+        };
         // Recorded first: the cluster must never have a member that the next start leaves out.
         roster.push(node.clone());
         self.save(roster)?;
@@ -119,6 +135,7 @@ impl<'a> Supervisor<'a> {
     }
 
     async fn remove(&self, name: &str) -> anyhow::Result<()> {
+        self.check_can_change()?;
         let (roster, members) = (self.bundled.roster(), self.members());
         let node = roster.iter().find(|node| node.name == name).with_context(|| {
             let names: Vec<_> = members.iter().map(|node| node.name.as_str()).collect();

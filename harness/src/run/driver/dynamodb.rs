@@ -30,8 +30,8 @@ use crate::run::exchanges::ExchangeRecorder;
 use crate::run::probing::Probing;
 use crate::run::progress::Progress;
 use crate::run::requests::WithClients;
-use crate::run::shape::shape;
-use crate::run::{Run, adaptation, noise};
+use crate::run::shape::{options, shape, widened_tolerance};
+use crate::run::{Run, adaptation, faults, noise};
 use crate::spec::TestSpec;
 use crate::target::{Connector, System};
 
@@ -80,7 +80,13 @@ impl DynamoDb {
         let prefix = tables.prefix.clone();
         let canary = Arc::new(Canary::new(&tables));
         run.test.neighbours = noise::separate(&spec, &mut tables);
-        let workload = growler_workloads::create(spec.workload.name, &shape(&spec, tables))?;
+        let plan = faults::plan_for(&spec, Some(&*system.cluster()), 0)?;
+        if let Some(note) = widened_tolerance(&spec, &plan) {
+            run.progress.say(&note);
+            run.notes.warnings.push(note);
+        }
+        let options = options(&spec, run.clock, &plan);
+        let workload = growler_workloads::create_with(spec.workload.name, &shape(&spec, tables), &options)?;
         run.exchanges.observer = Observer::new(&*workload, &clients);
         let progress = run.progress.clone();
         Ok(Self {

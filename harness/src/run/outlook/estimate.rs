@@ -125,7 +125,8 @@ fn profile(spec: &TestSpec, operations: f64) -> Profile {
     let read = |requests: f64, units: f64| spending(repeats * requests, 0.0, 0.0, repeats * units);
     // The clients of a register race to write it when it is new, and then once in a hundred operations.
     let racing = (clients.min(16.0) * keys.max(keys / 2.0 + operations / 100.0) / operations).min(0.93);
-    let (calm, seconds) = (1.0 - racing, load.time.as_secs_f64());
+    let (calm, seconds, regions) =
+        (1.0 - racing, load.time.as_secs_f64(), spec.target.region_count().max(1) as f64);
     let (per_operation, items, per_item) = match (spec.workload.name, mode) {
         ("register" | "noisy-neighbour", Mode::Strong) => {
             (spending(1.0, 0.5 + 0.5 * racing, 0.0, 0.5 * calm), pool(f64::MAX), read(1.0, 1.0))
@@ -140,10 +141,19 @@ fn profile(spec: &TestSpec, operations: f64) -> Profile {
             (spending(0.6 + 0.4 * pages, 0.6, 0.0, 0.2 * pages), elements, read(queries, 0.5 * queries))
         }
         ("cart", _) => (spending(1.65, 0.65, 0.0, 0.5), pool(80.0), read(1.0, 0.5)),
-        ("cas-register", _) => {
-            let each = spending(1.0, 0.27 * racing + 0.53 * calm, 0.73 * racing + 0.12 * calm, 0.35 * calm);
+        ("cas-register" | "global-table-strong", _) => {
+            let each = spending(
+                1.0,
+                regions * (0.27 * racing + 0.53 * calm),
+                0.73 * racing + 0.12 * calm,
+                0.35 * calm,
+            );
             (each, pool(f64::MAX), read(1.0, 1.0))
         }
+        ("global-table", _) => {
+            (spending(1.0, 0.6 * regions, 0.0, 0.4), pool(8.0), spending(regions, 0.0, 0.0, regions))
+        }
+        ("restore", _) => (spending(1.0, 4.5, 0.0, 0.0), pool(12.0), spending(0.0, 0.0, 0.0, 0.5)),
         ("upsert", _) => (spending(1.0, 0.45, 0.95, 0.13), pool(f64::MAX), read(1.0, 1.0)),
         ("counter", _) => (spending(1.0, 0.6, 0.0, 0.4), keys + operations / 150.0, read(1.0, 1.0)),
         ("item", _) => (spending(1.45, 0.58, 0.0, 1.5), 16.0, spending(4.0, 1.5, 0.0, 3.0)),
@@ -158,18 +168,7 @@ fn profile(spec: &TestSpec, operations: f64) -> Profile {
             let indexes = 2.0 + (1.0 - 3.5 / seconds).max(0.0);
             (spending(1.7, 0.65 * (1.0 + indexes), 0.0, 1.0 + 0.0007 * items), items, read(0.6, 0.7))
         }
-        ("bank", _) => {
-            // Two thirds of the time, transfers are sent one by one, with pauses. In the rest they conflict.
-            let (accounts, open) = (keys.clamp(2.0, 25.0), operations / seconds * TRANSFER.as_secs_f64());
-            let (busy, quiet) = (1.0 / 6.0, 2.0 / 3.0 / (2.0 + 3.0 * open));
-            let (served, totals) = (quiet + busy / (1.0 + open / 2.0), (1.0 - busy - quiet) / 2.0);
-            let (failed, reads) = (busy + quiet - served, totals * (2.0 * accounts + 6.0));
-            (
-                spending(1.0 + 5.0 * totals, 4.0 * served, 4.0 * failed, reads),
-                accounts,
-                spending(1.3, 1.0, 0.0, 4.3),
-            )
-        }
+        ("bank", _) => bank(keys, operations / seconds),
         ("list-append" | "ring", _) => {
             (spending(1.12, 1.8, 0.2, 1.9), 8.0 + 8.0 * keys.max(4.0), read(0.05, 2.0))
         }
@@ -191,6 +190,16 @@ fn profile(spec: &TestSpec, operations: f64) -> Profile {
         _ => (spending(1.0, 1.0, 0.0, 1.0), keys, read(1.0, 1.0)),
     };
     Profile { per_operation, items, per_item }
+}
+
+/// What `bank` spends per operation, its accounts, and what it spends on each.
+fn bank(keys: f64, rate: f64) -> (Spending, f64, Spending) {
+    // Two thirds of the time, transfers are sent one by one, with pauses. In the rest they conflict.
+    let (accounts, open) = (keys.clamp(2.0, 25.0), rate * TRANSFER.as_secs_f64());
+    let (busy, quiet) = (1.0 / 6.0, 2.0 / 3.0 / (2.0 + 3.0 * open));
+    let (served, totals) = (quiet + busy / (1.0 + open / 2.0), (1.0 - busy - quiet) / 2.0);
+    let (failed, reads) = (busy + quiet - served, totals * (2.0 * accounts + 6.0));
+    (spending(1.0 + 5.0 * totals, 4.0 * served, 4.0 * failed, reads), accounts, spending(1.3, 1.0, 0.0, 4.3))
 }
 
 /// The items that `ttl` creates, and the fraction of its operations that write. It creates an item every 10 ms at most,

@@ -93,6 +93,7 @@ impl ClusterFile {
             Capability::Cells => {
                 (can_lose_one(self.labels(|node| &node.cell)), "two cells, none above max-unavailable")
             }
+            Capability::Regions => (false, "the regions of the bundled store"),
             _ => return None,
         };
         (!has).then_some(needed)

@@ -1,4 +1,4 @@
-//! Where the bundled store's nodes stand: zones, cells and spares.
+//! Where the bundled store's nodes stand: zones, cells, regions and spares.
 
 use anyhow::ensure;
 use serde::{Deserialize, Serialize};
@@ -6,11 +6,24 @@ use serde::{Deserialize, Serialize};
 /// The most cells, and the most spares. Every pair of nodes needs a proxy.
 const MOST: usize = 64;
 
+/// The names of the regions, in order.
+const REGIONS: [&str; 8] = [
+    "us-east-1",
+    "us-west-2",
+    "eu-west-1",
+    "us-east-2",
+    "eu-central-1",
+    "ap-northeast-1",
+    "ap-southeast-2",
+    "sa-east-1",
+];
+
 /// How the nodes are arranged. The default is one cluster without zones or spares.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Topology {
     pub(crate) zones: Option<usize>,
     pub(crate) cells: Option<usize>,
+    pub(crate) regions: Option<usize>,
     /// Nodes that do not run until a fault adds them, in all cells together.
     pub(crate) spares: usize,
 }
@@ -21,8 +34,16 @@ pub(crate) struct StoreNode {
     pub(crate) name: String,
     pub(crate) zone: Option<String>,
     pub(crate) cell: Option<String>,
+    pub(crate) region: Option<String>,
     pub(crate) is_founder: bool,
     pub(crate) state: NodeState,
+}
+
+impl StoreNode {
+    /// Its cell or region, each of which is a cluster of its own. None in a store that is one cluster.
+    pub(crate) fn cluster(&self) -> Option<String> {
+        self.cell.clone().or_else(|| self.region.clone())
+    }
 }
 
 /// Whether a node is started with the store.
@@ -43,10 +64,19 @@ impl NodeState {
 }
 
 impl Topology {
-    /// Rejects what cannot be built with `nodes` founders in each cell.
+    /// Rejects what cannot be built with `nodes` founders in each cell or region.
     pub(super) fn check(self, nodes: usize) -> anyhow::Result<()> {
         if let Some(cells) = self.cells {
             ensure!((1..=MOST).contains(&cells), "--cells {cells}: expected 1 to {MOST}");
+        }
+        if let Some(regions) = self.regions {
+            ensure!(
+                (1..=REGIONS.len()).contains(&regions),
+                "--regions {regions}: expected 1 to {}",
+                REGIONS.len()
+            );
+            ensure!(self.cells.is_none(), "--cells: a store with regions cannot have cells");
+            ensure!(self.spares == 0, "--spare-nodes: a store with regions cannot add nodes");
         }
         ensure!(self.spares <= MOST, "--spare-nodes {}: expected at most {MOST}", self.spares);
         if let Some(zones) = self.zones {
@@ -59,9 +89,9 @@ impl Topology {
         Ok(())
     }
 
-    /// The founders of all cells together.
+    /// The founders of all cells or regions together.
     pub(crate) fn founders(self, nodes: usize) -> usize {
-        nodes.saturating_mul(self.cells.unwrap_or(1))
+        nodes.saturating_mul(self.cells.or(self.regions).unwrap_or(1))
     }
 
     /// The node at this position: the founders cell by cell, then spares dealt to the cells in turn. Within a cell, nodes
@@ -77,6 +107,7 @@ impl Topology {
             name: format!("n{}", index + 1),
             zone: self.zones.map(|zones| format!("z{}", (cell * nodes + position) % zones + 1)),
             cell: self.cells.map(|_| format!("c{}", cell + 1)),
+            region: self.regions.and(REGIONS.get(cell)).map(|&name| name.to_owned()),
             is_founder: spare.is_none(),
             state: if spare.is_none() { NodeState::Member } else { NodeState::Spare },
         }
@@ -89,7 +120,7 @@ mod tests {
 
     #[test]
     fn each_cell_is_spread_over_the_zones_and_gets_its_share_of_spares() {
-        let topology = Topology { zones: Some(2), cells: Some(2), spares: 2 };
+        let topology = Topology { zones: Some(2), cells: Some(2), regions: None, spares: 2 };
         let place = |node: StoreNode| format!("{} {}", node.cell.unwrap(), node.zone.unwrap());
         let places: Vec<_> = (0..8).map(|index| place(topology.node(3, index))).collect();
         assert_eq!(places, ["c1 z1", "c1 z2", "c1 z1", "c2 z2", "c2 z1", "c2 z2", "c1 z2", "c2 z1"]);

@@ -22,7 +22,7 @@ use super::processes::NodeProcesses;
 use crate::spec::{NodeState, Store, StoreNode};
 use crate::target::status::{NodeStatus, Observer};
 
-/// A cell's name; none in a store without cells.
+/// The name of a cell or region, each of which has its own map; none in a store that is one cluster.
 type Cell = Option<String>;
 
 /// The nodes, and what controls them.
@@ -53,6 +53,10 @@ impl Cluster for LocalCluster {
 
     fn cells(&self) -> BTreeMap<NodeName, String> {
         self.roster().filter_map(|node| Some((node.name, node.cell?))).collect()
+    }
+
+    fn regions(&self) -> BTreeMap<NodeName, String> {
+        self.roster().filter_map(|node| Some((node.name, node.region?))).collect()
     }
 
     fn membership(&self) -> Option<&dyn Membership> {
@@ -96,7 +100,7 @@ impl LocalCluster {
     }
 
     fn cell_names(&self) -> Vec<Cell> {
-        self.roster().map(|node| node.cell).collect::<BTreeSet<_>>().into_iter().collect()
+        self.roster().map(|node| node.cluster()).collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     fn running(&self) -> Vec<Host> {
@@ -131,7 +135,7 @@ impl LocalCluster {
     }
 
     fn admin(&self, cell: &Cell) -> AdminClient {
-        let hosts = self.running().into_iter().filter(|host| host.node.cell == *cell);
+        let hosts = self.running().into_iter().filter(|host| host.node.cluster() == *cell);
         let peers: Vec<_> = hosts.map(|host| (host.node.name, host.peer)).collect();
         AdminClient::new(self.secret.clone(), &peers)
     }
@@ -175,7 +179,7 @@ impl Membership for LocalCluster {
 
     async fn leave(&self, node: &str, _members: &[NodeName]) -> Result<(), ClusterError> {
         let failed = |why: String| error("remove", node, why);
-        let cell = self.layout.lock().host(node).map_err(|why| failed(why.to_string()))?.node.cell.clone();
+        let cell = self.layout.lock().host(node).map_err(|why| failed(why.to_string()))?.node.cluster();
         let request = AdminRequest::Remove { node: node.to_owned() };
         self.note(&cell, &self.admin(&cell).change(&request).await.map_err(failed)?);
         Ok(())
@@ -233,7 +237,7 @@ impl Placements for LocalCluster {
         for cell in self.cell_names() {
             // Until a replacement is admitted, the map lists the node that it replaces, and looks settled.
             let is_joining =
-                |host: &Host| host.node.cell == cell && self.processes.must_join(&host.node.name);
+                |host: &Host| host.node.cluster() == cell && self.processes.must_join(&host.node.name);
             let awaits_node = self.running().iter().any(is_joining);
             let view = self.map(&cell).await?;
             let open = view.partitions.iter().filter(|partition| partition.state != "closed");
@@ -271,9 +275,9 @@ impl Roles for LocalCluster {
     }
 }
 
-/// A name for one of this node's partitions that is unique among all cells.
+/// A name for one of this node's partitions that is unique among all cells and regions.
 pub(super) fn partition_name(node: &StoreNode, partition: &str) -> String {
-    node.cell.as_ref().map_or_else(|| partition.to_owned(), |cell| format!("{cell}/{partition}"))
+    node.cluster().map_or_else(|| partition.to_owned(), |cell| format!("{cell}/{partition}"))
 }
 
 /// Each name once: a map lists a replaced node beside its replacement for a while.

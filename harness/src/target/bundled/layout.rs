@@ -17,6 +17,9 @@ const START: Duration = Duration::from_secs(30);
 /// The file in the data directory with the cluster's secret.
 pub(crate) const SECRET: &str = "secret";
 
+/// The default archive, in the data directory. It is no node's, so it survives the loss of their data.
+const ARCHIVE: &str = "archive";
+
 /// How the bundled store is started.
 #[derive(Debug)]
 pub(crate) struct BundledOptions {
@@ -143,6 +146,9 @@ impl Layout {
         for (option, value) in self.neighbours(own, joins, network) {
             add(option, value.into());
         }
+        if options.store.has_archive() {
+            add("--archive", options.store.archive.clone().unwrap_or_else(|| self.data.join(ARCHIVE)).into());
+        }
         for (key, value) in options.store.changed() {
             add("--set", format!("{key}={value}").into());
         }
@@ -171,21 +177,23 @@ impl Layout {
     }
 
     /// The options that tell a node where everybody is. A founder's peers are the founders, also removed ones: their names
-    /// identify the cluster. A joining node may ask any node of its cell.
+    /// identify the cluster. A joining node may ask any node of its cluster.
     fn neighbours(&self, own: &Host, joins: bool, network: Option<&ProxyNetwork>) -> Vec<(&str, String)> {
         let mut options = Vec::new();
         for host in &self.hosts {
-            let StoreNode { name, zone, cell, is_founder, state } = &host.node;
-            let is_in_cell = *cell == own.node.cell;
-            if *state == NodeState::Removed && !(is_in_cell && *is_founder) {
+            let StoreNode { name, zone, cell, region, is_founder, state } = &host.node;
+            let is_in_cluster = host.node.cluster() == own.node.cluster();
+            if *state == NodeState::Removed && !(is_in_cluster && *is_founder) {
                 continue;
             }
-            options
-                .extend(zone.iter().filter(|_| is_in_cell).map(|zone| ("--zone", format!("{name}={zone}"))));
+            options.extend(
+                zone.iter().filter(|_| is_in_cluster).map(|zone| ("--zone", format!("{name}={zone}"))),
+            );
             options.extend(cell.iter().map(|cell| ("--cell", format!("{name}={cell}"))));
+            options.extend(region.iter().map(|region| ("--region", format!("{name}={region}"))));
             if *name != own.node.name {
                 let proxy = network.and_then(|network| network.address(&own.node.name, name));
-                let option = if is_in_cell && (joins || *is_founder) { "--peer" } else { "--address" };
+                let option = if is_in_cluster && (joins || *is_founder) { "--peer" } else { "--address" };
                 options.push((option, format!("{name}={}", proxy.unwrap_or(host.port_for(own)))));
             }
         }

@@ -52,6 +52,8 @@ impl OwnCluster {
         let details = faults().iter().flat_map(|kind| match kind.name {
             // A surge needs a load, and the others would change the cluster for good.
             "surge" | "membership" | "replace" | "split" => Vec::new(),
+            // Only the bundled store has regions.
+            _ if kind.needs.contains(&Capability::Regions) => Vec::new(),
             "partition" => vec![(kind.name, json!({ "grudge": cut }))],
             "delay" => vec![(kind.name, json!({ "links": cut, "delay_ms": 20 }))],
             "connection" => vec![(kind.name, json!({ "links": cut, "flaw": "reset" }))],

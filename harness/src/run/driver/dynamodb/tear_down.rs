@@ -38,8 +38,7 @@ impl DynamoDb {
                 }),
             };
             if let Some(left) = left {
-                let url = endpoints.urls.first().map(String::as_str).unwrap_or_default();
-                let command = clean::command(url, table, prefix);
+                let command = clean::command(&endpoints.value_per_region(), table, prefix);
                 // With `--json` the note does not reach the terminal.
                 self.progress.say(&format!("tear-down is incomplete; to finish it: {command}"));
                 notes.push(format!("{left}; to clean up: {command}"));

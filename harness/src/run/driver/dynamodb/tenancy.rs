@@ -192,7 +192,7 @@ impl Tenancy {
             () = tokio::time::sleep(limit) => format!("no response within {limit:?}"),
         };
         let prefix = &self.tables.prefix;
-        let command = clean::command(endpoints.urls.first()?, existing, prefix);
+        let command = clean::command(&endpoints.value_per_region(), existing, prefix);
         Some(format!("LEFT BEHIND: what begins with {prefix}: {why}; to clean up: {command}"))
     }
 }

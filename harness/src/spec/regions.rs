@@ -1,0 +1,121 @@
+//! Regions: `--endpoint REGION=URL`, and which workloads run in how many.
+
+use anyhow::{bail, ensure};
+use growler_workloads::workload::Description;
+
+use super::target::{Endpoints, Target};
+
+/// Whether this can be a region's name. It is also the name of a directory in an archive.
+pub(crate) fn is_region(name: &str) -> bool {
+    !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
+}
+
+impl Endpoints {
+    /// The endpoints of these values of `--endpoint`, each `URL` or `REGION=URL`.
+    pub(crate) fn parse(values: &[String]) -> anyhow::Result<Self> {
+        let mut endpoints = Self::default();
+        for value in values {
+            let named = value.split_once('=').filter(|(region, _)| is_region(region));
+            endpoints.regions.extend(named.map(|(region, _)| region.to_owned()));
+            endpoints.urls.push(named.map_or(&**value, |(_, url)| url).to_owned());
+        }
+        ensure!(
+            [0, values.len()].contains(&endpoints.regions.len()),
+            "--endpoint: give every endpoint as REGION=URL, or none"
+        );
+        Ok(endpoints)
+    }
+
+    /// The values of `--endpoint` that give these endpoints.
+    pub(crate) fn values(&self) -> Vec<String> {
+        let value = |(index, url): (usize, &String)| match self.regions.get(index) {
+            Some(region) => format!("{region}={url}"),
+            None => url.clone(),
+        };
+        self.urls.iter().enumerate().map(value).collect()
+    }
+
+    /// Those of them that are in the first region; all, without regions.
+    pub(crate) fn values_in_first_region(&self) -> Vec<String> {
+        let is_in_first = |index: &usize| self.regions.get(*index) == self.regions.first();
+        self.values()
+            .into_iter()
+            .enumerate()
+            .filter(|(index, _)| is_in_first(index))
+            .map(|(_, value)| value)
+            .collect()
+    }
+
+    /// One of them for each region; the first, without regions.
+    pub(crate) fn value_per_region(&self) -> Vec<String> {
+        let is_first =
+            |index: &usize| (0..*index).all(|earlier| self.regions.get(earlier) != self.regions.get(*index));
+        self.values()
+            .into_iter()
+            .enumerate()
+            .filter(|(index, _)| is_first(index))
+            .map(|(_, value)| value)
+            .collect()
+    }
+}
+
+impl Target {
+    /// The region of each node, in order. Empty without regions.
+    pub(crate) fn regions(&self) -> Vec<String> {
+        match self {
+            Self::Bundled(store) => store.roster().into_iter().filter_map(|node| node.region).collect(),
+            Self::Endpoints(endpoints) => endpoints.regions.clone(),
+            Self::Cluster(_) => Vec::new(),
+        }
+    }
+
+    /// How many different regions it has.
+    pub(crate) fn region_count(&self) -> usize {
+        std::collections::BTreeSet::from_iter(self.regions()).len()
+    }
+}
+
+/// Checks that the target has the regions that the workload needs, and no others.
+pub(super) fn check(workload: &Description, target: &Target) -> anyhow::Result<()> {
+    let (name, count) = (workload.name, target.region_count());
+    let Some(needed) = workload.regions() else {
+        let advice = "use --workload global-table or global-table-strong";
+        ensure!(
+            target.store().is_none() || count == 0,
+            "--regions: the {name} workload runs in one region; {advice}"
+        );
+        ensure!(count <= 1, "--endpoint: the {name} workload runs in one region; name only one, or {advice}");
+        return Ok(());
+    };
+    if needed.contains(&count) {
+        return Ok(());
+    }
+    let bound = if needed.start() == needed.end() { "exactly" } else { "at least" };
+    let needs = format!("the {name} workload needs {bound} {} regions", needed.start());
+    match target {
+        Target::Bundled(_) => bail!("--regions {count}: {needs}"),
+        Target::Endpoints(_) => bail!("{needs}, each given as --endpoint REGION=URL"),
+        Target::Cluster(_) => {
+            bail!("{needs}, which a cluster file cannot describe; use --endpoint REGION=URL")
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn endpoints_have_regions_or_none() {
+        let parse = |values: &[&str]| {
+            Endpoints::parse(&Vec::from_iter(values.iter().map(|value| (*value).to_owned())))
+        };
+        let plain = parse(&["http://a/?x=y", "http://b"]).unwrap();
+        assert_eq!((plain.regions.len(), plain.value_per_region()), (0, vec!["http://a/?x=y".to_owned()]));
+        let named = parse(&["east=http://a", "west=http://b", "east=http://c"]).unwrap();
+        assert_eq!(named.urls, ["http://a", "http://b", "http://c"]);
+        assert_eq!(named.values_in_first_region(), ["east=http://a", "east=http://c"]);
+        assert_eq!(named.value_per_region(), ["east=http://a", "west=http://b"]);
+        assert!(parse(&["east=http://a", "http://b"]).is_err());
+    }
+}

@@ -1,0 +1,57 @@
+//! What the workload `restore` holds a restored table to.
+
+use std::time::Duration;
+
+use anyhow::ensure;
+use growler_workloads::workload::Description;
+
+use super::options::TestOptions;
+use super::target::Target;
+
+/// AWS documents that a backup is consistent to within a minute.
+const TOLERANCE: Duration = Duration::from_secs(60);
+
+/// The bundled store is exact. This covers rounding, and the conversion from the run's clock to wall time.
+const BUNDLED_TOLERANCE: Duration = Duration::from_millis(100);
+
+/// The guarantees of a restore.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Restores {
+    /// How far from its time a restored item may be, if no fault moves a clock.
+    pub(crate) tolerance: Duration,
+    /// Whether it holds whole transactions.
+    pub(crate) transactions: bool,
+}
+
+impl Restores {
+    pub(crate) fn default_tolerance(is_bundled: bool) -> Duration {
+        if is_bundled { BUNDLED_TOLERANCE } else { TOLERANCE }
+    }
+
+    /// Fills in the defaults, and rejects a run that could decide nothing.
+    pub(super) fn resolve(
+        options: &TestOptions,
+        workload: &Description,
+        target: &Target,
+    ) -> anyhow::Result<Self> {
+        let store = target.store();
+        let tolerance = options.restore_tolerance.unwrap_or(Self::default_tolerance(store.is_some()));
+        if workload.needs_archive() {
+            let (name, time, needed) = (workload.name, options.time, workload.min_duration(tolerance));
+            ensure!(
+                store.is_none_or(|store| store.topology.cells.is_none()),
+                "--cells: a store with cells makes no backups, which the {name} workload needs"
+            );
+            ensure!(
+                options.concurrency >= 2,
+                "--concurrency: the {name} workload needs two clients, so that one writes while the other restores"
+            );
+            ensure!(
+                time >= needed,
+                "--time {time:?}: with a tolerance of {tolerance:?}, the {name} workload needs at least {needed:?}; \
+                 raise --time, or lower --restore-tolerance"
+            );
+        }
+        Ok(Self { tolerance, transactions: options.restore_transactions || store.is_some() })
+    }
+}
