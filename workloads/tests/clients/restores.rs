@@ -47,7 +47,7 @@ impl State {
             "DeleteTable" if is_creating => return error("ResourceInUseException"),
             "DeleteTable" => drop(self.tables.remove(&table)),
             "DescribeTable" => {
-                response["Table"]["TableStatus"] = json!(if is_creating { "CREATING" } else { "ACTIVE" })
+                response["Table"]["TableStatus"] = json!(if is_creating { "CREATING" } else { "ACTIVE" });
             }
             "Scan" if table != SOURCE && body["IndexName"].is_string() && self.index_lag > 0 => {
                 self.index_lag -= 1;
@@ -60,7 +60,7 @@ impl State {
             }
             "DescribeBackup" => response["BackupDescription"]["BackupDetails"] = details(&text("BackupArn")),
             "ListBackups" => {
-                response["BackupSummaries"] = self.backups.iter().map(|name| details(name)).collect()
+                response["BackupSummaries"] = self.backups.iter().map(|name| details(name)).collect();
             }
             "DeleteBackup" => drop(self.backups.remove(&text("BackupArn"))),
             name if name.starts_with("Restore") => assert!(self.tables.insert(text("TargetTableName"))),
