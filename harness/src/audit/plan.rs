@@ -48,7 +48,7 @@ impl Plan {
         Self { guarantees, parallel, load: tenths(slot * 2 / 3), check: tenths(slot * 3 / 10) }
     }
 
-    /// Drops the optional guarantees that cannot run as a matter of course from `selection`. Returns a sentence for each.
+    /// Removes from `selection` the optional guarantees that must not run unasked. Returns a sentence for each.
     pub(crate) fn leave_out(
         &self,
         selection: &mut Selection,

@@ -405,7 +405,11 @@ impl Run {
 
 /// What the final reads of this workload wait for.
 fn lagging(workload: &Description) -> Option<&'static str> {
-    (workload.model == "stream").then_some("the stream").or(workload.lags.then_some("global indexes"))
+    match workload.model {
+        "stream" => Some("the stream"),
+        "global-table" => Some("the regions"),
+        _ => workload.lags.then_some("global indexes"),
+    }
 }
 
 /// Starts the workers, each with a client that is at home at one of the nodes.

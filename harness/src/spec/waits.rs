@@ -27,13 +27,13 @@ pub(crate) struct Waits {
     #[arg(long, value_parser = duration, value_name = "TIME", hide_short_help = true)]
     table_wait: Option<Duration>,
 
-    /// Wait this long after the last write for a stream or global index to catch up
+    /// Wait this long after the last write for a stream, global index or region to catch up
     ///
     /// If it has not, the verdict is `unknown`. The wait ends sooner at --max-lag. [default: 2m, or --max-lag]
     #[arg(long, value_parser = duration, value_name = "TIME", hide_short_help = true)]
     catch_up: Option<Duration>,
 
-    /// Fail if a stream or global index has not caught up this long after the last write
+    /// Fail if a stream, global index or region has not caught up this long after the last write
     ///
     /// [default: --max-staleness if given; otherwise --recovery for the bundled store, the same but at least
     /// 30s for a cluster that growler starts, and no bound for other targets]
