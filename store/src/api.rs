@@ -11,6 +11,7 @@ mod account;
 mod alter;
 mod arn;
 pub mod backend;
+mod backups;
 mod batch;
 mod body;
 mod bounds;
@@ -22,6 +23,8 @@ mod description;
 mod draft;
 pub mod error;
 pub mod extension;
+pub(crate) mod features;
+mod global_tables;
 mod items;
 mod legacy;
 pub mod memory;
@@ -45,6 +48,7 @@ mod transactions;
 
 pub use backend::{Ask, Backend, BackendError, Consistency};
 pub use bounds::Bounds;
+pub use features::Features;
 pub use memory::MemoryBackend;
 pub use server::{Service, Status, serve};
 

@@ -133,6 +133,22 @@ pub enum Bug {
     RangeDroppedEarly,
     /// See [`catalogue()`].
     LeavesBeforeHandoff,
+    /// See [`catalogue()`].
+    ReplicationCursorSkips,
+    /// See [`catalogue()`].
+    RegionsBreakTiesDifferently,
+    /// See [`catalogue()`].
+    RegionTombstoneDropped,
+    /// See [`catalogue()`].
+    OldWriteEchoes,
+    /// See [`catalogue()`].
+    StrongReadStaysLocal,
+    /// See [`catalogue()`].
+    RestoreMissesTail,
+    /// See [`catalogue()`].
+    RestoreTearsTransaction,
+    /// See [`catalogue()`].
+    RestoreSkipsIndex,
 }
 
 /// What the catalogue says about a bug.

@@ -7,14 +7,18 @@
 //! whose byte order is DynamoDB's sort order ([`key`]), and sizes are counted as DynamoDB bills them
 //! ([`size`]). Which entries an item has in the indexes of its table, [`entry`] says.
 
+pub(crate) mod archiving;
 pub(crate) mod composite;
+pub(crate) mod cursor;
 pub mod entry;
 pub mod extras;
+pub(crate) mod global;
 pub mod index;
 pub mod json;
 pub mod key;
 pub mod nesting;
 pub mod number;
+pub(crate) mod replicas;
 pub mod schema;
 pub mod size;
 pub(crate) mod throughput;

@@ -18,6 +18,7 @@
 
 pub mod admin;
 pub mod api;
+mod archive;
 pub mod bugs;
 mod cells;
 pub mod deployment;

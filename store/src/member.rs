@@ -18,7 +18,7 @@ use serde_json::{Map, Value};
 use tokio_util::sync::CancellationToken;
 
 use crate::admin::{self, AdminRequest, ClusterView};
-use crate::api::Backend;
+use crate::api::{Backend, Features};
 use crate::bugs::{Bug, Bugs};
 use crate::deployment::Deployment;
 use crate::engine::{Engine, EngineError, EngineOptions, GroupId, GroupRows};
@@ -62,6 +62,11 @@ pub trait Member: Sized + Send + Sync + 'static {
 
     /// The store, as the protocol sees it.
     fn backend(&self) -> Arc<dyn Backend>;
+
+    /// What its backend offers beyond tables and items.
+    fn features(&self) -> Features {
+        Features::default()
+    }
 
     /// What the node's status says of it.
     fn status(&self) -> Map<String, Value>;

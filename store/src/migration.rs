@@ -10,16 +10,11 @@
 //! under new metadata names, and data without them has the shape of its founders. New log commands are `Control` values. A
 //! log may be cleared by a head record in the middle of a segment. The directory may hold `CELLS` and `*.spool` files.
 //!
-//! The format reserves the following for global tables and backups. Nothing writes it yet.
+//! Global tables and backups add the following, for those tables only.
 //!
-//! - A leader row, `(place, Item)`, and a change record may be followed by a *trailer*: the byte 1, then in postcard the
-//!   hybrid timestamp (`u64` wall-clock milliseconds, `u32` counter), the origin region (`String`) and the transaction id
-//!   (`Option<[u8; 16]>`). Without a trailer, a value was written in this region, before every timestamp and outside any
-//!   transaction. Decoding must ignore whatever follows a value, and code that copies rows must copy them whole.
-//! - The engine tables `0xfffc << 48 | table` hold the tombstones of deleted items: a trailer under the item's key.
-//!   `0xfffb << 48 | table` hold the conflict log.
-//! - Metadata names that begin with `region/` (replicas and conflict resolution), `cursor/` (readers of the change log) and
-//!   `backup/`.
+//! - Their settings are tags with reserved keys, and their cursors are feeds with reserved numbers.
+//! - A change record is followed by a `Trailer`. Decoding must ignore whatever follows a value.
+//! - The engine tables `0xfffc << 48 | table` hold the items' versions and tombstones, `0xfffb << 48 | table` the conflict log.
 
 mod format1;
 

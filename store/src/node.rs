@@ -156,8 +156,10 @@ async fn run_as<M: member::Member>(
         options,
         bugs,
     };
-    let clients =
-        Clients { listen: config.client_listen.to_string(), bounds: files::bounds(config.peers.len()) };
+    let clients = Clients {
+        listen: config.client_listen.to_string(),
+        bounds: files::bounds(config.peers.len().max(deployment.regions.len())),
+    };
     let world = host::world(config, &deployment)?;
     Ok(Node::<M>::start_in(plan, deployment, clients, world).await?.serve(shutdown).await?)
 }
@@ -230,7 +232,9 @@ impl<M: member::Member> Node<M> {
         let stop = CancellationToken::new();
         let status = status_of(&name, Arc::downgrade(&member), world.clock.clone());
         let seed = world.rng.stream("requests").next_u64();
-        let service = api::Service::new(member.backend(), status, world.clock.clone(), seed).within(bounds);
+        let service = api::Service::new(member.backend(), status, world.clock.clone(), seed)
+            .within(bounds)
+            .offering(member.features());
         let serving =
             api::serve(listener, Arc::new(service.dispatched_by(cells)), world.spawn.clone(), stop.clone());
         tokio::pin!(serving);

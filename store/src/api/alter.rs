@@ -1,4 +1,4 @@
-//! UpdateTable: capacity, global indexes, the stream, and protection against deletion.
+//! UpdateTable: capacity, global indexes, the stream, replicas, and protection against deletion.
 //!
 //! What a request alone can be wrong about is said before the table is looked at; the rest is decided by the table as it is
 //! when the change is made.
@@ -16,10 +16,13 @@ use super::definition::{
 };
 use super::description::{Description, definitions};
 use super::error::ApiError;
+use super::features::Features;
+use super::global_tables::{ReplicaUpdate, replica_change, update_replicas};
 use super::on_demand::OnDemandThroughput;
 use super::reply::{Reply, reply};
 use super::tables::{Described, add_global};
-use crate::item::throughput::{LIMITS_TAG, OnDemand};
+use crate::item::extras::LIMITS_TAG;
+use crate::item::throughput::OnDemand;
 use crate::item::{Billing, Index, TableSchema};
 
 /// UpdateTable's parameters. Those about AWS's own storage (encryption, table class) are ignored.
@@ -37,7 +40,9 @@ pub(super) struct AlterRequest {
     #[serde(rename = "SSESpecification")]
     encryption: Option<IgnoredAny>,
     table_class: Option<String>,
-    replica_updates: Option<Vec<IgnoredAny>>,
+    replica_updates: Option<Vec<ReplicaUpdate>>,
+    multi_region_consistency: Option<String>,
+    global_table_witness_updates: Option<Vec<IgnoredAny>>,
 }
 
 /// One of the three.
@@ -57,12 +62,20 @@ struct NamedIndex {
     on_demand_throughput: Option<OnDemandThroughput>,
 }
 
-pub(super) async fn update_table(backend: &dyn Backend, request: AlterRequest) -> Result<Reply, ApiError> {
+pub(super) async fn update_table(
+    backend: &dyn Backend,
+    features: &Features,
+    request: AlterRequest,
+) -> Result<Reply, ApiError> {
     request.check_fields()?;
     request.check_updates()?;
-    let change = |schema: &TableSchema| request.change(schema);
     let table = arn::table_name(request.table_name.as_deref().unwrap_or_default())?;
-    let description = backend.alter_table(table, &change).await?;
+    let description = if request.replicas().is_empty() {
+        backend.alter_table(table, &|schema| request.change(schema)).await?
+    } else {
+        let change = replica_change(request.replicas(), request.multi_region_consistency.as_deref())?;
+        update_replicas(backend, features, table, &change).await?
+    };
     reply(&Described { table_description: Description::of(&description) }, None)
 }
 
@@ -111,6 +124,10 @@ impl AlterRequest {
         self.global_secondary_index_updates.as_deref().unwrap_or_default()
     }
 
+    fn replicas(&self) -> &[ReplicaUpdate] {
+        self.replica_updates.as_deref().unwrap_or_default()
+    }
+
     fn check_fields(&self) -> Result<(), ApiError> {
         let mut constraints = Constraints::default();
         constraints.table_name("tableName", self.table_name.as_deref(), 1);
@@ -148,8 +165,8 @@ impl AlterRequest {
 
     /// What is wrong with the request whatever its table is.
     fn check_updates(&self) -> Result<(), ApiError> {
-        if self.replica_updates.as_ref().is_some_and(|updates| !updates.is_empty()) {
-            return Err(ApiError::validation("ReplicaUpdates is not supported by this store"));
+        if self.global_table_witness_updates.as_ref().is_some_and(|updates| !updates.is_empty()) {
+            return Err(ApiError::validation("GlobalTableWitnessUpdates is not supported by this store"));
         }
         let asks = self.provisioned_throughput.is_some()
             || self.on_demand_throughput.is_some()
@@ -159,6 +176,18 @@ impl AlterRequest {
             || self.deletion_protection_enabled.is_some()
             || self.encryption.is_some()
             || self.table_class.is_some();
+        match (self.replicas().is_empty(), asks) {
+            (false, true) => {
+                return Err(invalid("ReplicaUpdates cannot be combined with other changes").into());
+            }
+            (false, false) => return Ok(()),
+            (true, _) if self.multi_region_consistency.is_some() => {
+                return Err(
+                    invalid("MultiRegionConsistency needs ReplicaUpdates that create replicas").into()
+                );
+            }
+            (true, _) => {}
+        }
         if !asks {
             return Err(ApiError::validation(
                 "At least one of ProvisionedThroughput, BillingMode, UpdateStreamEnabled, GlobalSecondaryIndexUpdates or SSESpecification or ReplicaUpdates is required",

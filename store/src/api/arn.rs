@@ -1,9 +1,18 @@
 //! The names that AWS gives to tables, indexes and streams: `arn:aws:dynamodb:REGION:ACCOUNT:table/NAME…`.
 
+use std::sync::Arc;
+
 use crate::item::Stream;
 
+tokio::task_local! {
+    /// The region of the node that serves the current request. Errors name ARNs too, and serde gives them no context.
+    pub(super) static REGION: Option<Arc<str>>;
+}
+
 /// The region that the store says it is in.
-pub(super) const REGION: &str = "us-east-1";
+pub(super) fn region() -> Arc<str> {
+    REGION.try_with(Clone::clone).ok().flatten().unwrap_or_else(|| Arc::from("us-east-1"))
+}
 /// The account to which all that is in the store belongs.
 const ACCOUNT: &str = "123456789012";
 
@@ -32,7 +41,11 @@ pub(super) enum WrongArn {
 
 /// The name of a table.
 pub(super) fn of_table(table: &str) -> String {
-    format!("arn:aws:dynamodb:{REGION}:{ACCOUNT}:table/{table}")
+    format!("arn:aws:dynamodb:{}:{ACCOUNT}:table/{table}", region())
+}
+
+pub(super) fn of_backup(table: &str, id: &str) -> String {
+    format!("{}/backup/{id}", of_table(table))
 }
 
 /// The name of a stream, which is told from others of its table by the time when it began.

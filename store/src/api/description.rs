@@ -9,6 +9,7 @@ use super::arn;
 use super::backend::{TableDescription, TableStatus};
 use super::definition::{AttributeDefinition, KeySchemaElement, ProjectionDefinition};
 use super::on_demand::OnDemandThroughput;
+use crate::item::global::{Mode, ReplicaState};
 use crate::item::{Billing, Index, TableSchema, View};
 
 #[derive(Serialize)]
@@ -42,6 +43,59 @@ pub(super) struct Description {
     #[serde(skip_serializing_if = "Option::is_none")]
     latest_stream_label: Option<String>,
     deletion_protection_enabled: bool,
+    #[serde(flatten)]
+    global_table: Option<GlobalDescription>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    restore_summary: Option<RestoreSummary>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct GlobalDescription {
+    global_table_version: &'static str,
+    multi_region_consistency: &'static str,
+    replicas: Vec<ReplicaDescription>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct ReplicaDescription {
+    region_name: String,
+    replica_status: &'static str,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct RestoreSummary {
+    source_table_arn: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    source_backup_arn: Option<String>,
+    restore_date_time: f64,
+    restore_in_progress: bool,
+}
+
+impl GlobalDescription {
+    fn of(schema: &TableSchema) -> Option<Self> {
+        let global = schema.extras.global_table()?;
+        let replica = |(region, state): (&str, _)| ReplicaDescription {
+            region_name: region.to_owned(),
+            replica_status: match state {
+                ReplicaState::Creating => "CREATING",
+                ReplicaState::Active => "ACTIVE",
+                ReplicaState::Deleting | ReplicaState::Deleted => "DELETING",
+            },
+        };
+        Some(Self {
+            global_table_version: "2019.11.21",
+            multi_region_consistency: if global.mode == Mode::Strong { "STRONG" } else { "EVENTUAL" },
+            replicas: global.others().map(replica).collect(),
+        })
+    }
+}
+
+/// A time as the API has it.
+pub(super) fn seconds(ms: u64) -> f64 {
+    Duration::from_millis(ms).as_secs_f64()
 }
 
 #[derive(Serialize)]
@@ -92,7 +146,7 @@ impl Description {
             Billing::PayPerRequest => (0, 0),
             Billing::Provisioned { read, write } => (read, write),
         };
-        let created = Duration::from_millis(table.created_ms).as_secs_f64();
+        let created = seconds(table.created_ms);
         let on_demand = schema.billing == Billing::PayPerRequest;
         let last = extras.streams.last();
         Self {
@@ -128,6 +182,13 @@ impl Description {
             latest_stream_arn: last.map(|stream| arn::of_stream(&schema.name, stream)),
             latest_stream_label: last.map(arn::label),
             deletion_protection_enabled: extras.is_protected,
+            global_table: GlobalDescription::of(schema),
+            restore_summary: extras.restored().map(|restored| RestoreSummary {
+                source_table_arn: arn::of_table(&restored.table),
+                source_backup_arn: restored.backup.map(|id| arn::of_backup(&restored.table, &id)),
+                restore_date_time: seconds(restored.at_ms),
+                restore_in_progress: extras.is_restoring(),
+            }),
         }
     }
 
@@ -214,7 +275,7 @@ pub(super) fn view_name(view: View) -> &'static str {
 }
 
 /// 128 bits in the form of a random UUID (version 4, variant 1), to which six of them go.
-fn uuid_text(id: u128) -> String {
+pub(super) fn uuid_text(id: u128) -> String {
     let marked = (id & !((0xf << 76) | (0b11 << 62))) | (4 << 76) | (0b10 << 62);
     let hex = format!("{marked:032x}");
     format!("{}-{}-{}-{}-{}", &hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..])

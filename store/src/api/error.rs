@@ -9,6 +9,7 @@ use serde::ser::{SerializeMap, Serializer};
 
 use super::arn::{self, WrongArn};
 use super::backend::{BackendError, Extension};
+use super::features::NamedException;
 use super::throttling::Limit;
 use crate::expression::{ExpressionError, KeyConditionError, PlaceholderError};
 use crate::item::json::{ValueError, Wire};
@@ -212,7 +213,27 @@ impl ApiError {
 
     /// Its code in responses that carry several errors.
     pub(super) fn code(&self) -> &'static str {
-        if self.is_throttling() { "ThrottlingError" } else { self.exception.code() }
+        if self.is_throttling() {
+            "ThrottlingError"
+        } else if NamedException::split(&self.message).is_some() {
+            // The only one that a write can get.
+            "ReplicatedWriteConflict"
+        } else {
+            self.exception.code()
+        }
+    }
+
+    /// What the client is told.
+    pub(super) fn text(&self) -> &str {
+        NamedException::split(&self.message).map_or(&self.message, |(_, text)| text)
+    }
+
+    /// The error of a step that followed a change. It must not look like a rejection.
+    pub(super) fn after_success(error: &BackendError) -> Self {
+        Self::new(
+            Exception::InternalServerError,
+            format!("the change was made, but cannot be described: {error}"),
+        )
     }
 
     /// A ValidationException.
@@ -334,11 +355,16 @@ impl Serialize for ApiError {
         } else {
             (self.exception.type_name(), "ThrottlingReasons")
         };
-        map.serialize_entry("__type", type_name)?;
+        match NamedException::split(&self.message) {
+            Some((name, _)) => {
+                map.serialize_entry("__type", &format!("com.amazonaws.dynamodb.v20120810#{name}Exception"))?;
+            }
+            None => map.serialize_entry("__type", type_name)?,
+        }
         let is_capital = matches!(self.exception, Exception::Serialization | Exception::TransactionCanceled);
         let key = if is_capital { "Message" } else { "message" };
         if !self.message.is_empty() {
-            map.serialize_entry(key, &self.message)?;
+            map.serialize_entry(key, self.text())?;
         }
         if let Some(item) = &self.item {
             map.serialize_entry("Item", &Wire(item))?;

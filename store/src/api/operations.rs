@@ -5,10 +5,12 @@ use http::HeaderMap;
 use super::backend::Backend;
 use super::error::{ApiError, Exception};
 use super::extension::Asked;
+use super::features::Features;
 use super::reply::Reply;
 use super::serialization::read;
 use super::{
-    account, alter, batch, items, pages, statements, streams, tables, tags, time_to_live, transactions,
+    account, alter, backups, batch, items, pages, statements, streams, tables, tags, time_to_live,
+    transactions,
 };
 
 /// What every `X-Amz-Target` starts with: the API's version.
@@ -48,6 +50,7 @@ pub(super) enum Operation {
     DescribeStream,
     GetShardIterator,
     GetRecords,
+    Backups(backups::Operation),
 }
 
 impl Operation {
@@ -84,7 +87,11 @@ impl Operation {
             "ListTagsOfResource" => return Ok(Self::ListTagsOfResource),
             "UpdateTimeToLive" => return Ok(Self::UpdateTimeToLive),
             "DescribeTimeToLive" => return Ok(Self::DescribeTimeToLive),
-            _ => {}
+            _ => {
+                if let Some(operation) = backups::Operation::named(name) {
+                    return Ok(Self::Backups(operation));
+                }
+            }
         }
         let message = match name {
             _ if name == target => String::new(),
@@ -107,6 +114,7 @@ impl Operation {
     pub(super) async fn run(
         self,
         backend: &dyn Backend,
+        features: &Features,
         headers: &HeaderMap,
         body: &[u8],
     ) -> Result<Reply, ApiError> {
@@ -134,7 +142,8 @@ impl Operation {
             Self::ExecuteTransaction => transactions::execute_transaction(backend, read(body)?).await,
             Self::DescribeLimits => account::describe_limits(),
             Self::DescribeEndpoints => account::describe_endpoints(headers),
-            Self::UpdateTable => alter::update_table(backend, read(body)?).await,
+            Self::UpdateTable => alter::update_table(backend, features, read(body)?).await,
+            Self::Backups(operation) => Box::pin(operation.run(backend, features, body)).await,
             Self::TagResource => tags::tag_resource(backend, read(body)?).await,
             Self::UntagResource => tags::untag_resource(backend, read(body)?).await,
             Self::ListTagsOfResource => tags::list_tags(backend, read(body)?).await,

@@ -13,7 +13,7 @@ use crate::record::Record;
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Told {
-    aws_region: &'static str,
+    aws_region: std::sync::Arc<str>,
     dynamodb: Change,
     #[serde(rename = "eventID")]
     event_id: String,
@@ -69,7 +69,7 @@ impl Told {
         let old_image = record.old.clone().filter(|_| matches!(view, View::Old | View::Both));
         let size_bytes = [&keys, &new_image, &old_image].into_iter().flatten().map(item_size).sum();
         Self {
-            aws_region: arn::REGION,
+            aws_region: arn::region(),
             event_id,
             event_name: match (&record.old, &record.new) {
                 (None, _) => "INSERT",

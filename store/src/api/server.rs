@@ -1,7 +1,8 @@
 //! DynamoDB's protocol as an HTTP/1.1 server.
 //!
 //! `POST /` with an `X-Amz-Target` is an operation; `GET /` says that the process is alive;
-//! `GET /growler/status` shows what the node says of itself. Every answer to an operation carries
+//! `GET /growler/status` shows what the node says of itself, and `GET /growler/conflicts/TABLE` a conflict log.
+//! Every answer to an operation carries
 //! DynamoDB's headers (a request id, the CRC-32 of the body) and `x-growler-partition`, the partition
 //! that decided it; a store with versions adds the headers of [`extension`].
 //!
@@ -36,9 +37,10 @@ use super::body::{Bodies, NoBody};
 use super::bounds::Bounds;
 use super::error::ApiError;
 use super::extension;
+use super::features::Features;
 use super::operations::Operation;
 use super::reply::Reply;
-use super::{serialization, signature};
+use super::{arn, global_tables, serialization, signature};
 use crate::world::{BoxStream, Clock, HttpTimer, Listener, Seldom, Spawn};
 
 #[allow(deprecated)]
@@ -46,6 +48,8 @@ pub use crate::deprecated::serve_connection;
 
 /// The response header that names the partition which decided the request.
 pub const PARTITION_HEADER: &str = "x-growler-partition";
+
+const CONFLICTS: &str = "/growler/conflicts/";
 
 const JSON: &str = "application/x-amz-json-1.0";
 /// The other type that requests may have, and then their answers.
@@ -77,6 +81,7 @@ pub struct Service {
     bodies: Bodies,
     clock: Arc<dyn Clock>,
     dispatcher: Option<Arc<dyn Dispatcher>>,
+    features: Features,
 }
 
 impl Service {
@@ -86,7 +91,16 @@ impl Service {
         let request_ids = Mutex::new(ChaCha8Rng::seed_from_u64(seed));
         let bounds = Bounds::default();
         let bodies = Bodies::new(&bounds, clock.clone());
-        Self { backend, status, request_ids, bounds, bodies, clock, dispatcher: None }
+        Self {
+            backend,
+            status,
+            request_ids,
+            bounds,
+            bodies,
+            clock,
+            dispatcher: None,
+            features: Features::default(),
+        }
     }
 
     /// The same with other bounds for its clients.
@@ -97,6 +111,10 @@ impl Service {
 
     pub(crate) fn dispatched_by(self, dispatcher: Option<Arc<dyn Dispatcher>>) -> Self {
         Self { dispatcher, ..self }
+    }
+
+    pub(crate) fn offering(self, features: Features) -> Self {
+        Self { features, ..self }
     }
 
     /// Answers one request.
@@ -110,7 +128,22 @@ impl Service {
                     request.headers().get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
                 plain(StatusCode::OK, "text/plain", format!("healthy: {host}"))
             }
-            (&Method::POST, _) => self.operate(request).await,
+            (&Method::GET, path) if path.starts_with(CONFLICTS) => {
+                let uri = request.uri().clone();
+                match Box::pin(global_tables::conflicts(
+                    &self.features,
+                    &uri.path()[CONFLICTS.len()..],
+                    uri.query(),
+                ))
+                .await
+                {
+                    Ok(reply) => self.success(reply.body),
+                    Err(error) => self.error(error),
+                }
+            }
+            (&Method::POST, _) => {
+                arn::REGION.scope(self.features.region.clone(), self.operate(request)).await
+            }
             _ => self.not_found(),
         };
         response.map(Full::new)
@@ -157,7 +190,7 @@ impl Service {
         let asked = Operation::from_target(target.unwrap_or_default())
             .and_then(|operation| signature::check(&head.uri, &head.headers).map(|()| operation));
         match asked {
-            Ok(operation) => operation.run(self.backend.as_ref(), &head.headers, body).await,
+            Ok(operation) => operation.run(self.backend.as_ref(), &self.features, &head.headers, body).await,
             Err(error) if body.is_empty() => Err(error),
             Err(error) => serialization::read::<IgnoredAny>(body).and(Err(error)),
         }

@@ -9,7 +9,7 @@ use super::backend::{Backend, BackendError};
 use super::error::{ApiError, Exception};
 use super::reply::{Reply, reply};
 use crate::item::TableSchema;
-use crate::item::throughput::LIMITS_TAG;
+use crate::item::extras::is_reserved;
 
 /// The most tags of a table.
 const MAX_TAGS: usize = 50;
@@ -110,9 +110,9 @@ async fn alter(
 ) -> Result<Reply, BackendError> {
     let altered = |schema: &TableSchema| {
         let mut schema = schema.clone();
-        let limits = schema.extras.tags.remove_entry(LIMITS_TAG);
+        let settings: Vec<_> = schema.extras.tags.extract_if(.., |key, _| is_reserved(key)).collect();
         change(&mut schema.extras.tags)?;
-        schema.extras.tags.extend(limits);
+        schema.extras.tags.extend(settings);
         Ok(schema)
     };
     backend.alter_table(table, &altered).await?;
@@ -122,7 +122,7 @@ async fn alter(
 /// Tags by their keys.
 pub(super) fn tag_map(tags: &[Tag]) -> Result<BTreeMap<String, String>, ApiError> {
     for Tag { key, value } in tags {
-        if key.is_empty() || key.chars().count() > MAX_KEY || value.chars().count() > MAX_VALUE {
+        if is_reserved(key) || key.chars().count() > MAX_KEY || value.chars().count() > MAX_VALUE {
             return Err(ApiError::validation(format!(
                 "One or more parameter values were invalid: a tag's key has 1 to {MAX_KEY} characters, its value at most {MAX_VALUE}: {key}"
             )));

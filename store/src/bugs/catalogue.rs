@@ -7,11 +7,13 @@
 //! sessions is held to `sessions`, and what a healthy store does not promise of that under the same settings
 //! is allowed.
 
+mod backups;
 mod capacity;
 mod cells;
 mod leader;
 mod membership;
 mod quorum;
+mod regions;
 mod ring;
 mod splits;
 
@@ -21,8 +23,18 @@ use super::{Bug, BugInfo};
 
 /// All planted bugs.
 pub(super) static CATALOGUE: LazyLock<Vec<BugInfo>> = LazyLock::new(|| {
-    [leader::BUGS, membership::BUGS, splits::BUGS, capacity::BUGS, cells::BUGS, quorum::BUGS, ring::BUGS]
-        .concat()
+    [
+        leader::BUGS,
+        membership::BUGS,
+        splits::BUGS,
+        capacity::BUGS,
+        cells::BUGS,
+        regions::BUGS,
+        backups::BUGS,
+        quorum::BUGS,
+        ring::BUGS,
+    ]
+    .concat()
 });
 
 const REGISTER_ALONE: &[&str] = &["--workload", "register", "--faults", "none"];

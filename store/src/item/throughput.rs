@@ -1,18 +1,12 @@
 //! The throughput limits of a table and of its global indexes.
-//!
-//! The released [`Extras`] cannot gain a field. On-demand limits are therefore stored among its tags, under the empty key,
-//! which no user's tag can have. They are replicated and versioned with the rest of the schema.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::extras::Extras;
+use super::extras::{Extras, LIMITS_TAG};
 use super::index::Index;
 use super::schema::{Billing, TableSchema};
-
-/// The key of the tag that holds the on-demand limits, as a JSON object by index name. The table's name there is empty.
-pub(crate) const LIMITS_TAG: &str = "";
 
 /// The most request units a second of an on-demand table or index. None is no limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,11 +16,6 @@ pub(crate) struct OnDemand {
 }
 
 impl Extras {
-    /// The tags that users gave.
-    pub(crate) fn user_tags(&self) -> impl Iterator<Item = (&String, &String)> {
-        self.tags.iter().filter(|(key, _)| *key != LIMITS_TAG)
-    }
-
     /// The on-demand limits of a global index, or of the table.
     pub(crate) fn on_demand(&self, index: Option<&str>) -> OnDemand {
         self.all_on_demand().remove(index.unwrap_or_default()).unwrap_or_default()
@@ -36,14 +25,12 @@ impl Extras {
         let mut all = self.all_on_demand();
         all.insert(index.unwrap_or_default().to_owned(), limits);
         all.retain(|_, limits| *limits != OnDemand::default());
-        match serde_json::to_string(&all) {
-            Ok(text) if !all.is_empty() => self.tags.insert(LIMITS_TAG.to_owned(), text),
-            _ => self.tags.remove(LIMITS_TAG),
-        };
+        self.set_setting(LIMITS_TAG, Some(&all).filter(|all| !all.is_empty()));
     }
 
+    /// By index name. The table's own name is empty here.
     fn all_on_demand(&self) -> BTreeMap<String, OnDemand> {
-        self.tags.get(LIMITS_TAG).and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
+        self.setting(LIMITS_TAG).unwrap_or_default()
     }
 }
 

@@ -138,7 +138,7 @@ impl Bill {
     /// What an operation will have to pay for, if it is a client's.
     pub(super) fn of(operation: &Operation) -> Option<Self> {
         match operation {
-            Operation::Get { table, .. } => Some(Self::Read(*table, None)),
+            Operation::Get { table, .. } if *table != CONTROL_TABLE => Some(Self::Read(*table, None)),
             Operation::Range(range) => Some(Self::Read(range.table, range.index)),
             Operation::Look(look) if look.shows_items => {
                 let items = look.keys.iter().map(|(table, _)| (*table, 0)).collect();

@@ -1,6 +1,6 @@
 //! What a partition remembers of the changes of a table's items: one record a change, written with the change.
 //!
-//! Streams show the records, and global indexes are fed from them. A record goes when all indexes have it and, if a stream
+//! Streams show the records; indexes, other regions and the archive read them. A record goes when all have it and, if a stream
 //! has it, when it is older than [`RETENTION`]. Its age is not told by a clock: it is the time that the group's leaders saw
 //! pass, each while it led, which is in the log ([`Command::Age`](super::command::Command::Age)). So replicas agree on it;
 //! restarts, failovers and clocks that jump make it too low, and records stay longer.
@@ -9,8 +9,11 @@ use std::io;
 use std::ops::{Bound, ControlFlow};
 use std::time::Duration;
 
+use serde::de::DeserializeOwned;
+
 use super::command::{TableEntry, TableId};
 use super::stored::{decode, encode, records_of};
+use super::update::Trailer;
 use crate::engine::{Direction, GroupRows, GroupWrite, KeyRange};
 use crate::item::extras::StreamId;
 use crate::item::size::item_size;
@@ -34,35 +37,41 @@ pub(super) fn remember(
     entry: &TableEntry,
     at: u64,
     age_ms: u64,
-    record: &Record,
+    (record, trailer): (&Record, Option<&Trailer>),
 ) -> io::Result<()> {
-    let stream = entry.schema.extras.stream().map_or(0, |stream| stream.id);
+    // Other regions need even a write that changes nothing; a stream does not show it.
+    let stream =
+        entry.schema.extras.stream().filter(|_| record.old != record.new).map_or(0, |stream| stream.id);
     let until = if stream == 0 { 0 } else { age_ms + RETENTION.as_millis() as u64 };
     let mut value = [stream.to_be_bytes(), until.to_be_bytes()].concat();
     value.extend_from_slice(&encode(record)?);
+    if let Some(trailer) = trailer {
+        value.extend_from_slice(&encode(trailer)?);
+    }
     Ok(rows.put(records_of(entry.id), &at.to_be_bytes(), &value)?)
 }
 
 /// Forgets the records that nobody needs any more.
 pub(super) fn trim(rows: &mut GroupWrite<'_>, entry: &mut TableEntry, age_ms: u64) -> io::Result<()> {
     let fed = entry.derived.feeds.values().map(|feed| feed.through).min().unwrap_or(u64::MAX);
-    let (mut last, mut count) = (None, 0);
+    let (mut last, mut shown, mut count) = (None, None, 0);
     let mut visit = |key: &[u8], value: &[u8]| match (place_in(key), split(value)) {
         (Some(at), Some((_, until, _))) if at <= fed && until <= age_ms && count < MAX_TRIMMED => {
-            (last, count) = (Some((at, until)), count + 1);
+            (last, count) = (Some(at), count + 1);
+            shown = last.filter(|_| until > 0).or(shown);
             ControlFlow::Continue(())
         }
         _ => ControlFlow::Break(()),
     };
     rows.scan(records_of(entry.id), KeyRange::ALL, Direction::Forward, &mut visit)?;
-    if let Some((last, until)) = last {
+    if let Some(last) = last {
         let end = last.to_be_bytes();
         rows.clear_range(
             records_of(entry.id),
             KeyRange { start: Bound::Unbounded, end: Bound::Included(&end) },
         )?;
-        if until > 0 {
-            entry.derived().trimmed = last;
+        if let Some(shown) = shown {
+            entry.derived().trimmed = shown;
         }
     }
     Ok(())
@@ -70,7 +79,16 @@ pub(super) fn trim(rows: &mut GroupWrite<'_>, entry: &mut TableEntry, age_ms: u6
 
 /// Reads the changes of a table behind a place, for indexes.
 pub(super) fn behind(rows: &impl GroupRows, table: TableId, place: u64) -> io::Result<Vec<(u64, Record)>> {
-    read(rows, table, place.saturating_add(1), FED_AT_ONCE, |_| true)
+    read(rows, table, place.saturating_add(1), FED_AT_ONCE, |_| true, |record: &Record| record)
+}
+
+/// The same with their trailers, for a cursor of a region or of the archive.
+pub(super) fn exported(
+    rows: &impl GroupRows,
+    table: TableId,
+    place: u64,
+) -> io::Result<Vec<(u64, (Record, Trailer))>> {
+    read(rows, table, place.saturating_add(1), FED_AT_ONCE, |_| true, |both: &(Record, Trailer)| &both.0)
 }
 
 /// Reads a part of a stream's shard; none when there is no such stream.
@@ -82,18 +100,20 @@ pub(super) fn shard(
 ) -> io::Result<Option<ShardPart>> {
     let Some(shard) = entry.derived.shards.get(&asked.stream) else { return Ok(None) };
     let limits = (asked.max_records, asked.max_bytes);
-    let records = read(rows, entry.id, asked.from, limits, |stream| stream == asked.stream)?;
+    let records =
+        read(rows, entry.id, asked.from, limits, |stream| stream == asked.stream, |record: &Record| record)?;
     let trimmed = entry.derived.trimmed;
     Ok(Some(ShardPart { first: shard.first, last: shard.last, trimmed, end, records }))
 }
 
-fn read(
+fn read<T: DeserializeOwned>(
     rows: &impl GroupRows,
     table: TableId,
     from: u64,
     (max_records, max_bytes): (usize, usize),
     wanted: impl Fn(StreamId) -> bool,
-) -> io::Result<Vec<(u64, Record)>> {
+    record_of: impl Fn(&T) -> &Record,
+) -> io::Result<Vec<(u64, T)>> {
     let (mut found, mut bytes, mut outcome) = (Vec::new(), 0, Ok(()));
     if max_records == 0 {
         return Ok(found);
@@ -105,13 +125,14 @@ fn read(
         if !wanted(stream) {
             return ControlFlow::Continue(());
         }
-        match decode::<Record>(record) {
+        match decode::<T>(record) {
             Err(error) => {
                 outcome = Err(error);
                 ControlFlow::Break(())
             }
             Ok(record) => {
-                bytes += record.old.iter().chain(&record.new).map(item_size).sum::<usize>();
+                let Record { old, new, .. } = record_of(&record);
+                bytes += old.iter().chain(new).map(item_size).sum::<usize>();
                 if !found.is_empty() && bytes > max_bytes {
                     return ControlFlow::Break(());
                 }

@@ -1,17 +1,22 @@
-//! Log commands that change a cluster's shape.
+//! Log commands for a cluster's shape, global tables and restores.
 //!
 //! Programs match the released [`Command`] and [`Reply`] exhaustively, so these cannot gain variants. A [`Control`] is therefore
-//! logged as a write to a reserved table, and its reply is a `Reply::Decided`: whether it took effect. Variants are only appended.
+//! logged as a write to a reserved table, and a change of shape replies `Reply::Decided`: whether it took effect. Variants are only
+//! appended.
 
 use std::io;
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::command::{Command, Reply, TableId};
 use super::map::PartitionMap;
+use super::register::Step;
 use super::stored::{decode, encode};
+use super::update::Update;
 use crate::engine::GroupRows;
-use crate::item::{KeyValue, PrimaryKey};
+use crate::item::global::ReplicaId;
+use crate::item::{AttributeValue, Item, KeyValue, PrimaryKey};
 use crate::mutation::{Action, Mutation};
 
 /// No table has this number.
@@ -24,13 +29,40 @@ pub(super) const SEALED: Reply = Reply::Altered;
 /// The name of the current map among the catalogue's metadata. It is absent until the first change.
 pub(super) const MAP: &str = "map";
 
-/// A change of shape.
+/// A command that [`Command`] has no variant for.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) enum Control {
     /// Catalogue: replaces the map, if this one's version follows the current one.
     SwapMap(PartitionMap),
     /// Partitions: a step of a split.
     Split(SplitStep),
+    /// Partitions: changes of items that no client of this region asked for. The time is as in [`Command::Write`].
+    Import { table: TableId, at_ms: u64, import: Import },
+}
+
+/// Changes of up to [`MAX_IMPORTED`] items, by storage key. The reply is [`wrap`]ped, and each variant names its type.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) enum Import {
+    /// Another region's writes: `bool`, false if some must be sent again.
+    Updates(ReplicaId, Vec<(Vec<u8>, Update)>),
+    /// A step of Paxos: `Register`.
+    Paxos(ReplicaId, Vec<u8>, Step),
+    /// Items from the archive, for this attempt at a restore: `bool`, true.
+    Restore(u64, Vec<(Vec<u8>, Option<Item>)>),
+}
+
+/// One log entry has places for 128 changes.
+pub(super) const MAX_IMPORTED: usize = 128;
+
+/// Puts any value into an item, for the released replies that have no other room for it.
+pub(super) fn wrap<T: Serialize>(value: &T) -> io::Result<Item> {
+    Ok(Item::from([(String::new(), AttributeValue::B(encode(value)?.into()))]))
+}
+
+/// Undoes [`wrap`].
+pub(super) fn unwrap<T: DeserializeOwned>(item: &Item) -> Option<T> {
+    let AttributeValue::B(bytes) = item.get("")? else { return None };
+    decode(bytes).ok()
 }
 
 /// A step of a split, in the parent's log.
@@ -44,7 +76,7 @@ pub(super) enum SplitStep {
     Seal { at: u64 },
     /// Deletes some of the rows that the children have taken over.
     Release,
-    /// Of a table's global indexes and streams, only these still exist.
+    /// Of a table's cursors and streams, only these still exist.
     Prune { table: TableId, keep: Vec<u64> },
 }
 

@@ -12,7 +12,7 @@ use super::changelog;
 use super::command::{TableEntry, TableId, TableState};
 use super::derived::{Feed, Shard};
 use super::entries;
-use super::stored::{holds_of, place, records_of};
+use super::stored::{holds_of, place, records_of, side_tables};
 use crate::engine::GroupWrite;
 use crate::item::TableSchema;
 use crate::item::index::{Index, IndexId};
@@ -43,8 +43,15 @@ pub(super) fn open(
     for index in was.extras.indexes().filter(is_gone) {
         entries::remove(rows, entry, index.id)?;
     }
-    for index in &schema.extras.global {
-        entry.derived().feeds.entry(index.id).or_insert(Feed { through: at, is_filled: is_new });
+    let cursors = schema.extras.cursors();
+    entry.derived().feeds.retain(|id, _| cursors.iter().any(|cursor| cursor.id == *id));
+    for cursor in cursors {
+        let is_filled = is_new || !cursor.needs_backfill;
+        entry.derived().feeds.entry(cursor.id).or_insert(Feed { through: at, is_filled });
+    }
+    let global = |schema: &TableSchema| schema.extras.global_table().map(|global| global.id);
+    if global(&was) != global(&schema) {
+        side_tables(table).into_iter().try_for_each(|side| rows.clear_table(side))?;
     }
     let on = schema.extras.stream().map(|stream| stream.id);
     for (id, shard) in &mut entry.derived().shards {
@@ -71,6 +78,7 @@ pub(super) fn close(
         entries::remove(rows, &mut entry, index.id)?;
     }
     rows.clear_table(holds_of(table))?;
+    side_tables(table).into_iter().try_for_each(|side| rows.clear_table(side))?;
     Ok(rows.clear_table(records_of(table))?)
 }
 

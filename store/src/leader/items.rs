@@ -9,12 +9,16 @@ use super::command::{Reply, TableEntry, TableId};
 use super::entries;
 use super::heat::Heat;
 use super::stored::{encode, is_held, item, place};
+use super::transaction::AttemptId;
+use super::update::{Trailer, Update};
+use super::versions::Versions;
 use crate::bugs::{Bug, Bugs};
 use crate::engine::{GroupRows, GroupWrite, TableId as EngineTable};
+use crate::item::global::Mode;
 use crate::item::index::IndexId;
 use crate::item::size::item_size;
 use crate::item::{EntryChange, Item};
-use crate::mutation::{Action, Change, Mutation, MutationRefused, apply};
+use crate::mutation::{Action, Applied, Change, Mutation, MutationRefused, apply};
 use crate::record::Record;
 
 /// Changes the items of a partition; with the memory of the planted bugs.
@@ -44,6 +48,8 @@ pub(super) struct Cause {
     /// The age of the group.
     pub(super) age_ms: u64,
     pub(super) has_expired: bool,
+    /// The transaction that it belongs to.
+    pub(super) attempt: Option<AttemptId>,
 }
 
 impl Cause {
@@ -83,6 +89,9 @@ impl Items {
         if cause.entry < self.forgotten {
             return Ok(Reply::Done);
         }
+        if let Some(reply) = rejection(entry) {
+            return Ok(reply);
+        }
         self.dig_up(rows, cause.entry)?;
         if self.bugs.has(Bug::ConditionIgnored) && cause.entry % 16 == 5 {
             mutation.condition = None;
@@ -93,7 +102,7 @@ impl Items {
             return Ok(Reply::Written(Err(MutationRefused::Conflict)));
         }
         let old = item(rows, entry.id, &key)?;
-        let applied = apply(&mutation, &entry.schema, old.as_ref());
+        let applied = decide(&mutation, entry, old.as_ref());
         if mutation.action == Action::Delete && applied.change == Change::Delete {
             self.bury(rows, entry.id, cause.entry, &key)?;
         }
@@ -101,7 +110,7 @@ impl Items {
         Ok(Reply::Written(applied.reply))
     }
 
-    /// Changes an item that is `old`.
+    /// Changes an item that is `old`, for a client of this region.
     pub(super) fn change(
         &mut self,
         rows: &mut GroupWrite<'_>,
@@ -113,19 +122,44 @@ impl Items {
     ) -> io::Result<()> {
         let new = match change {
             Change::Keep => return Ok(()),
-            Change::Put(item) => {
-                rows.put(entry.id, key, &encode(&(cause.place(), item))?)?;
-                Some(item)
-            }
-            Change::Delete => {
-                rows.delete(entry.id, key)?;
-                entry.last_deletion = cause.place();
-                None
-            }
+            Change::Put(item) => Some(item),
+            Change::Delete => None,
         };
+        let mut update = None;
+        if let Some(global) = entry.schema.extras.global_table().filter(|global| global.mode != Mode::Strong)
+        {
+            let version =
+                Versions::load(rows, entry.id, key, None)?.next(&global.region, cause.at_ms, new.cloned());
+            Versions(vec![version.clone()]).store(rows, entry.id, key, self.bugs)?;
+            update = Some(Update::Eventual(version));
+        }
+        self.store(rows, entry, cause, key, (old, new), update)
+    }
+
+    /// Replaces an item. Other regions are sent `update`.
+    pub(super) fn store(
+        &mut self,
+        rows: &mut GroupWrite<'_>,
+        entry: &mut TableEntry,
+        cause: &Cause,
+        key: &[u8],
+        (old, new): (Option<&Item>, Option<&Item>),
+        update: Option<Update>,
+    ) -> io::Result<()> {
+        if let Some(item) = new {
+            rows.put(entry.id, key, &encode(&(cause.place(), item))?)?;
+        } else {
+            rows.delete(entry.id, key)?;
+            entry.last_deletion = cause.place();
+        }
         count(entry, old, new);
-        if entry.schema.extras.follow_changes() && old != new {
-            self.follow(rows, entry, cause, old, new)?;
+        if entry.schema.extras.follow_changes() && (old != new || update.is_some()) {
+            let trailer = entry.schema.extras.exports_changes().then(|| Trailer {
+                key: key.to_vec(),
+                attempt: cause.attempt,
+                update: update.map(|update| update.with_item(None)),
+            });
+            self.follow(rows, entry, cause, (old, new), trailer.as_ref())?;
         }
         Ok(())
     }
@@ -136,8 +170,8 @@ impl Items {
         rows: &mut GroupWrite<'_>,
         entry: &mut TableEntry,
         cause: &Cause,
-        old: Option<&Item>,
-        new: Option<&Item>,
+        (old, new): (Option<&Item>, Option<&Item>),
+        trailer: Option<&Trailer>,
     ) -> io::Result<()> {
         let mut changes = entries::of_local(&entry.schema, old, new);
         if self.bugs.has(Bug::LocalIndexApart) {
@@ -146,11 +180,14 @@ impl Items {
         for (index, change) in changes {
             entries::put(rows, entry, index, cause.place(), &change)?;
         }
-        let is_lost = self.bugs.has(Bug::StreamRecordLost) && cause.entry % 16 == 7;
+        let is_lost = (self.bugs.has(Bug::StreamRecordLost) && cause.entry % 16 == 7)
+            || (self.bugs.has(Bug::RestoreSkipsIndex)
+                && entry.schema.extras.is_restoring()
+                && cause.number == 0);
         if entry.schema.extras.remembers_changes() && !is_lost {
             let (old, new) = (old.cloned(), new.cloned());
             let record = Record { at_ms: cause.at_ms, old, new, has_expired: cause.has_expired };
-            changelog::remember(rows, entry, cause.place(), cause.age_ms, &record)?;
+            changelog::remember(rows, entry, cause.place(), cause.age_ms, (&record, trailer))?;
             self.has_news = true;
         }
         Ok(())
@@ -188,6 +225,31 @@ impl Items {
         }
         Ok(())
     }
+}
+
+/// What a partition replies to a plain write to a strongly consistent global table. Otherwise only the catalogue gives this reply.
+pub(super) const NEEDS_CONSENSUS: Reply = Reply::BeingCreated;
+
+/// The reply to a write that the table's state rules out. The node that sent it may have a stale catalogue.
+pub(super) fn rejection(entry: &TableEntry) -> Option<Reply> {
+    let extras = &entry.schema.extras;
+    match extras.global_table() {
+        Some(global) if global.is_leaving() => Some(Reply::NoSuchTable),
+        Some(global) if global.mode == Mode::Strong => Some(NEEDS_CONSENSUS),
+        _ => extras.is_restoring().then_some(Reply::NoSuchTable),
+    }
+}
+
+/// Applies a mutation. In a global table, deleting an absent item is a change too: another region may have it.
+pub(super) fn decide(mutation: &Mutation, entry: &TableEntry, old: Option<&Item>) -> Applied {
+    let mut applied = apply(mutation, &entry.schema, old);
+    if mutation.action == Action::Delete
+        && applied.reply.is_ok()
+        && entry.schema.extras.global_table().is_some()
+    {
+        applied.change = Change::Delete;
+    }
+    applied
 }
 
 /// Keeps the table's number and size of items.

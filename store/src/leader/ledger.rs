@@ -17,13 +17,13 @@ use std::ops::{Bound, ControlFlow};
 use serde::{Deserialize, Serialize};
 
 use super::command::{Reply, TableEntry, TableId};
-use super::items::{Cause, Items};
+use super::items::{self, Cause, Items};
 use super::stored::{COMMITTED, PARTS, TOKENS, TOKENS_BY_END, decode, encode, holds_of, is_held, item};
 use super::transaction::{AttemptId, Part, Prepared, Step, Token};
 use super::wire::GroupId;
 use crate::bugs::{Bug, Bugs};
 use crate::engine::{Direction, GroupRows, GroupWrite, KeyRange, TableId as EngineTable};
-use crate::mutation::{Action, Applied, Change, MutationRefused, apply};
+use crate::mutation::{Action, Applied, Change, MutationRefused};
 
 /// The most tokens that one entry of the log forgets.
 const MAX_FORGOTTEN: usize = 10_000;
@@ -112,13 +112,15 @@ pub(super) fn prepare(
     }
     let (mut changes, mut images, mut refusals) = (Vec::new(), Vec::new(), Vec::new());
     for Step { table, mutation } in &part.steps {
-        let Some(entry) = tables.get(table) else { return Ok(Reply::NoSuchTable) };
+        let Some(entry) = tables.get(table).filter(|entry| items::rejection(entry).is_none()) else {
+            return Ok(Reply::NoSuchTable);
+        };
         let key = mutation.key.storage_key();
         items.heat.note(&key);
         let Applied { change, reply } = if is_held(rows, entry, &key)? {
             Applied { change: Change::Keep, reply: Err(MutationRefused::Conflict) }
         } else {
-            apply(mutation, &entry.schema, item(rows, *table, &key)?.as_ref())
+            items::decide(mutation, entry, item(rows, *table, &key)?.as_ref())
         };
         refusals.push(reply.as_ref().err().cloned());
         images.extend(reply.ok().filter(|_| part.with_images));
@@ -208,7 +210,7 @@ fn end(
         }
         if (commits && !is_torn) || leaks {
             let old = item(rows, *table, key)?;
-            let cause = Cause { number, at_ms: held.at_ms, ..*cause };
+            let cause = Cause { number, at_ms: held.at_ms, attempt: Some(attempt), ..*cause };
             items.change(rows, entry, &cause, key, old.as_ref(), change)?;
         }
     }

@@ -19,9 +19,10 @@ use openraft::{EntryPayload, RaftSnapshotBuilder};
 use super::catalogue;
 use super::changelog;
 use super::command::{Command, Reply};
-use super::control::{CONTROL_TABLE, Control};
+use super::control::{CONTROL_TABLE, Control, SEALED};
 use super::definition;
 use super::entries;
+use super::imports::Importer;
 use super::items::{Cause, Items};
 use super::ledger;
 use super::seal;
@@ -116,18 +117,11 @@ fn apply_command(
         return Ok(reply);
     }
     let (entry, term, age_ms) = (log_id.index, log_id.leader_id.term, position.age_ms);
-    let cause = Cause { entry, number: 0, term, at_ms: 0, age_ms, has_expired: false };
+    let cause = Cause { entry, number: 0, term, at_ms: 0, age_ms, has_expired: false, attempt: None };
     let tables = Arc::make_mut(&mut position.tables);
     match command {
         Command::Write { table: CONTROL_TABLE, mutation, .. } => match Control::of(&mutation) {
-            Some(Control::SwapMap(map)) => {
-                items.has_news = true;
-                catalogue::swap_map(rows, &map).map(Reply::Decided)
-            }
-            Some(Control::Split(step)) => {
-                items.has_news = true;
-                seal::step(rows, position, step).map(Reply::Decided)
-            }
+            Some(control) => apply_control(items, rows, position, cause, control),
             None => Ok(Reply::NoSuchTable),
         },
         Command::Write { table, mutation, at_ms } => match tables.get_mut(&table) {
@@ -177,6 +171,31 @@ fn apply_command(
             Ok(Reply::Done)
         }
         other => Ok(catalogue::apply(tables, entry, other)),
+    }
+}
+
+fn apply_control(
+    items: &mut Items,
+    rows: &mut GroupWrite<'_>,
+    position: &mut Position,
+    cause: Cause,
+    control: Control,
+) -> io::Result<Reply> {
+    match control {
+        Control::SwapMap(map) => {
+            items.has_news = true;
+            catalogue::swap_map(rows, &map).map(Reply::Decided)
+        }
+        Control::Split(step) => {
+            items.has_news = true;
+            seal::step(rows, position, step).map(Reply::Decided)
+        }
+        Control::Import { .. } if position.phase.is_sealed() => Ok(SEALED),
+        Control::Import { table, at_ms, import } => match Arc::make_mut(&mut position.tables).get_mut(&table)
+        {
+            Some(entry) => Importer { items, rows, entry, cause: Cause { at_ms, ..cause } }.apply(import),
+            None => Ok(Reply::NoSuchTable),
+        },
     }
 }
 

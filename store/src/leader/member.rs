@@ -5,13 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use futures_util::future::{join, join_all, join4};
+use futures_util::future::{OptionFuture, join_all, join3, join4};
 use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
 
 use super::capacity::Capacity;
 use super::coordinator::Coordinator;
 use super::expiry::Expiry;
+use super::extensions::Extensions;
 use super::feeder::Feeder;
 use super::founding::Confirmation;
 use super::group::Role;
@@ -29,7 +30,7 @@ use super::tables::Tables;
 use super::types::NodeId;
 use super::wire::{CATALOGUE, group_name};
 use crate::admin::Administered;
-use crate::api::Backend;
+use crate::api::{Backend, Features};
 use crate::bugs::{Bug, Bugs};
 use crate::deployment::Deployment;
 use crate::member::{Foundation, Member, MemberError, Plan};
@@ -47,6 +48,7 @@ pub struct LeaderMember {
     router: Arc<Router>,
     tables: Arc<Tables>,
     feeder: Arc<Feeder>,
+    extensions: Arc<Extensions>,
     /// Why the node cannot host replicas.
     hosting_failure: Arc<Mutex<Option<std::io::Error>>>,
     foundation: Foundation,
@@ -86,15 +88,23 @@ impl Member for LeaderMember {
             Reconciler::new(&world, router.clone(), splitter.clone(), &deployment.placement, bugs);
         let reconciler = Arc::new(reconciler);
 
-        let duties = duties(router.clone(), feeder.clone(), expiry, coordinator.clone(), splitter);
+        let extensions =
+            Arc::new(Extensions::new(&plan.name, &deployment, &foundation.connector, &router, &tables));
+        let duties =
+            duties(router.clone(), feeder.clone(), expiry, coordinator.clone(), splitter, extensions.clone());
         let node = (world.clone(), foundation.engine.clone(), foundation.shutdown.clone());
         let mut hosting = Hosting::new(node, router.clone(), group_options(&options, bugs), record, duties);
         hosting.step().await?;
         let transfers = Arc::new(Transfers::new(foundation.engine.clone(), world.clock.clone()));
         foundation.background(transfers.clone().sweep());
         let confirmation = Arc::new(Confirmation::load(&foundation, &world)?);
-        let service =
-            Arc::new(PeerService::new(router.clone(), capacity.clone(), transfers, confirmation.clone()));
+        let service = Arc::new(PeerService::new(
+            router.clone(),
+            capacity.clone(),
+            transfers,
+            confirmation.clone(),
+            extensions.clone(),
+        ));
         let service = Administered { service, administration: reconciler.clone() };
         foundation.answer(&plan.peer_listen, Arc::new(service)).await?;
 
@@ -116,14 +126,26 @@ impl Member for LeaderMember {
             confirmation.given().await;
             reconciler.run().await;
         });
-        let store =
-            Arc::new(LeaderStore::new(router.clone(), tables.clone(), coordinator, capacity.clone(), bugs));
+        let store = Arc::new(LeaderStore::new(
+            router.clone(),
+            tables.clone(),
+            coordinator,
+            capacity.clone(),
+            extensions.clone(),
+            bugs,
+        ));
+        let extending = extensions.clone();
+        foundation.background(async move { extending.run().await });
         foundation.background(async move { capacity.run().await });
-        Ok(Self { store, router, tables, feeder, hosting_failure, foundation, world })
+        Ok(Self { store, router, tables, feeder, extensions, hosting_failure, foundation, world })
     }
 
     fn backend(&self) -> Arc<dyn Backend> {
         self.store.clone()
+    }
+
+    fn features(&self) -> Features {
+        self.extensions.features()
     }
 
     /// Where each replica stands, the catalogue's apart.
@@ -226,18 +248,24 @@ fn duties(
     expiry: Arc<Expiry>,
     coordinator: Arc<Coordinator>,
     splitter: Arc<Splitter>,
+    extensions: Arc<Extensions>,
 ) -> Duties {
-    let parts = (router, feeder, expiry, coordinator, splitter);
+    let parts = (router, feeder, expiry, coordinator, splitter, extensions);
     Box::new(move |replica| {
-        let (router, feeder, expiry, coordinator, splitter) = parts.clone();
+        let (router, feeder, expiry, coordinator, splitter, extensions) = parts.clone();
         Box::pin(async move {
             let elections = replica.log_elections(|node| router.map().name_of(node));
             if replica.id() == CATALOGUE {
                 return elections.await;
             }
             let (feeding, expiring) = (feeder.feed(&replica), expiry.watch(&replica));
-            join(elections, join4(feeding, expiring, coordinator.finish(&replica), splitter.watch(&replica)))
-                .await;
+            let replicating = OptionFuture::from(extensions.replicator.as_ref().map(|all| all.run(&replica)));
+            join3(
+                elections,
+                replicating,
+                join4(feeding, expiring, coordinator.finish(&replica), splitter.watch(&replica)),
+            )
+            .await;
         })
     })
 }

@@ -22,12 +22,13 @@ use tokio::sync::watch;
 
 use super::admission::{Admission, Bill, refusal};
 use super::command::Command;
-use super::control::SEALED;
+use super::control::{CONTROL_TABLE, SEALED};
 use super::group::{ProposeError, Role};
 use super::map::PartitionMap;
 use super::message::Message;
 use super::options::Options;
 use super::peers::Peers;
+use super::query;
 use super::raft_group::RaftGroup;
 use super::state::NoSuchTable;
 use super::types::NodeId;
@@ -406,12 +407,16 @@ async fn read_strongly(member: &RaftGroup, read: &Operation) -> Result<Outcome, 
     }
     let found = read_from(member, read);
     let found = found.map_err(|error| Refusal::Unavailable(error.to_string()))?;
+    if query::bypasses_consensus(member.state(), read) {
+        return Err(Refusal::Unavailable(String::from("the table has become a global table")));
+    }
     if member.confirm().await { Ok(found) } else { Err(Refusal::NotLeader { hint: None }) }
 }
 
 /// Reads from a member's state as it is.
 fn read_from(member: &RaftGroup, read: &Operation) -> io::Result<Outcome> {
     let outcome = match read {
+        Operation::Get { table: CONTROL_TABLE, key } => return query::respond(member.state(), key),
         Operation::Get { table, key } => {
             member.item(*table, key).map(|found| found.map_or_else(no_such_table, Outcome::Item))
         }

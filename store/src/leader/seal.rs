@@ -14,7 +14,9 @@ use super::command::{Command, Reply, TableEntry};
 use super::control::{CONTROL_TABLE, PHASE, Phase, SEALED, SplitStep};
 use super::ledger;
 use super::state::Position;
-use super::stored::{TOKENS, TOKENS_BY_END, decode, encode, entries_of, item, place, records_of};
+use super::stored::{
+    TOKENS, TOKENS_BY_END, decode, encode, entries_of, item, place, records_of, side_tables,
+};
 use crate::bugs::{Bug, Bugs};
 use crate::engine::{Direction, GroupRows, GroupWrite, KeyRange, TableId as EngineTable};
 use crate::mutation::apply;
@@ -44,7 +46,7 @@ pub(super) fn hashed_tables(entry: &TableEntry) -> impl Iterator<Item = EngineTa
     entry.schema.extras.indexes().map(|index| entries_of(index.id)).chain([entry.id])
 }
 
-/// Whether an index still needs the items that were there before it.
+/// Whether an index or a region still needs the items that were there before it.
 pub(super) fn is_backfilling(position: &Position) -> bool {
     position.tables.values().any(|entry| entry.derived.feeds.values().any(|feed| !feed.is_filled))
 }
@@ -120,7 +122,9 @@ fn seal(rows: &mut GroupWrite<'_>, position: &mut Position, at: u64) -> io::Resu
 /// Deletes some of the rows that the children have taken over, and says whether those were the last.
 fn release(rows: &mut GroupWrite<'_>, position: &Position) -> io::Result<bool> {
     let mut room = MAX_RELEASED;
-    for table in position.tables.values().flat_map(hashed_tables).chain([TOKENS, TOKENS_BY_END]) {
+    let inherited =
+        position.tables.values().flat_map(|entry| hashed_tables(entry).chain(side_tables(entry.id)));
+    for table in inherited.chain([TOKENS, TOKENS_BY_END]) {
         let mut keys = Vec::new();
         rows.scan(table, KeyRange::ALL, Direction::Forward, &mut |key, _| {
             keys.push(key.to_vec());

@@ -18,7 +18,7 @@ use super::heat::median;
 use super::map::PartitionMap;
 use super::seal::{Seal, hashed_tables};
 use super::state::{POSITION, Position};
-use super::stored::{Row, TOKENS, TOKENS_BY_END, decode, encode, entries_of, hash_of, place};
+use super::stored::{Row, TOKENS, TOKENS_BY_END, decode, encode, entries_of, hash_of, place, side_tables};
 use super::types::{NodeId, StoredMembership};
 use super::wire::{GroupId, partition_name};
 use crate::bugs::{Bug, Bugs};
@@ -81,11 +81,15 @@ struct Inheritance {
 
 impl Seeder for Inheritance {
     fn keeps(&mut self, table: EngineTable, key: &[u8], value: &[u8]) -> io::Result<bool> {
+        let is_in_range = (self.range.0..=self.range.1).contains(&hash_of(key));
         match self.tallies.get_mut(&table) {
-            Some(tally) if (self.range.0..=self.range.1).contains(&hash_of(key)) => {
+            Some(tally) if is_in_range => {
                 let (_, item): Row = decode(value)?;
                 tally.change(None, Some(&item));
                 Ok(true)
+            }
+            None if self.position.tables.keys().any(|id| side_tables(*id).contains(&table)) => {
+                Ok(is_in_range)
             }
             // A token does not say which items its request had, so both children get all of them.
             _ => Ok([TOKENS, TOKENS_BY_END].contains(&table) && !self.bugs.has(Bug::SplitForgetsTokens)),
@@ -107,7 +111,7 @@ impl Seeder for Inheritance {
             }
             entry.derived = Arc::new(Derived {
                 tallies: extras.indexes().map(|index| (index.id, tally(entries_of(index.id)))).collect(),
-                feeds: extras.global.iter().map(|index| (index.id, fed)).collect(),
+                feeds: extras.cursors().iter().map(|cursor| (cursor.id, fed)).collect(),
                 shards: extras
                     .stream()
                     .map(|stream| (stream.id, Shard { first, last: None }))

@@ -8,11 +8,13 @@ use bytes::Bytes;
 use serde::Serialize;
 
 use super::capacity::Capacity;
+use super::extensions::Extensions;
 use super::founding::Confirmation;
 use super::joining;
 use super::message::Message;
 use super::moves;
 use super::raft_group::{NotServed, RaftGroup};
+use super::regions::RegionRequest;
 use super::route::Router;
 use super::snapshot_transfer::Transfers;
 use super::wire::{Answer, GroupId, Request, encode};
@@ -25,6 +27,7 @@ pub(super) struct PeerService {
     capacity: Arc<Capacity>,
     transfers: Arc<Transfers>,
     confirmation: Arc<Confirmation>,
+    extensions: Arc<Extensions>,
 }
 
 #[async_trait]
@@ -39,6 +42,11 @@ impl Service for PeerService {
                 Ok(message) => Box::pin(self.answer_message(message)).await,
                 Err(why) => encode(&Err::<(), _>(why)).ok(),
             };
+        }
+        if let Some(global_tables) = &self.extensions.global_tables
+            && let Some(request) = RegionRequest::decode(&request)
+        {
+            return Box::pin(global_tables.respond(request)).await;
         }
         let answer = match postcard::from_bytes(&request) {
             Ok(request) => self.answer_request(from, request).await,
@@ -60,8 +68,9 @@ impl PeerService {
         capacity: Arc<Capacity>,
         transfers: Arc<Transfers>,
         confirmation: Arc<Confirmation>,
+        extensions: Arc<Extensions>,
     ) -> Self {
-        Self { router, capacity, transfers, confirmation }
+        Self { router, capacity, transfers, confirmation, extensions }
     }
 
     async fn answer_message(&self, message: Message) -> Option<Bytes> {

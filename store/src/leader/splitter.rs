@@ -395,7 +395,7 @@ fn deletions(
     let step = |entry: &TableEntry| {
         let mut keep = Vec::new();
         if let Some(extras) = catalogue.get(&entry.id).map(|current| &current.schema.extras) {
-            keep.extend(extras.global.iter().map(|index| index.id));
+            keep.extend(extras.cursors().iter().map(|cursor| cursor.id));
             keep.extend(extras.streams.iter().map(|stream| stream.id));
         }
         let mut own = entry.derived.feeds.keys().chain(entry.derived.shards.keys());

@@ -13,8 +13,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::RwLock;
 use serde::{Deserialize, Serialize};
-use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
+use tokio::sync::{Notify, watch};
 
 use super::changelog;
 use super::command::{TableEntry, TableId};
@@ -63,6 +63,8 @@ pub struct GroupState {
     position: RwLock<Position>,
     /// Rings when changes were remembered.
     remembered: Notify,
+    /// The same for any number of readers.
+    logged: watch::Sender<()>,
     heat: Arc<Heat>,
 }
 
@@ -73,7 +75,14 @@ impl GroupState {
     /// It cannot be read.
     pub fn open(engine: Engine, group: GroupId) -> io::Result<Self> {
         let position = RwLock::new(position_in(&engine.read(group))?);
-        Ok(Self { engine, group, position, remembered: Notify::new(), heat: Arc::default() })
+        Ok(Self {
+            engine,
+            group,
+            position,
+            remembered: Notify::new(),
+            logged: watch::Sender::default(),
+            heat: Arc::default(),
+        })
     }
 
     /// The group whose state this is.
@@ -256,8 +265,13 @@ impl GroupState {
         self.remembered.notified()
     }
 
+    pub(super) fn watch_log(&self) -> watch::Receiver<()> {
+        self.logged.subscribe()
+    }
+
     pub(super) fn ring(&self) {
         self.remembered.notify_one();
+        let _ = self.logged.send(());
     }
 
     fn has(&self, table: TableId) -> bool {
@@ -310,7 +324,7 @@ impl GroupState {
     }
 }
 
-fn position_in(rows: &impl GroupRows) -> io::Result<Position> {
+pub(super) fn position_in(rows: &impl GroupRows) -> io::Result<Position> {
     let position = rows.meta(POSITION)?.map_or_else(|| Ok(Position::default()), |value| decode(&value))?;
     Ok(Position { phase: Phase::of(rows)?, ..position })
 }

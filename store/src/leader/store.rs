@@ -15,23 +15,27 @@ use async_trait::async_trait;
 use futures_util::future::join_all;
 
 use super::capacity::Capacity;
-use super::command::{Command, Reply, TableEntry, TableId, TableState};
+use super::command::{Command, Reply, TableEntry, TableId};
 use super::coordinator::Coordinator;
+use super::extensions::{Extensions, status_of};
+use super::items::NEEDS_CONSENSUS;
 use super::map::PartitionState;
 use super::raft_group::RaftGroup;
 use super::reader::Reader;
 use super::route::{Router, is_sealed, odd};
+use super::strong::StrongTable;
 use super::tables::Tables;
 pub use super::wire::{CATALOGUE, partition_name};
 use super::wire::{GroupId, Operation, Outcome, RangeRead};
 use crate::api::backend::{
-    Alteration, Got, IndexRange, Page, QueryRange, ScanRange, TableDescription, TableStatus, Together,
-    Transacted, Transaction, Written,
+    Alteration, Got, IndexRange, Page, QueryRange, ScanRange, TableDescription, Together, Transacted,
+    Transaction, Written,
 };
 use crate::api::{Ask, Backend, BackendError, Consistency};
 use crate::bugs::{Bug, Bugs};
 use crate::item::index::IndexId;
 use crate::item::key::{KeyRange, hashes};
+use crate::item::replicas::revise;
 use crate::item::size::item_size;
 use crate::item::{PrimaryKey, TableSchema};
 use crate::mutation::Mutation;
@@ -46,6 +50,7 @@ pub struct LeaderStore {
     coordinator: Arc<Coordinator>,
     capacity: Arc<Capacity>,
     reader: Reader,
+    extensions: Arc<Extensions>,
     bugs: Bugs,
     /// Planted bug `page-skips-one`: how many pages went on after another one.
     pages: AtomicU64,
@@ -57,6 +62,7 @@ impl LeaderStore {
         tables: Arc<Tables>,
         coordinator: Arc<Coordinator>,
         capacity: Arc<Capacity>,
+        extensions: Arc<Extensions>,
         bugs: Bugs,
     ) -> Self {
         let reader = Reader::new(router.clone(), tables.clone(), bugs);
@@ -67,6 +73,7 @@ impl LeaderStore {
             coordinator,
             capacity,
             reader,
+            extensions,
             bugs,
             pages: AtomicU64::default(),
         }
@@ -82,6 +89,61 @@ impl LeaderStore {
             page.items.remove(0);
         }
         page
+    }
+
+    /// The table, if it is a strongly consistent global table and the request needs the other regions.
+    async fn strong(
+        &self,
+        name: &str,
+        consistency: Consistency,
+    ) -> Result<Option<Box<StrongTable<'_>>>, BackendError> {
+        match &self.extensions.strong {
+            Some(strong) if consistency == Consistency::Strong => {
+                Ok(Box::pin(strong.table(name)).await?.map(Box::new))
+            }
+            _ => Ok(None),
+        }
+    }
+
+    /// Admits and prices an operation that the regions carry out together.
+    async fn across_regions(
+        &self,
+        name: &str,
+        hash: u64,
+        operation: impl Fn(TableId) -> Operation,
+        work: impl Future<Output = Result<Outcome, BackendError>>,
+    ) -> Result<Served, BackendError> {
+        let ticket = self.capacity.admit(name, hash, Consistency::Strong, operation).await?;
+        let (outcome, (group, range)) = (work.await?, self.router.map().locate(hash));
+        ticket.settle(&outcome);
+        Ok(Served { outcome, partition: partition_name(group), range })
+    }
+
+    async fn reject_strong(&self, tables: Vec<&str>) -> Result<(), BackendError> {
+        for table in tables {
+            if self.strong(table, Consistency::Strong).await?.is_some() {
+                let why = format!(
+                    "Table {table} has MultiRegionConsistency STRONG, which does not support transactions"
+                );
+                return Err(BackendError::Validation(why));
+            }
+        }
+        Ok(())
+    }
+
+    /// A page of a table's items.
+    async fn items(
+        &self,
+        name: &str,
+        keys: &KeyRange,
+        shape: PageShape,
+        consistency: Consistency,
+    ) -> Result<Page, BackendError> {
+        let Some(table) = self.strong(name, consistency).await? else {
+            return self.pages(name, keys, shape, consistency).await;
+        };
+        let read = || self.pages(name, keys, PageShape { whole: true, ..shape }, consistency);
+        Box::pin(table.page(keys, shape.forward, read)).await
     }
 
     /// Does `operation` on a table's number, as known here; when its group does not know the number,
@@ -214,12 +276,7 @@ impl LeaderStore {
         }
         TableDescription {
             schema: entry.schema.clone(),
-            status: match entry.state {
-                TableState::Creating => TableStatus::Creating,
-                TableState::Active => TableStatus::Active,
-                TableState::Updating => TableStatus::Updating,
-                TableState::Deleting => TableStatus::Deleting,
-            },
+            status: status_of(entry),
             created_ms: u64::try_from(entry.created_ns / 1_000_000).unwrap_or(0),
             id: u128::from(entry.id),
             item_count: items,
@@ -262,6 +319,9 @@ impl Backend for LeaderStore {
 
     async fn describe_for_items(&self, table: &str) -> Result<TableDescription, BackendError> {
         let entry = self.tables.entry(table).await?;
+        if entry.schema.extras.is_restoring() {
+            return Err(BackendError::TableNotFound(table.to_owned()));
+        }
         let counted =
             if entry.schema.extras.local.is_empty() { Vec::new() } else { self.router.partitions() };
         Ok(self.describe_in(&entry, counted).await)
@@ -285,6 +345,9 @@ impl Backend for LeaderStore {
     }
 
     async fn delete_table(&self, table: &str) -> Result<TableDescription, BackendError> {
+        if let Some(replica) = self.extensions.before_deletion(self.tables.looked_up(table).await?).await? {
+            return Ok(self.describe(&replica).await);
+        }
         let entry = self.tables.delete(table).await?;
         let description = self.describe(&entry).await;
         self.tables.drop_everywhere(&entry).await?;
@@ -296,7 +359,13 @@ impl Backend for LeaderStore {
         table: &str,
         change: &Alteration<'_>,
     ) -> Result<TableDescription, BackendError> {
-        Ok(self.describe(&self.tables.alter(table, change).await?).await)
+        let revised = |was: &TableSchema| {
+            if was.extras.is_restoring() {
+                return Err(BackendError::TableBeingCreated(was.name.clone()));
+            }
+            revise(was, change(was)?).map_err(BackendError::Validation)
+        };
+        Ok(self.describe(&self.tables.alter(table, &revised).await?).await)
     }
 
     async fn write(&self, mutation: Mutation, _ask: &Ask) -> Result<Written, BackendError> {
@@ -305,19 +374,31 @@ impl Backend for LeaderStore {
         let propose =
             |table| Operation::Propose(Command::Write { table, mutation: Box::new(mutation.clone()), at_ms });
         let Served { outcome, partition, .. } =
-            self.on_hash(&mutation.table, hash, Consistency::Strong, propose).await?;
+            match self.strong(&mutation.table, Consistency::Strong).await? {
+                Some(table) => {
+                    let write = async { Ok(Outcome::Applied(Reply::Written(table.write(&mutation).await?))) };
+                    Box::pin(self.across_regions(&mutation.table, hash, propose, write)).await?
+                }
+                None => self.on_hash(&mutation.table, hash, Consistency::Strong, propose).await?,
+            };
         match outcome {
+            Outcome::Applied(reply) if reply == NEEDS_CONSENSUS => {
+                Err(BackendError::Unavailable(String::from("the table has become a global table")))
+            }
             Outcome::Applied(Reply::Written(reply)) => Ok(Written { reply, partition, extension: None }),
             other => Err(odd(&other)),
         }
     }
 
     async fn transact(&self, transaction: Transaction) -> Result<Transacted, BackendError> {
+        self.reject_strong(transaction.mutations.iter().map(|mutation| mutation.table.as_str()).collect())
+            .await?;
         let _ticket = self.capacity.admit_writes(&transaction).await?;
         self.coordinator.transact(transaction).await
     }
 
     async fn get_together(&self, keys: &[(String, PrimaryKey)]) -> Result<Together, BackendError> {
+        self.reject_strong(keys.iter().map(|(table, _)| table.as_str()).collect()).await?;
         let ticket = self.capacity.admit_reads(keys).await?;
         self.reader.read(keys).await.inspect(|read| ticket.settle_reads(read))
     }
@@ -330,8 +411,13 @@ impl Backend for LeaderStore {
         _ask: &Ask,
     ) -> Result<Got, BackendError> {
         let get = |table| Operation::Get { table, key: key.clone() };
-        let Served { outcome, partition, .. } =
-            self.on_hash(table, key.partition_hash(), consistency, get).await?;
+        let Served { outcome, partition, .. } = match self.strong(table, consistency).await? {
+            Some(strong) => {
+                let read = async { strong.get(key).await.map(Outcome::Item) };
+                Box::pin(self.across_regions(table, key.partition_hash(), get, read)).await?
+            }
+            None => self.on_hash(table, key.partition_hash(), consistency, get).await?,
+        };
         match outcome {
             Outcome::Item(item) => Ok(Got { item, partition, extension: None }),
             // A replica that has not heard of the table yet.
@@ -341,18 +427,17 @@ impl Backend for LeaderStore {
     }
 
     async fn query(&self, range: QueryRange, consistency: Consistency) -> Result<Page, BackendError> {
-        let hash = range.hash.partition_hash();
         let (max_items, max_bytes) = (range.max_items, range.max_bytes);
         let page = PageShape { index: None, whole: false, forward: range.forward, max_items, max_bytes };
         let goes_on = range.start.is_some();
-        let page = self.page(&range.table, hash, &range.storage_range(), page, consistency).await;
-        page.map(|(page, _)| self.skip_one(goes_on, page))
+        let page = self.items(&range.table, &range.storage_range(), page, consistency).await;
+        page.map(|page| self.skip_one(goes_on, page))
     }
 
     async fn scan(&self, range: ScanRange, consistency: Consistency) -> Result<Page, BackendError> {
         let (max_items, max_bytes) = (range.max_items, range.max_bytes);
         let page = PageShape { index: None, whole: false, forward: true, max_items, max_bytes };
-        let page = self.pages(&range.table, &range.storage_range(), page, consistency).await;
+        let page = self.items(&range.table, &range.storage_range(), page, consistency).await;
         page.map(|page| self.skip_one(range.start.is_some(), page))
     }
 

@@ -15,6 +15,8 @@ use crate::item::index::IndexId;
 /// Above all numbers of tables, and of indexes too.
 const RECORDS: EngineTable = 0xffff << 48;
 const HOLDS: EngineTable = 0xfffe << 48;
+const VERSIONS: EngineTable = 0xfffc << 48;
+const CONFLICTS: EngineTable = 0xfffb << 48;
 
 /// The parts of attempts that have not ended here, by attempt.
 pub(super) const PARTS: EngineTable = 0xfffd << 48;
@@ -78,6 +80,21 @@ pub(super) fn records_of(table: TableId) -> EngineTable {
 /// Where it stands which attempt holds an item of a table.
 pub(super) fn holds_of(table: TableId) -> EngineTable {
     HOLDS | table
+}
+
+/// Where a global table keeps what it knows of an item's versions, under the item's key. A deleted item keeps its row here.
+pub(super) fn versions_of(table: TableId) -> EngineTable {
+    VERSIONS | table
+}
+
+/// Where a global table logs an item's conflicts, under the item's key.
+pub(super) fn conflicts_of(table: TableId) -> EngineTable {
+    CONFLICTS | table
+}
+
+/// The engine tables of a global table that are keyed like its items.
+pub(super) fn side_tables(table: TableId) -> [EngineTable; 2] {
+    [versions_of(table), conflicts_of(table)]
 }
 
 pub(super) fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {

@@ -16,7 +16,7 @@ use super::route::{Router, is_sealed, odd};
 use super::wire::{CATALOGUE, Operation, Outcome};
 use crate::api::BackendError;
 use crate::api::backend::Alteration;
-use crate::item::TableSchema;
+use crate::item::{Extras, TableSchema};
 use crate::world::Clock;
 
 /// How often unfinished tables are looked for, and so how long one may stay unfinished before
@@ -49,7 +49,13 @@ impl Tables {
 
     /// The table as this node's copy of the catalogue has it, if it serves there.
     pub(super) fn known(&self, name: &str) -> Option<TableEntry> {
-        by_name(&self.copy(), name).filter(|entry| entry.serves()).cloned()
+        // A state that soon passes is not taken from a copy that may be behind.
+        let is_settled = |extras: &Extras| {
+            !extras.is_restoring() && extras.global_table().is_none_or(|global| global.is_settled())
+        };
+        by_name(&self.copy(), name)
+            .filter(|entry| entry.serves() && is_settled(&entry.schema.extras))
+            .cloned()
     }
 
     /// All tables, as the catalogue's leader has them.
@@ -62,9 +68,12 @@ impl Tables {
 
     /// The table as the catalogue's leader has it.
     pub(super) async fn looked_up(&self, name: &str) -> Result<TableEntry, BackendError> {
-        by_name(&*self.all().await?, name)
-            .cloned()
-            .ok_or_else(|| BackendError::TableNotFound(name.to_owned()))
+        self.find(name).await?.ok_or_else(|| BackendError::TableNotFound(name.to_owned()))
+    }
+
+    /// The same, if there is one.
+    pub(super) async fn find(&self, name: &str) -> Result<Option<TableEntry>, BackendError> {
+        Ok(by_name(&*self.all().await?, name).cloned())
     }
 
     /// The table of a name, from here if it is known here to serve.
@@ -108,6 +117,28 @@ impl Tables {
         }
     }
 
+    /// Deletes a table, with all steps.
+    pub(super) async fn remove(&self, name: &str) -> Result<(), BackendError> {
+        self.drop_everywhere(&self.delete(name).await?).await
+    }
+
+    /// Makes sure that every partition has this version of a table.
+    pub(super) async fn spread(&self, entry: &TableEntry) -> Result<(), BackendError> {
+        if matches!(entry.state, TableState::Creating | TableState::Updating) {
+            self.open_everywhere(entry).await?;
+        }
+        Ok(())
+    }
+
+    /// Alters a table, unless another one has taken its name.
+    pub(super) async fn amend(
+        &self,
+        entry: &TableEntry,
+        change: &Alteration<'_>,
+    ) -> Result<TableEntry, BackendError> {
+        self.alter_numbered(&entry.schema.name, Some(entry.id), change).await
+    }
+
     /// Opens a table in every partition, then makes it active.
     async fn open_everywhere(&self, entry: &TableEntry) -> Result<TableEntry, BackendError> {
         let (table, version, schema) = (entry.id, entry.version, entry.schema.as_ref());
@@ -122,8 +153,20 @@ impl Tables {
         name: &str,
         change: &Alteration<'_>,
     ) -> Result<TableEntry, BackendError> {
+        self.alter_numbered(name, None, change).await
+    }
+
+    async fn alter_numbered(
+        &self,
+        name: &str,
+        number: Option<TableId>,
+        change: &Alteration<'_>,
+    ) -> Result<TableEntry, BackendError> {
         let altered = loop {
             let known = self.looked_up(name).await?;
+            if number.is_some_and(|number| number != known.id) {
+                return Err(BackendError::TableNotFound(name.to_owned()));
+            }
             let (table, version, mut schema) = (known.id, known.version, change(&known.schema)?);
             schema.extras.date(self.router.wall_ms());
             let command = Command::AlterTable { table, version, schema };

@@ -211,6 +211,7 @@ pub fn deployment(style: Style, given: &BTreeMap<String, String>) -> Result<Depl
         deployment.placement = placement::parse(&given)?;
         deployment.splits = splits::parse(&given)?;
         deployment.capacity = capacity::parse(&given)?;
+        deployment.archive_interval = Some(given.seconds("archive-interval", 1, 300)?);
     } else {
         deployment.placement.replace_after = placement::replace_after(&given)?;
     }

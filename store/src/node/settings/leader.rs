@@ -53,6 +53,13 @@ pub(super) const CATALOGUE: &[SettingInfo] = &[
         stores: STORES,
     },
     SettingInfo {
+        name: "archive-interval",
+        about: "how often the changes of a table with point-in-time recovery are written to the archive",
+        default: "5s",
+        values: "1s to 5m",
+        stores: STORES,
+    },
+    SettingInfo {
         name: "capacity",
         about: "throttle each table and global index at its own throughput (table), or at this many read and write units per second",
         default: "off",

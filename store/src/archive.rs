@@ -1,0 +1,252 @@
+//! The archive: a directory that alone is enough to restore tables.
+//!
+//! ```text
+//! SERIES.manifest                    one backup, or one table's continuous backup
+//! data/SERIES.NUMBER.log             a segment: the changes between two cuts
+//! data/SERIES.NUMBER.NONCE.PART      a part of a snapshot that precedes the segment NUMBER
+//! ```
+//!
+//! Every node of a cluster may write. A file counts only once the manifest refers to it, and the manifest is replaced by
+//! compare-and-set under a lock. A file's checksum covers its name, so a renamed file is a damaged one.
+
+pub(crate) mod manifest;
+pub(crate) mod selection;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use self::manifest::{Manifest, Segment, segment_name};
+use crate::world::{Disk, OpenMode, World};
+
+/// The beginning of every file, with the format's version. The checksum follows, then postcard.
+const MAGIC: &[u8] = b"growler-archive 1\n";
+
+const DATA: &str = "data";
+const MANIFEST: &str = ".manifest";
+
+/// No file that the store writes is larger.
+const MAX_FILE: u64 = 1 << 30;
+
+/// How often, and with what pauses, a writer tries to take a series' lock.
+const LOCKING: (u32, Duration) = (100, Duration::from_millis(10));
+
+/// A file of the archive cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ArchiveError {
+    #[error("the archive is incomplete: {0} is missing")]
+    Missing(String),
+    #[error("the archive is damaged: {0} {1}")]
+    Damaged(String, &'static str),
+    #[error("cannot use {0} in the archive: {1}")]
+    Io(String, io::Error),
+}
+
+/// One node's access to the archive.
+#[derive(Clone)]
+pub(crate) struct Archive {
+    world: World,
+    disk: Arc<dyn Disk>,
+}
+
+impl Archive {
+    pub(crate) fn new(world: World, disk: Arc<dyn Disk>) -> Self {
+        Self { world, disk }
+    }
+
+    async fn blocking<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&dyn Disk) -> Result<T, ArchiveError> + Send + 'static,
+    ) -> Result<T, ArchiveError> {
+        let (disk, stopped) = (self.disk.clone(), || {
+            Err(failed(Path::new("."))(io::Error::other("the node is shutting down")))
+        });
+        self.world.blocking(move || job(&*disk)).await.unwrap_or_else(stopped)
+    }
+
+    /// Reads a segment or a part of a snapshot.
+    pub(crate) async fn read<T: DeserializeOwned + Send + 'static>(
+        &self,
+        name: String,
+    ) -> Result<T, ArchiveError> {
+        self.blocking(move |disk| read(disk, &data(&name))).await
+    }
+
+    /// Checks a file without decoding it.
+    pub(crate) async fn verify(&self, name: String) -> Result<(), ArchiveError> {
+        self.read::<()>(name).await
+    }
+
+    /// Writes a part of a snapshot.
+    pub(crate) async fn write<T: Serialize + Send + 'static>(
+        &self,
+        name: String,
+        value: T,
+    ) -> Result<(), ArchiveError> {
+        self.blocking(move |disk| write(disk, &data(&name), &value)).await
+    }
+
+    /// None if there is no such series.
+    pub(crate) async fn manifest(&self, series: &str) -> Result<Option<Manifest>, ArchiveError> {
+        let path = manifest_path(series);
+        self.blocking(move |disk| read_manifest(disk, &path)).await
+    }
+
+    /// All series, oldest first, and what is wrong with the manifests that cannot be read.
+    pub(crate) async fn manifests(&self) -> Result<(Vec<Manifest>, Vec<ArchiveError>), ArchiveError> {
+        self.blocking(|disk| {
+            let (mut found, mut errors) = (Vec::new(), Vec::new());
+            let names = disk.list(Path::new("")).map_err(failed(Path::new(".")))?;
+            for name in names.iter().filter(|name| name.ends_with(MANIFEST)) {
+                match read_manifest(disk, Path::new(name)) {
+                    Ok(manifest) => found.extend(manifest),
+                    Err(error) => errors.push(error),
+                }
+            }
+            Ok((found, errors))
+        })
+        .await
+    }
+
+    /// Runs a job under a series' lock.
+    async fn locked<T: Send + 'static>(
+        &self,
+        series: &str,
+        job: impl FnOnce(&dyn Disk) -> Result<T, ArchiveError> + Send + 'static,
+    ) -> Result<T, ArchiveError> {
+        let path = PathBuf::from(format!("{series}.lock"));
+        for _ in 0..LOCKING.0 {
+            let taken = path.clone();
+            match self.blocking(move |disk| Ok(disk.lock(&taken))).await? {
+                Ok(lock) => return self.blocking(move |disk| (job(disk), lock).0).await,
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                    self.world.clock.sleep(LOCKING.1).await;
+                }
+                Err(error) => return Err(failed(&path)(error)),
+            }
+        }
+        Err(failed(&path)(io::Error::other("another node holds the lock")))
+    }
+
+    /// Stores a manifest, with the segment that it adds, if it is the next revision. Returns it if so.
+    pub(crate) async fn commit(
+        &self,
+        mut manifest: Manifest,
+        segment: Option<Segment>,
+    ) -> Result<Option<Manifest>, ArchiveError> {
+        let series = manifest.series.clone();
+        self.locked(&series, move |disk| {
+            let path = manifest_path(&manifest.series);
+            if read_manifest(disk, &path)?.map_or(0, |stored| stored.revision) != manifest.revision {
+                return Ok(None);
+            }
+            if manifest.revision == 0 {
+                disk.create_dir(Path::new(DATA)).map_err(failed(Path::new(DATA)))?;
+            }
+            if let Some(segment) = segment {
+                write(disk, &data(&segment_name(&manifest.series, manifest.next - 1)), &segment)?;
+            }
+            manifest.revision += 1;
+            write(disk, &path, &manifest).map(|()| Some(manifest))
+        })
+        .await
+    }
+
+    /// Deletes the data files of a series whose names, after the series', `matches` accepts.
+    pub(crate) async fn remove_data(
+        &self,
+        series: &str,
+        matches: impl Fn(&str) -> bool + Send + 'static,
+    ) -> Result<(), ArchiveError> {
+        let prefix = format!("{series}.");
+        self.blocking(move |disk| {
+            let names = disk.list(Path::new(DATA)).map_err(failed(Path::new(DATA)))?;
+            let mut names = names.iter().filter(|name| name.strip_prefix(&prefix).is_some_and(&matches));
+            names.try_for_each(|name| remove(disk, &data(name)))
+        })
+        .await
+    }
+
+    /// Deletes a series.
+    pub(crate) async fn remove(&self, series: &str) -> Result<(), ArchiveError> {
+        let path = manifest_path(series);
+        self.locked(series, move |disk| {
+            remove(disk, &path)?;
+            remove(disk, &path.with_extension("lock"))?;
+            disk.sync_dir(Path::new("")).map_err(failed(&path))
+        })
+        .await?;
+        self.remove_data(series, |_| true).await
+    }
+}
+
+fn data(name: &str) -> PathBuf {
+    Path::new(DATA).join(name)
+}
+
+fn manifest_path(series: &str) -> PathBuf {
+    PathBuf::from(format!("{series}{MANIFEST}"))
+}
+
+fn failed(path: &Path) -> impl Fn(io::Error) -> ArchiveError {
+    move |error| match error.kind() {
+        io::ErrorKind::NotFound => ArchiveError::Missing(path.display().to_string()),
+        _ => ArchiveError::Io(path.display().to_string(), error),
+    }
+}
+
+fn checksum(path: &Path, body: &[u8]) -> [u8; 4] {
+    let mut hasher = crc32fast::Hasher::new();
+    hasher.update(path.as_os_str().as_encoded_bytes());
+    hasher.update(body);
+    hasher.finalize().to_be_bytes()
+}
+
+fn read<T: DeserializeOwned>(disk: &dyn Disk, path: &Path) -> Result<T, ArchiveError> {
+    let damaged = |why| ArchiveError::Damaged(path.display().to_string(), why);
+    let file = disk.open(path, OpenMode::Existing).map_err(failed(path))?;
+    let length = Some(file.len().map_err(failed(path))?).filter(|length| *length <= MAX_FILE);
+    let mut bytes = vec![0; length.ok_or_else(|| damaged("is too large"))? as usize];
+    file.read_at(0, &mut bytes).map_err(failed(path))?;
+    let rest = bytes.strip_prefix(MAGIC).ok_or_else(|| damaged("is not a file of this archive format"))?;
+    let intact = rest.split_first_chunk().filter(|(sum, body)| **sum == checksum(path, body));
+    postcard::from_bytes(intact.ok_or_else(|| damaged("has a wrong checksum"))?.1)
+        .map_err(|_| damaged("cannot be decoded"))
+}
+
+fn read_manifest(disk: &dyn Disk, path: &Path) -> Result<Option<Manifest>, ArchiveError> {
+    match read(disk, path) {
+        Err(ArchiveError::Missing(_)) => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+/// Replaces a file atomically and durably.
+fn write<T: Serialize>(disk: &dyn Disk, path: &Path, value: &T) -> Result<(), ArchiveError> {
+    let temporary = path.with_added_extension("tmp");
+    let replace = || {
+        let body = postcard::to_stdvec(value).map_err(io::Error::other)?;
+        let (file, head) =
+            (disk.open(&temporary, OpenMode::Create)?, [MAGIC, &checksum(path, &body)].concat());
+        file.set_len(0)?;
+        file.write_at(0, &head)?;
+        file.write_at(head.len() as u64, &body)?;
+        file.sync()?;
+        disk.rename(&temporary, path)?;
+        disk.sync_dir(path.parent().unwrap_or(Path::new("")))
+    };
+    replace()
+        .inspect_err(|_| drop(disk.remove(&temporary)))
+        .map_err(|error| ArchiveError::Io(path.display().to_string(), error))
+}
+
+fn remove(disk: &dyn Disk, path: &Path) -> Result<(), ArchiveError> {
+    match disk.remove(path) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(failed(path)(error)),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,179 @@
+//! How the definition of a global table changes: by a request, or by what another region reports.
+
+use std::collections::BTreeMap;
+
+use super::extras::{LIMITS_TAG, Stream, View};
+use super::global::{GlobalTable, Mode, Replica, ReplicaState, Resolution};
+use super::index::Index;
+use super::schema::TableSchema;
+
+/// The tag by which users choose a [`Resolution`], before they add the first replica.
+const RESOLUTION_TAG: &str = "growler:conflict-resolution";
+
+/// The `ReplicaUpdates` of a request.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ReplicaChange {
+    pub(crate) create: Vec<String>,
+    pub(crate) delete: Vec<String>,
+    /// None if the request names no `MultiRegionConsistency`.
+    pub(crate) is_strong: Option<bool>,
+}
+
+impl ReplicaChange {
+    /// The table after the change. If it becomes a global table, that gets `id`.
+    pub(crate) fn apply(&self, was: &TableSchema, region: &str, id: u64) -> Result<TableSchema, String> {
+        let mut schema = was.clone();
+        let mut global = match was.extras.global_table() {
+            Some(global) if self.is_strong.is_some_and(|is| is != (global.mode == Mode::Strong)) => {
+                return Err(String::from("MultiRegionConsistency cannot change once a table has replicas"));
+            }
+            Some(global) => global,
+            None => self.convert(&mut schema, region, id)?,
+        };
+        let counts = (self.create.len(), self.delete.len());
+        if global.mode != Mode::Strong && counts.0 + counts.1 > 1 {
+            return Err(String::from("Only one replica can be created or deleted per request"));
+        }
+        let others = global.others().count();
+        if global.mode == Mode::Strong && counts != if others == 0 { (2, 0) } else { (0, others) } {
+            return Err(String::from(
+                "A table with MultiRegionConsistency STRONG has exactly three regions: create two replicas in one \
+                 request, or delete both",
+            ));
+        }
+        for region in &self.create {
+            if global.state_of(region) != ReplicaState::Deleted {
+                return Err(format!("The table already has a replica in {region}"));
+            }
+            let epoch = global.replicas.get(region).map_or(0, |replica| replica.epoch + 1);
+            global.replicas.insert(region.clone(), Replica { epoch, state: ReplicaState::Creating });
+        }
+        for region in &self.delete {
+            if *region == global.region || global.state_of(region) != ReplicaState::Active {
+                return Err(format!("The table has no replica in {region} that this region can delete"));
+            }
+            global.advance(region, ReplicaState::Deleting);
+        }
+        schema.extras.set_global_table(Some(&global));
+        check(&schema, &global)?;
+        Ok(schema)
+    }
+
+    fn convert(&self, schema: &mut TableSchema, region: &str, id: u64) -> Result<GlobalTable, String> {
+        let mode =
+            if self.is_strong == Some(true) { Mode::Strong } else { Mode::Eventual(resolution(schema)?) };
+        if mode != Mode::Strong && schema.extras.stream().is_none() {
+            schema.extras.streams.push(Stream { id: 0, created_ms: 0, view: View::Both, is_on: true });
+        }
+        let replicas =
+            BTreeMap::from([(region.to_owned(), Replica { epoch: 0, state: ReplicaState::Active })]);
+        Ok(GlobalTable { id, region: region.to_owned(), mode, replicas, revision: (0, String::new()) })
+    }
+}
+
+fn resolution(schema: &TableSchema) -> Result<Resolution, String> {
+    match schema.extras.tags.get(RESOLUTION_TAG).map(String::as_str) {
+        None | Some("last-writer") => Ok(Resolution::LastWriter),
+        Some("union-of-sets") => Ok(Resolution::UnionOfSets),
+        Some(other) => match other.strip_prefix("highest-version:") {
+            Some(attribute) if !attribute.is_empty() => Ok(Resolution::HighestVersion(attribute.to_owned())),
+            _ => Err(format!(
+                "The tag {RESOLUTION_TAG} must be last-writer, highest-version:ATTRIBUTE or union-of-sets"
+            )),
+        },
+    }
+}
+
+/// DynamoDB's restrictions on each mode.
+fn check(schema: &TableSchema, global: &GlobalTable) -> Result<(), String> {
+    let extras = &schema.extras;
+    let why = match global.mode {
+        Mode::Strong if extras.expiry.is_some() => {
+            "MultiRegionConsistency STRONG does not support Time to Live"
+        }
+        Mode::Strong if !extras.local.is_empty() => {
+            "MultiRegionConsistency STRONG does not support local secondary indexes"
+        }
+        Mode::Eventual(_) if extras.stream().is_none() => "The stream of a global table cannot be disabled",
+        _ => return Ok(()),
+    };
+    Err(why.to_owned())
+}
+
+/// Checks any other change of a table. If it concerns all replicas, the result has a new revision.
+pub(crate) fn revise(was: &TableSchema, mut schema: TableSchema) -> Result<TableSchema, String> {
+    let Some(mut global) = schema.extras.global_table() else { return Ok(schema) };
+    check(&schema, &global)?;
+    if schema.extras.tags.get(RESOLUTION_TAG) != was.extras.tags.get(RESOLUTION_TAG) {
+        return Err(format!("The tag {RESOLUTION_TAG} cannot change once a table has replicas"));
+    }
+    if shared(was) != shared(&schema) {
+        global.revision = (global.revision.0 + 1, global.region.clone());
+        schema.extras.set_global_table(Some(&global));
+    }
+    Ok(schema)
+}
+
+/// What all replicas have in common: keys, billing, indexes and TTL.
+fn shared(schema: &TableSchema) -> TableSchema {
+    let mut extras = schema.extras.for_copy();
+    extras.expiry.clone_from(&schema.extras.expiry);
+    TableSchema { extras, ..schema.clone() }
+}
+
+/// The table that `region` creates for a replica of another region's.
+pub(crate) fn replica_of(other: &TableSchema, region: &str) -> TableSchema {
+    let mut schema = shared(other);
+    schema.extras.streams.extend(other.extras.stream().map(|stream| Stream { id: 0, ..stream.clone() }));
+    schema
+        .extras
+        .tags
+        .extend(other.extras.tags.get(RESOLUTION_TAG).map(|how| (RESOLUTION_TAG.to_owned(), how.clone())));
+    let global =
+        other.extras.global_table().map(|global| GlobalTable { region: region.to_owned(), ..global });
+    schema.extras.set_global_table(global.as_ref());
+    schema
+}
+
+/// This region's table, with what another region knows of the same global table.
+pub(crate) fn merge(own: &TableSchema, other: &TableSchema) -> TableSchema {
+    let mut schema = own.clone();
+    let (Some(mut global), Some(theirs)) = (own.extras.global_table(), other.extras.global_table()) else {
+        return schema;
+    };
+    if global.id != theirs.id {
+        return schema;
+    }
+    for (region, mut replica) in theirs.replicas {
+        let known = global.replicas.entry(region.clone()).or_insert(replica);
+        if region == global.region && replica.epoch > known.epoch {
+            // The region has been added again, which takes a new table.
+            replica = Replica { epoch: known.epoch, state: ReplicaState::Deleted };
+        }
+        *known = replica.max(*known);
+    }
+    if theirs.revision > global.revision {
+        global.revision = theirs.revision;
+        adopt(&mut schema, other);
+    }
+    schema.extras.set_global_table(Some(&global));
+    schema
+}
+
+/// Takes another region's shared settings. An index that stays the same keeps its entries.
+fn adopt(schema: &mut TableSchema, other: &TableSchema) {
+    let adopted = |index: &Index| {
+        let is_same = |own: &&Index| {
+            (&own.name, &own.hash, &own.range, &own.projected)
+                == (&index.name, &index.hash, &index.range, &index.projected)
+        };
+        let own = schema.extras.global.iter().find(is_same);
+        let (id, is_ready) = own.map_or((0, false), |own| (own.id, own.is_ready));
+        Index { id, is_ready, ..index.clone() }
+    };
+    schema.extras.global = other.extras.global.iter().map(adopted).collect();
+    schema.billing = other.billing;
+    schema.extras.expiry.clone_from(&other.extras.expiry);
+    schema.extras.tags.remove(LIMITS_TAG);
+    schema.extras.tags.extend(other.extras.for_copy().tags);
+}

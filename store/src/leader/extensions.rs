@@ -1,0 +1,115 @@
+//! The parts of a node that exist only with regions or an archive, and how requests on tables meet them.
+
+use std::sync::Arc;
+
+use futures_util::future::{OptionFuture, join3};
+
+use super::archiver::Archiver;
+use super::command::{TableEntry, TableState};
+use super::global_tables::GlobalTables;
+use super::regions::Regions;
+use super::replica_service::ReplicaService;
+use super::replicator::Replicator;
+use super::restorer::Restorer;
+use super::route::Router;
+use super::strong::StrongTables;
+use super::tables::Tables;
+use crate::api::backend::TableStatus;
+use crate::api::{BackendError, Features};
+use crate::archive::Archive;
+use crate::deployment::Deployment;
+use crate::item::global::ReplicaState;
+use crate::peer::Connector;
+
+/// Global tables and backups on one node.
+#[derive(Default)]
+pub(super) struct Extensions {
+    region: Option<Arc<str>>,
+    pub(super) global_tables: Option<Arc<GlobalTables>>,
+    pub(super) replicator: Option<Replicator>,
+    pub(super) strong: Option<StrongTables>,
+    archiver: Option<Arc<Archiver>>,
+    restorer: Option<Restorer>,
+}
+
+impl Extensions {
+    pub(super) fn new(
+        name: &str,
+        deployment: &Deployment,
+        connector: &Connector,
+        router: &Arc<Router>,
+        tables: &Arc<Tables>,
+    ) -> Self {
+        let (world, mut all) = (&connector.world, Self::default());
+        let clock = || world.clock.clone();
+        if let Some(regions) = Regions::new(name, &deployment.regions, connector).map(Arc::new) {
+            let service = Arc::new(ReplicaService { router: router.clone(), tables: tables.clone() });
+            all.region = Some(regions.own.as_str().into());
+            all.strong = Some(StrongTables::new(world, regions.clone(), service.clone()));
+            all.global_tables = Some(Arc::new(GlobalTables::new(clock(), regions.clone(), service)));
+            all.replicator = Some(Replicator { clock: clock(), router: router.clone(), regions });
+        }
+        if let Some(disk) = &deployment.archive {
+            let (archive, interval) =
+                (Archive::new(world.clone(), disk.clone()), deployment.archive_interval);
+            all.archiver = Some(Arc::new(Archiver::new(
+                world,
+                router.clone(),
+                tables.clone(),
+                archive.clone(),
+                interval,
+            )));
+            all.restorer =
+                Some(Restorer { clock: clock(), router: router.clone(), tables: tables.clone(), archive });
+        }
+        all
+    }
+
+    pub(super) fn features(&self) -> Features {
+        Features {
+            region: self.region.clone(),
+            global_tables: self.global_tables.clone().map(|all| all as _),
+            backups: self.archiver.clone().map(|all| all as _),
+        }
+    }
+
+    /// Does the work of the catalogue's leader, for as long as it is polled.
+    pub(super) async fn run(&self) {
+        let global_tables = OptionFuture::from(self.global_tables.as_deref().map(GlobalTables::run));
+        let archiver = OptionFuture::from(self.archiver.as_deref().map(Archiver::run));
+        join3(global_tables, archiver, OptionFuture::from(self.restorer.as_ref().map(Restorer::run))).await;
+    }
+
+    /// Prepares the deletion of a table. Returns it if it is a replica, which deletes itself once its writes have been sent.
+    pub(super) async fn before_deletion(
+        &self,
+        entry: TableEntry,
+    ) -> Result<Option<TableEntry>, BackendError> {
+        if let Some(archiver) = &self.archiver {
+            archiver.flush(&entry).await;
+        }
+        match self
+            .global_tables
+            .as_ref()
+            .filter(|_| entry.serves() && entry.schema.extras.global_table().is_some())
+        {
+            Some(global_tables) => global_tables.leave(entry).await.map(Some),
+            None => Ok(None),
+        }
+    }
+}
+
+/// A table's status, which a restore or a change of replicas also decides.
+pub(super) fn status_of(entry: &TableEntry) -> TableStatus {
+    let extras = &entry.schema.extras;
+    match (entry.state, extras.global_table()) {
+        (TableState::Creating, _) => TableStatus::Creating,
+        (TableState::Deleting, _) => TableStatus::Deleting,
+        _ if extras.is_restoring() => TableStatus::Creating,
+        (_, Some(global)) if global.is_leaving() => TableStatus::Deleting,
+        (_, Some(global)) if global.state() == ReplicaState::Creating => TableStatus::Creating,
+        (_, Some(global)) if !global.is_settled() || global.others().count() == 0 => TableStatus::Updating,
+        (TableState::Updating, _) => TableStatus::Updating,
+        (TableState::Active, _) => TableStatus::Active,
+    }
+}
