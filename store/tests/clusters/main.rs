@@ -3,10 +3,12 @@
 //! They are one program, since each program of tests takes its time to be linked, and then waits for its slowest test alone.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
+mod backups;
 mod capacity;
 mod cells;
 mod cluster;
 mod data_format;
+mod global_tables;
 mod leader_admission;
 mod leader_bugs;
 mod leader_cluster;
@@ -24,3 +26,4 @@ mod quorum_cluster;
 mod quorum_requests;
 mod quorum_ring;
 mod simulation;
+mod strong_tables;

@@ -39,11 +39,19 @@ impl Client {
             .header("authorization", "AWS4-HMAC-SHA256 Credential=x, SignedHeaders=host, Signature=x")
             .header("date", "x")
             .body(Full::<bytes::Bytes>::from(body.to_string()));
+        self.send(node, request.unwrap()).await
+    }
+
+    pub(crate) async fn get(&self, node: &str, path: &str) -> Option<(StatusCode, Value)> {
+        self.send(node, Request::get(path).header("host", node).body(Full::default()).unwrap()).await
+    }
+
+    async fn send(&self, node: &str, request: Request<Full<bytes::Bytes>>) -> Option<(StatusCode, Value)> {
         let answer = async {
             let stream = self.net.connect(&clients_of(node)).await.ok()?;
             let (mut sender, connection) = handshake(TokioIo::new(stream)).await.ok()?;
             tokio::spawn(connection);
-            let response = sender.send_request(request.unwrap()).await.ok()?;
+            let response = sender.send_request(request).await.ok()?;
             let status = response.status();
             let body = response.into_body().collect().await.ok()?.to_bytes();
             Some((status, serde_json::from_slice(&body).unwrap()))

@@ -10,6 +10,7 @@ pub(crate) mod client;
 pub(crate) mod followed;
 pub(crate) mod leader;
 pub(crate) mod quorum;
+pub(crate) mod regions;
 
 use std::collections::BTreeMap;
 use std::future::Future;
