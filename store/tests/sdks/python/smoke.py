@@ -295,8 +295,8 @@ def check_settings(client, name):
 def check_refusals(client, name):
     refused("ResourceNotFoundException", client.get_item, TableName=f"{name}-none", Key={"pk": {"S": "x"}})
     refused("ValidationException", client.get_item, TableName=name, Key={"pk": {"S": "only half"}})
-    unknown = refused("UnknownOperationException", client.create_backup, TableName=name, BackupName="none")
-    assert "CreateBackup" in unknown["Error"]["Message"], unknown
+    unknown = refused("UnknownOperationException", client.describe_kinesis_streaming_destination, TableName=name)
+    assert "DescribeKinesisStreamingDestination" in unknown["Error"]["Message"], unknown
 
 
 def main():
