@@ -45,9 +45,13 @@ impl Bounds {
     /// Whether these bounds can be judged with this model and promise. `lags`: some reads may be late in any case.
     pub(crate) fn check(self, model: &str, promise: &str, lags: bool) -> anyhow::Result<()> {
         if self.max_staleness.is_some() && !can_be_stale(model) {
+            let instead = match model {
+                "global-table" => "; --max-lag bounds replication",
+                "restore" => "; --restore-tolerance bounds a restore",
+                _ => "; the set-full check reports how long each element was missing",
+            };
             anyhow::bail!(
-                "--max-staleness: staleness is not defined for a {model}; the set-full check reports how \
-                 long each element was missing. Omit the option, or use another workload"
+                "--max-staleness: staleness is not defined for a {model}{instead}. Omit the option, or use another workload"
             );
         }
         if self.max_staleness.is_some() && !lags && !EVENTUAL.contains(&promise) {

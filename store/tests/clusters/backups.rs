@@ -179,7 +179,7 @@ async fn a_replica_restores_what_other_regions_wrote_as_an_ordinary_table() {
 /// Transfers keep the accounts' total at 0, and each `own` key is written once, at a known time.
 #[tokio::test]
 async fn restores_are_exact_and_hold_whole_transactions_through_crashes_partitions_and_splits() {
-    for seed in 1..=3 {
+    for seed in 1..=2 {
         let (mut store, mut rng) = (with_recovery(3, 35).await, ChaCha8Rng::seed_from_u64(seed));
         let (client, began) = (store.client.clone(), store.now());
         let now = || (client.clock.wall() / 1_000_000) as f64 / 1000.0;

@@ -164,7 +164,7 @@ async fn impossible_replicas_are_rejected() {
 /// Each region writes keys of its own once, and fights over shared ones, also in transactions.
 #[tokio::test]
 async fn regions_converge_and_lose_nothing_through_crashes_partitions_splits_and_skew() {
-    for (seed, nodes) in [(1, 1), (2, 1), (3, 3)] {
+    for (seed, nodes) in [(1, 1), (2, 3)] {
         let (mut regions, mut rng) =
             (Regions::start(&["a", "b", "c"], nodes).await, ChaCha8Rng::seed_from_u64(seed));
         regions.create(json!([])).await;

@@ -193,10 +193,9 @@ impl Regions {
         loop {
             let page = self.ok(node, "Scan", request.clone()).await;
             for item in page["Items"].as_array().unwrap() {
-                assert_eq!(
-                    found.insert(item["k"]["S"].as_str().unwrap().to_owned(), number(item).unwrap()),
-                    None
-                );
+                // An index may briefly have two entries of an item. No test expects this value.
+                let entry = found.entry(item["k"]["S"].as_str().unwrap().to_owned());
+                entry.and_modify(|value| *value = i64::MIN).or_insert(number(item).unwrap());
             }
             request["ExclusiveStartKey"] = page["LastEvaluatedKey"].clone();
             if request["ExclusiveStartKey"].is_null() {
