@@ -68,6 +68,14 @@ fn transactions_must_be_whole_only_if_declared() {
 }
 
 #[test]
+fn an_absence_in_a_stale_restore_is_not_taken_for_a_torn_transaction() {
+    let (steps, items) = (json!([["w", "a", null], ["w", "b", 5]]), json!([["b", 2]]));
+    let history = writes().invoke(0, "txn", steps.clone()).ok(0, steps);
+    let events = restore(history, at(16, 0), &items, &items).events();
+    assert_eq!(names(&check("restore", &events)), "restore-missing-write");
+}
+
+#[test]
 fn a_finding_says_what_was_expected() {
     let found = run(at(6, 1), &json!([["a", 3], ["b", 2]])).anomalies.remove(0);
     assert_eq!((found.key, found.ops), (Some("a".into()), vec![8, 12]));

@@ -103,7 +103,7 @@ impl Window {
 
     fn is_late(&self, change: &Change) -> bool {
         let lag = match change.key.first() {
-            Some(hash) if self.bugs.has(Bug::RestoreTearsTransaction) => u64::from(*hash / 86) * 30,
+            Some(hash) if self.bugs.has(Bug::RestoreTearsTransaction) => u64::from(*hash / 86) * 40,
             _ => 0,
         };
         self.bugs.has(Bug::RestoreMissesTail) || change.at_ms + lag > self.at_ms

@@ -45,7 +45,7 @@ fn told(rows: &[&Value]) -> String {
 
 impl<'a, 'h> Restored<'a, 'h> {
     pub(super) fn check(&self, contents: &Contents, whole_transactions: bool, findings: &mut Findings) {
-        let items = by_key(&contents.items);
+        let (items, before) = (by_key(&contents.items), findings.count());
         let mut sources = BTreeMap::new();
         for (key, rows) in &items {
             sources.insert(key.as_str(), self.check_item(key, rows, findings));
@@ -53,6 +53,10 @@ impl<'a, 'h> Restored<'a, 'h> {
         let is_too_new = sources.values().flatten().flatten().any(|write| self.is_future(write));
         for key in self.writes.0.keys().filter(|key| !items.contains_key(*key)) {
             sources.insert(key, self.check_absence(key, is_too_new, findings));
+        }
+        if findings.count() > before {
+            // Which delete an absence shows is inferred from the window, and this restore does not keep to it.
+            sources.retain(|key, _| items.contains_key(*key));
         }
         if whole_transactions {
             self.check_transactions(&sources, findings);

@@ -35,7 +35,7 @@ pub(super) const BUGS: &[BugInfo] = &[
         name: "region-tombstone-dropped",
         about: "a region forgets a deletion at once, so an older write that arrives late brings the item back",
         stores: &["leader"],
-        expect: &["replicated-delete-undone", "regions-diverged"],
+        expect: &["replicated-delete-undone", "regions-diverged", "replicated-write-lost", "stale-read"],
         options: &["--workload", "global-table", "--nodes", "1", "--faults", "region-delay,region-partition"],
         quiet: REGISTER_ALONE,
     },
