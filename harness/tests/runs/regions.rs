@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
+use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use crate::support::store::Store;
-use crate::support::{code, eventually, latest, run, stderr, stdout};
+use crate::support::{Running, code, eventually, latest, run, stderr, stdout};
 
 /// Runs these words, which must exit with this code, and returns all output.
 fn said(words: &str, more: &[&str], expected: i32) -> String {
@@ -78,6 +79,34 @@ fn a_store_with_regions_is_tested_as_endpoints_and_remembers_its_shape() {
         map.contains("region us-east-1: map") && map.contains("region us-west-2: map")
     });
     assert!(Path::new(archive).join("us-west-2").is_dir() && !Path::new(data).join("archive").exists());
+}
+
+#[test]
+fn clean_removes_the_replicas_and_backups_of_killed_runs() {
+    let (store, out) = (Store::start(&["--regions", "3", "--nodes", "1"]), tempfile::tempdir().unwrap());
+    let regions = ["us-east-1", "us-west-2", "eu-west-1"].into_iter().zip(store.urls());
+    let all: String = regions.map(|(region, url)| format!(" --endpoint {region}={url}")).collect();
+    let backups = || store.ask(0, "ListBackups", "{}", &[]).body["BackupSummaries"].take();
+    let restore = format!("restore --restore-tolerance 100ms --endpoint {}", store.url());
+    for workload in [format!("global-table{all}"), format!("global-table-strong{all}"), restore] {
+        let words = format!("test --time 10m --rate 10 --timeout 30s --faults none --workload {workload}");
+        let words: Vec<_> = words.split_whitespace().chain(["--out", out.path().to_str().unwrap()]).collect();
+        let mut running = Running::start(&words);
+        running.wait_for_line("main");
+        eventually("a backup", || {
+            !workload.starts_with("restore") || backups()[0]["BackupStatus"] == "AVAILABLE"
+        });
+        running.signal(Signal::SIGKILL);
+        running.wait();
+        let prefix =
+            store.tables().iter().find_map(|table| table.strip_suffix("-canary").map(str::to_owned)).unwrap();
+        let cleaned = said(&format!("clean{all} --run {prefix} --yes --watch 1s"), &[], 0);
+        assert_eq!(cleaned.contains("in eu-west-1  deleted"), workload.starts_with("global"), "{cleaned}");
+        eventually("nothing is left", || {
+            said(&format!("clean{all}"), &[], 0).contains("nothing to delete, 0 kept")
+        });
+    }
+    assert_eq!(backups(), json!([]));
 }
 
 #[test]
