@@ -6,6 +6,7 @@
 //!
 //! Nothing here may start or send anything.
 
+mod aws;
 mod bounds;
 mod client;
 mod cluster;
@@ -30,6 +31,7 @@ use growler_nemesis::{Plan, Recipe};
 use growler_results::objective::Objective;
 use growler_workloads::workload::Description;
 
+pub(crate) use aws::AwsOptions;
 pub(crate) use bounds::Bounds;
 pub(crate) use client::ClientCommand;
 pub(crate) use cluster::{
@@ -38,7 +40,7 @@ pub(crate) use cluster::{
 pub(crate) use growler_results::secrets::redacted;
 pub(crate) use names::{What, proposal};
 pub(crate) use objectives::check_operations;
-pub(crate) use options::{AwsOptions, TestOptions};
+pub(crate) use options::TestOptions;
 pub(crate) use regions::is_region;
 pub(crate) use resolve::check_anomalies;
 pub(crate) use restores::Restores;

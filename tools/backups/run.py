@@ -135,8 +135,9 @@ def archive_table(client: Any, items: int) -> tuple[str, datetime, list[tuple[in
     arn = client.create_backup(TableName="items", BackupName="first")["BackupDetails"]["BackupArn"]
     fill(client, items // 2, "b")
     digests.append(digest(client, "items"))
-    then = datetime.now(timezone.utc)
     time.sleep(1)  # boto3 may round the time to a second
+    then = datetime.now(timezone.utc)
+    time.sleep(1)
     fill(client, items // 10, "c")
     wait("the backup", lambda: client.describe_backup(BackupArn=arn)["BackupDescription"]["BackupDetails"]["BackupStatus"] == "AVAILABLE")
     window = client.describe_continuous_backups(TableName="items")["ContinuousBackupsDescription"]["PointInTimeRecoveryDescription"]

@@ -287,7 +287,7 @@ impl Store {
         let clusters = clusters.map(|clusters| format!("{clusters} of ")).unwrap_or_default();
         let zones = zones.map(|zones| format!(" in {}", count(zones, "zone"))).unwrap_or_default();
         let spares = if spares > 0 { format!(" and {}", count(spares, "spare")) } else { String::new() };
-        format!("{clusters}{} nodes{zones}{spares}", self.nodes)
+        format!("{clusters}{}{zones}{spares}", count(self.nodes, "node"))
     }
 
     /// How many replicas an item has.

@@ -155,7 +155,7 @@ fn what_means_nothing_is_refused_with_its_line() {
         ("options.time = true", &["time needs a value"]),
         ("options.fail-fast = 1", &["fail-fast must be true or false"]),
         ("options.faults = []", &["faults = \"none\""]),
-        ("options.faults = [\"gremlins\"]", &["row `a`", "unknown fault `gremlins`", "partition"]),
+        ("options.faults = [\"wombats\"]", &["row `a`", "unknown fault `wombats`", "partition"]),
         ("options.workload = \"nonsense\"", &["row `a`", "unknown workload `nonsense`"]),
         ("options.set = \"n=3\"", &["s.toml:4:", "set must be a table"]),
         ("options.set.nonsense = 3", &["row `a`", "nonsense"]),

@@ -24,7 +24,7 @@ fn mistakes_on_the_command_line_are_usage_errors_that_name_what_there_is() {
             &["test", "--workload", "nonsense"],
             &["unknown workload `nonsense`", "register", "cas-register", "bank"],
         ),
-        (&["test", "--faults", "gremlins"], &["unknown fault `gremlins`", "partition", "kill"]),
+        (&["test", "--faults", "wombats"], &["unknown fault `wombats`", "partition", "kill"]),
         (&["test", "--faults", "none,kill"], &["none"]),
         (&["test", "--store", "nonsense"], &["nonsense", "leader", "quorum"]),
         (&["test", "--store", "quorum", "--set", "reads=lease"], &["reads", "--store leader"]),

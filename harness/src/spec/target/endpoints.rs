@@ -7,7 +7,7 @@ use anyhow::{Context, anyhow, bail};
 use growler_results::secrets::redacted;
 use growler_workloads::dynamodb::{Endpoint, HttpsProxy, Settings};
 
-use crate::spec::options::AwsOptions;
+use crate::spec::aws::AwsOptions;
 
 /// Endpoints of the user's own: the nodes of one cluster.
 #[derive(Debug, Clone, Default)]

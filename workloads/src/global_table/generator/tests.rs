@@ -1,3 +1,5 @@
+//! The load and the final reads of `global-table`, against a scripted clock.
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

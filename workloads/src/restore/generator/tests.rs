@@ -1,3 +1,5 @@
+//! The schedule of backups and restores, against a scripted clock.
+
 use growler_checker::history::Process;
 
 use super::*;
