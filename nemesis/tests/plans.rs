@@ -284,8 +284,8 @@ fn what_cannot_be_planned_is_refused_in_words() {
     assert_eq!(
         refuse(&request(1, &["earthquake"], 3, 30.0)),
         "unknown fault `earthquake`; available: partition, kill, pause, clock, delay, connection, packet, \
-         restart, stutter, request, upgrade, custom, surge, zone, cell, split, membership, replace, \
-         power-loss, disk-full, disk-error, corrupt"
+         restart, stutter, request, upgrade, custom, surge, zone, cell, region, region-partition, \
+         region-delay, region-clock, split, membership, replace, power-loss, disk-full, disk-error, corrupt"
     );
     assert_eq!(refuse(&request(1, &["kill"], 0, 30.0)), "faults were requested, but the cluster has no node");
     let mut covers_all = request(1, &["kill"], 3, 30.0);

@@ -151,7 +151,7 @@ def measure(growler: str, items: int, rounds: int) -> dict[str, float]:
     with tempfile.TemporaryDirectory(prefix="growler-archive-") as archive:
         with store(growler, "--archive", archive) as (client, *_):
             arn, then, digests = archive_table(client, items)
-        sources = {
+        sources: dict[str, tuple[str, dict[str, Any]]] = {
             "from a backup": ("restore_table_from_backup", {"BackupArn": arn}),
             "to a point in time": ("restore_table_to_point_in_time", {"SourceTableName": "items", "RestoreDateTime": then}),
         }

@@ -204,7 +204,7 @@ async fn restores_are_exact_and_hold_whole_transactions_through_crashes_partitio
                 let invoked = now();
                 match client.ask(&node, operation, request).await.filter(|(status, _)| *status == 200) {
                     Some((_, body)) if operation == "CreateBackup" => {
-                        backups.push((body["BackupDetails"]["BackupArn"].clone(), invoked, now()))
+                        backups.push((body["BackupDetails"]["BackupArn"].clone(), invoked, now()));
                     }
                     response => writes.push((key, invoked, response.map(|_| now()))),
                 }

@@ -104,7 +104,7 @@ async fn a_counter_is_linearizable_through_crashes_partitions_and_splits() {
                     |body: &Value| number(&body[if is_write { "Attributes" } else { "Item" }]).unwrap_or(0);
                 match asked.await {
                     Some((status, body)) if status == 200 => {
-                        done.push((began, client.clock.now(), value(&body), is_write))
+                        done.push((began, client.clock.now(), value(&body), is_write));
                     }
                     Some((status, _)) if status != 500 => {}
                     _ => unknown += i64::from(is_write),

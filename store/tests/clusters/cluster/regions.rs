@@ -112,9 +112,9 @@ impl Regions {
             self.sleep(rng.random_range(0..400)).await;
             let prefix = &node[..rng.random_range(1..=2)];
             if rng.random() {
-                self.kill(prefix)
+                self.kill(prefix);
             } else {
-                self.isolate(prefix)
+                self.isolate(prefix);
             }
             self.sleep(rng.random_range(200..2000)).await;
             self.heal().await;
