@@ -12,6 +12,7 @@ use super::replica_service::ReplicaService;
 use super::replicator::Replicator;
 use super::restorer::Restorer;
 use super::route::Router;
+use super::splitter::Splitter;
 use super::strong::StrongTables;
 use super::tables::Tables;
 use crate::api::backend::TableStatus;
@@ -37,8 +38,7 @@ impl Extensions {
         name: &str,
         deployment: &Deployment,
         connector: &Connector,
-        router: &Arc<Router>,
-        tables: &Arc<Tables>,
+        (router, tables, splitter): (&Arc<Router>, &Arc<Tables>, &Arc<Splitter>),
     ) -> Self {
         let (world, mut all) = (&connector.world, Self::default());
         let clock = || world.clock.clone();
@@ -59,8 +59,13 @@ impl Extensions {
                 archive.clone(),
                 interval,
             )));
-            all.restorer =
-                Some(Restorer { clock: clock(), router: router.clone(), tables: tables.clone(), archive });
+            all.restorer = Some(Restorer {
+                clock: clock(),
+                router: router.clone(),
+                tables: tables.clone(),
+                splitter: splitter.clone(),
+                archive,
+            });
         }
         all
     }

@@ -14,11 +14,17 @@ const MIN_SHARE: u64 = 5;
 pub(super) struct Heat {
     requests: AtomicU64,
     hashes: [AtomicU64; SAMPLES],
+    /// The bytes of the control commands that it has applied, of which imports are large.
+    pub(super) imported: AtomicU64,
 }
 
 impl Default for Heat {
     fn default() -> Self {
-        Self { requests: AtomicU64::new(0), hashes: [const { AtomicU64::new(0) }; SAMPLES] }
+        Self {
+            requests: AtomicU64::new(0),
+            hashes: [const { AtomicU64::new(0) }; SAMPLES],
+            imported: AtomicU64::new(0),
+        }
     }
 }
 

@@ -8,6 +8,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use futures_util::{Stream, TryStreamExt};
@@ -120,10 +121,12 @@ fn apply_command(
     let cause = Cause { entry, number: 0, term, at_ms: 0, age_ms, has_expired: false, attempt: None };
     let tables = Arc::make_mut(&mut position.tables);
     match command {
-        Command::Write { table: CONTROL_TABLE, mutation, .. } => match Control::of(&mutation) {
-            Some(control) => apply_control(items, rows, position, cause, control),
-            None => Ok(Reply::NoSuchTable),
-        },
+        Command::Write { table: CONTROL_TABLE, mutation, .. } => {
+            items.heat.imported.fetch_add(mutation.key.hash.len() as u64, Ordering::Relaxed);
+            Control::of(&mutation).map_or(Ok(Reply::NoSuchTable), |control| {
+                apply_control(items, rows, position, cause, control)
+            })
+        }
         Command::Write { table, mutation, at_ms } => match tables.get_mut(&table) {
             Some(entry) => items.write(rows, entry, &Cause { at_ms, ..cause }, mutation),
             None => Ok(Reply::NoSuchTable),

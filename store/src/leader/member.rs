@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use futures_util::future::{OptionFuture, join_all, join3, join4};
+use futures_util::future::{OptionFuture, join_all, join4};
 use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
 
@@ -88,8 +88,12 @@ impl Member for LeaderMember {
             Reconciler::new(&world, router.clone(), splitter.clone(), &deployment.placement, bugs);
         let reconciler = Arc::new(reconciler);
 
-        let extensions =
-            Arc::new(Extensions::new(&plan.name, &deployment, &foundation.connector, &router, &tables));
+        let extensions = Arc::new(Extensions::new(
+            &plan.name,
+            &deployment,
+            &foundation.connector,
+            (&router, &tables, &splitter),
+        ));
         let duties =
             duties(router.clone(), feeder.clone(), expiry, coordinator.clone(), splitter, extensions.clone());
         let node = (world.clone(), foundation.engine.clone(), foundation.shutdown.clone());
@@ -260,9 +264,10 @@ fn duties(
             }
             let (feeding, expiring) = (feeder.feed(&replica), expiry.watch(&replica));
             let replicating = OptionFuture::from(extensions.replicator.as_ref().map(|all| all.run(&replica)));
-            join3(
+            join4(
                 elections,
                 replicating,
+                replica.compact_imports(),
                 join4(feeding, expiring, coordinator.finish(&replica), splitter.watch(&replica)),
             )
             .await;

@@ -20,6 +20,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -49,6 +50,10 @@ use crate::bugs::Bug;
 use crate::item::{Item, PrimaryKey};
 use crate::mutation::MutationReply;
 use crate::world::{Clock, Mono};
+
+/// The bytes of imports after which the log is compacted, and how often that is checked.
+const COMPACT_AFTER: u64 = 2 << 20;
+const COMPACT_POLL: Duration = Duration::from_millis(250);
 
 /// One node's member of a replica group.
 pub struct RaftGroup {
@@ -391,6 +396,29 @@ impl RaftGroup {
         let change = self.raft.append_membership(membership, EntryPayload::Blank, [unchanged]);
         if let Err(error) = self.context.clone().scope(change).await {
             tracing::debug!(group = self.id, %error, "the membership was not changed");
+        }
+    }
+
+    /// Purges imports from the log, for as long as it is polled. The log is kept in memory, and its usual limit counts
+    /// entries, while an import holds up to 128 items. The last stretch stays for followers that are a little behind.
+    pub(super) async fn compact_imports(&self) {
+        let (mut compacted, mut previous) = (0, None);
+        loop {
+            self.clock.sleep(COMPACT_POLL).await;
+            let imported = self.state.heat().imported.load(Ordering::Relaxed);
+            if imported - compacted < COMPACT_AFTER {
+                continue;
+            }
+            compacted = imported;
+            let compact = async {
+                if let Some(index) = std::mem::replace(&mut previous, self.status().applied) {
+                    self.raft.trigger().purge_log(index).await?;
+                }
+                self.raft.trigger().snapshot().await
+            };
+            if let Err(error) = self.context.clone().scope(compact).await {
+                tracing::debug!(group = self.id, %error, "the log was not compacted");
+            }
         }
     }
 

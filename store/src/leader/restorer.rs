@@ -6,11 +6,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use futures_util::{StreamExt, TryStreamExt, stream};
+
 use super::command::{TableEntry, TableId};
 use super::control::Import;
 use super::jobs::{POLL, supervise};
 use super::partitions::{import_all, is_drained, unavailable};
 use super::route::Router;
+use super::splitter::Splitter;
 use super::tables::Tables;
 use crate::api::BackendError;
 use crate::archive::Archive;
@@ -23,11 +26,15 @@ use crate::world::Clock;
 /// Writes by storage key; none deletes.
 type Writes = Vec<(Vec<u8>, Option<Item>)>;
 
+/// How many parts of a snapshot are loaded at once. They have no key in common.
+const PARTS_AT_ONCE: usize = 3;
+
 /// Restores tables while this node leads the catalogue.
 pub(super) struct Restorer {
     pub(super) clock: Arc<dyn Clock>,
     pub(super) router: Arc<Router>,
     pub(super) tables: Arc<Tables>,
+    pub(super) splitter: Arc<Splitter>,
     pub(super) archive: Archive,
 }
 
@@ -91,10 +98,15 @@ impl Restorer {
         }
         self.tables.spread(&entry).await?;
         let Selection { series, snapshot, window, end, at_ms } = selection;
+        if *loaded == 0 {
+            self.splitter.make_room(snapshot.bytes).await;
+        }
         let load = |writes| self.load(entry.id, attempt, writes);
-        for part in *loaded as u32..snapshot.files {
-            let items: Items = self.archive.read(part_name(&series, &snapshot, part)).await?;
-            load(items.into_iter().map(|(key, item)| (key, Some(item))).collect()).await?;
+        let names: Vec<_> =
+            (*loaded as u32..snapshot.files).map(|part| part_name(&series, &snapshot, part)).collect();
+        let parts: Vec<_> = names.into_iter().map(|name| self.load_part(entry.id, attempt, name)).collect();
+        let mut parts = stream::iter(parts).buffered(PARTS_AT_ONCE);
+        while parts.try_next().await?.is_some() {
             *loaded += 1;
         }
         for number in snapshot.first + (*loaded as u64 - u64::from(snapshot.files))..window {
@@ -114,6 +126,11 @@ impl Restorer {
         self.change(&entry, |restoring| (restoring.attempt == attempt).then_some(None)).await?;
         tracing::info!("restored table {} from {series}", entry.schema.name);
         Ok(())
+    }
+
+    async fn load_part(&self, table: TableId, attempt: u64, name: String) -> Result<(), BackendError> {
+        let items: Items = self.archive.read(name).await?;
+        self.load(table, attempt, items.into_iter().map(|(key, item)| (key, Some(item))).collect()).await
     }
 
     async fn load(&self, table: TableId, attempt: u64, writes: Writes) -> Result<(), BackendError> {

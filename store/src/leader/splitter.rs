@@ -16,6 +16,7 @@ use std::time::Duration;
 use futures_util::future::{join_all, try_join_all};
 use parking_lot::Mutex;
 
+use super::admission::share;
 use super::changelog::RETENTION;
 use super::command::{Command, TableEntry, TableId};
 use super::control::{Control, Phase, SplitStep};
@@ -42,6 +43,9 @@ const GRACE: Duration = Duration::from_millis(150);
 const DRAIN: Duration = Duration::from_millis(600);
 /// How much later than the one before it each voter of a new partition calls an election.
 const STAGGER: Duration = Duration::from_millis(100);
+
+/// How long a bulk load waits for splits.
+const PRESPLIT: Duration = Duration::from_secs(10);
 
 /// Splits the partitions that this node leads.
 pub(super) struct Splitter {
@@ -90,6 +94,25 @@ impl Splitter {
             BackendError::Unavailable(why) => format!("cannot split {}: {why}", partition_name(group)),
             other => other.to_string(),
         })
+    }
+
+    /// Splits partitions ahead of a bulk load of so many bytes, while that is still cheap. It gives up after a while.
+    pub(super) async fn make_room(&self, bytes: u64) {
+        let (Some(limit), deadline) = (self.options.size, self.world.clock.now() + PRESPLIT) else { return };
+        loop {
+            let map = self.router.map();
+            let is_too_wide = |group: &GroupId| share(&map, *group) * bytes as f64 > limit as f64;
+            let wide: Vec<_> = map.open().map(|(group, _)| group).filter(is_too_wide).collect();
+            if wide.is_empty() || !self.has_room(&map) || self.world.clock.now() >= deadline {
+                return;
+            }
+            for group in wide {
+                if let Err(error) = self.begin(group).await {
+                    tracing::debug!(group, %error, "a partition is not split ahead of a load");
+                }
+            }
+            self.world.clock.sleep(URGENT).await;
+        }
     }
 
     fn has_room(&self, map: &PartitionMap) -> bool {

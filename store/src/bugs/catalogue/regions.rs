@@ -53,7 +53,7 @@ pub(super) const BUGS: &[BugInfo] = &[
         name: "strong-read-stays-local",
         about: "a strongly consistent global table serves strong reads from one region alone",
         stores: &["leader"],
-        expect: &["stale-read", "lost-write", "nonlinearizable"],
+        expect: &["stale-read", "lost-write", "resurrected", "nonlinearizable"],
         options: &[
             "--workload",
             "global-table-strong",
