@@ -190,12 +190,12 @@ def check_transactions(client, name):
 
     both = [put(1, "one"), put(2, "two")]
     for _ in range(2):
-        client.transact_write_items(TransactItems=both, ClientRequestToken="growler-smoke")
+        client.transact_write_items(TransactItems=both, ClientRequestToken=name)
     refused(
         "IdempotentParameterMismatchException",
         client.transact_write_items,
         TransactItems=both[:1],
-        ClientRequestToken="growler-smoke",
+        ClientRequestToken=name,
     )
     check = {"TableName": name, "Key": key(1), "ConditionExpression": "attribute_not_exists(pk)"}
     error = refused(
