@@ -24,6 +24,7 @@ use super::command::{Command, Reply, TableEntry};
 use super::control::Phase;
 use super::derived::{FINISHED, Feed, IndexUpdate};
 use super::group::Role;
+use super::partitions;
 use super::raft_group::RaftGroup;
 use super::route::{Router, is_sealed, odd, unreadable};
 use super::state::GroupState;
@@ -350,8 +351,7 @@ impl Feeder {
         feed: Feed,
         cursor: &mut Cursor,
     ) -> Result<(), BackendError> {
-        let command = Command::NoteFeed { table: entry.id, index: index.id, feed };
-        self.router.route(group, Operation::Propose(command)).await?;
+        partitions::note(&self.router, group, entry.id, index.id, feed).await?;
         cursor.noted = (feed, self.clock.now());
         Ok(())
     }
