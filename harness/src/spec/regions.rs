@@ -37,23 +37,21 @@ impl Endpoints {
 
     /// Those of them that are in the first region; all, without regions.
     pub(crate) fn values_in_first_region(&self) -> Vec<String> {
-        let is_in_first = |index: &usize| self.regions.get(*index) == self.regions.first();
-        self.values()
-            .into_iter()
-            .enumerate()
-            .filter(|(index, _)| is_in_first(index))
-            .map(|(_, value)| value)
-            .collect()
+        self.values_where(|index| self.regions.get(index) == self.regions.first())
     }
 
     /// One of them for each region; the first, without regions.
     pub(crate) fn value_per_region(&self) -> Vec<String> {
-        let is_first =
-            |index: &usize| (0..*index).all(|earlier| self.regions.get(earlier) != self.regions.get(*index));
+        self.values_where(|index| {
+            (0..index).all(|earlier| self.regions.get(earlier) != self.regions.get(index))
+        })
+    }
+
+    fn values_where(&self, keep: impl Fn(usize) -> bool) -> Vec<String> {
         self.values()
             .into_iter()
             .enumerate()
-            .filter(|(index, _)| is_first(index))
+            .filter(|(index, _)| keep(*index))
             .map(|(_, value)| value)
             .collect()
     }
