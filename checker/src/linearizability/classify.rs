@@ -18,7 +18,8 @@
 //!    `double-apply` if that value's own write never got an answer (or was sent again), and what first replaced
 //!    it was seen in between. Where only a read of what another rival brought can be denied, it is 6 that names it.
 //! 6. A value came back although it was over ([`returned`]). Then, in this order:
-//!    - a conditional write was applied on it: `lost-update`;
+//!    - a conditional write was applied on it: `lost-update`, but `stale-read` if the newer value is an absence that
+//!      one read saw, and that read is denied;
 //!    - something as new as the newer value was seen at that time or later: `stale-read`;
 //!    - only one look or image saw the old value: `stale-read` too, since one old answer shows no loss;
 //!    - the newer value was absence: `resurrected`;
@@ -186,14 +187,17 @@ impl Case<'_, '_> {
     /// rival brought: then it is told that this came back after the one that is believed.
     fn shape_with(&self, cures: &[(usize, Facet)]) -> Shape {
         let shape = self.shape();
-        let Shape::Rivals(rivals) = &shape else { return shape };
         let denied = self.denied(&shape, cures);
         if denied.facet != Facet::Reads || denied == self.named(&shape) {
             return shape;
         }
-        let seer = cures.iter().map(|&(at, _)| at).find(|&at| self.entry(at).op == denied.op);
-        let back = seer.and_then(|seer| self.return_after_rival(rivals, seer));
-        back.map_or(shape, |back| self.shape_of_return(back))
+        let read = cures.iter().map(|&(at, _)| at).find(|&at| self.entry(at).op == denied.op);
+        let of_the_read = read.and_then(|read| match &shape {
+            Shape::Rivals(rivals) => Some(self.shape_of_return(self.return_after_rival(rivals, read)?)),
+            Shape::HeldOnOld { back } => self.missed_write(back, read),
+            _ => None,
+        });
+        of_the_read.unwrap_or(shape)
     }
 
     fn shape(&self) -> Shape {

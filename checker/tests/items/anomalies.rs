@@ -190,6 +190,17 @@ fn lost_update_a_condition_holds_on_a_value_long_replaced() {
 }
 
 #[test]
+fn stale_read_one_read_misses_a_value_on_which_a_condition_then_holds() {
+    let after = |history: HistoryBuilder| anomaly(history.invoke(3, "cas", json!([1, 3])).ok_observed(3, 1));
+    let found = after(new().write(0, 1).invoke(1, "write", ()).info(1).read(2, ()));
+    assert_eq!((found.kind.as_str(), found.dropped[0].op), ("stale-read", Some(4)));
+    assert!(found.explanation.starts_with("Process 2 found nothing"), "{}", found.explanation);
+    let overwritten = after(new().write(0, 1).invoke(1, "write", 2).info(1).read(2, 2));
+    assert_eq!(overwritten.kind, "lost-update", "2 is newer than 1, so its read is not stale");
+    assert_eq!(after(new().write(0, 1).write(1, ())).kind, "lost-update", "the delete was acknowledged");
+}
+
+#[test]
 fn phantom_value_nobody_wrote_it() {
     let found = anomaly(new().write(0, 1).read(1, 7));
     assert_eq!((found.kind.as_str(), found.ops.as_slice()), ("phantom-value", [2].as_slice()));

@@ -70,6 +70,15 @@ impl Case<'_, '_> {
         Some(Return { seer, newer, old, new, past: Past::NoWay })
     }
 
+    /// A stale read, if `read` found nothing between a value's only write and the operation that found the value still there.
+    /// The item was absent before that write too, so the read does not prove that a concurrent delete had been applied.
+    pub(super) fn missed_write(&self, back: &Return, read: usize) -> Option<Shape> {
+        let writer = self.only_writer(back.old).filter(|_| back.newer == read && back.new == ABSENT)?;
+        let missed = Return { seer: read, newer: writer, old: ABSENT, new: back.old, past: Past::NoWay };
+        let is_late = self.entry(writer).precedes(self.entry(read));
+        is_late.then_some(Shape::Stale { back: missed, later: Some(back.seer) })
+    }
+
     /// What it means that an old value came back.
     pub(super) fn shape_of_return(&self, back: Return) -> Shape {
         let Return { seer, newer, old, new, .. } = back;
