@@ -57,5 +57,8 @@ fn throttled_transactions_are_reported_as_throttling() {
 
 #[test]
 fn a_throttled_transaction_of_the_set_up_is_repeated() {
-    passes("throttle=2", "--workload bank --keys 8 --rate 100", &["ThrottlingError"]);
+    let service = Service::start("--mode throttle=2");
+    // The proxy admits one transfer a second, and the set-up's is the first.
+    service.assert_ended(&service.test("--workload bank --keys 8 --rate 100 --time 5s --concurrency 8"), 0);
+    assert!(service.history().contains("ThrottlingError"));
 }

@@ -327,6 +327,8 @@ fn throttling_is_per_partition_and_applies_nothing_that_it_rejects() {
     let write = json!({"TransactItems": (["1", "2"].map(|sk| json!({"Put": put("b", sk, "v")})))});
     assert_eq!(reasons(&client.call("TransactWriteItems", &write)), ["None", "ThrottlingError"]);
     assert_eq!(client.ok("Scan", &json!({"TableName": TABLE, "ConsistentRead": true}))["Count"], 3);
+    // The throttled transaction spent nothing.
+    client.ok("TransactWriteItems", &json!({"TransactItems": [{"Put": put("b", "1", "v")}]}));
     for expected in ["ThrottlingException", "ok"] {
         eventually(expected, || client.outcome("PutItem", &put("c", "1", "v")) == expected);
     }

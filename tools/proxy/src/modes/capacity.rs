@@ -25,14 +25,26 @@ impl<K: Eq + Hash> PerSecond<K> {
 
     /// Spends this much, if it is left.
     fn spend(&self, key: K, cost: u64) -> bool {
+        self.spend_all([key], cost) == [false]
+    }
+
+    /// Spends this much for each key, or nothing if that exceeds any budget. Returns which keys exceed theirs.
+    fn spend_all(&self, keys: impl IntoIterator<Item = K>, cost: u64) -> Vec<bool> {
         let mut window = self.window.lock();
         if window.0.elapsed() >= Duration::from_secs(1) {
             *window = (Instant::now(), HashMap::new());
         }
-        let spent = window.1.entry(key).or_default();
-        let fits = *spent + cost <= self.budget;
-        *spent += if fits { cost } else { 0 };
-        fits
+        let mut totals = HashMap::new();
+        let exceeds = |key| {
+            let total = totals.entry(key).or_insert_with_key(|key| window.1.get(key).copied().unwrap_or(0));
+            *total += cost;
+            *total > self.budget
+        };
+        let excess: Vec<bool> = keys.into_iter().map(exceeds).collect();
+        if !excess.contains(&true) {
+            window.1.extend(totals);
+        }
+        excess
     }
 }
 
@@ -91,8 +103,9 @@ impl Mode for Throttle {
             return self.batch(request, next).await;
         }
         if request.is("TransactWriteItems") {
-            let excess: Vec<_> = request.keys().into_iter().map(|key| !self.fits(key, 2)).collect();
-            cancel_if(&excess, "ThrottlingError")?;
+            // If throttled transactions spent units, they could use up a small budget with none admitted.
+            let partitions = request.keys().into_iter().map(|key| (key.table, key.partition));
+            cancel_if(&self.0.spend_all(partitions, 2), "ThrottlingError")?;
         } else if request.is_single_write() && !request.keys().into_iter().all(|key| self.fits(key, 1)) {
             return Err(throttled());
         }
