@@ -10,7 +10,8 @@
 #
 # Environment: GROWLER, a binary to use (default: a release build of this checkout); TIME, the length of
 # each run (default 30s); STORES, the stores to run, separated by blanks (default: all that have the bug);
-# FIRST, the first seed (default 1); KEEP, a folder in which runs that did not end as they should are kept.
+# FIRST, the first seed (default 1); KEEP, a folder in which runs that did not end as they should are kept;
+# QUIET, how many of the seeds also run under the `quiet` options (default: all).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 seeds=${1:-10}; shift || true
@@ -23,6 +24,7 @@ import json, os, shutil, subprocess, sys, tempfile
 
 growler, seeds, time, only = sys.argv[1], int(sys.argv[2]), sys.argv[3], sys.argv[4:]
 first, keep = int(os.environ.get("FIRST", "1")), os.environ.get("KEEP")
+quiet_seeds = min(seeds, int(os.environ.get("QUIET", seeds)))
 wanted = os.environ.get("STORES", "").split()
 bugs = json.loads(subprocess.check_output([growler, "list", "bugs", "--json"]))
 anomalies = json.loads(subprocess.check_output([growler, "list", "anomalies", "--json"]))
@@ -71,12 +73,14 @@ for bug, store in ((bug, store) for bug in bugs for store in bug["stores"]):
             print(f"  seed {seed}: exit {code} {reasons[:2]}", flush=True)
         for a in found:
             kinds[a["type"]] = kinds.get(a["type"], 0) + 1
+        if seed >= first + quiet_seeds:
+            continue
         code, _, reasons = test([*run, *bug["quiet"]], passes)
         passed += code == 0
         if code:
             print(f"  seed {seed} with its quiet options: exit {code} {reasons[:2]}", flush=True)
-    bad |= passed < seeds or found_in * 10 < seeds * 9
-    quiet = f"{passed}/{seeds}"
+    bad |= passed < quiet_seeds or found_in * 10 < seeds * 9
+    quiet = f"{passed}/{quiet_seeds}"
     print(f"{bug['name']:26} {store:7} {found_in:>4}/{seeds} {largest:>5} {quiet:>7}  {kinds}", flush=True)
 sys.exit(bad)
 PY
