@@ -47,8 +47,9 @@ fn a_workload_with_transactions_is_rejected_where_there_are_none() {
 
 #[test]
 fn throttled_transactions_are_reported_as_throttling() {
-    let service = Service::start("--mode throttle=6");
-    let output = service.test("--workload ring --keys 2 --time 2s --rate 200");
+    // One transaction per key and second, which even a busy machine exceeds many times over.
+    let service = Service::start("--mode throttle=2");
+    let output = service.test("--workload ring --keys 2 --time 5s --rate 200");
     service.assert_ended(&output, 0);
     let report = stdout(&output);
     let note = report.lines().find(|line| line.contains("the endpoint throttles growler"));
