@@ -183,8 +183,8 @@ impl Case<'_, '_> {
         &self.object.entries[at]
     }
 
-    /// What is shown, where all could be ordered without one of these `cures`. Of rivals none need be one, but a read of what the other
-    /// rival brought: then it is told that this came back after the one that is believed.
+    /// The shape of the certificate, which is linearizable without any one of the `cures`. If the shape blames a conditional
+    /// or rival write but a read is denied, the result describes that read where it can.
     fn shape_with(&self, cures: &[(usize, Facet)]) -> Shape {
         let shape = self.shape();
         let denied = self.denied(&shape, cures);
