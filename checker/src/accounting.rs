@@ -13,10 +13,11 @@ use std::collections::BTreeMap;
 
 use roles::Role;
 
+use crate::finding::{Note, NoteKind};
 use crate::history::History;
 use crate::linearizability::modelled::VocabularyError;
 use crate::linearizability::{HistoryError, InputError};
-use crate::verdict::{CheckResult, Validity};
+use crate::verdict::{CheckResult, Report, Validity};
 
 /// Whether every operation has a function and values of this model, whatever the promise.
 ///
@@ -49,6 +50,12 @@ pub fn event_of(error: &HistoryError) -> Option<u64> {
 
 /// Completes the result of the check with this name.
 pub fn account(check: &str, model: &str, history: &History<'_>, result: &mut CheckResult) {
+    let mut report = Report::from(result.clone());
+    account_for(check, model, history, &mut report);
+    *result = report.view();
+}
+
+pub(crate) fn account_for(check: &str, model: &str, history: &History<'_>, result: &mut Report) {
     let role = roles::of(check);
     let (mut examined, mut context, mut ignored) = (0_u64, 0_u64, BTreeMap::<_, u64>::new());
     for operation in history.operations() {
@@ -72,9 +79,10 @@ pub fn account(check: &str, model: &str, history: &History<'_>, result: &mut Che
     }
     let nothing = (examined == 0).then_some("no response in this history could fail it");
     match summary::why_unchecked(check, history, result).or(nothing) {
-        Some(why) => result.set_unchecked(why),
+        Some(why) => result.unchecked = Some(why.to_owned()),
         None => {
-            summary::blind_spots(check, model, result).iter().for_each(|spot| result.add_blind_spot(spot));
+            let spots = summary::blind_spots(check, model, result).into_iter();
+            result.notes.extend(spots.map(|spot| Note::new(NoteKind::BlindSpot, spot)));
         }
     }
 }

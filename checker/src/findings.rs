@@ -1,36 +1,61 @@
-//! What a check has found so far, and how that becomes its answer.
+//! Collects what a check finds, and makes its report.
 //!
-//! A broken store breaks a rule a million times. The first few of each kind are kept, in the order in which
-//! the check comes upon them, and all are counted: the count stands in the stats under the anomaly's name.
+//! A broken store breaks a rule a million times. The first few findings of each name are kept, and all are counted in the
+//! stats under that name.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
+use crate::finding::{Facts, Finding, Note, NoteKind, Op};
 use crate::history::Key;
-use crate::verdict::{Anomaly, BLIND_SPOT, CheckResult, Validity, WARNINGS};
+use crate::verdict::{Anomaly, CheckResult, Report, Validity};
 
-/// Anomalies of one kind that a verdict shows. More would not be read.
-const SHOWN: u64 = 10;
+/// Findings of one name that a report lists.
+const LISTED: u64 = 10;
 
-/// Reasons for an unknown answer that a verdict shows.
+/// Reasons for an unknown result that a report lists.
 const REASONS: usize = 10;
 
-/// An answer in the making.
+/// A report in the making.
 #[derive(Debug)]
 pub(crate) struct Findings {
-    anomalies: Vec<Anomaly>,
-    unknown: Vec<String>,
-    counts: BTreeMap<&'static str, u64>,
-    stats: BTreeMap<String, Value>,
+    report: Report,
+    counts: BTreeMap<String, u64>,
+    /// The causes seen, by name and key, each with its place in the list if it is listed.
+    causes: BTreeMap<(String, Option<Key>, Op), Option<usize>>,
 }
 
 impl Findings {
     pub(crate) fn new() -> Self {
-        Self { anomalies: Vec::new(), unknown: Vec::new(), counts: BTreeMap::new(), stats: BTreeMap::new() }
+        Self { report: Report::valid(), counts: BTreeMap::new(), causes: BTreeMap::new() }
     }
 
-    /// One proof more. It is put into words only if it will be shown. `ops` need not be sorted.
+    /// Adds a finding. One with the name, key and cause of an earlier one only raises that one's count.
+    pub(crate) fn add(&mut self, finding: Finding) {
+        let cause =
+            finding.cause.map(|cause| (finding.name().to_owned(), finding.anomaly.key.clone(), cause));
+        if let Some(&earlier) = cause.as_ref().and_then(|cause| self.causes.get(cause)) {
+            if let Some(at) = earlier {
+                self.report.findings[at].absorb(finding);
+            }
+            return;
+        }
+        let count = self.counts.entry(finding.name().to_owned()).or_insert(0);
+        *count += 1;
+        let place = (*count <= LISTED).then_some(self.report.findings.len());
+        self.causes.extend(cause.map(|cause| (cause, place)));
+        self.report.findings.extend(place.map(|_| finding));
+    }
+
+    /// Adds a finding of this name that has a cause of its own. It is built only if it will be listed.
+    pub(crate) fn add_with(&mut self, name: &str, finding: impl FnOnce() -> Finding) {
+        if !self.only_counts(name) {
+            self.add(finding());
+        }
+    }
+
+    // MIGRATION: remove when its last caller is gone.
     pub(crate) fn anomaly(
         &mut self,
         kind: &'static str,
@@ -39,87 +64,78 @@ impl Findings {
         context: Vec<u64>,
         explanation: impl FnOnce() -> String,
     ) {
-        self.proof(kind, || {
-            let sorted = |mut indexes: Vec<u64>| {
-                indexes.sort_unstable();
-                indexes.dedup();
-                indexes
-            };
-            let ops = sorted(ops);
-            let context = sorted(context).into_iter().filter(|index| !ops.contains(index)).collect();
-            Anomaly { key: key.cloned(), context, explanation: explanation(), ..Anomaly::claim(kind, &ops) }
+        self.add_with(kind, || {
+            let mut finding = Finding::new(kind, key, ops, Facts::Unstated).with_context(context);
+            finding.anomaly.explanation = explanation();
+            finding
         });
     }
 
-    /// The same for a proof that is more than a sentence.
+    // MIGRATION: remove when its last caller is gone.
     pub(crate) fn proof(&mut self, kind: &'static str, anomaly: impl FnOnce() -> Anomaly) {
-        let count = self.counts.entry(kind).or_insert(0);
-        *count += 1;
-        if *count <= SHOWN {
-            self.anomalies.push(anomaly());
-        }
+        self.add_with(kind, || Finding::of(anomaly(), Facts::Unstated));
     }
 
-    /// Counts one proof more of a kind of which enough are shown; `false` if this one is to be shown.
-    pub(crate) fn only_counts(&mut self, kind: &'static str) -> bool {
-        match self.counts.get_mut(kind) {
-            Some(count) if *count >= SHOWN => {
-                *count += 1;
-                true
-            }
-            _ => false,
-        }
+    // MIGRATION: remove when its last caller is gone.
+    pub(crate) fn answer(self) -> CheckResult {
+        self.report().view()
     }
 
-    /// How many anomalies were found, shown or not.
+    /// Counts one more finding of a name of which enough are listed. Returns false if this one should be added instead.
+    pub(crate) fn only_counts(&mut self, name: &str) -> bool {
+        let full = self.counts.get_mut(name).filter(|count| **count >= LISTED);
+        full.map(|count| *count += 1).is_some()
+    }
+
+    /// The number of findings, listed or not.
     pub(crate) fn count(&self) -> u64 {
         self.counts.values().sum()
     }
 
-    pub(crate) fn has(&self, kind: &str) -> bool {
-        self.counts.contains_key(kind)
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.counts.contains_key(name)
     }
 
     /// Something that users should know, and that is no violation.
-    pub(crate) fn warning(&mut self, sentence: String) {
-        if let Value::Array(warnings) = self.stats.entry(WARNINGS.to_owned()).or_insert_with(|| json!([])) {
-            warnings.push(sentence.into());
-        }
+    pub(crate) fn warning(&mut self, text: String) {
+        self.report.notes.push(Note::remark(text));
     }
 
     /// Something that the check could not see.
-    pub(crate) fn blind_spot(&mut self, sentence: &str) {
-        self.warning(format!("{BLIND_SPOT}{sentence}"));
+    pub(crate) fn blind_spot(&mut self, text: &str) {
+        self.report.notes.push(Note::new(NoteKind::BlindSpot, text));
+    }
+
+    /// Something that the run left out.
+    pub(crate) fn not_tested(&mut self, text: String) {
+        self.report.notes.push(Note::new(NoteKind::NotTested, text));
     }
 
     /// Something that could not be decided.
     pub(crate) fn undecided(&mut self, reason: String) {
-        if self.unknown.len() < REASONS {
-            self.unknown.push(reason);
+        if self.report.unknown.len() < REASONS {
+            self.report.unknown.push(reason);
         }
     }
 
-    /// A number, or more, that helps to judge the answer.
+    /// A measurement for the stats.
     pub(crate) fn stat(&mut self, name: &str, value: impl Into<Value>) {
-        self.stats.insert(name.to_owned(), value.into());
+        self.report.stats.insert(name.to_owned(), value.into());
     }
 
-    /// The answer: invalid where there is a proof, else unknown where something is undecided.
-    pub(crate) fn answer(mut self) -> CheckResult {
-        self.stats.extend(self.counts.iter().map(|(&kind, &count)| (kind.to_owned(), count.into())));
-        let valid = match (self.anomalies.is_empty(), self.unknown.is_empty()) {
+    /// The report: invalid if there is a finding, else unknown if something is undecided.
+    pub(crate) fn report(self) -> Report {
+        let mut report = self.report;
+        report.stats.extend(self.counts.into_iter().map(|(name, count)| (name, count.into())));
+        report.valid = match (report.findings.is_empty(), report.unknown.is_empty()) {
             (false, _) => Validity::Invalid,
             (true, false) => Validity::Unknown,
             (true, true) => Validity::Valid,
         };
-        self.anomalies.sort_by(|a, b| a.ops.last().cmp(&b.ops.last()).then_with(|| a.kind.cmp(&b.kind)));
-        CheckResult {
-            valid,
-            anomalies: self.anomalies,
-            unknown: self.unknown,
-            stats: self.stats,
-            ..CheckResult::valid()
-        }
+        report
+            .findings
+            .sort_by(|a, b| (a.anomaly.ops.last(), a.name()).cmp(&(b.anomaly.ops.last(), b.name())));
+        report
     }
 }
 
@@ -145,20 +161,32 @@ mod tests {
         assert_eq!(distribution((0..200).rev().collect()), many);
     }
 
+    fn diverged(ops: Vec<u64>) -> Finding {
+        Finding::new("diverged", None, ops, Facts::Unstated)
+    }
+
     #[test]
-    fn a_proof_outweighs_a_doubt_and_many_are_counted_but_not_shown() {
+    fn a_finding_outweighs_a_doubt_and_many_are_counted_but_not_listed() {
         let mut findings = Findings::new();
-        findings.undecided("who knows".to_owned());
-        for at in 0..25_u64 {
-            findings.anomaly("diverged", None, vec![30 - at, 1], vec![1, 2], || format!("the {at}th"));
-        }
-        let answer = findings.answer();
-        assert_eq!(answer.valid, Validity::Invalid);
-        assert_eq!((answer.anomalies.len(), &answer.stats["diverged"]), (10, &json!(25)));
-        assert_eq!((&answer.anomalies[0].ops, &answer.anomalies[0].context), (&vec![1, 21], &vec![2]));
+        findings.undecided("out of budget".to_owned());
+        (0..25_u64).for_each(|at| findings.add(diverged(vec![30 - at, 1]).with_context([1, 2])));
+        let report = findings.report();
+        assert_eq!(report.valid, Validity::Invalid);
+        assert_eq!((report.findings.len(), &report.stats["diverged"]), (10, &json!(25)));
+        let first = &report.findings[0].anomaly;
+        assert_eq!((&first.ops, &first.context), (&vec![1, 21], &vec![2]));
         let mut doubt = Findings::new();
-        doubt.undecided("who knows".to_owned());
-        assert_eq!(doubt.answer().valid, Validity::Unknown);
-        assert_eq!(Findings::new().answer().valid, Validity::Valid);
+        doubt.undecided("out of budget".to_owned());
+        assert_eq!(doubt.report().valid, Validity::Unknown);
+        assert_eq!(Findings::new().report().valid, Validity::Valid);
+    }
+
+    #[test]
+    fn findings_of_one_cause_are_one_with_a_count() {
+        let mut findings = Findings::new();
+        (0..24).for_each(|at| findings.add(diverged(vec![at]).caused_by(at % 2)));
+        let report = findings.report();
+        assert_eq!(report.findings.iter().map(|finding| finding.count).collect::<Vec<_>>(), [12, 12]);
+        assert_eq!(report.stats["diverged"], 2);
     }
 }

@@ -13,8 +13,10 @@ use serde_json::{Value, json};
 pub use shown::held_at_first;
 
 use crate::anomaly::Anomaly;
+use crate::finding::Op;
 use crate::history::{Event, EventType, Key, Objects, Operation, Process};
 use crate::ids::Id;
+use crate::verdict::Report;
 
 /// The `node` of the read that states a bank's initial balances.
 const INITIAL: &str = "(initial state)";
@@ -35,6 +37,8 @@ pub struct Begun {
     first: u64,
     /// By so much its indexes are greater now.
     shift: u64,
+    /// The key of each initial operation.
+    keys: Vec<Option<Key>>,
     /// Whether values were renamed instead: see [`mod@registers`].
     is_renamed: bool,
 }
@@ -99,6 +103,7 @@ impl Begun {
             process,
             first,
             shift: 2 * calls.len() as u64,
+            keys: calls.iter().map(|(key, ..)| key.clone()).collect(),
             is_renamed: model == "rw-register",
         };
         for (key, f, value) in calls {
@@ -128,28 +133,51 @@ impl Begun {
         index.checked_sub(self.shift).filter(|&index| index >= self.first)
     }
 
+    /// Puts a report into the terms of the given history: its own indexes and values, without the initial operations.
+    pub(crate) fn restore_report(&self, report: &mut Report) {
+        for finding in &mut report.findings {
+            self.renumber(&mut finding.anomaly);
+            finding.each_cited(&mut |op| {
+                *op = op.index().and_then(|at| self.own(at)).map_or(Op::Initial, Op::Index)
+            });
+        }
+        for reach in &mut report.reach {
+            let initial = self.keys.iter().filter(|key| **key == reach.key).count() as u64;
+            reach.operations = reach.operations.saturating_sub(initial);
+            reach.ordered = reach.ordered.map(|ordered| ordered.saturating_sub(initial));
+            reach.ends_at = self.own(reach.ends_at).unwrap_or(self.first);
+        }
+    }
+
     /// Makes findings of the history as it was: its own indexes, and nothing that stands in front of them.
+    ///
+    /// This edits finished sentences, so it may alter a value that looks like part of one. Prefer
+    /// [`Options::initial`](crate::Options::initial).
     pub fn restore(&self, findings: &mut [Anomaly]) {
-        let own = |index| self.own(index);
-        let only_own = |indexes: &mut Vec<u64>| *indexes = indexes.iter().filter_map(|&at| own(at)).collect();
         for found in findings {
             found.explanation = self.retold(&found.explanation);
             if self.is_renamed {
                 let reasons = found.dependencies.iter_mut().map(|step| &mut step.because);
                 reasons.chain([&mut found.explanation]).for_each(|text| *text = registers::restore(text));
             }
-            only_own(&mut found.ops);
-            only_own(&mut found.context);
-            found.dropped.retain(|dropped| dropped.op.is_none_or(|op| own(op).is_some()));
-            found.dropped.iter_mut().for_each(|dropped| dropped.op = dropped.op.and_then(own));
-            // A circle lives by all that is on it.
-            let is_own = |step: &crate::verdict::Precedence| own(step.ended).and(own(step.began)).is_some();
-            if !found.cycle.iter().all(is_own) {
-                found.cycle.clear();
-            }
-            for step in &mut found.cycle {
-                (step.ended, step.began) = (step.ended - self.shift, step.began - self.shift);
-            }
+            self.renumber(found);
+        }
+    }
+
+    fn renumber(&self, found: &mut Anomaly) {
+        let own = |index| self.own(index);
+        let only_own = |indexes: &mut Vec<u64>| *indexes = indexes.iter().filter_map(|&at| own(at)).collect();
+        only_own(&mut found.ops);
+        only_own(&mut found.context);
+        found.dropped.retain(|dropped| dropped.op.is_none_or(|op| own(op).is_some()));
+        found.dropped.iter_mut().for_each(|dropped| dropped.op = dropped.op.and_then(own));
+        // A cycle needs all of its steps.
+        let is_own = |step: &crate::verdict::Precedence| own(step.ended).and(own(step.began)).is_some();
+        if !found.cycle.iter().all(is_own) {
+            found.cycle.clear();
+        }
+        for step in &mut found.cycle {
+            (step.ended, step.began) = (step.ended - self.shift, step.began - self.shift);
         }
     }
 

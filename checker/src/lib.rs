@@ -12,7 +12,9 @@ pub mod convergence;
 mod copies;
 mod deprecated;
 pub mod dynamodb;
+mod evaluation;
 pub mod evidence;
+pub mod finding;
 mod findings;
 pub mod history;
 mod ids;
@@ -31,5 +33,14 @@ pub mod transactions;
 pub mod verdict;
 mod wording;
 
+pub use evaluation::{Evaluation, EvaluationError, Options, evaluate};
 pub use model::infer_model;
 pub use promise::{checks_for, default_promise, validate};
+
+/// What only growler's other crates need. It is no part of the public interface.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::evaluation::{Finished, Plan, Progress};
+    pub use crate::finding::{Op, facts};
+    pub use crate::verdict::Report;
+}

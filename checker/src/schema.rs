@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 
+use crate::finding::{Facts, Op};
 use crate::history::Key;
 use crate::verdict::Validity;
 
@@ -29,6 +30,35 @@ impl JsonSchema for Key {
         json_schema!({
             "description": "The key of an object. `1` is not `\"1\"`.",
             "type": ["string", "integer"]
+        })
+    }
+}
+
+impl JsonSchema for Facts {
+    fn schema_name() -> Cow<'static, str> {
+        "Facts".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "description": "The rule that was broken, with the operations and values concerned. The other fields depend on the rule. An operation is the index of its invocation, or `\"initial\"`.",
+            "type": "object",
+            "properties": {"family": {"type": "string"}, "rule": {"type": "string"}},
+            "required": ["family"],
+            "additionalProperties": true
+        })
+    }
+}
+
+impl JsonSchema for Op {
+    fn schema_name() -> Cow<'static, str> {
+        "Op".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "description": "The index of an invocation, or `\"initial\"` for the state that `--initial` gives.",
+            "type": ["integer", "string"]
         })
     }
 }

@@ -7,13 +7,15 @@
 mod annotations;
 mod facets;
 mod reach;
+mod report;
 
 use std::collections::BTreeMap;
 
 pub use annotations::NOT_TESTED;
-pub(crate) use annotations::{BLIND_SPOT, WARNINGS};
 pub use facets::{Facets, Share};
 pub use reach::Reach;
+#[doc(hidden)]
+pub use report::Report;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -115,6 +117,12 @@ pub trait Check: Send + Sync {
 
     /// Judges a history. Pure: the same events and budget give the same answer, byte for byte.
     fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult;
+
+    /// The same as data, without sentences. Growler's own checks implement this, and derive `judge` from it.
+    #[doc(hidden)]
+    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
+        self.judge(history, budget).into()
+    }
 
     /// Judges events of which nothing is known yet; unknown where they are no history. Who has several checks makes
     /// one [`History`] for all of them.

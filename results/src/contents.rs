@@ -3,6 +3,10 @@
 //! Only the history is needed. A file that is missing or cannot be read leaves a note, and what depends on
 //! it says so; a report of half a run is worth more than none.
 
+use std::sync::OnceLock;
+
+use growler_checker::anomaly::Anomaly;
+use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::{Event, History, Operation};
 use serde::de::DeserializeOwned;
 
@@ -11,6 +15,7 @@ use crate::history::{ReadError, ReadHistory, read_history};
 use crate::leaders::{self, Tenure};
 use crate::node_log::Logs;
 use crate::plan::PlanFile;
+use crate::recheck;
 use crate::run::{RunError, RunFolder};
 use crate::test_file::TestFile;
 use crate::verdict::Results;
@@ -51,6 +56,8 @@ pub(crate) struct Contents<'h> {
     pub(crate) operations: &'h [Operation<'h>],
     /// What is missing, as sentences.
     pub(crate) notes: Vec<String>,
+    /// What checking the history again finds, once a finding without facts needs it.
+    pub(crate) rechecked: OnceLock<Vec<Finding>>,
 }
 
 impl<'h> Contents<'h> {
@@ -70,10 +77,34 @@ impl<'h> Contents<'h> {
         });
         let (events, operations) = (history.events(), history.operations());
         let logs = Logs::find(run.path(), &mut notes);
-        let mut contents =
-            Self { test, plan, results, exchanges, leaders: Vec::new(), logs, events, operations, notes };
+        let mut contents = Self {
+            test,
+            plan,
+            results,
+            exchanges,
+            leaders: Vec::new(),
+            logs,
+            events,
+            operations,
+            notes,
+            rechecked: OnceLock::new(),
+        };
         contents.leaders = leaders::read(run.path(), contents.end_ns(), &mut contents.notes);
         Ok(contents)
+    }
+
+    /// The facts of an anomaly that a check found: the stored ones, or else those from checking the history again.
+    pub(crate) fn facts(&self, check: &str, anomaly: &Anomaly) -> &Facts {
+        let stored =
+            self.results.as_ref().and_then(|results| recheck::matching(&results.findings, check, anomaly));
+        let again = || {
+            let all = self.rechecked.get_or_init(|| recheck::findings(self.events, self.test.as_ref()));
+            recheck::matching(all, check, anomaly)
+        };
+        let is_settled = |finding: &&Finding| !finding.facts.is_unstated();
+        let finding =
+            stored.filter(is_settled).or_else(|| if anomaly.ops.is_empty() { None } else { again() });
+        finding.map_or(&Facts::Unstated, |finding| &finding.facts)
     }
 
     /// What is missing, and what the verdict has noted.

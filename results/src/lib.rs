@@ -30,6 +30,7 @@ mod numbering;
 pub mod objective;
 pub mod performance;
 pub mod plan;
+mod recheck;
 mod recorded;
 pub mod report;
 pub mod repro;

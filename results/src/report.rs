@@ -89,6 +89,7 @@ pub(crate) fn build_from(contents: &Contents<'_>, run: &RunFolder) -> Result<Pat
 pub fn page_of(file: &Path, history: &History<'_>, results: &Results, to: &Path) -> Result<(), ReportError> {
     let (results, notes) = (Some(results.clone()), Vec::new());
     let contents = Contents {
+        rechecked: std::sync::OnceLock::new(),
         test: None,
         plan: None,
         results,

@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use crate::history::{History, Operation, Outcome, TRANSACTION, Version, objects_of};
-use crate::verdict::CheckResult;
+use crate::verdict::Report;
 
-fn count(result: &CheckResult, name: &str) -> Option<u64> {
+fn count(result: &Report, name: &str) -> Option<u64> {
     result.stats.get(name).and_then(Value::as_u64)
 }
 
@@ -14,11 +14,7 @@ fn version<'h>(operation: &Operation<'h>) -> Option<&'h Version> {
 }
 
 /// Why a check had nothing to examine although the history has responses.
-pub(super) fn why_unchecked(
-    check: &str,
-    history: &History<'_>,
-    result: &CheckResult,
-) -> Option<&'static str> {
+pub(super) fn why_unchecked(check: &str, history: &History<'_>, result: &Report) -> Option<&'static str> {
     let none = |wanted: fn(&Operation<'_>) -> bool| {
         !history.operations().iter().any(|operation| operation.outcome() == Outcome::Ok && wanted(operation))
     };
@@ -54,7 +50,7 @@ pub(super) fn why_unchecked(
 }
 
 /// What a check could not see, as sentences.
-pub(super) fn blind_spots(check: &str, model: &str, result: &CheckResult) -> Vec<String> {
+pub(super) fn blind_spots(check: &str, model: &str, result: &Report) -> Vec<String> {
     let counted =
         |name, what| count(result, name).filter(|&count| count > 0).map(|count| format!("{what}: {count}"));
     let spots = match check {

@@ -7,11 +7,11 @@ mod items;
 mod transactions;
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
 
 use crate::anomaly::dynamodb as names;
+use crate::finding::Finding;
 use crate::history::{History, Operation};
-use crate::verdict::{Anomaly, CheckResult};
+use crate::verdict::{Anomaly, CheckResult, Report};
 
 /// A more specific name, and its explanation.
 type Diagnosis = Option<(&'static str, String)>;
@@ -60,14 +60,20 @@ pub fn may_rename_to(name: &str) -> bool {
 
 /// Renames the findings whose cause is known, and adds the API calls to the explanations of the others.
 pub fn diagnose(history: &History<'_>, result: &mut CheckResult) {
-    if result.anomalies.is_empty() {
+    let mut report = Report::from(result.clone());
+    diagnose_findings(history, &mut report.findings);
+    *result = report.into_result(history);
+}
+
+pub(crate) fn diagnose_findings(history: &History<'_>, findings: &mut [Finding]) {
+    if findings.is_empty() {
         return;
     }
     let (operations, by_key) = (history.operations(), history.by_key());
     let find =
         |index: &u64| operations.binary_search_by_key(index, |op| op.index).ok().map(|at| &operations[at]);
-    let mut renamed = BTreeMap::new();
-    for (at, anomaly) in result.anomalies.iter_mut().enumerate() {
+    for finding in findings {
+        let anomaly = &finding.anomaly;
         let proof: Vec<_> = anomaly.ops.iter().filter_map(find).collect();
         let Some(first) = proof.iter().find(|operation| operation.api().is_some()) else { continue };
         if names::is_specific(&anomaly.kind) {
@@ -79,29 +85,30 @@ pub fn diagnose(history: &History<'_>, result: &mut CheckResult) {
             proof,
             cited: Cell::new(None),
         };
-        let explanation = match items::diagnose(&case).or_else(|| transactions::diagnose(&case)) {
-            Some((name, explanation)) => {
-                debug_assert!(may_rename_to(name) || !names::is_specific(name), "{name}");
-                renamed.insert(at, name);
-                explanation
-            }
-            None => format!("{} {}", anomaly.explanation, calls(&case.proof)),
-        };
+        let diagnosis = items::diagnose(&case).or_else(|| transactions::diagnose(&case));
+        let calls = calls(&case.proof);
         let cited =
             case.cited.get().filter(|index| !anomaly.ops.contains(index) && !anomaly.context.contains(index));
-        anomaly.context.extend(cited);
-        anomaly.explanation = explanation;
+        finding.anomaly.context.extend(cited);
+        match diagnosis {
+            Some((name, explanation)) => {
+                debug_assert!(may_rename_to(name) || !names::is_specific(name), "{name}");
+                finding.specialise(name);
+                // MIGRATION: set `finding.diagnosis` instead.
+                finding.anomaly.explanation = explanation;
+            }
+            None => finding.api_calls = calls,
+        }
     }
-    result.rename(&renamed);
 }
 
 /// The API calls of a proof, each once.
-fn calls(proof: &[&Operation<'_>]) -> String {
+fn calls(proof: &[&Operation<'_>]) -> Vec<String> {
     let mut apis = Vec::new();
     for api in proof.iter().filter_map(|operation| operation.api()) {
         if !apis.contains(&api) {
             apis.push(api);
         }
     }
-    format!("API calls: {}.", apis.join(", "))
+    apis.into_iter().map(str::to_owned).collect()
 }

@@ -1,23 +1,22 @@
-//! What a check's result says beside its findings: warnings, that it examined nothing, and the general names of renamed findings.
+//! How a [`CheckResult`] shows notes, that nothing was examined, and the general names of findings.
 //!
-//! All live in `stats`, since callers construct [`CheckResult`] and [`Anomaly`] and so neither can gain a field.
-
-use std::collections::BTreeMap;
+//! Its released JSON form has these in `stats`. [`Report`](super::Report) has them as typed fields, and converts here.
 
 use serde_json::{Map, Value};
 
 use super::{Anomaly, CheckResult};
+use crate::finding::{Finding, Note, NoteKind};
 
 /// How a note begins that names something a run left out.
-pub const NOT_TESTED: &str = "not tested: ";
+pub const NOT_TESTED: &str = NoteKind::NotTested.label();
 
-pub(crate) const BLIND_SPOT: &str = "blind spot: ";
-
-pub(crate) const WARNINGS: &str = "warnings";
+const WARNINGS: &str = "warnings";
 
 const UNCHECKED: &str = "not_checked";
 
 const GENERAL_NAMES: &str = "general_names";
+
+const ANNOTATIONS: [&str; 3] = [WARNINGS, UNCHECKED, GENERAL_NAMES];
 
 /// Identifies a finding whatever its place in the list.
 fn identity(anomaly: &Anomaly) -> String {
@@ -49,29 +48,28 @@ impl CheckResult {
         self.stats.insert(UNCHECKED.to_owned(), why.into());
     }
 
-    /// Adds a warning about something that the check could not see.
-    pub(crate) fn add_blind_spot(&mut self, sentence: &str) {
-        if let Value::Array(warnings) =
-            self.stats.entry(WARNINGS.to_owned()).or_insert(Value::Array(Vec::new()))
-        {
-            warnings.push(format!("{BLIND_SPOT}{sentence}").into());
-        }
-    }
-
     /// The entries of `stats` that are measurements.
     pub fn measurements(&self) -> impl Iterator<Item = (&String, &Value)> {
-        self.stats.iter().filter(|(name, _)| ![WARNINGS, GENERAL_NAMES, UNCHECKED].contains(&name.as_str()))
+        self.stats.iter().filter(|(name, _)| !ANNOTATIONS.contains(&name.as_str()))
     }
 
-    /// Gives the anomalies at these places more specific names.
-    pub(crate) fn rename(&mut self, names: &BTreeMap<usize, &str>) {
-        let mut general = Map::new();
-        for (&at, &name) in names {
-            let before = std::mem::replace(&mut self.anomalies[at].kind, name.to_owned());
-            general.insert(identity(&self.anomalies[at]), before.into());
-        }
+    pub(super) fn annotate(&mut self, findings: &[Finding], notes: &[Note], unchecked: Option<&str>) {
+        let general = |finding: &Finding| {
+            Some((identity(&finding.anomaly), finding.general_names.first()?.as_str().into()))
+        };
+        let general: Map<String, Value> = findings.iter().filter_map(general).collect();
         if !general.is_empty() {
             self.stats.insert(GENERAL_NAMES.to_owned(), general.into());
         }
+        if !notes.is_empty() {
+            self.stats.insert(WARNINGS.to_owned(), notes.iter().map(Note::to_string).collect());
+        }
+        if let Some(why) = unchecked {
+            self.set_unchecked(why);
+        }
+    }
+
+    pub(super) fn remove_annotations(&mut self) {
+        self.stats.retain(|name, _| !ANNOTATIONS.contains(&name.as_str()));
     }
 }

@@ -8,6 +8,7 @@ mod range;
 mod stream;
 mod table;
 
+use growler_checker::finding::Facts;
 use growler_checker::verdict::Anomaly;
 use minijinja::Value;
 use minijinja::value::Serde;
@@ -38,6 +39,7 @@ pub(super) struct Subject<'a> {
     /// The check that found it.
     pub(super) check: &'a str,
     pub(super) anomaly: &'a Anomaly,
+    pub(super) facts: &'a Facts,
     pub(super) contents: &'a Contents<'a>,
 }
 

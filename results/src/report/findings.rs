@@ -121,7 +121,12 @@ pub(super) fn findings(
     let told: Vec<Finding> = found
         .map(|(at, (check, anomaly))| Finding {
             number: at + 1,
-            diagram: diagram::draw(Subject { check, anomaly, contents }),
+            diagram: diagram::draw(Subject {
+                check,
+                anomaly,
+                facts: contents.facts(check, anomaly),
+                contents,
+            }),
             exchanges: exchanges::section(contents, folder, at + 1, anomaly),
             ..finding(contents, check, anomaly, operations, run_ns, &mut seen)
         })

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use growler_checker::finding::Finding;
 use growler_checker::history::{Event, EventType, Key, Process};
 use growler_checker::sensitivity::{Sensitivity, shows_as};
 use growler_checker::verdict::{Anomaly, CheckResult, Validity};
@@ -43,6 +44,9 @@ pub struct Results {
     pub allowed: Vec<String>,
     /// Each check's answer by name.
     pub checks: BTreeMap<String, CheckResult>,
+    /// The findings of all checks with their facts, the most severe first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<Finding>,
     /// Counts of operations.
     pub stats: OpCounts,
     /// Why operations failed, by function and reason.
@@ -184,6 +188,7 @@ impl Results {
             seed: None,
             allowed,
             checks: checks.into_iter().map(|(name, check)| (name, listed(check))).collect(),
+            findings: Vec::new(),
             stats: input.stats,
             failures: input.failures.clone(),
             exposure: input.run.as_ref().and_then(|run| run.coverage.exposure.clone()),

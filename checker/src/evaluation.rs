@@ -1,0 +1,230 @@
+//! The one entry point: from a history to its verified, named and explained findings.
+//!
+//! Each check goes through the same steps: it examines the history, accounts for every operation, has its findings verified
+//! and diagnosed, and only then has them put into words. A panic in any step is a bug in growler; the other checks still run.
+
+mod plan;
+mod verification;
+
+use std::any::Any;
+use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+pub use plan::{EvaluationError, Options, Plan};
+
+use crate::accounting::account_for;
+use crate::anomaly::admits;
+use crate::dynamodb::diagnosis::diagnose_findings;
+use crate::finding::{Finding, Note, Verification};
+use crate::history::History;
+use crate::initial::Begun;
+use crate::verdict::{Budget, Check, CheckResult, Report, Validity};
+
+/// Checks a history, as `growler check` does.
+///
+/// ```
+/// use growler_checker::history::{History, HistoryBuilder};
+/// use growler_checker::{Options, evaluate};
+///
+/// let events = HistoryBuilder::new().write(0, 1).write(0, 2).read(1, 1).read(1, 2).events();
+/// let evaluation = evaluate(&History::new(&events)?, &Options::default())?;
+/// let names: Vec<_> = evaluation.findings().map(|finding| finding.name()).collect();
+/// assert_eq!(names, ["stale-read"]);
+/// assert!(!evaluation.passes(&[]) && evaluation.passes(&["stale-read"]));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+///
+/// # Errors
+///
+/// If the model cannot be inferred, or does not fit the consistency model or the initial value.
+pub fn evaluate(history: &History<'_>, options: &Options) -> Result<Evaluation, EvaluationError> {
+    let plan = Plan::new(history, options)?;
+    let mut evaluation = plan.begin();
+    plan.run(history, &mut evaluation);
+    Ok(evaluation)
+}
+
+/// What the checks found in one history.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct Evaluation {
+    /// The data model.
+    pub model: String,
+    /// The consistency model.
+    pub promise: String,
+    /// Each check's report by name.
+    #[doc(hidden)]
+    pub reports: BTreeMap<String, Report>,
+    /// Remarks that concern no single check's result.
+    #[doc(hidden)]
+    pub remarks: Vec<Note>,
+    /// Bugs in growler that showed: panics and wrong proofs.
+    pub defects: Vec<String>,
+}
+
+impl Evaluation {
+    /// The findings of all checks, without those whose proof was refuted.
+    pub fn findings(&self) -> impl Iterator<Item = &Finding> {
+        let all = self.reports.values().flat_map(|report| &report.findings);
+        all.filter(|finding| finding.verification != Verification::Refuted)
+    }
+
+    /// Each check's result by name.
+    #[must_use]
+    pub fn checks(&self) -> BTreeMap<String, CheckResult> {
+        self.reports.iter().map(|(name, report)| (name.clone(), report.view())).collect()
+    }
+
+    /// What users should know, and is no violation.
+    pub fn notes(&self) -> impl Iterator<Item = &Note> {
+        self.remarks.iter().chain(self.reports.values().flat_map(|report| &report.notes))
+    }
+
+    /// The checks' combined result.
+    #[must_use]
+    pub fn validity(&self) -> Validity {
+        self.reports.values().map(|report| report.valid).max().unwrap_or(Validity::Valid)
+    }
+
+    /// Whether everything was decided, and every finding has one of these names or is a case of one, as with `--allow`.
+    #[must_use]
+    pub fn passes(&self, allowed: &[&str]) -> bool {
+        let is_allowed = |finding: &Finding| {
+            finding.names().any(|name| allowed.iter().any(|allowed| admits(allowed, name)))
+        };
+        let is_decided = |report: &Report| match report.valid {
+            Validity::Valid => true,
+            Validity::Unknown => false,
+            Validity::Invalid => report.unknown.is_empty() && !report.findings.is_empty(),
+        };
+        self.defects.is_empty() && self.reports.values().all(is_decided) && self.findings().all(is_allowed)
+    }
+}
+
+/// Follows an evaluation, so that a caller can limit its time and memory and keep what was found until then.
+pub trait Progress {
+    /// The budget of the next check, or `None` to stop.
+    fn budget(&mut self, check: &'static str, usual: Budget) -> Option<Budget> {
+        let _ = check;
+        Some(usual)
+    }
+
+    /// A check found violations, which are verified next. `report` gives them as they stand.
+    fn found(&mut self, check: &'static str, report: &dyn Fn() -> Report) {
+        let _ = (check, report);
+    }
+
+    /// A check is finished.
+    fn finished(&mut self, check: &'static str, outcome: Finished);
+}
+
+/// The outcome of one check.
+#[derive(Debug, Clone)]
+pub struct Finished {
+    /// Its report, with sentences.
+    pub report: Report,
+    /// Remarks on its verification.
+    pub remarks: Vec<Note>,
+    /// Bugs in growler that showed.
+    pub defects: Vec<String>,
+}
+
+impl Progress for Evaluation {
+    fn finished(&mut self, check: &'static str, outcome: Finished) {
+        self.reports.insert(check.to_owned(), outcome.report);
+        self.remarks.extend(outcome.remarks);
+        self.defects.extend(outcome.defects);
+    }
+}
+
+/// The history as the checks see it, and as the user gave it. They differ by an initial state.
+struct Histories<'a, 'h> {
+    checked: &'a History<'h>,
+    given: &'a History<'h>,
+    initial: Option<&'a Begun>,
+}
+
+impl Plan {
+    /// An evaluation to which no check has contributed yet.
+    #[must_use]
+    pub fn begin(&self) -> Evaluation {
+        Evaluation { model: self.model.clone(), promise: self.promise.clone(), ..Evaluation::default() }
+    }
+
+    /// Runs the checks in turn, on the history for which the plan was made.
+    pub fn run(&self, history: &History<'_>, progress: &mut dyn Progress) {
+        let run = |histories: &Histories<'_, '_>, progress: &mut dyn Progress| {
+            for check in &self.checks {
+                let Some(budget) = progress.budget(check.name(), self.budget) else { return };
+                let outcome = self.run_check(&**check, histories, &budget, progress);
+                progress.finished(check.name(), outcome);
+            }
+        };
+        let Some(initial) = &self.initial else {
+            return run(&Histories { checked: history, given: history, initial: None }, progress);
+        };
+        // `History` is invariant in its lifetime, so the given one is paired again beside the other.
+        match History::new(&initial.events).and_then(|checked| Ok((checked, History::new(history.events())?)))
+        {
+            Ok((checked, given)) => {
+                run(&Histories { checked: &checked, given: &given, initial: Some(initial) }, progress);
+            }
+            Err(error) => self.checks.iter().for_each(|check| {
+                let report = Report::undecided(error.to_string());
+                progress.finished(check.name(), Finished { report, remarks: vec![], defects: vec![] });
+            }),
+        }
+    }
+
+    fn run_check(
+        &self,
+        check: &dyn Check,
+        histories: &Histories<'_, '_>,
+        budget: &Budget,
+        progress: &mut dyn Progress,
+    ) -> Finished {
+        let (name, history) = (check.name(), histories.checked);
+        let mut defects = Vec::new();
+        let mut report = guarded(&mut defects, &format!("the check {name}"), || {
+            let mut report = check.examine(history, budget);
+            account_for(name, &self.model, history, &mut report);
+            report
+        })
+        .unwrap_or_else(|| Report::undecided("it did not finish"));
+        let mut remarks = Vec::new();
+        if !report.findings.is_empty() {
+            report.findings.iter_mut().for_each(|finding| name.clone_into(&mut finding.check));
+            progress.found(name, &|| {
+                let mut unverified = report.clone();
+                histories.conclude(&mut unverified);
+                unverified
+            });
+            remarks.extend(verification::verify(name, &self.model, history, &mut report, &mut defects));
+        }
+        guarded(&mut defects, &format!("naming the findings of the check {name}"), || {
+            histories.conclude(&mut report);
+        });
+        Finished { report, remarks, defects }
+    }
+}
+
+impl Histories<'_, '_> {
+    /// Names the findings after their causes, and puts them into the terms of the given history and into words.
+    fn conclude(&self, report: &mut Report) {
+        diagnose_findings(self.checked, &mut report.findings);
+        if let Some(initial) = self.initial {
+            initial.restore_report(report);
+        }
+        report.explain(self.given);
+    }
+}
+
+/// Runs a step. If it panics, that is a defect.
+fn guarded<T>(defects: &mut Vec<String>, step: &str, work: impl FnOnce() -> T) -> Option<T> {
+    let message = |panic: Box<dyn Any + Send>| {
+        let text = panic.downcast_ref::<String>().map(String::as_str);
+        let why = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("without a message");
+        defects.push(format!("{step} panicked ({why})"));
+    };
+    catch_unwind(AssertUnwindSafe(work)).map_err(message).ok()
+}

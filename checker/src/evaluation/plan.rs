@@ -1,0 +1,88 @@
+//! What a history is checked against, and which checks that takes.
+
+use serde_json::Value;
+
+use crate::dynamodb::add_checks;
+use crate::history::History;
+use crate::initial::{Begun, InitialError};
+use crate::model::{InferError, infer_model};
+use crate::promise::{PromiseError, Terms, checks_on_terms, default_promise};
+use crate::verdict::{Budget, Check};
+
+/// What a history is checked against. The default infers it.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct Options {
+    /// The data model, as in `growler list models`. By default it is inferred from the operations.
+    pub model: Option<String>,
+    /// The consistency model, as in `growler list promises`. By default it is the data model's strongest.
+    pub promise: Option<String>,
+    /// The initial value of every object, or a JSON object with a value for each key.
+    pub initial: Option<Value>,
+    /// What is known about the store's versions, and the bounds on staleness and availability.
+    pub terms: Terms,
+    /// Whether an entry that vanishes from a local index for a moment is a violation.
+    pub strict_indexes: bool,
+    /// The work that each check may do.
+    pub budget: Budget,
+}
+
+/// Why a history cannot be checked with these options.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum EvaluationError {
+    /// The data model cannot be inferred.
+    #[error(transparent)]
+    Model(#[from] InferError),
+    /// The data model cannot be checked against the consistency model.
+    #[error(transparent)]
+    Promise(#[from] PromiseError),
+    /// The data model cannot have the initial value.
+    #[error(transparent)]
+    Initial(#[from] InitialError),
+}
+
+/// The checks for one history.
+pub struct Plan {
+    /// The data model.
+    pub model: String,
+    /// The consistency model.
+    pub promise: String,
+    /// The checks, the main one first.
+    pub checks: Vec<Box<dyn Check>>,
+    pub(super) initial: Option<Begun>,
+    pub(super) budget: Budget,
+}
+
+impl Plan {
+    /// Chooses the checks.
+    ///
+    /// # Errors
+    ///
+    /// If the options do not fit each other or the history.
+    pub fn new(history: &History<'_>, options: &Options) -> Result<Self, EvaluationError> {
+        let model = match &options.model {
+            Some(model) => model.as_str(),
+            None => infer_model(history.events())?,
+        };
+        let promise = options.promise.as_deref().unwrap_or_else(|| default_promise(model));
+        let checks = checks_on_terms(model, promise, &options.terms)?;
+        let initial = options.initial.as_ref().map(|initial| Begun::new(model, initial, history.events()));
+        let plan = Self::of_checks(model, promise, checks, history, options.strict_indexes);
+        Ok(Self { initial: initial.transpose()?, budget: options.budget, ..plan })
+    }
+
+    /// A plan with a workload's own checks, and those that the history's API calls allow.
+    #[must_use]
+    pub fn of_checks(
+        model: &str,
+        promise: &str,
+        mut checks: Vec<Box<dyn Check>>,
+        history: &History<'_>,
+        strict_indexes: bool,
+    ) -> Self {
+        add_checks(&mut checks, history, strict_indexes);
+        let (model, promise) = (model.to_owned(), promise.to_owned());
+        Self { model, promise, checks, initial: None, budget: Budget::default() }
+    }
+}

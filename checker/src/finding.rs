@@ -1,0 +1,217 @@
+//! What a check finds, as data.
+//!
+//! A [`Finding`] has a name, a proof and [`Facts`]: the rule that was broken, the operations concerned, and the values that
+//! were expected and observed. Its sentence is derived from these after it is verified and diagnosed, and nothing reads
+//! that sentence. [`Anomaly`] is the view of a finding that earlier releases had.
+
+#[doc(hidden)]
+pub mod facts;
+mod narrator;
+mod note;
+mod op;
+mod severity;
+
+pub use facts::Facts;
+pub(crate) use narrator::Narrator;
+pub use note::{Note, NoteKind};
+#[doc(hidden)]
+pub use op::Op;
+use serde::{Deserialize, Serialize};
+pub use severity::Severity;
+
+use crate::anomaly::Anomaly;
+use crate::history::Key;
+use op::Cites;
+
+/// One cause of a violation.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct Finding {
+    /// The check that found it.
+    pub check: String,
+    /// Its name, proof and sentence.
+    #[serde(flatten)]
+    pub anomaly: Anomaly,
+    /// The rule that was broken, with the operations and values concerned.
+    #[serde(default, deserialize_with = "facts::or_unstated")]
+    pub facts: Facts,
+    /// What the API calls show about its cause, if they gave it a more specific name.
+    #[serde(default, deserialize_with = "facts::or_unstated", skip_serializing_if = "Facts::is_unstated")]
+    pub diagnosis: Facts,
+    /// The number of wrong responses that this cause explains.
+    pub count: u64,
+    /// Other causes that would explain the same responses. `--allow` and `--expect` do not match them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub also_fits: Vec<String>,
+    /// More general names that are true of it too, the latest first. `--allow` and `--expect` match them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub general_names: Vec<String>,
+    /// The operation at fault, such as the write that was lost. Findings with the same name, key and cause are one.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<Op>,
+    /// The API calls in its proof, unless its sentence names them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub api_calls: Vec<String>,
+    /// What the independent verifier said.
+    #[serde(default)]
+    pub verification: Verification,
+}
+
+/// The result of verifying a finding's proof.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(tag = "result", rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Verification {
+    /// No verifier looked at it. The violation stands.
+    #[default]
+    NotRun,
+    /// The proof holds.
+    Confirmed,
+    /// The verifier could not decide. The violation stands.
+    Undecided {
+        /// Why.
+        reason: String,
+    },
+    /// The proof shows nothing: a bug in growler, and no violation.
+    Refuted,
+}
+
+impl Finding {
+    /// A finding whose proof is `ops`, in any order.
+    pub(crate) fn new(name: &str, key: Option<&Key>, ops: Vec<u64>, facts: impl Into<Facts>) -> Self {
+        Self::of(Anomaly { key: key.cloned(), ..Anomaly::claim(name, &sorted(ops)) }, facts)
+    }
+
+    /// A finding with this name and proof. The anomaly's explanation is replaced later, unless the facts are unstated.
+    #[doc(hidden)]
+    pub fn of(anomaly: Anomaly, facts: impl Into<Facts>) -> Self {
+        Self {
+            check: String::new(),
+            anomaly,
+            facts: facts.into(),
+            diagnosis: Facts::Unstated,
+            count: 1,
+            also_fits: Vec::new(),
+            general_names: Vec::new(),
+            cause: None,
+            api_calls: Vec::new(),
+            verification: Verification::NotRun,
+        }
+    }
+
+    /// Adds operations that help a reader, and are not part of the proof.
+    pub(crate) fn with_context(mut self, context: impl IntoIterator<Item = u64>) -> Self {
+        let Anomaly { ops, context: known, .. } = &mut self.anomaly;
+        *known = sorted(known.drain(..).chain(context).filter(|index| !ops.contains(index)).collect());
+        self
+    }
+
+    /// Records the operation at fault.
+    pub(crate) fn caused_by(self, index: u64) -> Self {
+        Self { cause: Some(Op::Index(index)), ..self }
+    }
+
+    /// Names it after the mildest of the causes that fit, and lists the others. Of equally mild ones, the first wins.
+    /// Without a cause, it keeps its name.
+    ///
+    /// A cause fits if it explains the proof and all later operations on the finding's keys.
+    pub(crate) fn named_after_mildest(mut self, causes: &[&str]) -> Self {
+        let Some(name) = causes.iter().min_by_key(|name| Severity::of(name) > Severity::Stale) else {
+            return self;
+        };
+        (*name).clone_into(&mut self.anomaly.kind);
+        self.also_fits.clear();
+        for other in causes.iter().filter(|other| *other != name) {
+            if !self.also_fits.iter().any(|listed| listed == other) {
+                self.also_fits.push((*other).to_owned());
+            }
+        }
+        self
+    }
+
+    /// Gives it a more specific name. The present one is still true, so it keeps matching.
+    pub(crate) fn specialise(&mut self, name: &str) {
+        let general = std::mem::replace(&mut self.anomaly.kind, name.to_owned());
+        self.also_fits.retain(|other| other != name);
+        if general != name {
+            self.general_names.insert(0, general);
+        }
+    }
+
+    /// Counts another finding of the same cause, and takes over the observations that it excluded.
+    pub(crate) fn absorb(&mut self, other: Self) {
+        self.count += other.count;
+        self.anomaly.dropped.extend(other.anomaly.dropped);
+    }
+
+    /// Its name in `growler list anomalies`.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.anomaly.kind
+    }
+
+    /// The names by which `--allow` and `--expect` match it, without their parents: its own first.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        std::iter::once(self.name()).chain(self.general_names.iter().map(String::as_str))
+    }
+
+    /// Calls `visit` with each operation that its facts cite.
+    pub(crate) fn each_cited(&mut self, visit: &mut dyn FnMut(&mut Op)) {
+        self.facts.each_op(visit);
+        self.diagnosis.each_op(visit);
+        self.cause.each_op(visit);
+    }
+
+    /// Derives its sentence. This is the last step, and is done once.
+    pub(crate) fn explain(&mut self, text: &Narrator<'_, '_>) {
+        // A diagnosis sees the general sentence, and may end with it.
+        for facts in [&self.facts, &self.diagnosis] {
+            if let Some(sentence) = facts.explain(text, &self.anomaly) {
+                self.anomaly.explanation = sentence;
+            }
+        }
+        let sentence = &mut self.anomaly.explanation;
+        if !self.anomaly.irreducible && !self.facts.is_unstated() {
+            sentence.push_str(NOT_MINIMAL);
+        }
+        if let Verification::Undecided { reason } = &self.verification {
+            sentence.push_str(&format!(" This is not confirmed: {reason}."));
+        }
+        if !self.api_calls.is_empty() {
+            sentence.push_str(&format!(" API calls: {}.", self.api_calls.join(", ")));
+        }
+    }
+}
+
+const NOT_MINIMAL: &str = " The budget ran out before each of these operations was shown to be necessary.";
+
+fn sorted(mut indexes: Vec<u64>) -> Vec<u64> {
+    indexes.sort_unstable();
+    indexes.dedup();
+    indexes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::anomaly::{DOUBLE_APPLY, LOST_WRITE, NONLINEARIZABLE, STALE_READ};
+
+    fn named(causes: &[&str]) -> (String, Vec<String>) {
+        let finding =
+            Finding::new(NONLINEARIZABLE, None, vec![], Facts::Unstated).named_after_mildest(causes);
+        (finding.anomaly.kind, finding.also_fits)
+    }
+
+    #[test]
+    fn the_mildest_cause_is_the_name_and_the_first_wins_a_tie() {
+        assert_eq!(
+            named(&[LOST_WRITE, STALE_READ, LOST_WRITE]),
+            (STALE_READ.into(), vec![LOST_WRITE.into()])
+        );
+        assert_eq!(named(&[LOST_WRITE, DOUBLE_APPLY]), (LOST_WRITE.into(), vec![DOUBLE_APPLY.into()]));
+        assert_eq!(named(&[]), (NONLINEARIZABLE.into(), vec![]));
+    }
+}

@@ -1,0 +1,87 @@
+//! The facts of findings: one module for each family of checks, with its rules and their sentences.
+//!
+//! A sentence says what was acknowledged, what was then observed, and why that is impossible. It is a function of the facts
+//! and the history alone.
+
+pub mod bank;
+pub mod copies;
+pub mod diagnosis;
+pub mod dynamodb;
+pub mod eventual;
+pub mod isolation;
+pub mod object;
+pub mod provenance;
+pub mod register;
+
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
+
+use super::narrator::Narrator;
+use super::op::{Cites, Op};
+use crate::anomaly::Anomaly;
+
+macro_rules! families {
+    ($($variant:ident($facts:ty)),* $(,)?) => {
+        /// The rule that a finding breaks, with the operations and values concerned. Read it as JSON: `family` and `rule`
+        /// name the rule, and the other fields depend on it.
+        #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+        #[serde(tag = "family", rename_all = "kebab-case")]
+        #[non_exhaustive]
+        pub enum Facts {
+            /// The check gave only a sentence, as a user's own check does.
+            #[default]
+            Unstated,
+            $(#[doc(hidden)] $variant($facts)),*
+        }
+
+        $(impl From<$facts> for Facts {
+            fn from(facts: $facts) -> Self {
+                Self::$variant(facts)
+            }
+        })*
+
+        impl Cites for Facts {
+            fn each_op(&mut self, visit: &mut dyn FnMut(&mut Op)) {
+                match self {
+                    Self::Unstated => {}
+                    $(Self::$variant(facts) => facts.each_op(visit)),*
+                }
+            }
+        }
+
+        impl Facts {
+            /// The sentence for these facts, unless they are unstated.
+            pub(crate) fn explain(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> Option<String> {
+                match self {
+                    Self::Unstated => None,
+                    $(Self::$variant(facts) => Some(facts.explain(text, anomaly))),*
+                }
+            }
+        }
+    };
+}
+
+families! {
+    Bank(bank::BankFacts),
+    Copies(copies::CopyFacts),
+    Diagnosis(diagnosis::DiagnosisFacts),
+    Dynamodb(dynamodb::DynamodbFacts),
+    Eventual(eventual::EventualFacts),
+    Isolation(isolation::IsolationFacts),
+    Object(object::ObjectFacts),
+    Provenance(provenance::ProvenanceFacts),
+    Register(register::RegisterFacts),
+}
+
+impl Facts {
+    /// Whether the check gave only a sentence.
+    #[must_use]
+    pub fn is_unstated(&self) -> bool {
+        *self == Self::Unstated
+    }
+}
+
+/// Reads facts. Those of another release may have other rules; a report then derives them again from the history.
+pub(super) fn or_unstated<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Facts, D::Error> {
+    Ok(serde_json::from_value(Value::deserialize(deserializer)?).unwrap_or_default())
+}

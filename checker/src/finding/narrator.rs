@@ -1,0 +1,219 @@
+//! The phrases from which every sentence is built, so that an operation reads the same in all of them.
+
+use serde_json::Value;
+
+use super::op::Op;
+use crate::history::{Operation, Outcome};
+use crate::wording::{self, clipped, shown};
+
+const INITIAL: &str = "the initial state";
+
+/// Elements of a list that are quoted on each side of one that matters.
+const NEIGHBOURS: usize = 2;
+
+/// A list of at most this length is quoted whole.
+const SHORT_LIST: usize = 8;
+
+/// Describes the operations of one history.
+pub(crate) struct Narrator<'a, 'h> {
+    operations: &'a [Operation<'h>],
+    /// Whether events have times. Otherwise they are cited by index.
+    timed: bool,
+}
+
+impl<'a, 'h> Narrator<'a, 'h> {
+    pub(crate) fn new(operations: &'a [Operation<'h>]) -> Self {
+        Self { operations, timed: operations.iter().rev().any(|op| op.end_ns().unwrap_or(op.start_ns()) > 0) }
+    }
+
+    /// The operation itself. The initial state is none.
+    pub(crate) fn find(&self, op: Op) -> Option<&'a Operation<'h>> {
+        let at = self.operations.binary_search_by_key(&op.index()?, |operation| operation.index).ok()?;
+        Some(&self.operations[at])
+    }
+
+    fn or_initial(&self, op: Op, phrase: impl FnOnce(&Operation<'h>) -> String) -> String {
+        self.find(op).map_or_else(|| INITIAL.to_owned(), phrase)
+    }
+
+    /// `process 3`, or `the initial state`.
+    pub(crate) fn who(&self, op: Op) -> String {
+        self.or_initial(op, wording::who)
+    }
+
+    /// `process 3 read 5 (0.951 s to 0.958 s)`, for any `predicate` such as `read 5`.
+    pub(crate) fn did(&self, op: Op, predicate: &str) -> String {
+        match self.find(op) {
+            Some(operation) => format!("{} {predicate} {}", wording::who(operation), self.when(operation)),
+            None => format!("{INITIAL} {predicate}"),
+        }
+    }
+
+    /// The operation as a clause with its own verb: `process 3 changed 6 to 7 (0.951 s to 0.958 s)`. `value` is what it
+    /// wrote, which only the initial state needs: `the initial state was 6`.
+    pub(crate) fn wrote(&self, op: Op, value: &Value) -> String {
+        self.find(op).map_or_else(|| format!("{INITIAL} was {}", shown(Some(value))), |_| self.clause(op))
+    }
+
+    /// The operation as a clause with its own verb: `process 3 read 5 (0.951 s to 0.958 s)`.
+    pub(crate) fn clause(&self, op: Op) -> String {
+        self.find(op).map_or_else(|| format!("{INITIAL} was given"), |found| self.did(op, &predicate(found)))
+    }
+
+    /// The operation as a noun: `process 3's write of 5 (0.951 s to 0.958 s)`.
+    pub(crate) fn noun(&self, op: Op) -> String {
+        self.or_initial(op, |found| format!("{}'s {} {}", wording::who(found), noun(found), self.when(found)))
+    }
+
+    /// The API call: `PutItem by client 3 (0.951 s to 0.958 s)`.
+    pub(crate) fn call(&self, op: Op) -> String {
+        self.or_initial(op, |found| {
+            let api = found.api().map_or_else(|| format!("`{}`", found.f()), str::to_owned);
+            format!("{api} by {} {}", wording::who(found), self.when(found))
+        })
+    }
+
+    /// `(0.951 s to 0.958 s)`, or `(events 4 to 5)`.
+    pub(crate) fn when(&self, operation: &Operation<'_>) -> String {
+        wording::when(operation, self.timed)
+    }
+
+    /// A list with the elements that `matter` and their neighbours: `[…, 3, 4, 5, 6, 7, …]`. If none is there, its end.
+    pub(crate) fn list(list: &[Value], matter: &[Value]) -> String {
+        let mut places: Vec<usize> = (0..list.len()).filter(|&at| matter.contains(&list[at])).collect();
+        places.truncate(SHORT_LIST);
+        if places.is_empty() {
+            places.push(list.len().saturating_sub(NEIGHBOURS));
+        }
+        let is_quoted = |at: usize| {
+            list.len() <= SHORT_LIST || places.iter().any(|place| place.abs_diff(at) <= NEIGHBOURS)
+        };
+        let mut parts: Vec<Option<String>> = Vec::new();
+        for (at, element) in list.iter().enumerate() {
+            if is_quoted(at) {
+                parts.push(Some(clipped(&element.to_string())));
+            } else if parts.last() != Some(&None) {
+                parts.push(None);
+            }
+        }
+        let parts: Vec<String> =
+            parts.into_iter().map(|part| part.unwrap_or_else(|| "…".to_owned())).collect();
+        format!("[{}]", parts.join(", "))
+    }
+}
+
+/// What an operation asks for: the verb, its past tense, and its object.
+fn action(operation: &Operation<'_>) -> (&'static str, &'static str, String) {
+    let argument = operation.argument();
+    let value = || shown(Some(argument));
+    match (operation.f(), argument) {
+        ("write" | "put", Value::Null) => ("delete", "deleted", "the item".to_owned()),
+        ("write" | "put", _) => ("write", "wrote", value()),
+        ("cas", Value::Array(pair)) if pair.len() == 2 => match (&pair[0], &pair[1]) {
+            (Value::Null, Value::Null) => ("delete", "deleted", "the item if it was absent".to_owned()),
+            (Value::Null, new) => ("write", "wrote", format!("{} if the item was absent", shown(Some(new)))),
+            (old, Value::Null) => ("delete", "deleted", format!("the item if it was {}", shown(Some(old)))),
+            (old, new) => ("change", "changed", format!("{} to {}", shown(Some(old)), shown(Some(new)))),
+        },
+        ("add", _) => ("add", "added", value()),
+        ("remove", _) => ("remove", "removed", value()),
+        ("append", _) => ("append", "appended", value()),
+        ("enqueue", _) => ("enqueue", "enqueued", value()),
+        ("acquire", _) => ("acquire", "acquired", "the lock".to_owned()),
+        ("release", _) => ("release", "released", "the lock".to_owned()),
+        ("transfer", _) => ("transfer", "transferred", transfer(argument)),
+        ("txn", _) => (
+            "commit",
+            "committed",
+            shown(operation.result().filter(|steps| steps.is_array()).or(Some(argument))),
+        ),
+        (f, Value::Null) => ("call", "called", format!("`{f}`")),
+        (f, _) => ("call", "called", format!("`{f}` with {}", value())),
+    }
+}
+
+fn transfer(argument: &Value) -> String {
+    let [amount, from, to] = ["amount", "from", "to"].map(|field| shown(argument.get(field)));
+    format!("{amount} from account {from} to account {to}")
+}
+
+fn is_read(operation: &Operation<'_>) -> bool {
+    matches!(operation.f(), "read" | "get" | "final-read" | "replica-read")
+}
+
+fn predicate(operation: &Operation<'_>) -> String {
+    let (outcome, result) = (operation.outcome(), operation.result());
+    let is_empty = result.is_none_or(Value::is_null);
+    match (operation.f(), outcome) {
+        (_, Outcome::Ok) if is_read(operation) && is_empty => return "found nothing".to_owned(),
+        (_, Outcome::Ok) if is_read(operation) => return format!("read {}", shown(result)),
+        ("dequeue", Outcome::Ok) if !is_empty => return format!("dequeued {}", shown(result)),
+        ("dequeue", Outcome::Ok) => return "found the queue empty".to_owned(),
+        ("dequeue", Outcome::Fail) if operation.condition_failed() => {
+            return "found the queue empty".to_owned();
+        }
+        ("dequeue", Outcome::Info) => return "tried to dequeue, with an unknown outcome".to_owned(),
+        ("drain", Outcome::Ok) => return format!("drained {}", shown(result)),
+        _ => {}
+    }
+    let (verb, past, object) = action(operation);
+    let observed = operation.observed().map(|old| shown(Some(old)));
+    let is_as_required = operation.f() == "cas" && operation.observed() == operation.argument().get(0);
+    match (outcome, observed) {
+        (Outcome::Ok, Some(old)) if !is_as_required => format!("{past} {object}, replacing {old}"),
+        (Outcome::Ok, _) => format!("{past} {object}"),
+        (Outcome::Info, _) => format!("tried to {verb} {object}, with an unknown outcome"),
+        (Outcome::Fail, Some(found)) => format!("failed to {verb} {object}, finding {found}"),
+        (Outcome::Fail, None) => format!("failed to {verb} {object}"),
+    }
+}
+
+fn noun(operation: &Operation<'_>) -> String {
+    let argument = operation.argument();
+    match (operation.f(), argument) {
+        _ if is_read(operation) => "read".to_owned(),
+        ("txn", _) => "transaction".to_owned(),
+        ("write" | "put", Value::Null) => "delete".to_owned(),
+        ("cas", Value::Array(pair)) if pair.len() == 2 => {
+            format!("change from {} to {}", shown(pair.first()), shown(pair.get(1)))
+        }
+        ("transfer", _) => format!("transfer of {}", transfer(argument)),
+        (f @ ("dequeue" | "drain" | "acquire" | "release"), _) | (f, Value::Null) => f.to_owned(),
+        (f, _) => format!("{f} of {}", shown(Some(argument))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::history::{History, HistoryBuilder};
+
+    #[test]
+    fn each_operation_has_its_own_verb() {
+        let events = HistoryBuilder::new().write(0, 6).invoke(1, "cas", json!([6, 7])).ok(1, json!([6, 7]));
+        let events = events.read(2, 7).invoke(3, "write", ()).events();
+        let history = History::new(&events).unwrap();
+        let text = Narrator::new(history.operations());
+        let expected = [
+            "process 0 wrote 6 (",
+            "process 1 changed 6 to 7 (",
+            "process 2 read 7 (",
+            "process 3 tried to delete the item, with an unknown outcome (",
+        ];
+        for (operation, expected) in history.operations().iter().zip(expected) {
+            let clause = text.clause(operation.into());
+            assert!(clause.starts_with(expected), "{clause}");
+        }
+        assert_eq!(text.wrote(Op::Initial, &json!(4)), "the initial state was 4");
+    }
+
+    #[test]
+    fn a_quoted_list_holds_the_elements_that_matter() {
+        let list: Vec<Value> = (1..=20).map(Value::from).collect();
+        assert_eq!(Narrator::list(&list, &[json!(1), json!(10)]), "[1, 2, 3, …, 8, 9, 10, 11, 12, …]");
+        assert_eq!(Narrator::list(&list, &[json!(99)]), "[…, 17, 18, 19, 20]");
+        assert_eq!(Narrator::list(&list[..3], &[]), "[1, 2, 3]");
+    }
+}

@@ -1,0 +1,65 @@
+//! What users should know about a result, and is no violation.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// A remark beside a verdict. Code decides by its kind, never by its text.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct Note {
+    /// What it is about.
+    pub kind: NoteKind,
+    /// The remark, without the label of its kind.
+    pub text: String,
+}
+
+/// What a note is about.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum NoteKind {
+    /// Something that a valid check could not see.
+    BlindSpot,
+    /// Something that the run left out.
+    NotTested,
+    /// Violations that no verifier confirmed.
+    NotConfirmed,
+    /// Growler started no node, so it could not see a crash.
+    NodesNotWatched,
+    /// Anything else.
+    #[serde(other)]
+    Remark,
+}
+
+impl NoteKind {
+    /// How a note of this kind begins.
+    pub(crate) const fn label(self) -> &'static str {
+        match self {
+            Self::BlindSpot => "blind spot: ",
+            Self::NotTested => "not tested: ",
+            Self::NotConfirmed => "not confirmed: ",
+            Self::NodesNotWatched | Self::Remark => "",
+        }
+    }
+}
+
+impl Note {
+    /// A note of this kind.
+    pub fn new(kind: NoteKind, text: impl Into<String>) -> Self {
+        Self { kind, text: text.into() }
+    }
+
+    /// A note of no special kind.
+    pub fn remark(text: impl Into<String>) -> Self {
+        Self::new(NoteKind::Remark, text)
+    }
+}
+
+impl fmt::Display for Note {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}", self.kind.label(), self.text)
+    }
+}

@@ -1,0 +1,92 @@
+//! What a check returns before anything is put into words, and its conversion to [`CheckResult`].
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use super::{CheckResult, Facets, Reach, Validity};
+use crate::finding::{Facts, Finding, Narrator, Note};
+use crate::history::History;
+
+/// The result of one check, as data.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Report {
+    /// Whether the history is valid.
+    pub valid: Validity,
+    /// The findings, in a deterministic order. Each may rely on what the earlier ones of its key excluded.
+    pub findings: Vec<Finding>,
+    /// What could not be decided, and why.
+    pub unknown: Vec<String>,
+    /// What users should know, and is no violation.
+    pub notes: Vec<Note>,
+    /// Why the check could not have failed on this history.
+    pub unchecked: Option<String>,
+    /// Counts. If only some findings of a name are listed, the number of all is here under that name.
+    pub stats: BTreeMap<String, Value>,
+    /// Whether each kind of observation is valid by itself.
+    pub facets: Option<Facets>,
+    /// How far each invalid object can be linearized.
+    pub reach: Vec<Reach>,
+}
+
+impl Report {
+    /// A report without findings.
+    #[must_use]
+    pub fn valid() -> Self {
+        CheckResult::valid().into()
+    }
+
+    /// The report of a check that could not decide anything.
+    #[must_use]
+    pub fn undecided(why: impl Into<String>) -> Self {
+        CheckResult::undecided(why).into()
+    }
+
+    /// Derives the sentences of its findings. This is done once, last.
+    pub(crate) fn explain(&mut self, history: &History<'_>) {
+        if !self.findings.is_empty() {
+            let text = Narrator::new(history.operations());
+            self.findings.iter_mut().for_each(|finding| finding.explain(&text));
+        }
+    }
+
+    /// The view that `results.json` has under `checks`.
+    #[must_use]
+    pub fn view(&self) -> CheckResult {
+        let mut result = CheckResult {
+            valid: self.valid,
+            anomalies: self.findings.iter().map(|finding| finding.anomaly.clone()).collect(),
+            unknown: self.unknown.clone(),
+            stats: self.stats.clone(),
+            facets: self.facets,
+            reach: self.reach.clone(),
+        };
+        result.annotate(&self.findings, &self.notes, self.unchecked.as_deref());
+        result
+    }
+
+    /// The view of a report on this history, with its sentences: what [`Check::judge`](super::Check::judge) returns.
+    #[must_use]
+    pub fn into_result(mut self, history: &History<'_>) -> CheckResult {
+        self.explain(history);
+        self.view()
+    }
+}
+
+/// A result that came without facts: from a user's own check, or from an earlier release.
+impl From<CheckResult> for Report {
+    fn from(mut result: CheckResult) -> Self {
+        let general: Vec<Vec<String>> = (0..result.anomalies.len())
+            .map(|at| result.names(at).skip(1).map(str::to_owned).collect())
+            .collect();
+        let notes = result.warnings().map(Note::remark).collect();
+        let unchecked = result.unchecked().map(str::to_owned);
+        result.remove_annotations();
+        let CheckResult { valid, anomalies, unknown, stats, facets, reach } = result;
+        let findings = anomalies.into_iter().zip(general).map(|(anomaly, general_names)| Finding {
+            general_names,
+            ..Finding::of(anomaly, Facts::Unstated)
+        });
+        Self { valid, findings: findings.collect(), unknown, notes, unchecked, stats, facets, reach }
+    }
+}

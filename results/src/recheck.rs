@@ -1,0 +1,35 @@
+//! The facts of findings that were stored without any, as earlier releases did. They come from checking the history again.
+
+use growler_checker::anomaly::Anomaly;
+use growler_checker::finding::Finding;
+use growler_checker::history::{Event, History};
+use growler_checker::{Options, evaluate};
+
+use crate::test_file::TestFile;
+
+/// What the checks find in these events today. Nothing, if they are no history of the run's model.
+pub(crate) fn findings(events: &[Event], test: Option<&TestFile>) -> Vec<Finding> {
+    let recorded = |name: fn(&TestFile) -> &String| test.map(name).filter(|name| !name.is_empty()).cloned();
+    let mut options = Options::default();
+    options.model = recorded(|test| &test.model);
+    options.promise = recorded(|test| &test.promise);
+    // Without it, a run that was checked with it would lose a finding. The others only gain one that matches nothing.
+    options.strict_indexes = true;
+    let evaluation = History::new(events).ok().and_then(|history| evaluate(&history, &options).ok());
+    evaluation.iter().flat_map(|evaluation| evaluation.findings().cloned()).collect()
+}
+
+/// The finding that has an anomaly's proof. Of several, the one with its name: a later release may have corrected that.
+pub(crate) fn matching<'f>(findings: &'f [Finding], check: &str, anomaly: &Anomaly) -> Option<&'f Finding> {
+    let has_proof = |finding: &&Finding| {
+        finding.check == check && finding.anomaly.key == anomaly.key && finding.anomaly.ops == anomaly.ops
+    };
+    let rank = |finding: &&Finding| {
+        (
+            finding.name() != anomaly.kind,
+            finding.anomaly.context != anomaly.context,
+            finding.anomaly != *anomaly,
+        )
+    };
+    findings.iter().filter(has_proof).min_by_key(rank)
+}
