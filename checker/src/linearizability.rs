@@ -50,7 +50,7 @@ use crate::history::{History, Key, PairError};
 use crate::ids::Id;
 use crate::parallel::in_parallel;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
-use crate::verdict::{Budget, Check, CheckResult};
+use crate::verdict::{Budget, Check, CheckResult, Report};
 
 /// The check that every item is linearizable, under the model `register` or `cas-register`. Its name in
 /// verdicts is `linearizable`. Eventual reads are skipped: they promise nothing here.
@@ -133,15 +133,19 @@ impl Check for Linearizable {
     }
 
     fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
         match self.objects(history) {
             Ok(objects) => {
                 let all = entries_of(&objects);
                 let findings = judge::judge_all(&objects, self.engine, |object| share(budget, object, all));
                 let mut result = merge(&objects, findings);
-                elsewhere::note(&objects, &mut result.anomalies);
+                elsewhere::note(&objects, &mut result.findings);
                 result
             }
-            Err(error) => CheckResult::undecided(error.to_string()),
+            Err(error) => Report::undecided(error.to_string()),
         }
     }
 

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::object::{Entry, Object};
 use crate::anomaly::PHANTOM_VALUE;
+use crate::finding::Finding;
 use crate::verdict::Anomaly;
 use crate::wording::{capitalised, clipped, named, when, who};
 
@@ -15,8 +16,11 @@ type Writer<'o, 'h> = (&'o Object<'h>, usize);
 
 /// Adds to each finding of a value that nobody wrote there who wrote it elsewhere. Looks once at every write, and at nothing without such
 /// findings. The objects are in the order of their keys.
-pub(super) fn note(objects: &[Object<'_>], anomalies: &mut [Anomaly]) {
-    let phantoms = anomalies.iter_mut().filter(|anomaly| anomaly.kind == PHANTOM_VALUE);
+pub(super) fn note(objects: &[Object<'_>], findings: &mut [Finding]) {
+    let phantoms = findings
+        .iter_mut()
+        .map(|finding| &mut finding.anomaly)
+        .filter(|anomaly| anomaly.kind == PHANTOM_VALUE);
     let phantoms: Vec<_> = phantoms.map(|anomaly| (seen(objects, anomaly), anomaly)).collect();
     if phantoms.is_empty() {
         return;

@@ -20,12 +20,13 @@ use std::borrow::Cow;
 use super::certificate;
 use super::classify::{self, Denied};
 use super::general::{Answer, END, Exhausted, Limits};
-use super::merge::{Apart, Finding, Observed};
+use super::merge::{Apart, ObjectReport, Observed};
 use super::minimise::Core;
 use super::object::Object;
 use super::problem::Problem;
 use super::solve::{Engine, Solution};
 use super::weaken::Weakening;
+use crate::finding::{Facts, Finding};
 use crate::history::{Moment, Operation};
 use crate::parallel::in_parallel;
 use crate::verdict::{Anomaly, Dropped, Facet, Validity};
@@ -63,15 +64,16 @@ pub(super) fn judge_all(
     objects: &[Object<'_>],
     engine: Engine,
     limits: impl Fn(&Object<'_>) -> Limits + Sync,
-) -> Vec<Finding> {
+) -> Vec<ObjectReport> {
     let mut findings = in_parallel(objects.iter(), |object| judge(object, engine, limits(object), None));
-    let wrong =
-        |finding: &Finding| finding.apart.as_ref().map_or([false; 3], |apart| apart.alone.map(is_refuted));
+    let wrong = |finding: &ObjectReport| {
+        finding.apart.as_ref().map_or([false; 3], |apart| apart.alone.map(is_refuted))
+    };
     let is_wrong = |&sort: &usize| findings.iter().any(|finding| wrong(finding)[sort]);
     let refuted: Vec<usize> = (0..FACETS.len()).filter(is_wrong).collect();
     let [suspected] = refuted[..] else { return findings };
     let suspected = FACETS[suspected];
-    let is_open = |finding: &Finding| !finding.anomalies.is_empty() && wrong(finding) == [false; 3];
+    let is_open = |finding: &ObjectReport| !finding.findings.is_empty() && wrong(finding) == [false; 3];
     let open: Vec<usize> = (0..objects.len()).filter(|&at| is_open(&findings[at])).collect();
     let again =
         in_parallel(open.iter(), |&at| judge(&objects[at], engine, limits(&objects[at]), Some(suspected)));
@@ -82,7 +84,7 @@ pub(super) fn judge_all(
 }
 
 /// Judges one item. One sort of observation may be suspected.
-fn judge(object: &Object<'_>, engine: Engine, limits: Limits, suspected: Option<Facet>) -> Finding {
+fn judge(object: &Object<'_>, engine: Engine, limits: Limits, suspected: Option<Facet>) -> ObjectReport {
     let mut course = Course::new(limits, object.entries.len());
     let mut anomalies = Vec::new();
     let mut left = Cow::Borrowed(object);
@@ -135,7 +137,8 @@ fn judge(object: &Object<'_>, engine: Engine, limits: Limits, suspected: Option<
         left: Observed::of(&left),
     };
     let Course { same_until, steps, certificate_steps, .. } = course;
-    Finding { rest, anomalies, same_until, apart: Some(apart), steps, certificate_steps }
+    let findings = anomalies.into_iter().map(|anomaly| Finding::of(anomaly, Facts::Unstated)).collect();
+    ObjectReport { rest, findings, same_until, apart: Some(apart), steps, certificate_steps }
 }
 
 /// Of the sorts of observation that are wrong, the one that is suspected, if it is among them: other keys show that it is,

@@ -8,16 +8,17 @@ use serde_json::Value;
 
 use super::general::{Answer, END, Exhausted};
 use super::object::{Action, Entry, Object};
+use crate::finding::Finding;
 use crate::history::{Key, Moment};
-use crate::verdict::{Anomaly, CheckResult, Facets, Reach, Validity};
+use crate::verdict::{Facets, Reach, Report, Validity};
 
-/// What was found of one object.
+/// The result for one object.
 #[derive(Debug)]
-pub(super) struct Finding {
-    /// What became of the history without all that the anomalies set aside.
+pub(super) struct ObjectReport {
+    /// What became of the history without all that the findings set aside.
     pub(super) rest: Answer,
-    pub(super) anomalies: Vec<Anomaly>,
-    /// What had ended before this moment is the same with what the anomalies set aside and without. None where nobody
+    pub(super) findings: Vec<Finding>,
+    /// What had ended before this moment is the same with what the findings set aside and without. None where nobody
     /// knows such a moment.
     pub(super) same_until: Option<Moment>,
     /// What is known of each sort of observation, where they are told apart.
@@ -94,30 +95,30 @@ pub(super) trait Judged {
 }
 
 /// Puts the findings of all objects together.
-pub(super) fn merge<O: Judged>(objects: &[O], findings: Vec<Finding>) -> CheckResult {
+pub(super) fn merge<O: Judged>(objects: &[O], reports: Vec<ObjectReport>) -> Report {
     let objects: Vec<&dyn Judged> = objects.iter().map(|object| object as &dyn Judged).collect();
-    merge_all(&objects, findings)
+    merge_all(&objects, reports)
 }
 
 /// The same for whatever objects, so that it is built once and not for each model.
-fn merge_all(objects: &[&dyn Judged], findings: Vec<Finding>) -> CheckResult {
-    let mut result = CheckResult::valid();
+fn merge_all(objects: &[&dyn Judged], reports: Vec<ObjectReport>) -> Report {
+    let mut result = Report::valid();
     let (mut invalid, mut steps, mut certificate_steps) = (0_u64, 0_u64, 0_u64);
     let (mut observed, mut left) = (Observed::default(), Observed::default());
-    for (object, finding) in objects.iter().zip(findings) {
-        steps += finding.steps;
-        certificate_steps += finding.certificate_steps;
-        if !finding.anomalies.is_empty() {
+    for (object, report) in objects.iter().zip(reports) {
+        steps += report.steps;
+        certificate_steps += report.certificate_steps;
+        if !report.findings.is_empty() {
             invalid += 1;
             result.valid = Validity::Invalid;
-            result.reach.extend(reach(*object, &finding));
-            result.anomalies.extend(finding.anomalies);
+            result.reach.extend(reach(*object, &report));
+            result.findings.extend(report.findings);
         }
-        if let Answer::Unknown { from, to, why } = finding.rest {
+        if let Answer::Unknown { from, to, why } = report.rest {
             result.valid = result.valid.max(Validity::Unknown);
             result.unknown.push(undecided(*object, from, to, why));
         }
-        if let Some(apart) = finding.apart {
+        if let Some(apart) = report.apart {
             result.facets.get_or_insert(Facets::RIGHT).add(apart.facets);
             observed.add(apart.observed);
             left.add(apart.left);
@@ -149,16 +150,16 @@ fn merge_all(objects: &[&dyn Judged], findings: Vec<Finding>) -> CheckResult {
 }
 
 /// How far an order of a refuted object gets.
-fn reach(object: &dyn Judged, finding: &Finding) -> Option<Reach> {
+fn reach(object: &dyn Judged, report: &ObjectReport) -> Option<Reach> {
     let spans: Vec<Span> = object.spans().collect();
     let end = |index: &u64| {
         let span = spans[spans.binary_search_by_key(index, |span| span.index).ok()?];
         Some((if span.ret == END { span.call } else { span.ret }, span.index))
     };
-    let ends = finding.anomalies.iter().filter_map(|found| found.ops.iter().filter_map(end).max());
+    let ends = report.findings.iter().filter_map(|found| found.anomaly.ops.iter().filter_map(end).max());
     let (_, ends_at) = ends.min()?;
-    let has_order = finding.rest == Answer::Linearizable;
-    let ordered = finding.same_until.filter(|_| has_order);
+    let has_order = report.rest == Answer::Linearizable;
+    let ordered = report.same_until.filter(|_| has_order);
     let ordered = ordered.map(|until| spans.iter().filter(|span| span.ret < until).count() as u64);
     Some(Reach { key: object.key().cloned(), operations: spans.len() as u64, ordered, ends_at })
 }

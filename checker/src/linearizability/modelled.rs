@@ -118,7 +118,7 @@ use crate::history::{self, Event, History, Key, Moment, Operation};
 use crate::model::Model;
 use crate::model::register::Symbol;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
-use crate::verdict::{Budget, Check, CheckResult};
+use crate::verdict::{Budget, Check, CheckResult, Report};
 
 /// How a history speaks of a model's object.
 pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
@@ -365,9 +365,13 @@ impl<V: Vocabulary> Check for Modelled<V> {
     }
 
     fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
         let objects = match self.objects(history) {
             Ok(objects) => objects,
-            Err(error) => return CheckResult::undecided(error.to_string()),
+            Err(error) => return Report::undecided(error.to_string()),
         };
         let all = objects.iter().map(|object| object.entries.len()).sum::<usize>().max(1);
         let findings = in_parallel(objects.iter(), |object| {

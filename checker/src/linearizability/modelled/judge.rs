@@ -11,12 +11,13 @@
 
 use super::super::general::{Answer, Job, Limits};
 use super::super::judge::{Course, undecided};
-use super::super::merge::Finding;
+use super::super::merge::ObjectReport;
 use super::super::minimise::{Core, Minimiser};
 use super::super::unexplained::Unexplained;
 #[cfg(doc)]
 use super::Fault;
 use super::{Entry, Modelled, Object, Vocabulary, Weak, certificate};
+use crate::finding::{Facts, Finding};
 use crate::history::Moment;
 use crate::model::register::Symbol;
 use crate::provenance;
@@ -24,7 +25,7 @@ use crate::verdict::{Anomaly, Dropped, Facet};
 
 impl<V: Vocabulary> Modelled<V> {
     /// Judges one object.
-    pub(super) fn judge(&self, object: &Object<'_, V::Op>, limits: Limits) -> Finding {
+    pub(super) fn judge(&self, object: &Object<'_, V::Op>, limits: Limits) -> ObjectReport {
         let mut course = Course::new(limits, object.entries.len());
         let mut anomalies = Vec::new();
         let mut left = None;
@@ -61,9 +62,9 @@ impl<V: Vocabulary> Modelled<V> {
             }
             anomalies.push(anomaly);
         };
-        Finding {
+        ObjectReport {
             rest,
-            anomalies,
+            findings: anomalies.into_iter().map(|anomaly| Finding::of(anomaly, Facts::Unstated)).collect(),
             same_until: course.same_until,
             apart: None,
             steps: course.steps,
