@@ -36,7 +36,7 @@ pub struct Finding {
     /// The rule that was broken, with the operations and values concerned.
     #[serde(default, deserialize_with = "facts::or_unstated")]
     pub facts: Facts,
-    /// What the API calls show about its cause, if they gave it a more specific name.
+    /// What the API calls show about its cause: the reason for its name, or for one in `also_fits`.
     #[serde(default, deserialize_with = "facts::or_unstated", skip_serializing_if = "Facts::is_unstated")]
     pub diagnosis: Facts,
     /// The number of wrong responses that this cause explains.

@@ -1,24 +1,30 @@
 //! Names a finding of the general engines after its cause, where the API calls show it.
 //!
-//! This runs after verification and changes only the name and the explanation, never the verdict or the proof. The general
-//! name is kept ([`CheckResult::names`]), so `--allow` and `--expect` match both.
+//! This runs after verification and changes only the name and the diagnosis, never the verdict or the proof. The general
+//! name is kept ([`CheckResult::names`]), so `--allow` and `--expect` match both. A loss is only listed among the other causes
+//! where a stale response explains the finding too.
 
 mod items;
 mod transactions;
 
 use std::cell::Cell;
 
-use crate::anomaly::dynamodb as names;
-use crate::finding::Finding;
+use serde_json::Value;
+
+use super::pagination::is_paged;
+use crate::anomaly::{STALE_IMAGE, dynamodb as names};
+use crate::finding::facts::diagnosis::DiagnosisFacts;
+use crate::finding::{Finding, Op, Severity};
 use crate::history::{History, Operation};
 use crate::verdict::{Anomaly, CheckResult, Report};
 
-/// A more specific name, and its explanation.
-type Diagnosis = Option<(&'static str, String)>;
+type Diagnosis = Option<DiagnosisFacts>;
 
 /// A finding with its operations.
 struct Case<'a, 'h> {
     anomaly: &'a Anomaly,
+    /// The operation at fault, if the check knows it and no other cause fits.
+    culprit: Option<&'a Operation<'h>>,
     /// The operations of its proof.
     proof: Vec<&'a Operation<'h>>,
     /// All operations on its key, or all transactions.
@@ -29,8 +35,44 @@ struct Case<'a, 'h> {
 
 impl Case<'_, '_> {
     /// Adds an operation to the finding's context, so that reports show it and its requests.
-    fn cite(&self, operation: &Operation<'_>) {
+    fn cite(&self, operation: &Operation<'_>) -> Op {
         self.cited.set(Some(operation.index));
+        operation.into()
+    }
+
+    fn is(&self, name: &str) -> bool {
+        self.anomaly.kind == name
+    }
+
+    /// The finding's key, or null.
+    fn key(&self) -> Value {
+        serde_json::json!(self.anomaly.key)
+    }
+
+    /// Whether the check found that an outdated response explains everything.
+    fn is_stale(&self) -> bool {
+        Severity::of(&self.anomaly.kind) == Severity::Stale || self.is(STALE_IMAGE)
+    }
+
+    /// Whether a diagnosis becomes the name, or is only another cause that fits.
+    fn is_named_after(&self, diagnosis: &DiagnosisFacts) -> bool {
+        match diagnosis {
+            DiagnosisFacts::UnseenTransactionWrite { is_permanent, .. } => *is_permanent,
+            _ => Severity::of(diagnosis.name()) < Severity::Lost || !self.is_stale(),
+        }
+    }
+}
+
+/// Whether a read names many items, so that it can omit one.
+fn is_bulk(read: &Operation<'_>) -> bool {
+    is_paged(read) || read.api() == Some("BatchGetItem")
+}
+
+fn omission(read: &Operation<'_>, key: Value) -> DiagnosisFacts {
+    if is_paged(read) {
+        DiagnosisFacts::SkippedItem { read: read.into(), key }
+    } else {
+        DiagnosisFacts::MissingBatchItem { read: read.into(), key }
     }
 }
 
@@ -81,24 +123,29 @@ pub(crate) fn diagnose_findings(history: &History<'_>, findings: &mut [Finding])
         }
         let case = Case {
             anomaly,
+            culprit: finding.cause.filter(|_| finding.also_fits.is_empty()).and_then(|op| find(&op.index()?)),
             related: by_key.get(&first.key()).map_or(&[], Vec::as_slice),
             proof,
             cited: Cell::new(None),
         };
-        let diagnosis = items::diagnose(&case).or_else(|| transactions::diagnose(&case));
-        let calls = calls(&case.proof);
+        let Some(diagnosis) = items::diagnose(&case).or_else(|| transactions::diagnose(&case)) else {
+            finding.api_calls = calls(&case.proof);
+            continue;
+        };
+        let (name, is_name) = (diagnosis.name(), case.is_named_after(&diagnosis));
+        debug_assert!(may_rename_to(name) || !names::is_specific(name), "{name}");
         let cited =
             case.cited.get().filter(|index| !anomaly.ops.contains(index) && !anomaly.context.contains(index));
-        finding.anomaly.context.extend(cited);
-        match diagnosis {
-            Some((name, explanation)) => {
-                debug_assert!(may_rename_to(name) || !names::is_specific(name), "{name}");
-                finding.specialise(name);
-                // MIGRATION: set `finding.diagnosis` instead.
-                finding.anomaly.explanation = explanation;
+        if is_name {
+            finding.specialise(name);
+        } else {
+            finding.api_calls = calls(&case.proof);
+            if !finding.also_fits.iter().any(|other| other == name) {
+                finding.also_fits.push(name.to_owned());
             }
-            None => finding.api_calls = calls,
         }
+        finding.anomaly.context.extend(cited);
+        finding.diagnosis = diagnosis.into();
     }
 }
 

@@ -71,7 +71,8 @@ fn findings_about_items_are_named_after_their_cause() {
     register("repeated-item", &[put(1), op("Scan", "read", [1, 1])]);
     register("torn-item", &[put(1), put(2), get(json!({"v": 2, "l": 1}))]);
     register("wrong-return-values", &[put(1), with(put(2), "observed", 2)]);
-    register("lost-batch-write", &[put(1), op("BatchWriteItem", "write", 2), get(1)]);
+    register("lost-batch-write", &[put(1), op("BatchWriteItem", "write", 2), get(1), get(1)]);
+    register("stale-read", &[put(1), op("BatchWriteItem", "write", 2), get(1)]);
     register("stale-read", &[put(1), op("BatchWriteItem", "write", 2), get(1), get(2)]);
     register("unprocessed-write-applied", &[failed("BatchWriteItem", "unprocessed"), get(1)]);
     register(
@@ -80,10 +81,10 @@ fn findings_about_items_are_named_after_their_cause() {
     );
     register("throttled-write-applied", &[failed("PutItem", "ThrottlingException"), get(1)]);
     let over = |new, old: i64| with(put(new), "observed", old);
-    register("lost-write", &[put(1), over(2, 1), over(3, 1)]);
+    register("stale-image", &[put(1), over(2, 1), over(3, 1)]);
     register("stale-image", &[put(1), over(2, 1), get(2), over(3, 1)]);
     let add = op("UpdateItem", "add", 2);
-    expect("lost-increment", "counter", &[add.clone(), add.clone(), get(2)]);
+    expect("lost-increment", "counter", &[add.clone(), add.clone(), get(2), get(2)]);
     expect("stale-read", "counter", &[add.clone(), add, get(2), get(4)]);
     expect("lock-held-twice", "mutex", &[op("UpdateItem", "acquire", 1), op("UpdateItem", "acquire", 2)]);
 }
@@ -101,7 +102,8 @@ fn an_item_keeps_its_expiry_time_and_lives_until_then() {
     let read = |time| with_call(get(1), "expiring", &json!({"Key": ["g0"]}), &item(time));
     expect("", "cas-register", &[write.clone(), read("99")]);
     expect("wrong-ttl", "cas-register", &[write.clone(), read("98")]);
-    expect("early-expiry", "cas-register", &[write, read("99"), get(())]);
+    expect("early-expiry", "cas-register", &[write.clone(), read("99"), get(()), get(())]);
+    expect("stale-read", "cas-register", &[write, read("99"), get(()), read("99")]);
 }
 
 #[test]
@@ -111,12 +113,12 @@ fn findings_about_transactions_are_named_after_their_cause() {
     let read = |list: &[i64]| op("GetItem", "txn", json!([["r", 0, list]]));
     expect("token-applied-twice", "list-append", &[append(1), read(&[1, 1])]);
     expect("token-mismatch-accepted", "list-append", &[with(append(1), "via", "used-token"), read(&[])]);
-    expect("lost-write", "list-append", &[append(1), append(2), read(&[1])]);
+    expect("lost-write", "list-append", &[append(1), append(2), read(&[1]), read(&[1])]);
     let both = write(json!([["append", 0, 1], ["append", 1, 2]]));
     expect(
         "partial-transaction",
         "list-append",
-        &[both, op("GetItem", "txn", json!([["r", 1, [2]]])), read(&[])],
+        &[both, op("GetItem", "txn", json!([["r", 1, [2]]])), read(&[]), read(&[])],
     );
     let checks = write(json!([["r", 0, [1]], ["append", 1, 3]]));
     expect("condition-check-ignored", "list-append", &[append(1), append(2), checks, read(&[1, 2])]);

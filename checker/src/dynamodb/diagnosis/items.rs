@@ -2,13 +2,14 @@
 
 use serde_json::Value;
 
-use super::{Case, Diagnosis};
-use crate::anomaly::dynamodb as names;
-use crate::anomaly::{ABORTED_READ, LOST_WRITE, NIL_BALANCE, NONLINEARIZABLE, PHANTOM_VALUE, STALE_IMAGE};
+use super::{Case, Diagnosis, is_bulk, omission};
+use crate::anomaly::{
+    ABORTED_READ, LOST_UPDATE, LOST_WRITE, NIL_BALANCE, NONLINEARIZABLE, PHANTOM_VALUE, STALE_IMAGE,
+};
 use crate::dynamodb::pagination::is_paged;
 use crate::dynamodb::ttl::Expiry;
-use crate::history::{Event, Operation, Outcome};
-use crate::wording::{call, named, shown};
+use crate::finding::facts::diagnosis::{DiagnosisFacts, Rejection, Shortfall};
+use crate::history::{Event, Operation, Outcome, TRANSACTION};
 
 pub(super) fn diagnose(case: &Case<'_, '_>) -> Diagnosis {
     let causes = [
@@ -23,8 +24,7 @@ pub(super) fn diagnose(case: &Case<'_, '_>) -> Diagnosis {
         unapplied_write,
         omitted_account,
     ];
-    let key = named(case.anomaly.key.as_ref());
-    causes.into_iter().find_map(|cause| cause(case, &key))
+    causes.into_iter().find_map(|cause| cause(case))
 }
 
 /// The value that a write sets.
@@ -46,80 +46,79 @@ fn saw_absence(operation: &Operation<'_>) -> bool {
     seen(operation).is_some_and(Value::is_null)
 }
 
-fn new_image(case: &Case<'_, '_>, key: &str) -> Diagnosis {
+fn new_image(case: &Case<'_, '_>) -> Diagnosis {
     let returns_itself =
         |op: &&&Operation<'_>| written(op).is_some_and(|new| !new.is_null() && op.observed() == Some(new));
     let write = case.proof.iter().filter(|op| op.outcome() == Outcome::Ok).find(returns_itself)?;
-    let (call, value) = (call(write), shown(written(write)));
-    let text = format!(
-        "{call} wrote {value} to {key} with ReturnValues ALL_OLD, and returned the new item instead of the old one."
-    );
-    Some((names::WRONG_RETURN_VALUES, text))
+    Some(DiagnosisFacts::NewItemReturned {
+        write: (*write).into(),
+        key: case.key(),
+        value: written(write)?.clone(),
+    })
 }
 
-fn malformed_read(case: &Case<'_, '_>, key: &str) -> Diagnosis {
-    let is_register = case.anomaly.kind == PHANTOM_VALUE && case.related.iter().any(|op| op.f() == "write");
-    case.proof.iter().filter(|_| is_register).find_map(|read| match seen(read)? {
+fn malformed_read(case: &Case<'_, '_>) -> Diagnosis {
+    let is_register = case.is(PHANTOM_VALUE) && case.related.iter().any(|op| op.f() == "write");
+    case.proof.iter().copied().filter(|_| is_register).find_map(|read| match seen(read)? {
         torn @ Value::Object(_) => {
-            let text = format!(
-                "{} returned {key} with attributes that do not come from one write: {torn}.",
-                call(read)
-            );
-            Some((names::TORN_ITEM, text))
+            Some(DiagnosisFacts::TornItem { read: read.into(), observed: torn.clone() })
         }
-        values @ Value::Array(copies) if is_paged(read) => {
-            let text = format!(
-                "{} returned {key} {} times, with the values {}.",
-                call(read),
-                copies.len(),
-                shown(Some(values))
-            );
-            Some((names::REPEATED_ITEM, text))
-        }
+        Value::Array(copies) if is_paged(read) => Some(DiagnosisFacts::RepeatedItem {
+            read: read.into(),
+            key: case.key(),
+            observed: copies.clone(),
+        }),
         _ => None,
     })
 }
 
-/// The anomaly of a write that was applied although it failed with this error, and how it failed.
-fn rejection(write: &Operation<'_>) -> Option<(&'static str, &'static str)> {
+fn rejection(write: &Operation<'_>) -> Option<Rejection> {
     match write.completion.and_then(Event::error_name).filter(|_| write.outcome() == Outcome::Fail)? {
-        "unprocessed" => Some((names::UNPROCESSED_WRITE_APPLIED, "listed that write in UnprocessedItems")),
+        "unprocessed" => Some(Rejection::Unprocessed),
         "ProvisionedThroughputExceededException" | "ThrottlingException" | "RequestLimitExceeded" => {
-            Some((names::THROTTLED_WRITE_APPLIED, "was throttled"))
+            Some(Rejection::Throttled)
         }
-        error
-            if error == "TransactionCanceledException"
-                || (write.condition_failed() && write.api()? == "TransactWriteItems") =>
-        {
-            Some((names::CANCELLED_WRITE_APPLIED, "was cancelled"))
+        "TransactionCanceledException" => Some(Rejection::Cancelled),
+        _ => {
+            (write.condition_failed() && write.api()? == "TransactWriteItems").then_some(Rejection::Cancelled)
         }
-        _ => None,
     }
 }
 
-fn failed_write(case: &Case<'_, '_>, key: &str) -> Diagnosis {
-    if case.anomaly.kind != ABORTED_READ {
+fn failed_write(case: &Case<'_, '_>) -> Diagnosis {
+    if !case.is(ABORTED_READ) {
         return None;
     }
-    let Some((read, value)) = case.proof.iter().find_map(|read| Some((read, seen(read)?))) else {
-        // The proof about a transaction includes the one that failed.
-        let (write, (name, how)) = case.proof.iter().find_map(|write| Some((write, rejection(write)?)))?;
-        return Some((name, format!("{} {how}, but was applied. {}", call(write), case.anomaly.explanation)));
-    };
-    let write = case.related.iter().find(|write| written(write) == Some(value))?;
-    let (name, how) = rejection(write)?;
-    case.cite(write);
-    Some((
-        name,
-        format!(
-            "{} returned {value} for {key}. Only {} wrote that value, and it {how}.",
-            call(read),
-            call(write)
-        ),
-    ))
+    let has_failed = |op: &&Operation<'_>| op.outcome() == Outcome::Fail;
+    let culprit = case.culprit.filter(has_failed);
+    // The value of a register names its write.
+    let by_value = case.proof.iter().copied().find_map(|read| {
+        let value = seen(read)?;
+        let writes = case.related.iter().filter(has_failed).filter(|write| written(write) == Some(value));
+        Some((read, value, alike(writes.filter(|write| Some(write.call) < read.ret))?))
+    });
+    if let Some((read, value, write)) = by_value {
+        let (rejection, read, observed) = (rejection(write)?, read.into(), value.clone());
+        return Some(DiagnosisFacts::RejectedWriteObserved {
+            write: case.cite(write),
+            rejection,
+            read,
+            observed,
+        });
+    }
+    // The proof about a transaction includes the one that failed.
+    let transactions = case.proof.iter().copied().filter(has_failed).filter(|op| op.f() == TRANSACTION);
+    let write = culprit.or_else(|| alike(transactions))?;
+    Some(DiagnosisFacts::RejectedWriteApplied { rejection: rejection(write)?, write: case.cite(write) })
 }
 
-fn lost_batch_write(case: &Case<'_, '_>, key: &str) -> Diagnosis {
+/// The last of these failed writes, if all were rejected in the same way. Any of them may be the one that was applied.
+fn alike<'a, 'h>(writes: impl Iterator<Item = &'a Operation<'h>>) -> Option<&'a Operation<'h>> {
+    let writes: Vec<_> = writes.collect();
+    writes.last().copied().filter(|last| writes.iter().all(|write| rejection(write) == rejection(last)))
+}
+
+fn lost_batch_write(case: &Case<'_, '_>) -> Diagnosis {
     let is_batched = |op: &&&Operation<'_>| op.api() == Some("BatchWriteItem") && op.outcome() == Outcome::Ok;
     let write = case.proof.iter().rfind(is_batched)?;
     let value = written(write)?;
@@ -143,48 +142,43 @@ fn lost_batch_write(case: &Case<'_, '_>, key: &str) -> Diagnosis {
     if saw_absence(read) && before.is_some_and(|value| !value.is_null()) {
         return None;
     }
-    let what = if value.is_null() { "the delete of".to_owned() } else { format!("the write of {value} to") };
-    let text = format!(
-        "{} acknowledged {what} {key}, and did not list it in UnprocessedItems. No response shows its effect: {} returned {}.",
-        call(write),
-        call(read),
-        shown(seen(read))
-    );
-    Some((names::LOST_BATCH_WRITE, text))
+    Some(DiagnosisFacts::UnseenBatchWrite {
+        write: (*write).into(),
+        value: value.clone(),
+        read: (*read).into(),
+        observed: seen(read)?.clone(),
+    })
 }
 
-/// An old image that misses an earlier write is not stale if that write never shows anywhere.
-fn unapplied_write(case: &Case<'_, '_>, key: &str) -> Diagnosis {
-    let writes =
-        case.proof.iter().filter(|op| case.anomaly.kind == STALE_IMAGE && op.outcome() == Outcome::Ok);
+/// An old image that misses an earlier write may be right if that write never shows anywhere.
+fn unapplied_write(case: &Case<'_, '_>) -> Diagnosis {
+    let writes = case.proof.iter().copied().filter(|op| case.is(STALE_IMAGE) && op.outcome() == Outcome::Ok);
     writes.clone().find_map(|write| {
-        let value = written(write).filter(|value| !value.is_null())?;
-        let misses = |op: &&&Operation<'_>| write.ret < Some(op.call) && op.observed() == write.observed();
-        let later = writes.clone().find(misses)?;
-        let shows = |op: &Operation<'_>| seen(op) == Some(value) || (op.outcome() == Outcome::Ok && op.argument()[0] == *value);
-        let (write, old) = (call(write), shown(Some(later.observed()?)));
-        let text = format!(
-            "{write} acknowledged the write of {value} to {key}, but no response shows it: {} still returned {old} as the old value.",
-            call(later)
-        );
-        (!case.related.iter().any(shows)).then_some((LOST_WRITE, text))
+        let value = written(write).filter(|value| !value.is_null() && write.observed().is_some())?;
+        let misses = |op: &&Operation<'_>| write.ret < Some(op.call) && op.observed() == write.observed();
+        let later = writes.clone().find(misses)?.into();
+        let shows = |op: &Operation<'_>| {
+            seen(op) == Some(value) || (op.outcome() == Outcome::Ok && op.argument()[0] == *value)
+        };
+        (!case.related.iter().any(shows)).then(|| DiagnosisFacts::UnseenWrite {
+            write: write.into(),
+            value: value.clone(),
+            later,
+        })
     })
 }
 
 /// An account that the pages of a Query lack, while the next transactional read has it.
-fn omitted_account(case: &Case<'_, '_>, _key: &str) -> Diagnosis {
-    let read = case.proof.first().filter(|read| case.anomaly.kind == NIL_BALANCE && is_paged(read))?;
+fn omitted_account(case: &Case<'_, '_>) -> Diagnosis {
+    let read = case.proof.first().filter(|read| case.is(NIL_BALANCE) && is_paged(read))?;
     let all =
         case.related.iter().filter(|op| op.call > read.call && !is_paged(op)).find_map(seen)?.as_object()?;
     let account =
         all.keys().find(|account| seen(read).is_some_and(|balances| balances.get(account).is_none()))?;
-    let text =
-        format!("A strongly consistent {} did not return account {account} on any of its pages.", call(read));
-    Some((names::SKIPPED_ITEM, text))
+    Some(DiagnosisFacts::SkippedAccount { read: (*read).into(), account: account.clone() })
 }
 
-fn omitted(case: &Case<'_, '_>, key: &str) -> Diagnosis {
-    let is_bulk = |op: &Operation<'_>| is_paged(op) || op.api() == Some("BatchGetItem");
+fn omitted(case: &Case<'_, '_>) -> Diagnosis {
     let read = case.proof.iter().rfind(|op| is_bulk(op) && saw_absence(op))?;
     // The write that created the item saw it absent with good reason.
     if case
@@ -200,26 +194,10 @@ fn omitted(case: &Case<'_, '_>, key: &str) -> Diagnosis {
     if next.is_some_and(saw_absence) {
         return None;
     }
-    let (name, how) = if is_paged(read) {
-        (names::SKIPPED_ITEM, "on any of its pages")
-    } else {
-        (names::MISSING_BATCH_ITEM, "in Responses or UnprocessedKeys")
-    };
-    let evidence = case.proof.iter().filter_map(|op| {
-        let value = |value: Option<&Value>, verb| {
-            value.filter(|v| !v.is_null()).map(|v| format!("{} {verb} {v}", call(op)))
-        };
-        value(written(op), "wrote").or_else(|| value(seen(op), "returned"))
-    });
-    let evidence = crate::wording::listed(&evidence.collect::<Vec<_>>());
-    let text = format!(
-        "A strongly consistent {} did not return {key} {how}, and no delete explains that: {evidence}.",
-        call(read)
-    );
-    Some((name, text))
+    Some(omission(read, case.key()))
 }
 
-fn early_expiry(case: &Case<'_, '_>, key: &str) -> Diagnosis {
+fn early_expiry(case: &Case<'_, '_>) -> Diagnosis {
     let read = case.proof.iter().rfind(|op| saw_absence(op))?;
     case.proof.iter().find_map(|op| Expiry::of(op)).or_else(|| Expiry::of(case.related.first()?))?;
     let before =
@@ -229,46 +207,43 @@ fn early_expiry(case: &Case<'_, '_>, key: &str) -> Diagnosis {
         Expiry::Unchanged => None,
     });
     let (write, time) = times.next()?;
-    let was_seen = case.related.iter().any(|op| seen(op) == written(write));
-    let doubt =
-        if was_seen { "" } else { " No response shows that write, so it may have been lost instead." };
-    let verb = if write.api() == Some("UpdateItem") { "extended" } else { "set" };
-    let text = format!(
-        "{} found {key} gone before its expiry time. {} had {verb} that time to {} (Unix seconds), and no client deletes items.{doubt}",
-        call(read),
-        call(write),
-        time?
-    );
-    case.cite(write);
-    Some((names::EARLY_EXPIRY, text))
+    let shows = |op: &Operation<'_>| seen(op) == written(write);
+    // An item that is seen again did not expire.
+    if case.related.iter().any(|op| read.ret < Some(op.call) && shows(op)) {
+        return None;
+    }
+    let (expiry, was_observed) = (time?, case.related.iter().any(shows));
+    Some(DiagnosisFacts::EarlyExpiry { write: case.cite(write), expiry, read: (*read).into(), was_observed })
 }
 
-fn lost_increment(case: &Case<'_, '_>, key: &str) -> Diagnosis {
+fn lost_increment(case: &Case<'_, '_>) -> Diagnosis {
     let amount = |op: &Operation<'_>| {
         op.argument().as_i64().filter(|_| op.f() == "add" && op.api() == Some("UpdateItem"))
     };
-    case.related.iter().find_map(amount).filter(|_| case.anomaly.kind == NONLINEARIZABLE)?;
-    if case.related.iter().filter_map(amount).any(|amount| amount <= 0) {
-        return None;
-    }
-    // The last response must lack it too, or this one was only stale.
-    let shortfall = |read: &Operation<'_>| {
-        let before =
-            case.related.iter().filter(|add| add.outcome() == Outcome::Ok && add.ret < Some(read.call));
-        let sum = before.filter_map(amount).fold(0_i64, i64::saturating_add);
-        Some((seen(read)?.as_i64()?, sum)).filter(|(found, sum)| found < sum)
+    case.related.iter().find_map(amount)?;
+    let sum = |counts: &dyn Fn(&Operation<'_>) -> bool| {
+        case.related.iter().filter(|add| counts(add)).filter_map(amount).fold(0_i64, i64::saturating_add)
     };
-    let last = case.related.iter().rfind(|op| seen(op).is_some() && !op.is_eventual())?;
-    let (found, sum) = shortfall(last)?;
-    let text = format!(
-        "UpdateItem lost increments of {key}: the acknowledged ones add up to {sum}, but {} returned {found}. {}",
-        call(last),
-        case.anomaly.explanation
-    );
-    Some((names::LOST_INCREMENT, text))
+    let only_grows = case.related.iter().filter_map(amount).all(|amount| amount > 0);
+    // The last response must lack it too, or the disputed one was only stale.
+    let last = case.related.iter().rfind(|op| only_grows && seen(op).is_some() && !op.is_eventual());
+    let shortfall = last.and_then(|read| {
+        let expected = sum(&|add| add.outcome() == Outcome::Ok && add.ret < Some(read.call));
+        let observed = seen(read)?.as_i64().filter(|observed| *observed < expected)?;
+        Some(Shortfall { read: read.into(), expected, observed })
+    });
+    // No loss explains a response that is too high.
+    let is_too_high = |read: &&Operation<'_>| {
+        let most = || sum(&|add| add.outcome() != Outcome::Fail && Some(add.call) < read.ret);
+        seen(read).and_then(Value::as_i64).is_some_and(|observed| observed > most())
+    };
+    let may_be_loss = case.is(NONLINEARIZABLE) || case.is(LOST_UPDATE) || case.is_stale();
+    let is_loss =
+        case.is(LOST_WRITE) || (may_be_loss && shortfall.is_some() && !case.proof.iter().any(is_too_high));
+    is_loss.then_some(DiagnosisFacts::LostIncrement { shortfall })
 }
 
-fn two_holders(case: &Case<'_, '_>, key: &str) -> Diagnosis {
+fn two_holders(case: &Case<'_, '_>) -> Diagnosis {
     let is_holder = |op: &&Operation<'_>| op.f() == "acquire" && op.outcome() == Outcome::Ok;
     case.proof.iter().copied().filter(is_holder).find_map(|second| {
         let releases = case.related.iter().filter(|op| op.f() == "release" && op.outcome() != Outcome::Fail);
@@ -279,18 +254,17 @@ fn two_holders(case: &Case<'_, '_>, key: &str) -> Diagnosis {
             Some((one, other)) if Some(first.call) < second.ret && one < other => true,
             _ => first.ret < Some(second.call),
         };
-        let first = case.related.iter().filter(is_holder).filter(is_earlier).max_by_key(|first| token(first))?;
+        let first =
+            case.related.iter().filter(is_holder).filter(is_earlier).max_by_key(|first| token(first))?;
         let frees = |release: &Operation<'_>| {
-            Some(release.argument()) == first.result() || (release.argument().is_null() && release.call > first.call)
+            Some(release.argument()) == first.result()
+                || (release.argument().is_null() && release.call > first.call)
         };
-        (!releases.any(frees)).then(|| {
-            let text = format!(
-                "{} acquired the lock at {key} on the condition that it is free, with token {}. {} had acquired it with token \
-                 {}, and had not released it.",
-                call(second), shown(second.result()), call(first), shown(first.result())
-            );
-            case.cite(first);
-            (names::LOCK_HELD_TWICE, text)
+        (!releases.any(frees)).then(|| DiagnosisFacts::LockHeldTwice {
+            first: case.cite(first),
+            first_token: first.result().cloned().unwrap_or_default(),
+            second: second.into(),
+            second_token: second.result().cloned().unwrap_or_default(),
         })
     })
 }
