@@ -4,6 +4,7 @@
     cargo install cargo-public-api --version 0.52.0 --locked
     tools/releases/api.py [COMMIT]
 
+COMMIT is any release, by default the newest. The releases are the commits that have fixtures.
 A break is a removed or changed item, a new required trait item, or a new field or variant in an exhaustive type.
 The catalogues and returned records in may-grow.txt may gain fields and variants.
 """
@@ -18,6 +19,8 @@ import sys
 import tempfile
 from pathlib import Path
 from typing import Any, TypedDict
+
+from fixtures import FIXTURES
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
@@ -86,6 +89,13 @@ def describe(source: Path) -> dict[str, Api]:
     }
 
 
+def newest_release() -> str:
+    """The most recent commit that has fixtures."""
+    releases = [directory.name for directory in FIXTURES.iterdir()]
+    log = ["git", "log", "--no-walk=sorted", "--abbrev=7", "--format=%h", *releases]
+    return subprocess.check_output(log, cwd=ROOT, text=True).split()[0]
+
+
 def released(revision: str) -> dict[str, Api]:
     """The API at a commit, cached for each compiler version."""
     commit = subprocess.check_output(["git", "rev-parse", "--short=7", revision], cwd=ROOT, text=True).strip()
@@ -134,8 +144,8 @@ def breaks(old: Api, new: Api, may_grow: set[str]) -> list[str]:
 def main() -> None:
     """Print the breaks."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("commit", nargs="?", default="b6563cb")
-    commit = parser.parse_args().commit
+    parser.add_argument("commit", nargs="?")
+    commit = parser.parse_args().commit or newest_release()
     if not shutil.which("cargo-public-api"):
         parser.error("cargo-public-api is not installed; see --help")
     (TARGET / "api").mkdir(parents=True, exist_ok=True)

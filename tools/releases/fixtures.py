@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Record the compatibility fixtures of a release, using that release's binary.
 
-    tools/releases/fixtures.py COMMIT BINARY [interface] [runs] [data]
+    tools/releases/fixtures.py COMMIT BINARY [interface] [runs] [data] [archive]
 
 Writes harness/tests/releases/fixtures/COMMIT/, which `cargo test --test releases` reads. Needs tar and zstd.
 """
@@ -16,6 +16,7 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
+from store_archive import record_archive
 from store_data import record_data
 
 FIXTURES = Path(__file__).resolve().parents[2] / "harness/tests/releases/fixtures"
@@ -30,20 +31,41 @@ SMALL = {
     "--min-exposure": "0",
     "--min-sensitivity": "0",
 }
-# Workload, planted bug, and options that differ from SMALL. Each gives a passing run and, with a bug, a failing one.
+CONTENDED = {"--concurrency": "16", "--rate": "400", "--time": "3s"}
+PARTITIONED = {"--faults": "partition", "--time": "10s", "--rate": "30"}
+QUORUM = {"--store": "quorum", "--nodes": "3"}
+NO_REPAIR = "anti-entropy=off read-repair=off"
+SESSIONS = {
+    "--set": "quorum=strict r=2",
+    "--promise": "sessions",
+    "--allow": "monotonic-reads-violated monotonic-writes-violated writes-follow-reads-violated",
+}
+# Workload, planted bug, and options that differ from SMALL; a flag is repeated for each word of its value.
+# A workload's first entry gives a passing run, and each entry with a bug a failing one.
 RUNS: list[tuple[str, str | None, dict[str, str]]] = [
     ("register", None, {"--faults": "kill", "--time": "8s", "--rate": "30"}),
     ("cas-register", "condition-ignored", {}),
     ("set", None, {}),
-    ("cart", None, {"--store": "quorum", "--nodes": "3"}),
+    ("set", "ack-before-quorum", PARTITIONED | {"--concurrency": "8", "--set": "partitions=1"}),
+    ("cart", "siblings-collapsed", QUORUM | {"--keys": "1"}),
+    ("session", "acknowledged-before-w", QUORUM | SESSIONS),
+    ("register", "hint-dropped", QUORUM | PARTITIONED | {"--nodes": "5", "--recovery": "5s", "--set": NO_REPAIR}),
     ("bank", "torn-transaction", {}),
     ("scan", "page-skips-one", {"--keys": "8"}),
     ("index", "local-index-apart", {}),
     ("index", "index-entry-stays", {}),
     ("stream", "stream-record-lost", {}),
-    ("ttl", "expires-renewed", {"--time": "6s", "--keys": "16"}),
-    ("batch", "throttled-applied", {"--set": "capacity=50"}),
+    ("ttl", None, {"--time": "6s", "--keys": "16"}),
+    ("ttl", "expires-renewed", {"--time": "15s", "--keys": "32"}),
+    ("batch", None, {}),
+    ("batch", "throttled-applied", {"--set": "capacity=100"}),
     ("list-append", "token-seen-late", {}),
+    ("list-append", "torn-read", CONTENDED),
+    ("long-fork", "torn-read", CONTENDED),
+    ("counter", "add-not-atomic", {"--keys": "1", "--rate": "200"}),
+    ("mutex", "condition-ignored", {}),
+    ("global-table", "regions-break-ties-differently", {}),
+    ("restore", "restore-skips-index", {"--time": "6s", "--rate": "30"}),
 ]
 
 
@@ -79,7 +101,7 @@ def lists(binary: Path) -> dict[str, Any]:
 def record_run(binary: Path, options: dict[str, str], target: Path) -> None:
     """Record one run. Such a short run can miss a planted bug, so a failing run may take several seeds."""
     wanted = 1 if "--bug" in options else 0
-    arguments = [word for option in options.items() for word in option]
+    arguments = [word for flag, values in options.items() for value in values.split() for word in (flag, value)]
     for seed in range(1, 9 if wanted else 2):
         with tempfile.TemporaryDirectory() as work:
             output = growler(binary, "test", "--seed", str(seed), *arguments, cwd=Path(work))
@@ -113,10 +135,10 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("commit")
     parser.add_argument("binary", type=Path)
-    parser.add_argument("parts", nargs="*", default=["interface", "runs", "data"])
+    parser.add_argument("parts", nargs="*", default=["interface", "runs", "data", "archive"])
     arguments = parser.parse_args()
     binary, out = arguments.binary.resolve(), FIXTURES / arguments.commit
-    recorders = {"runs": record_runs, "data": record_data}
+    recorders = {"runs": record_runs, "data": record_data, "archive": record_archive}
     if unknown := set(arguments.parts) - {"interface", *recorders}:
         parser.error(f"unknown part: {', '.join(unknown)}")
     out.mkdir(parents=True, exist_ok=True)
@@ -124,6 +146,8 @@ def main() -> None:
         if part == "interface":
             interface = {"commands": commands(binary), "lists": lists(binary)}
             (out / "interface.json").write_text(json.dumps(interface, indent=1) + "\n")
+            continue
+        if part == "archive" and "--archive=" not in commands(binary, "store")["store"]:
             continue
         with tempfile.TemporaryDirectory() as work:
             recorders[part](binary, Path(work))

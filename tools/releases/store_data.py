@@ -89,7 +89,8 @@ def running(binary: Path, data: Path, *options: str) -> Iterator[Store]:
         finally:
             process.kill()
     shutil.rmtree(data / "logs")
-    (data / "secret").unlink(missing_ok=True)
+    for name in ("secret", "control.sock"):
+        (data / name).unlink(missing_ok=True)
 
 
 def stop(store: Store, number: signal.Signals) -> None:

@@ -26,7 +26,7 @@ pub(crate) fn path(release: &str, file: &str) -> PathBuf {
     Path::new(FIXTURES).join(release).join(file)
 }
 
-/// A private copy of a release's `runs` or `data`.
+/// A private copy of a release's `runs`, `data` or `archive`.
 pub(crate) fn unpack(release: &str, part: &str) -> TempDir {
     let directory = tempfile::tempdir().unwrap();
     let archive = File::open(path(release, &format!("{part}.tar.zst"))).unwrap();

@@ -3,6 +3,7 @@
 //! `tools/releases/fixtures.py` records the fixtures with a release's own binary. Never edit them to make a test pass.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
+mod archive;
 mod data;
 mod deprecated;
 mod fixture;

@@ -2,13 +2,14 @@
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
+use std::path::Path;
 use std::process::{Child, ExitStatus, Stdio};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
 
-use super::growler;
+use super::{eventually, growler};
 
 /// `growler store`, on ports of its own.
 pub struct Store {
@@ -40,6 +41,20 @@ impl Store {
         // Shown if the test fails.
         eprint!("{}", std::fs::read_to_string(errors.path()).unwrap());
         Self { process, urls }
+    }
+
+    /// Starts `growler store node` as a cluster of one, with its files in `home`, and waits until it serves requests.
+    pub fn single_node(home: &Path, options: &[&str]) -> Self {
+        let port = free_ports(2);
+        let [client, listen] = [port, port + 1].map(|port| format!("127.0.0.1:{port}"));
+        let mut command =
+            growler(&["store", "node", "-q", "--name", "n1", "--client", &client, "--listen", &listen]);
+        command.arg("--data").arg(home.join("n1")).args(options).env("XDG_STATE_HOME", home);
+        let process = command.stdin(Stdio::null()).stdout(Stdio::null()).spawn().unwrap();
+        let store = Self { process, urls: vec![format!("http://{client}")] };
+        eventually("the node listens", || TcpStream::connect(&client).is_ok());
+        eventually("the node serves", || store.ask(0, "ListTables", "{}", &[]).status == 200);
+        store
     }
 
     /// The first node's.
