@@ -42,7 +42,7 @@ pub use number::Number;
 pub use observation::Observation;
 pub(crate) use operation::Objects;
 pub use operation::{
-    CONDITION_FAILED, INDEX_READ, INDEX_STATUS, Operation, Outcome, POLL, REPLICA_READ, by_key,
+    CONDITION_FAILED, FINAL, INDEX_READ, INDEX_STATUS, Operation, Outcome, POLL, REPLICA_READ, by_key,
 };
 pub use overlaps::Overlaps;
 pub use pairing::{PairError, pair};

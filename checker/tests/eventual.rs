@@ -8,6 +8,8 @@ mod availability;
 mod by_hand;
 #[path = "eventual/comparison.rs"]
 mod comparison;
+#[path = "eventual/final_reads.rs"]
+mod final_reads;
 #[path = "eventual/reading.rs"]
 mod reading;
 #[path = "eventual/rules.rs"]

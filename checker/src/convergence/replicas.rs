@@ -5,7 +5,7 @@
 //!
 //! **`diverged`**: two answers of the end show different versions, or different values. A replica that has
 //! collected a tombstone holds nothing, and agrees with one that still has it; two different tombstones do not
-//! agree. Lists are sets: their order does not count.
+//! agree. Lists are sets: their order does not count, nor do duplicates in a list that was built by `add`.
 //!
 //! *What is sound.* A write that was never answered may take effect between the answers of two replicas, and
 //! then they differ rightly. So while such a write of the key is open (or one that ended after the first answer
@@ -37,6 +37,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+pub use super::final_reads::SETTLE;
 use super::final_state::causes;
 use super::final_state::ending::{End, Ending, Quiet, Source};
 use super::final_state::holding::{Agreement, Holding, agreement};
@@ -51,9 +52,6 @@ use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::{Budget, Check, CheckResult};
 use crate::wording::capitalised;
 use crate::wording::named;
-
-/// How long ordinary reads may lag behind, where no replica is read by itself.
-pub const SETTLE: Duration = Duration::from_secs(5);
 
 const NANOSECONDS_PER_MS: u64 = 1_000_000;
 
@@ -247,8 +245,8 @@ impl Audit<'_, '_> {
         }
         if counts.keys > 0 && counts.unread == counts.keys {
             self.findings.undecided(
-                format!("convergence needs a `replica-read` of a key, or a read {settle:?} or more after its last write \
-                 and the last fault, and this history has none"),
+                format!("convergence needs a `replica-read` of a key, a read marked as final, or a read {settle:?} or more \
+                 after its last write and the last fault, and this history has none"),
             );
         }
         let coverage =

@@ -168,6 +168,8 @@ pub(crate) struct Book<'h> {
     dots: Vec<Dot>,
     /// Of each key, its deletes that did not fail.
     deletes: IdVec<KeyId, Deletes>,
+    /// Of each key, whether elements are added to it.
+    sets: IdVec<KeyId, bool>,
     /// Of each actor, its answered writes by their counters. Of several that claim a dot it is the first one's.
     writers: Groups<ActorId, (u64, Place)>,
     /// Of each actor, its life.
@@ -189,6 +191,7 @@ impl<'h> Book<'h> {
             actors: Actors::default(),
             dots: Vec::new(),
             deletes: IdVec::default(),
+            sets: IdVec::default(),
             writers: Groups::default(),
             lives: IdVec::default(),
             last_writes: IdVec::default(),
@@ -229,7 +232,9 @@ impl<'h> Book<'h> {
     fn index(&mut self) {
         self.deletes = self.keys.iter().map(|_| Deletes::default()).collect();
         let mut writers = Vec::new();
+        self.sets = vec![false; self.keys.len()].into();
         for (place, entry) in self.entries.pairs() {
+            self.sets[entry.key] |= entry.act == Act::Write && self.operations[place.index()].f() == "add";
             if entry.act == Act::Delete && entry.outcome != Outcome::Fail {
                 self.deletes[entry.key].push(entry.call, entry.end);
             }
@@ -388,6 +393,11 @@ impl<'h> Book<'h> {
     pub(crate) fn deleted_until(&self, place: Place) -> Moment {
         let entry = self.entry_at(place);
         self.deletes[entry.key].last_end(entry.end)
+    }
+
+    /// Whether a key is a set or a cart.
+    pub(crate) fn is_set(&self, key: KeyId) -> bool {
+        self.sets[key]
     }
 
     /// Whether a key may have been deleted at any time.

@@ -186,6 +186,9 @@ enum Field {
     Region,
     Api,
     Calls,
+    /// Jepsen's spelling of `"via": "final"`.
+    #[serde(rename = "final?")]
+    Final,
     /// Passed over.
     #[serde(other)]
     Other,
@@ -270,6 +273,11 @@ impl Draft {
             Field::Region => self.extra().region = map.next_value_seed(Maybe(Text(names)))?,
             Field::Api => self.api = map.next_value_seed(Json(&mut names.room))?,
             Field::Calls => self.calls = map.next_value()?,
+            Field::Final => {
+                if map.next_value_seed(Json(&mut names.room))? == true {
+                    self.via = Some(names.name(super::FINAL));
+                }
+            }
             Field::Other => drop(map.next_value::<IgnoredAny>()?),
         }
         Ok(())
@@ -358,7 +366,7 @@ mod tests {
             assert_eq!(serde_json::to_string(&read(line).unwrap()).unwrap(), line);
         }
         let fields: serde_json::Map<String, Value> = serde_json::from_str(whole).unwrap();
-        assert_eq!(fields.len(), Field::Other as usize, "a field is missing here");
+        assert_eq!(fields.len(), Field::Final as usize, "a field is missing here");
     }
 
     #[test]

@@ -43,6 +43,10 @@ pub struct Operation<'h> {
 /// The function that asks one node for what it holds itself, and no other node: no client's read.
 pub const REPLICA_READ: &str = "replica-read";
 
+/// The `via` of a read that the test marked as final.
+#[doc(hidden)]
+pub const FINAL: &str = "final";
+
 /// The function that reads a secondary index. Its result lists the pages.
 pub const INDEX_READ: &str = "index-read";
 
@@ -198,6 +202,11 @@ impl<'h> Operation<'h> {
     pub fn via(&self) -> Option<&'h str> {
         let completed = self.completion.and_then(|event| event.via.as_deref());
         completed.or(self.invocation.via.as_deref())
+    }
+
+    /// Whether the test marked it as a final read, on either of its events.
+    pub(crate) fn is_marked_final(&self) -> bool {
+        self.invocation.via.as_deref() == Some(FINAL) || self.via() == Some(FINAL)
     }
 
     /// The node that was asked, from whichever of its two events says.

@@ -252,8 +252,9 @@ fn a_replica_that_was_not_asked_and_a_fault_in_force_leave_it_undecided() {
 #[test]
 fn ordinary_reads_stand_in_for_replicas_once_all_has_settled() {
     let at = |history: HistoryBuilder, value: i64, time: u64| {
-        let read = history.invoke(1, "read", ()).edit(|event| event.time = time);
-        read.ok(1, value).edit(|event| event.time = time + 1)
+        let client = time / 1_000_000_000;
+        let read = history.invoke(client, "read", ()).edit(|event| event.time = time);
+        read.ok(client, value).edit(|event| event.time = time + 1)
     };
     let soon = at(HistoryBuilder::new().write(0, 1).write(0, 2), 1, 1_000_000_000);
     let result = judge(&convergence(), soon.clone());

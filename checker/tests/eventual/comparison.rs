@@ -7,7 +7,7 @@ use growler_checker::convergence::replicas::Convergence;
 use growler_checker::convergence::resurrection::Resurrection;
 use growler_checker::convergence::siblings::Siblings;
 use growler_checker::history::Rules;
-use growler_checker::history::{Event, Process};
+use growler_checker::history::{Event, EventType, Process};
 use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
@@ -124,8 +124,7 @@ fn compare(name: &str, events: &[Event], rules: Rules) -> Vec<CheckResult> {
         assert_eq!(counted(result), nonzero(counts), "{name}\n{}\n{result:#?}", show());
         let invalid = !counted(result).is_empty();
         assert_eq!(result.valid == Validity::Invalid, invalid, "{name}");
-        let invoked =
-            |index: &u64| events[*index as usize].kind == growler_checker::history::EventType::Invoke;
+        let invoked = |index: &u64| events[*index as usize].kind == EventType::Invoke;
         assert!(result.anomalies.iter().all(|anomaly| anomaly.ops.iter().all(invoked)), "{name}");
     }
     assert_eq!(results[0].unknown.is_empty(), !expected.undecided, "{name}\n{}\n{:#?}", show(), results[0]);
@@ -138,6 +137,17 @@ fn compare(name: &str, events: &[Event], rules: Rules) -> Vec<CheckResult> {
 
 fn plan(rng: &mut ChaCha8Rng, flaws: Flaws) -> Plan {
     Plan { lww: rng.random_bool(0.5), cart: rng.random_bool(0.3), steps: rng.random_range(20..120), flaws }
+}
+
+/// Lets ordinary reads settle from some point on, and marks some of them as final in every third history.
+fn vary_final_reads(rng: &mut ChaCha8Rng, events: &mut [Event]) {
+    let (from, marks) = (rng.random_range(events.len() / 2..events.len()), rng.random_bool(0.3));
+    for event in &mut events[from..] {
+        event.time += 2 * SETTLE.as_nanos() as u64;
+        if marks && event.f == "read" && event.kind == EventType::Invoke && rng.random_bool(0.5) {
+            event.via = Some("final".into());
+        }
+    }
 }
 
 #[test]
@@ -186,6 +196,7 @@ fn the_checks_say_what_the_rules_say_of_a_store_that_misbehaves() {
         if rng.random_bool(0.2) {
             events.retain(|event| event.f != "replica-read");
             events.iter_mut().zip(0..).for_each(|(event, index)| event.index = index);
+            vary_final_reads(&mut rng, &mut events);
         }
         let rules = Rules { lww: plan.lww, ordered_writes: rng.random_bool(0.5) };
         for result in compare(&format!("flawed {seed}"), &events, rules) {

@@ -35,7 +35,17 @@ pub(crate) fn ending<'o>(
     if replica_reads.is_empty() {
         let healed = faults.iter().filter_map(|(_, healed)| healed.map(|(_, time)| time)).max().unwrap_or(0);
         let late = |op: &&Op| op.is_read() && op.is_ok() && op.call_ns >= written.max(healed) + settle_ns;
-        answers = ops.iter().filter(late).collect();
+        let later =
+            |op: &'o Op| ops.iter().filter(move |next| next.is_read() && next.is_ok() && next.call > op.call);
+        let is_last = |op: &&'o Op| {
+            later(op).all(|next| next.client != op.client)
+                || (!op.node.is_empty() && later(op).all(|next| next.node != op.node))
+        };
+        answers = if ops.iter().any(|op| op.is_marked) {
+            ops.iter().filter(|op| op.is_marked && op.is_ok()).collect()
+        } else {
+            ops.iter().filter(late).filter(is_last).collect()
+        };
     } else {
         let nodes: BTreeSet<&str> = replica_reads.iter().map(|op| op.node.as_str()).collect();
         let of = |node: &str| replica_reads.iter().filter(|op| op.node == node).copied().collect::<Vec<_>>();
@@ -69,12 +79,8 @@ pub(crate) fn ending<'o>(
 fn same_value(one: &Value, other: &Value) -> bool {
     match (one.as_array(), other.as_array()) {
         (Some(one), Some(other)) => {
-            let sorted = |values: &[Value]| {
-                let mut texts: Vec<String> = values.iter().map(Value::to_string).collect();
-                texts.sort();
-                texts
-            };
-            sorted(one) == sorted(other)
+            one.iter().all(|element| other.contains(element))
+                && other.iter().all(|element| one.contains(element))
         }
         _ => one == other,
     }

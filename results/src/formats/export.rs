@@ -24,7 +24,8 @@ use std::collections::{BTreeSet, HashMap};
 use std::io::{self, Write};
 
 use growler_checker::history::{
-    Event, EventType, Key, PairError, Process, TRANSACTION, has_only_completions, pair, with_invocations,
+    Event, EventType, FINAL, Key, PairError, Process, TRANSACTION, has_only_completions, pair,
+    with_invocations,
 };
 use serde_json::Value;
 
@@ -276,6 +277,9 @@ fn write_event(
     if let Some(key) = key.filter(|_| one_key) {
         *line += ", :key ";
         key_text(line, key);
+    }
+    if event.via.as_deref() == Some(FINAL) {
+        *line += ", :final? true";
     }
     let Value::Object(fields) = serde_json::to_value(event)? else { return Ok(()) };
     let told = ["index", "time", "process", "type", "f", "key", "value", "api", "calls"];

@@ -13,6 +13,7 @@
 //! - Jepsen's `:fail` says that the operation did not happen, and nothing else: not what the condition met,
 //!   not even that it was evaluated. So nothing that such a history says becomes `observed`, and an error
 //!   that is spelled like growler's `condition-failed` is put into an array, where it means nothing.
+//! - `:final? true` marks a final read, as `"via": "final"` does.
 //! - Keys may be inside the values ([`super::independent`]).
 //! - Transactions may leave out their `:f`, or all their invocations, as in Elle's examples; events may leave out the `:process`.
 //!
@@ -23,7 +24,7 @@ mod scanner;
 use std::io::Read;
 
 use growler_checker::history::{
-    Consistency, Event, EventType, Key, Number, Process, StepPacker, is_transaction,
+    Consistency, Event, EventType, FINAL, Key, Number, Process, StepPacker, is_transaction,
 };
 use serde_json::Value;
 
@@ -112,6 +113,7 @@ struct Fields {
     client: Option<Form>,
     node: Option<Form>,
     consistency: Option<Form>,
+    is_final: Option<Form>,
 }
 
 impl Fields {
@@ -146,6 +148,7 @@ impl Fields {
                 "client" => &mut fields.client,
                 "node" => &mut fields.node,
                 "consistency" => &mut fields.consistency,
+                "final?" => &mut fields.is_final,
                 _ => continue,
             };
             *place = Some(value).filter(|value| value.node != Node::Nil || name == "value");
@@ -188,6 +191,7 @@ fn event_of(form: Form, words: &mut Words) -> Result<(Event, Said), Flaw> {
     event.node = fields.node.as_ref().and_then(name_of).map(|name| words.names.name(name));
     let eventual = fields.consistency.as_ref().and_then(name_of) == Some("eventual");
     event.consistency = eventual.then_some(Consistency::Eventual);
+    event.via = fields.is_final.filter(|form| form.node == Node::Bool(true)).map(|_| words.names.name(FINAL));
     let said = Said {
         index: match &fields.index {
             // Old versions of Jepsen write -1 before indexes are given.

@@ -7,23 +7,14 @@
 //!   was not answered, or that was left out of the last round (another node was asked twice since), leaves the
 //!   key *uncovered*: it may hold what the others lack. An error `not-a-replica` says that the node has no part
 //!   in the key.
-//! - elsewhere the ordinary reads that were invoked at least [`Quiet::settle`] after the last fault was healed
-//!   and the last write of the key had ended. Which replicas stand behind these is not known.
+//! - elsewhere the [final reads](crate::convergence::final_reads). Which replicas stand behind these is not known.
 //!
 //! While a fault that keeps nodes from answering is in force, nothing of it counts as the end.
 
-use std::time::Duration;
-
-use crate::convergence::faults::{Fault, faults};
-use crate::history::book::{Act, Book, Moment, Place};
-use crate::history::{Event, Operation, Outcome};
-
-/// Since when nothing was broken.
-pub(in crate::convergence) struct Quiet<'h> {
-    faults: Vec<Fault<'h>>,
-    events: &'h [Event],
-    settle: Duration,
-}
+pub(in crate::convergence) use crate::convergence::final_reads::Quiet;
+use crate::convergence::final_reads::Timing;
+use crate::history::book::{Book, Moment, Place};
+use crate::history::{Operation, Outcome};
 
 /// Where the answers come from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -69,54 +60,33 @@ impl Ending {
     }
 }
 
-impl<'h> Quiet<'h> {
-    pub(in crate::convergence) fn new(events: &'h [Event], settle: Duration) -> Self {
-        Self { faults: faults(events), events, settle }
-    }
-
+impl Quiet<'_> {
     /// The end of the key with these operations.
     pub(in crate::convergence) fn ending(&self, book: &Book<'_>, places: &[Place]) -> Ending {
         let Some(written_ns) = last_write_ns(book, places) else { return Ending::Unwritten };
         let (answers, source) = match last_round(book, places) {
-            Some(Ok(round)) => (round, Source::Replicas),
+            Some(Ok(round)) => match self.active_at(book.operation(round[0]).call).next() {
+                Some(fault) => return Ending::Unhealed(fault.index),
+                None => (round, Source::Replicas),
+            },
             Some(Err(place)) => return Ending::Uncovered(place),
-            None => (self.late_reads(book, places, written_ns), Source::Reads),
-        };
-        let Some(since) = answers.iter().map(|&place| book.entry_at(place).call).min() else {
-            return Ending::Unread;
-        };
-        match self.healed_before(since) {
-            Ok(healed_ns) => {
-                Ending::Seen(End { answers, since, source, quiet_ns: written_ns.max(healed_ns) })
+            None => {
+                let last = self.final_reads(places.iter().map(|&place| book.operation(place)));
+                match last.timing {
+                    Timing::Settled => {}
+                    Timing::Early => return Ending::Unread,
+                    Timing::DuringFault(fault) => return Ending::Unhealed(fault),
+                }
+                let place = |read: &&Operation<'_>| {
+                    places[places.partition_point(|&place| book.operation(place).call < read.call)]
+                };
+                (last.reads.iter().map(place).collect(), Source::Reads)
             }
-            Err(fault) => Ending::Unhealed(fault),
-        }
-    }
-
-    /// When the last fault was healed before a moment; the index of one that was not.
-    fn healed_before(&self, since: Moment) -> Result<u64, u64> {
-        let mut healed_ns = 0;
-        for fault in self.faults.iter().filter(|fault| Moment::of(fault.begun) < since) {
-            match fault.healed.filter(|&healed| Moment::of(healed) < since) {
-                Some(healed) => healed_ns = healed_ns.max(self.events[healed].time),
-                None if fault.keeps_from_answering() => return Err(fault.index),
-                None => {}
-            }
-        }
-        Ok(healed_ns)
-    }
-
-    /// The ordinary reads that come long enough after the last write, and after the last heal in the history.
-    fn late_reads(&self, book: &Book<'_>, places: &[Place], written_ns: u64) -> Vec<Place> {
-        let heals = self.faults.iter().filter_map(|fault| fault.healed);
-        let healed_ns = heals.map(|healed| self.events[healed].time).max().unwrap_or(0);
-        let settled_ns = u128::from(written_ns.max(healed_ns)) + self.settle.as_nanos();
-        let is_late = |&&place: &&Place| {
-            let entry = book.entry_at(place);
-            let time = book.operation(place).invocation.time;
-            entry.act == Act::Read && entry.is_ok() && u128::from(time) >= settled_ns
         };
-        places.iter().filter(is_late).copied().collect()
+        let Some(&first) = answers.first() else { return Ending::Unread };
+        let since = book.entry_at(first).call;
+        let quiet_ns = written_ns.max(self.healed_before(since.position()));
+        Ending::Seen(End { answers, since, source, quiet_ns })
     }
 }
 

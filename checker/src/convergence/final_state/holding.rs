@@ -25,6 +25,8 @@ pub(in crate::convergence) struct Holding<'b> {
     pub(in crate::convergence) value: &'b Value,
     pub(in crate::convergence) dots: Option<&'b [Dot]>,
     number: Option<i64>,
+    /// Whether the key is a set, in which an element may be listed twice.
+    is_set: bool,
 }
 
 /// Whether the answers of the end agree.
@@ -44,6 +46,7 @@ impl<'b> Holding<'b> {
             value: book.operation(place).result().unwrap_or(&Value::Null),
             dots: book.dots(place),
             number: book.entry_at(place).number,
+            is_set: book.is_set(book.entry_at(place).key),
         }
     }
 
@@ -53,7 +56,7 @@ impl<'b> Holding<'b> {
     }
 
     pub(in crate::convergence) fn agrees_with(&self, other: &Self) -> bool {
-        if !is_same(self.value, other.value) {
+        if !self.has_value(other.value) {
             return false;
         }
         let forgotten = self.value.is_null() && (self.is_empty() || other.is_empty());
@@ -94,20 +97,23 @@ impl<'b> Holding<'b> {
         };
         (!lacking.is_empty()).then(|| format!("{}{more}", named.join(", ")))
     }
-}
 
-/// Whether two values are equal; lists in any order.
-fn is_same(one: &Value, other: &Value) -> bool {
-    match (one, other) {
-        (Value::Array(one), Value::Array(other)) if one != other => {
-            let sorted = |values: &[Value]| {
-                let mut texts: Vec<String> = values.iter().map(Value::to_string).collect();
-                texts.sort_unstable();
-                texts
-            };
-            one.len() == other.len() && sorted(one) == sorted(other)
+    /// Whether its value is this one; lists in any order.
+    fn has_value(&self, other: &Value) -> bool {
+        match (self.value, other) {
+            (Value::Array(one), Value::Array(other)) if one != other => {
+                let sorted = |values: &[Value]| {
+                    let mut texts: Vec<String> = values.iter().map(Value::to_string).collect();
+                    texts.sort_unstable();
+                    if self.is_set {
+                        texts.dedup();
+                    }
+                    texts
+                };
+                sorted(one) == sorted(other)
+            }
+            (one, other) => one == other,
         }
-        _ => one == other,
     }
 }
 
@@ -220,7 +226,7 @@ impl<'b, 'h> Unsure<'b, 'h> {
         for &place in &self.end.answers {
             let Holding { value, dots: Some(dots), .. } = self.holding(place) else { continue };
             let &mut (other, held) = known.entry(dots).or_insert((place, value));
-            if !is_same(held, value) {
+            if !self.holding(place).has_value(held) {
                 return Some((other, place));
             }
         }

@@ -18,7 +18,7 @@ pub(crate) enum Act {
 }
 
 impl Act {
-    pub(super) fn of(operation: &Operation<'_>) -> Self {
+    pub(crate) fn of(operation: &Operation<'_>) -> Self {
         let written = match operation.f() {
             "read" => return Self::Read,
             "write" => operation.argument(),
