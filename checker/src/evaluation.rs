@@ -4,6 +4,7 @@
 //! and diagnosed, and only then has them put into words. A panic in any step is a bug in growler; the other checks still run.
 
 mod plan;
+mod vacuity;
 mod verification;
 
 use std::any::Any;
@@ -11,6 +12,7 @@ use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 pub use plan::{EvaluationError, Options, Plan};
+pub use vacuity::Vacuity;
 
 use crate::accounting::account_for;
 use crate::anomaly::admits;
@@ -52,6 +54,8 @@ pub struct Evaluation {
     pub model: String,
     /// The consistency model.
     pub promise: String,
+    /// The names of the history's checks, the main one first.
+    planned: Vec<&'static str>,
     /// Each check's report by name.
     #[doc(hidden)]
     pub reports: BTreeMap<String, Report>,
@@ -86,7 +90,13 @@ impl Evaluation {
         self.reports.values().map(|report| report.valid).max().unwrap_or(Validity::Valid)
     }
 
-    /// Whether everything was decided, and every finding has one of these names or is a case of one, as with `--allow`.
+    /// Why the history proves nothing, if its main check examined nothing.
+    #[must_use]
+    pub fn vacuity(&self) -> Option<Vacuity> {
+        Vacuity::of(&self.model, &self.planned, &self.reports)
+    }
+
+    /// Whether something was examined, everything was decided, and every finding has one of these names or is a case of one, as with `--allow`.
     #[must_use]
     pub fn passes(&self, allowed: &[&str]) -> bool {
         let is_allowed = |finding: &Finding| {
@@ -97,7 +107,10 @@ impl Evaluation {
             Validity::Unknown => false,
             Validity::Invalid => report.unknown.is_empty() && !report.findings.is_empty(),
         };
-        self.defects.is_empty() && self.reports.values().all(is_decided) && self.findings().all(is_allowed)
+        self.defects.is_empty()
+            && self.vacuity().is_none()
+            && self.reports.values().all(is_decided)
+            && self.findings().all(is_allowed)
     }
 }
 
@@ -129,6 +142,12 @@ pub struct Finished {
     pub defects: Vec<String>,
 }
 
+impl From<Report> for Finished {
+    fn from(report: Report) -> Self {
+        Self { report, remarks: Vec::new(), defects: Vec::new() }
+    }
+}
+
 impl Progress for Evaluation {
     fn finished(&mut self, check: &'static str, outcome: Finished) {
         self.reports.insert(check.to_owned(), outcome.report);
@@ -148,7 +167,13 @@ impl Plan {
     /// An evaluation to which no check has contributed yet.
     #[must_use]
     pub fn begin(&self) -> Evaluation {
-        Evaluation { model: self.model.clone(), promise: self.promise.clone(), ..Evaluation::default() }
+        let planned = self.checks.iter().map(|check| check.name()).collect();
+        Evaluation {
+            planned,
+            model: self.model.clone(),
+            promise: self.promise.clone(),
+            ..Evaluation::default()
+        }
     }
 
     /// Runs the checks in turn, on the history for which the plan was made.
@@ -171,7 +196,7 @@ impl Plan {
             }
             Err(error) => self.checks.iter().for_each(|check| {
                 let report = Report::undecided(error.to_string());
-                progress.finished(check.name(), Finished { report, remarks: vec![], defects: vec![] });
+                progress.finished(check.name(), report.into());
             }),
         }
     }

@@ -33,7 +33,7 @@ pub mod transactions;
 pub mod verdict;
 mod wording;
 
-pub use evaluation::{Evaluation, EvaluationError, Options, evaluate};
+pub use evaluation::{Evaluation, EvaluationError, Options, Vacuity, evaluate};
 pub use model::infer_model;
 pub use promise::{checks_for, default_promise, validate};
 

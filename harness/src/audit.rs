@@ -58,6 +58,12 @@ pub(crate) fn evaluate(
     let mut audit = Audit::from(AuditFile { verdict, target, started, command, promises: rows });
     audit.causes = summary::causes(&findings, &audit.table.promises);
     audit.notes = suite.notes.clone();
+    for outcome in &outcomes {
+        let notes = outcome.results.iter().flat_map(|results| &results.typed_notes);
+        for note in notes.filter(|note| note.kind == growler_checker::finding::NoteKind::NotTested) {
+            audit.not_tested.entry(outcome.guarantee.workload.to_owned()).or_default().push(note.to_string());
+        }
+    }
     audit.reasons = reasons;
     audit.skipped = selection.skipped();
     audit

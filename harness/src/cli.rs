@@ -14,6 +14,7 @@ mod packaging;
 mod replay;
 mod report;
 mod repro;
+mod results;
 mod runs;
 mod shrink;
 mod store;

@@ -11,6 +11,6 @@ mod pace;
 pub(crate) mod sensitivity;
 mod terms;
 
-pub(crate) use checks::{Checked, Checks, LINEARIZABLE};
+pub(crate) use checks::{Checks, LINEARIZABLE};
 pub(crate) use pace::Pace;
 pub(crate) use terms::{recorded_terms, terms};

@@ -115,6 +115,8 @@ struct Notes {
     environment: Vec<String>,
     /// Things a person should know that are no failure.
     warnings: Vec<String>,
+    /// The same, where the kind of note matters.
+    typed: Vec<growler_checker::finding::Note>,
     /// Defects of growler that showed.
     internal: Vec<String>,
     /// The phase in which the user interrupted.

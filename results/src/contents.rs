@@ -95,8 +95,7 @@ impl<'h> Contents<'h> {
 
     /// The facts of an anomaly that a check found: the stored ones, or else those from checking the history again.
     pub(crate) fn facts(&self, check: &str, anomaly: &Anomaly) -> &Facts {
-        let stored =
-            self.results.as_ref().and_then(|results| recheck::matching(&results.findings, check, anomaly));
+        let stored = self.finding(check, anomaly);
         let again = || {
             let all = self.rechecked.get_or_init(|| recheck::findings(self.events, self.test.as_ref()));
             recheck::matching(all, check, anomaly)
@@ -105,6 +104,17 @@ impl<'h> Contents<'h> {
         let finding =
             stored.filter(is_settled).or_else(|| if anomaly.ops.is_empty() { None } else { again() });
         finding.map_or(&Facts::Unstated, |finding| &finding.facts)
+    }
+
+    /// The stored finding of an anomaly. Earlier releases stored none.
+    pub(crate) fn finding(&self, check: &str, anomaly: &Anomaly) -> Option<&Finding> {
+        recheck::matching(&self.results.as_ref()?.findings, check, anomaly)
+    }
+
+    /// The consistency model that was checked; empty if that is not known.
+    pub(crate) fn promise(&self) -> &str {
+        let checked = self.results.as_ref().map(|results| &results.promise).filter(|name| !name.is_empty());
+        checked.or(self.test.as_ref().map(|test| &test.promise)).map_or("", String::as_str)
     }
 
     /// What is missing, and what the verdict has noted.

@@ -5,10 +5,12 @@
 //! is `skipped`. Whatever is no pass makes at least one case red, so that a CI which looks at this file alone
 //! cannot be greener than the exit code. What is told holds keys and values, so each line of it is made [`visible()`].
 
+use std::cmp::Reverse;
 use std::time::Duration;
 
 use growler_checker::anomaly::SLO_MISSED;
 use growler_checker::anomaly::admits;
+use growler_checker::finding::Severity;
 use growler_checker::verdict::{CheckResult, Validity};
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 
@@ -16,7 +18,7 @@ use crate::contents::{ReportError, results_of};
 use crate::figures::{CHECK, Evaluation, Status};
 use crate::run::RunFolder;
 use crate::test_file::TestFile;
-use crate::verdict::{Expectations, Results, Verdict};
+use crate::verdict::{Expectations, Results, Verdict, total_of};
 use crate::visible::visible;
 
 /// Anomalies of a check whose explanations are told.
@@ -49,7 +51,7 @@ pub fn render(results: &Results, test: &TestFile) -> Result<String, ReportError>
     for (name, check) in results.checks.iter().filter(|(name, _)| *name != CHECK) {
         let status = match not_done(name, check, cut_short) {
             Some(why) => skipped(why),
-            None => status(results, check, &expectations),
+            None => status(results, name, check, &expectations),
         };
         red |= matches!(status, TestCaseStatus::NonSuccess { .. });
         let mut case = TestCase::new(format!("{name} × {subject}"), status);
@@ -114,8 +116,11 @@ fn skipped(why: &str) -> TestCaseStatus {
     status
 }
 
-fn status(results: &Results, check: &CheckResult, expectations: &Expectations) -> TestCaseStatus {
-    let worst = expectations.select(check, false, &admits).first().map(|(_, anomaly)| *anomaly);
+fn status(results: &Results, name: &str, check: &CheckResult, expectations: &Expectations) -> TestCaseStatus {
+    let found = results.findings_of(name);
+    let forbidden = found.iter().filter(|finding| !expectations.permit_finding(finding, &admits));
+    let worst =
+        forbidden.min_by_key(|finding| Reverse(Severity::of(finding.name()))).map(|finding| &finding.anomaly);
     match check.valid {
         Validity::Invalid if worst.is_some() || check.anomalies.is_empty() => {
             let kind = worst.map_or("violation", |a| &a.kind);
@@ -174,8 +179,8 @@ fn explanations(results: &Results, check: &CheckResult) -> Vec<String> {
         .take(TOLD_MAX)
         .map(|a| format!("{}: {}", a.kind, a.explanation))
         .collect();
-    if check.anomalies.len() > TOLD_MAX {
-        lines.push(format!("and {} more", check.anomalies.len() - TOLD_MAX));
+    if let more @ 1.. = total_of(check) - lines.len() as u64 {
+        lines.push(format!("and {more} more"));
     }
     lines
 }

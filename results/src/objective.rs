@@ -6,8 +6,7 @@ mod evaluation;
 mod goodput;
 mod limit;
 
-use std::borrow::Cow;
-
+use growler_checker::finding::Note;
 use growler_checker::history::Operation;
 use growler_checker::verdict::CheckResult;
 
@@ -16,7 +15,7 @@ use crate::figures::{Metric, Performance};
 use crate::performance::{Aftermath, aftermaths, measure};
 use crate::plan::PlanFile;
 use crate::test_file::TestFile;
-use crate::verdict::{Judgement, Results, RunEnd, Verdict, accident_check, anomaly};
+use crate::verdict::{Judgement, Results, RunEnd, Verdict, VerdictInput, accident_check, anomaly};
 pub use growler_checker::anomaly::SLO_MISSED;
 pub use limit::Objective;
 
@@ -71,14 +70,19 @@ impl Assessment {
     /// Judges as [`Results::new`] does, with the objectives and the return of goodput after surges as further checks.
     #[must_use]
     pub fn results(&self, judgement: &Judgement, admits: &dyn Fn(&str, &str) -> bool) -> Results {
-        let (mut judgement, mut undecided) = (Cow::Borrowed(judgement), None);
+        self.decide(judgement.into(), admits)
+    }
+
+    /// The same from typed input.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn decide(&self, mut input: VerdictInput, admits: &dyn Fn(&str, &str) -> bool) -> Results {
         if !self.evaluations.is_empty() {
-            judgement = Cow::Owned(self.added_to(judgement.into_owned()));
+            self.add_to(&mut input);
         }
-        if !self.aftermaths.is_empty() {
-            undecided = goodput::add(judgement.to_mut(), &self.aftermaths);
-        }
-        let mut results = Results::new(&judgement, admits);
+        let undecided =
+            if self.aftermaths.is_empty() { None } else { goodput::add(&mut input, &self.aftermaths) };
+        let mut results = Results::decide(&input, admits);
         if let Some(why) = undecided {
             results.add(Verdict::Vacuous, format!("the check goodput is undecided: {why}"));
         }
@@ -94,21 +98,19 @@ impl Assessment {
         self.evaluations.iter().filter(move |evaluation| evaluation.status == status)
     }
 
-    fn added_to(&self, mut judgement: Judgement) -> Judgement {
+    fn add_to(&self, input: &mut VerdictInput) {
         let missed =
             self.with_status(Status::Missed).map(|missed| anomaly(SLO_MISSED, missed.explanation.clone()));
         let mut check: CheckResult = accident_check(missed.collect());
         if check.anomalies.is_empty() && self.with_status(Status::Undecided).next().is_some() {
             check.set_unchecked("an objective is undecided");
             // The expected miss may be the undecided one.
-            let expectations = &mut judgement.expectations;
-            if expectations.expect.iter().any(|name| name == SLO_MISSED) {
-                expectations.allow.append(&mut expectations.expect);
+            if input.expectations.expect.iter().any(|name| name == SLO_MISSED) {
+                input.expectations.relax();
             }
         }
-        judgement.checks.insert(CHECK.to_owned(), check);
-        judgement.notes.extend(self.notes.iter().cloned());
-        judgement
+        input.add_check(CHECK, check);
+        input.evaluation.remarks.extend(self.notes.iter().map(Note::remark));
     }
 }
 

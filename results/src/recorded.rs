@@ -6,6 +6,8 @@
 
 use std::path::Path;
 
+use growler_checker::finding::Note;
+
 use crate::run::{RunError, RunFolder, real};
 use crate::test_file::TestFile;
 use crate::verdict::{Results, RunEnd};
@@ -22,6 +24,17 @@ pub struct RecordedRun {
 }
 
 impl RecordedRun {
+    /// The run's notes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn notes(&self) -> Vec<Note> {
+        if self.test.typed_notes.is_empty() {
+            self.end.released_notes().collect()
+        } else {
+            self.test.typed_notes.clone()
+        }
+    }
+
     /// The run that a history is of, which is named by its file or its folder. None for a bare history.
     ///
     /// # Errors

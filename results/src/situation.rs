@@ -131,8 +131,9 @@ fn incident<'a>(
         return Some((Incident::Operations(story.steps), story.span));
     }
     // The checks of crashes and of recovery have one anomaly for each entry in test.json, in its order.
-    let mut checks = contents.results.as_ref()?.checks.values();
-    let place = checks.find_map(|check| check.anomalies.iter().position(|other| other == anomaly))?;
+    let all = contents.results.as_ref()?.all_worth_telling().into_iter().map(|(_, other)| other);
+    let place =
+        all.filter(|other| other.kind == anomaly.kind).position(|other| std::ptr::eq(other, anomaly))?;
     let test = contents.test.as_ref()?;
     let end = test.end.as_ref()?;
     match (anomaly.kind.as_str(), end.not_recovered.get(place)) {

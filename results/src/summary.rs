@@ -16,7 +16,7 @@ use crate::performance::headlines;
 use crate::run::{RunError, RunFolder};
 use crate::story::{clip, fault_sentence, tell};
 use crate::test_file::shell_quoted;
-use crate::verdict::{Results, Verdict, by_kind, failure_lines, on_keys, within};
+use crate::verdict::{Results, Verdict, by_kind, failure_lines, on_keys, total_of, within};
 use crate::visible::visible;
 use crate::words::{count, join_and, share};
 
@@ -139,6 +139,11 @@ fn table(text: &mut String, contents: &Contents<'_>, results: &Results) {
     for (name, line) in results.performance.iter().flat_map(headlines) {
         rows.push((name, line));
     }
+    let totals: Vec<_> =
+        results.totals().iter().map(|(name, n)| format!("{} {}", count(*n), escaped(name))).collect();
+    if !totals.is_empty() {
+        rows.push(("findings", totals.join(", ")));
+    }
     text.push_str("| | |\n|---|---|\n");
     for (name, value) in rows {
         let _ = writeln!(text, "| {name} | {value} |");
@@ -158,7 +163,15 @@ fn table(text: &mut String, contents: &Contents<'_>, results: &Results) {
                 .unchecked()
                 .map_or_else(|| "held".to_owned(), |why| format!("not checked: {}", escaped(why))),
             Validity::Unknown => "**unknown**".to_owned(),
-            Validity::Invalid => format!("**broken**{}, {} anomalies", on_keys(check), check.anomalies.len()),
+            Validity::Invalid => {
+                let total = total_of(check);
+                format!(
+                    "**broken**{}, {} finding{}",
+                    on_keys(check),
+                    count(total),
+                    if total == 1 { "" } else { "s" }
+                )
+            }
         };
         let _ = writeln!(text, "| check {} | {answer} |", escaped(name));
     }
@@ -193,7 +206,8 @@ fn counterexample(text: &mut String, contents: &Contents<'_>, results: &Results,
     let key =
         anomaly.key.as_ref().map(|key| format!(" on {}", escaped(&key.to_string()))).unwrap_or_default();
     let _ = writeln!(text, "\n### Counterexample: {}{key}\n", escaped(&anomaly.kind));
-    if !results.reasons.iter().any(|reason| reason.contains(&anomaly.explanation)) {
+    // The first finding of a forbidden name is among the reasons.
+    if results.allowed.contains(&anomaly.kind) {
         let _ = writeln!(text, "{}\n", escaped(&anomaly.explanation));
     }
     for step in story.steps.iter().take(LINES_MAX) {

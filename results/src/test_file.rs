@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use growler_checker::finding::Note;
 use growler_checker::history::{Key, Operation};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -51,6 +52,9 @@ pub struct TestFile {
     /// How the run ended. None while it is going on, and for ever where growler was killed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub end: Option<RunEnd>,
+    /// The notes of `end`, each with its kind.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub typed_notes: Vec<Note>,
     /// How well growler kept its pace in the main phase.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pacing: Option<Pacing>,

@@ -5,12 +5,18 @@
 //! is decided: a pure function of everything that bears on it, whether a run has just ended or is judged
 //! again from its files ([`RunEnd`]). [`Results`] is the file that keeps the verdict.
 
+mod accidents;
+mod counts;
 mod coverage;
 mod end;
 mod ending;
+mod expectations;
 mod exposure;
 mod failures;
+mod findings;
+mod input;
 mod judge;
+mod judgement;
 mod known;
 mod placement;
 mod results;
@@ -20,15 +26,21 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+pub(crate) use accidents::{accident_check, anomaly};
+pub use counts::OpCounts;
 pub use coverage::{Coverage, Cut, FaultCoverage};
 pub use end::{Crash, RecoveryMiss, RunEnd, WHOLE};
 pub use ending::Ending;
+pub use expectations::Expectations;
 pub use exposure::{Exposure, OPEN_MIN, Raced};
 pub use failures::{FailureReason, Refused, failure_lines};
-pub use judge::{Expectations, Judgement, judge, outranked};
-pub(crate) use judge::{accident_check, anomaly};
+#[doc(hidden)]
+pub use input::VerdictInput;
+pub use judge::Reason;
+pub use judgement::{Judgement, judge, outranked};
 pub use placement::{CellPlacement, FinalPlacement, PartitionPlacement};
-pub use results::{OpCounts, Results, on_keys};
+pub(crate) use results::total_of;
+pub use results::{Results, on_keys};
 pub use sensitivity::{PLACES_MIN, by_kind, within};
 
 /// The verdicts.

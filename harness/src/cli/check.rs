@@ -14,25 +14,27 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use clap::Args;
-use growler_checker::dynamodb;
+use growler_checker::finding::Note;
 use growler_checker::history::{Event, History, Operation, has_only_completions, with_invocations};
-use growler_checker::initial::{Begun, held_at_first};
+use growler_checker::initial::held_at_first;
+use growler_checker::internal::Plan;
 use growler_checker::linearizability::HistoryError;
 use growler_checker::model::InferError;
 use growler_checker::transactions::Isolation;
 use growler_checker::verdict::{CheckResult, Validity};
+use growler_checker::{Options, dynamodb};
 use growler_results::formats::{self, Format};
 use growler_results::history::Order;
 use growler_results::objective::{Assessment, Objective};
 use growler_results::schema::Versioned;
-use growler_results::verdict::{Expectations, FailureReason, Judgement, OpCounts, Results, Verdict};
+use growler_results::verdict::{Expectations, FailureReason, OpCounts, Results, Verdict, VerdictInput};
 use growler_results::{RecordedRun, TestFile};
 use growler_workloads::dynamodb::outcome::is_refusal;
 use serde_json::Value;
 use tracing::info;
 
 use crate::error::{Blame, CommandError};
-use crate::judge::{Checked, Checks, recorded_terms};
+use crate::judge::{Checks, recorded_terms};
 use crate::memory::MemoryLimit;
 use crate::spec::{Bounds, What, check_anomalies};
 use crate::terminal::warn;
@@ -105,13 +107,10 @@ pub(crate) struct CheckCommand {
 
 /// A history that was read, and what to check it with.
 struct Prepared {
-    /// As it is in the file.
-    history: &'static History<'static>,
     checks: Checks,
-    begun: Option<Begun>,
     /// What was asked of a history without invocations.
     untimed_promise: Option<String>,
-    judgement: Judgement,
+    input: VerdictInput,
     assessment: Assessment,
 }
 
@@ -127,23 +126,24 @@ impl CheckCommand {
         let run = run.as_ref();
         let memory = MemoryLimit::watch(command.memory_limit);
         let mut assessment = Assessment::default();
-        let (history, mut judgement) = match memory.run(move || command.prepare(run)) {
+        let (history, mut input) = match memory.run(move || command.prepare(run)) {
             Ok(prepared) => {
                 let mut prepared = prepared?;
                 assessment = std::mem::take(&mut prepared.assessment);
-                (Some(prepared.history), command.check(prepared, run.is_some(), memory)?)
+                (Some(prepared.checks.history), command.check(prepared, run.is_some(), memory)?)
             }
             Err(why) => (None, unread(run, &why)),
         };
-        judgement.checks.extend(run.and_then(|run| Some(run.test.placement.as_ref()?.check())));
-        judgement.expectations = command.expectations(run.map(|run| &run.test));
-        let is_undecided = judgement.checks.values().any(|check| check.valid == Validity::Unknown);
-        if is_undecided && (history.is_none() || memory.reason().is_some()) {
-            // An expected anomaly may be in what was not checked.
-            let Expectations { allow, expect } = &mut judgement.expectations;
-            allow.append(expect);
+        if let Some((name, check)) = run.and_then(|run| Some(run.test.placement.as_ref()?.check())) {
+            input.add_check(&name, check);
         }
-        let mut results = assessment.results(&judgement, &growler_checker::anomaly::admits);
+        input.run_notes = run.map(RecordedRun::notes).unwrap_or_default();
+        input.expectations = command.expectations(run.map(|run| &run.test));
+        let is_undecided = input.evaluation.reports.values().any(|report| report.valid == Validity::Unknown);
+        if is_undecided && (history.is_none() || memory.reason().is_some()) {
+            input.expectations.relax();
+        }
+        let mut results = assessment.decide(input, &growler_checker::anomaly::admits);
         if history.is_none() {
             results.valid = results.valid.max(Validity::Unknown);
         }
@@ -154,9 +154,18 @@ impl CheckCommand {
         if command.json {
             super::print_json(&Versioned::new(&results)).internal()?;
         } else {
-            super::test::print_results(&results);
+            super::results::print(&results, command.checked_as(&results, run.is_some()));
         }
         Ok(results.verdict)
+    }
+
+    /// The models that the history was checked against, and which of them nobody named.
+    fn checked_as(&self, results: &Results, is_run: bool) -> Option<String> {
+        let mark = |given: &Option<String>, how| if given.is_some() || is_run { "" } else { how };
+        let Results { model, promise, .. } = results;
+        let (inferred, default) = (mark(&self.model, " (inferred)"), mark(&self.promise, " (its default)"));
+        (!model.is_empty())
+            .then(|| format!("model: {model}{inferred}; consistency model: {promise}{default}"))
     }
 
     /// Reads the history, and chooses its checks.
@@ -175,11 +184,11 @@ impl CheckCommand {
             warn(&format!("growler: warning: {warning}"));
         }
         let test = run.map(|run| &run.test);
-        let mut judgement = Judgement {
+        let mut input = VerdictInput {
             stats: OpCounts::of(&events),
             failures: FailureReason::table(&events, is_refusal),
             run: run.map(|run| run.end.clone()),
-            ..Judgement::default()
+            ..VerdictInput::default()
         };
         let model = self.model(&events, format, test)?;
         let history = self.whole(events, &model)?;
@@ -195,16 +204,20 @@ impl CheckCommand {
             );
             return Err(why.context(self.no_history(&model))).usage();
         }
-        let checked = if is_untimed { completions::without_real_time(promise) } else { promise };
-        let terms = recorded_terms(test, self.bounds);
-        let mut checks = growler_checker::promise::checks_on_terms(&model, checked, &terms).usage()?;
-        let bounds = test.map_or(self.bounds, |test| self.bounds.or_recorded(test));
-        dynamodb::add_checks(&mut checks, history, bounds.strict_indexes);
+        let mut options = Options::default();
+        options.model = Some(model.clone());
+        options.promise =
+            Some(if is_untimed { completions::without_real_time(promise) } else { promise }.to_owned());
+        options.initial.clone_from(&self.initial);
+        options.terms = recorded_terms(test, self.bounds);
+        options.strict_indexes =
+            test.map_or(self.bounds, |test| self.bounds.or_recorded(test)).strict_indexes;
+        let plan = Plan::new(history, &options).usage()?;
         if test.is_some_and(|test| !test.has_external_client())
-            && judgement.stats.ok > 0
+            && input.stats.ok > 0
             && !dynamodb::has_calls(history)
         {
-            judgement.notes.push(dynamodb::NOT_APPLICABLE.to_owned());
+            input.evaluation.remarks.push(Note::remark(dynamodb::NOT_APPLICABLE));
         }
         // What a recorded run's server returned is a finding, not a mistake in the file.
         if test.is_none() || self.model.is_some() {
@@ -213,16 +226,10 @@ impl CheckCommand {
                 growler_checker::accounting::understand(&model, history).map_err(Into::into),
             )?;
         }
-        let begun = self.initial.as_ref().map(|initial| Begun::new(&model, initial, history.events()));
-        let mut begun = begun.transpose().usage()?;
-        let with_initial = match &mut begun {
-            Some(begun) => self.whole(std::mem::take(&mut begun.events), &model)?,
-            None => history,
-        };
         let assessment = objectives::assess(&self.slo, history, run).usage()?;
         let untimed_promise = is_untimed.then(|| promise.to_owned());
-        let checks = Checks { checks, model, history: with_initial, file: self.history.clone() };
-        Ok(Prepared { history, checks, begun, untimed_promise, judgement, assessment })
+        let checks = Checks { plan, history, file: self.history.clone(), memory: None };
+        Ok(Prepared { checks, untimed_promise, input, assessment })
     }
 
     /// Those of the command line, and where it has none, those of the run.
@@ -277,38 +284,32 @@ impl CheckCommand {
         result.with_context(|| self.history.display().to_string()).usage()
     }
 
-    /// Runs the checks, and adds their answers to the judgement.
+    /// Runs the checks, and adds what they found to the verdict's input.
     fn check(
         &self,
-        Prepared { history: original, checks, begun, untimed_promise, mut judgement, .. }: Prepared,
+        Prepared { checks, untimed_promise, input, .. }: Prepared,
         is_run: bool,
         memory: &'static MemoryLimit,
-    ) -> Result<Judgement, CommandError> {
-        let (history, model): (_, &'static str) = (checks.history, checks.model.clone().leak());
-        let mut checked = limited::run(checks, self.time_limit, memory)?;
-        let any = |checked: &Checked, valid| checked.checks.values().any(|check| check.valid == valid);
-        // A check answers unknown where the events are no history; in a file that is a mistake of the file.
-        if any(&checked, Validity::Unknown)
-            && let Ok(valid) = memory.run(move || growler_checker::validate(model, original))
+    ) -> Result<VerdictInput, CommandError> {
+        let (history, model): (_, &'static str) = (checks.history, checks.plan.model.clone().leak());
+        let mut evaluation = limited::run(checks, self.time_limit, memory)?;
+        evaluation.remarks.splice(..0, input.evaluation.remarks);
+        // A check is unknown if the events are no history; in a file that is a mistake of the file.
+        if evaluation.reports.values().any(|report| report.valid == Validity::Unknown)
+            && let Ok(valid) = memory.run(move || growler_checker::validate(model, history))
         {
             self.at_line(model, valid)?;
         }
-        if self.initial.is_none() && !is_run && any(&checked, Validity::Invalid) {
+        if self.initial.is_none() && !is_run && evaluation.validity() == Validity::Invalid {
             let held = memory.run(move || held_at_first(model, history.events()));
-            checked.warnings.extend(held.ok().flatten().as_ref().map(said_at_first));
+            evaluation.remarks.extend(held.ok().flatten().as_ref().map(said_at_first).map(Note::remark));
         }
-        if let Some(begun) = begun {
-            checked.checks.values_mut().for_each(|check| begun.restore(&mut check.anomalies));
-            let process = begun.process;
-            let note = || format!("process {process} represents the initial state (--initial)");
-            checked.warnings.extend(begun.has_process().then(note));
-        }
-        if let Some((promise, isolation)) = untimed_promise.zip(checked.checks.get_mut("isolation")) {
+        if let Some((promise, isolation)) = untimed_promise.zip(evaluation.reports.get_mut("isolation")) {
             completions::restate(isolation, &promise);
-            checked.warnings.push(completions::NOTE.to_owned());
+            evaluation.promise = promise;
+            evaluation.remarks.push(Note::remark(completions::NOTE));
         }
-        checked.hand_over(&mut judgement);
-        Ok(judgement)
+        Ok(VerdictInput { evaluation, ..input })
     }
 
     /// Writes the page, if one is wanted. Without the memory for it, the verdict says so.
@@ -332,14 +333,15 @@ impl CheckCommand {
 }
 
 /// What is known of a history that could not be read to its end.
-fn unread(run: Option<&RecordedRun>, why: &str) -> Judgement {
+fn unread(run: Option<&RecordedRun>, why: &str) -> VerdictInput {
     let mut run = run.map(|run| run.end.clone());
     // The verdict of a run without operations shows no checks.
     if let Some(end) = &mut run {
         end.told.push((Verdict::Unknown, format!("the history was not read to its end: {why}")));
     }
-    let checks = [("reading".to_owned(), CheckResult::undecided(why))].into();
-    Judgement { checks, run, ..Judgement::default() }
+    let mut input = VerdictInput { run, ..VerdictInput::default() };
+    input.add_check("reading", CheckResult::undecided(why));
+    input
 }
 
 /// Reads `--order`.

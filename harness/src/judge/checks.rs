@@ -1,195 +1,145 @@
-//! Runs the checks of a history, and does not take their word for it.
+//! Evaluates a history for a caller who will not wait for ever.
 //!
-//! `growler test` and `growler check` both come through here, so that both keep the same rules:
-//!
-//! - A violation of linearizability or of isolation, or a value out of nowhere, counts when its certificate has passed the
-//!   verifier, which shares no code with what found it ([`growler_checker::evidence`]). A certificate that is wrong is a defect
-//!   of growler, whatever the system under test did. If it proves nothing, no violation is made of its
-//!   anomaly; if it proves too much with too many operations, the violation stands beside the defect. Where
-//!   the verifier cannot decide, the violation stands, for the verifier is a second opinion; but its sentence says that it
-//!   is not confirmed, and why.
-//! - Only these three checks have a verifier. What another one found is told to be unconfirmed, once a check.
-//! - Every check accounts for every operation ([`growler_checker::accounting`]).
-//! - A check that panics, or a verifier that does, is a defect of growler too. The other checks still run.
-//!
-//! Nothing here decides the verdict: [`growler_results::verdict::judge`] does.
+//! A search can take minutes, so the checks run in a thread of their own. Those that have not finished when the caller stops
+//! waiting are *unknown*. The thread ends with its current check or with the process, so the history must be `'static`.
 
-mod awaited;
+use std::path::{Path, PathBuf};
+use std::pin::pin;
+use std::time::Duration;
 
-use std::any::Any;
-use std::collections::{BTreeMap, BTreeSet};
-use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::Path;
-use std::time::Instant;
-
-use growler_checker::accounting::account;
-use growler_checker::dynamodb::diagnosis::diagnose;
-use growler_checker::evidence::certificate::CertificateFault;
-use growler_checker::evidence::{certificate, dependencies, provenance};
-use growler_checker::history::{Event, History};
-use growler_checker::verdict::{Anomaly, Budget, Check, CheckResult};
-use growler_results::verdict::Judgement;
+use growler_checker::Evaluation;
+use growler_checker::finding::{Note, NoteKind};
+use growler_checker::history::History;
+use growler_checker::internal::{Finished, Plan, Progress, Report};
+use growler_checker::verdict::Budget;
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+use tokio::time::{Instant, sleep};
 use tracing::info;
 
-pub(crate) use awaited::Checks;
-
-/// What judges the certificates of the anomalies that a check found in a history of a model.
-type Verifier = fn(&[Event], &str, &[Anomaly]) -> Vec<Result<(), CertificateFault>>;
+use crate::memory::MemoryLimit;
 
 /// The check of linearizability, which a monitor may anticipate.
 pub(crate) const LINEARIZABLE: &str = "linearizable";
 
-/// The checks whose certificates can be verified, and by what.
-const VERIFIED: [(&str, Verifier); 3] = [
-    (LINEARIZABLE, certificate::verify_all),
-    ("provenance", provenance::verify_all),
-    ("isolation", dependencies::verify_all),
-];
+/// The time between two signs of life.
+const SAID_EVERY: Duration = Duration::from_secs(10);
 
-/// So many wrong certificates are told one by one.
-const TOLD: usize = 3;
+/// What threads and the allocator take beside the state of a search.
+const OVERHEAD: u64 = 32 << 20;
 
-/// What the checks answered, and what is wrong with that.
-#[derive(Debug, Default)]
-pub(crate) struct Checked {
-    /// The answers by name.
-    pub(crate) checks: BTreeMap<String, CheckResult>,
-    /// Anomalies that are not proven, by check and place.
-    pub(crate) unproven: BTreeMap<String, BTreeSet<usize>>,
-    /// Defects of growler, as sentences.
-    pub(crate) defects: Vec<String>,
-    /// What could not be verified, as sentences.
-    pub(crate) warnings: Vec<String>,
+/// What is to be checked.
+pub(crate) struct Checks {
+    pub(crate) plan: Plan,
+    pub(crate) history: &'static History<'static>,
+    /// Where the history is kept.
+    pub(crate) file: PathBuf,
+    /// A limit that searches give up before, so that they still return what they found on other keys.
+    pub(crate) memory: Option<&'static MemoryLimit>,
 }
 
-impl Checked {
-    /// A check that was not answered, and why.
-    pub(crate) fn unanswered(name: &str, why: &str) -> Self {
-        Self { checks: [(name.to_owned(), CheckResult::undecided(why))].into(), ..Self::default() }
+/// What the checking thread reports about the current check.
+enum Step {
+    /// Its violations, not yet verified.
+    Found(Report),
+    Finished(Finished),
+}
+
+/// The checking thread's end of the channel.
+struct Reporter {
+    steps: UnboundedSender<Step>,
+    memory: Option<&'static MemoryLimit>,
+    is_short_of_memory: bool,
+    began: Instant,
+}
+
+impl Progress for Reporter {
+    fn budget(&mut self, _check: &'static str, usual: Budget) -> Option<Budget> {
+        // A table that grows is there twice while it moves.
+        let bytes = self.memory.map_or(u64::MAX, |memory| memory.left().saturating_sub(OVERHEAD) / 2);
+        self.is_short_of_memory = bytes < usual.bytes;
+        self.began = Instant::now();
+        (!self.steps.is_closed()).then_some(Budget { bytes: usual.bytes.min(bytes), ..usual })
     }
 
-    /// Adds what other checks answered.
-    pub(crate) fn add(&mut self, other: Self) {
-        self.checks.extend(other.checks);
-        self.unproven.extend(other.unproven);
-        self.defects.extend(other.defects);
-        self.warnings.extend(other.warnings);
+    fn found(&mut self, check: &'static str, report: &dyn Fn() -> Report) {
+        info!("{check}: violations found in {:.1?}", self.began.elapsed());
+        // Nobody listens once the time is over.
+        let _ = self.steps.send(Step::Found(report()));
     }
 
-    /// Hands everything that bears on the verdict over to the judgement.
-    pub(crate) fn hand_over(self, judgement: &mut Judgement) {
-        judgement.checks = self.checks;
-        judgement.unproven = self.unproven;
-        judgement.internal.extend(self.defects);
-        judgement.notes.extend(self.warnings);
+    fn finished(&mut self, check: &'static str, mut outcome: Finished) {
+        info!("{check}: checked in {:.1?}", self.began.elapsed());
+        if let Some(memory) =
+            self.memory.filter(|_| self.is_short_of_memory && !outcome.report.unknown.is_empty())
+        {
+            outcome
+                .remarks
+                .push(Note::remark(format!("searches had a reduced memory budget: {}", memory.advice())));
+        }
+        let _ = self.steps.send(Step::Finished(outcome));
     }
 }
 
-/// Runs a check on a history of this model, which is kept in `file`.
-fn run_check(check: &dyn Check, model: &str, history: &History<'_>, file: &Path) -> Checked {
-    let mut checked = Checked::default();
-    let name = check.name();
-    let began = Instant::now();
-    let answer = catch_unwind(AssertUnwindSafe(|| {
-        let mut result = check.judge(history, &Budget::default());
-        account(name, model, history, &mut result);
-        result
-    }));
-    let mut result = answer.unwrap_or_else(|panic| {
-        let why = panic_message(&*panic);
-        checked.defects.push(defect(&format!("the check {name} panicked ({why})"), file));
-        CheckResult::undecided("it did not finish")
-    });
-    info!("{name}: checked in {:.1?}", began.elapsed());
-    let verifier = VERIFIED.iter().find(|(verified, _)| *verified == name);
-    if let Some((_, verify_all)) = verifier.filter(|_| !result.anomalies.is_empty()) {
-        let began = Instant::now();
-        checked.verify(name, &mut result, |anomalies| verify_all(history.events(), model, anomalies), file);
-        info!("{name}: certificates verified in {:.1?}", began.elapsed());
-    } else if !result.anomalies.is_empty() {
-        checked.warnings.push(format!("not confirmed: the check {name} has no independent verifier"));
-    }
-    if let Err(panic) = catch_unwind(AssertUnwindSafe(|| diagnose(history, &mut result))) {
-        let why = panic_message(&*panic);
-        checked
-            .defects
-            .push(defect(&format!("naming the findings of the check {name} panicked ({why})"), file));
-    }
-    checked.checks.insert(name.to_owned(), result);
-    checked
-}
-
-impl Checked {
-    /// Verifies the certificates of one check.
-    fn verify(
-        &mut self,
-        name: &str,
-        result: &mut CheckResult,
-        verify_all: impl Fn(&[Anomaly]) -> Vec<Result<(), CertificateFault>>,
-        file: &Path,
-    ) {
-        let anomalies = &mut result.anomalies;
-        let answers = match catch_unwind(AssertUnwindSafe(|| verify_all(anomalies))) {
-            Ok(answers) => answers,
-            Err(panic) => {
-                let why = panic_message(&*panic);
-                self.defects.push(defect(&format!("the verifier of certificates panicked ({why})"), file));
-                self.unproven.insert(name.to_owned(), (0..anomalies.len()).collect());
-                return;
-            }
-        };
-        let mut wrong = Vec::new();
-        let (mut confirmed, mut open) = (0_u64, 0_u64);
-        for (at, (anomaly, answer)) in anomalies.iter_mut().zip(answers).enumerate() {
-            match answer {
-                Ok(()) => confirmed += 1,
-                Err(CertificateFault::Undecided { why }) => {
-                    open += 1;
-                    anomaly.explanation.push_str(&format!(" This is not confirmed: {why}."));
+impl Checks {
+    /// Runs the checks. Those that are unfinished when `over` ends are unknown, for the reason that it gives. `say` hears
+    /// which check is being waited for, and for how long.
+    pub(crate) async fn run(
+        self,
+        over: impl Future<Output = String>,
+        say: impl Fn(&str, Duration),
+    ) -> Evaluation {
+        let Self { plan, history, file, memory } = self;
+        let names: Vec<_> = plan.checks.iter().map(|check| check.name()).collect();
+        let mut evaluation = plan.begin();
+        let (steps, mut received) = unbounded_channel();
+        let mut reporter = Reporter { steps, memory, is_short_of_memory: false, began: Instant::now() };
+        let thread = std::thread::Builder::new().name("checks".to_owned());
+        let started = thread.spawn(move || plan.run(history, &mut reporter));
+        let mut stopped = started.err().map(|e| format!("no thread could be started for it: {e}"));
+        let mut over = pin!(over);
+        for name in names {
+            let began = Instant::now();
+            let mut found = None;
+            let outcome = loop {
+                if let Some(why) = &stopped {
+                    break unfinished(name, found, why);
                 }
-                Err(fault) => {
-                    if !fault.proves_violation() {
-                        self.unproven.entry(name.to_owned()).or_default().insert(at);
-                    }
-                    wrong.push(describe(anomaly, &fault));
+                tokio::select! {
+                    biased;
+                    step = received.recv() => match step {
+                        Some(Step::Found(report)) => found = Some(report),
+                        Some(Step::Finished(outcome)) => break outcome,
+                        None => {
+                            evaluation.defects.push(format!("the check {name} crashed"));
+                            stopped = Some("it did not finish".to_owned());
+                        }
+                    },
+                    why = &mut over => stopped = Some(why),
+                    () = sleep(SAID_EVERY) => say(name, began.elapsed()),
                 }
-            }
+            };
+            evaluation.finished(name, outcome);
         }
-        if open > 0 {
-            let all = anomalies.len();
-            self.warnings.push(format!(
-                "not confirmed: {open} of {all} violations that the check {name} found; each of them says why"
-            ));
-        }
-        let counts = [("certificates_confirmed", confirmed), ("certificates_undecided", open)];
-        result.stats.extend(counts.map(|(name, count)| (name.to_owned(), count.into())));
-        let more = wrong.len().saturating_sub(TOLD);
-        self.defects.extend(wrong.iter().take(TOLD).map(|what| defect(what, file)));
-        if more > 0 {
-            self.defects.push(format!("and so are {more} more certificates"));
-        }
+        evaluation.defects.iter_mut().for_each(|what| *what = with_advice(what, &file));
+        evaluation
     }
 }
 
-/// Which anomaly it is, and what is wrong with its certificate.
-fn describe(anomaly: &Anomaly, fault: &CertificateFault) -> String {
-    let key = anomaly.key.as_ref().map(|key| format!(" on key {key}")).unwrap_or_default();
-    let ops: Vec<String> = anomaly.ops.iter().map(u64::to_string).collect();
-    format!("the {}{key} with the operations [{}]: {fault}", anomaly.kind, ops.join(", "))
+/// The outcome of a check that was cut short. Violations whose verification did not end stand, as they do when the verifier
+/// cannot decide.
+fn unfinished(name: &str, found: Option<Report>, why: &str) -> Finished {
+    let Some(report) = found else { return Report::undecided(why).into() };
+    let note =
+        Note::new(NoteKind::NotConfirmed, format!("the violations that the check {name} found ({why})"));
+    Finished { remarks: vec![note], ..report.into() }
 }
 
-/// A sentence that says what to do about a defect.
-fn defect(what: &str, file: &Path) -> String {
+fn with_advice(defect: &str, file: &Path) -> String {
     format!(
-        "{what}. This is a bug in growler, not in the system under test: please report it with the \
+        "{defect}. This is a bug in growler, not in the system under test: please report it with the \
          history, which is kept in {}",
         file.display()
     )
-}
-
-fn panic_message(panic: &(dyn Any + Send)) -> &str {
-    let text = panic.downcast_ref::<String>().map(String::as_str);
-    text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("without a message")
 }
 
 #[cfg(test)]

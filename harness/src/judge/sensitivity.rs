@@ -15,14 +15,14 @@ use growler_checker::history::History;
 use growler_checker::sensitivity::{AMID_WRITES, Sensitivity, SensitivityPlan};
 use growler_checker::transactions::{self, Isolation, Level, Phenomenon, Within};
 use growler_checker::verdict::{Anomaly, Check};
-use growler_results::verdict::{Judgement, Verdict, judge};
+use growler_results::verdict::{Results, Verdict, VerdictInput};
 
 use super::pace::stopped_after;
 
 /// Whether the answer matters: the run passes so far, and no anomaly had to show.
-pub(crate) fn matters(judgement: &Judgement) -> bool {
-    let passed = judge(judgement, &growler_checker::anomaly::admits).0 == Verdict::Pass;
-    passed && judgement.expectations.expect.is_empty()
+pub(crate) fn matters(input: &VerdictInput) -> bool {
+    let passed = Results::decide(input, &growler_checker::anomaly::admits).verdict == Verdict::Pass;
+    passed && input.expectations.expect.is_empty()
 }
 
 /// The sensitivity by check, of those that know of faults to try. `found` is what each check found in the history as it is.

@@ -2,14 +2,16 @@
 
 use std::path::PathBuf;
 
+use growler_checker::Evaluation;
+use growler_checker::finding::{Note, NoteKind};
 use growler_checker::history::{History, Operation};
-use growler_checker::verdict::Check;
+use growler_checker::internal::Plan;
 use growler_results::exchanges;
 use growler_results::objective::Assessment;
 use growler_results::plan::PlanFile;
 use growler_results::verdict::{
-    Coverage, Cut, Ending, Exposure, FailureReason, Judgement, OPEN_MIN, OpCounts, RecoveryMiss, Refused,
-    Results, RunEnd, Verdict,
+    Coverage, Cut, Ending, Exposure, FailureReason, OPEN_MIN, OpCounts, RecoveryMiss, Refused, Results,
+    RunEnd, Verdict, VerdictInput,
 };
 use growler_results::visible::without_secrets;
 use growler_workloads::dynamodb::outcome::is_refusal;
@@ -18,7 +20,7 @@ use super::driver::Criteria;
 use super::overload::Refusals;
 use super::{FINAL_READS, Run, SET_UP, fail_fast};
 use crate::clock::nanoseconds;
-use crate::judge::{Checked, Checks, Pace, sensitivity};
+use crate::judge::{Checks, Pace, sensitivity};
 
 /// What a run came to.
 pub(crate) struct Finished {
@@ -42,31 +44,33 @@ pub(super) async fn finish(mut run: Run) -> Finished {
     run.notes.internal.extend(crate::panics::seen());
     let history = read_back(&mut run);
     let pace = Pace::after(run.clock.elapsed()).limited_to(run.spec.demands.check_time);
-    let checked = check(&run, history, &pace).await;
+    let evaluation = check(&run, history, &pace).await;
     if let Some(alarm) = &run.notes.alarm {
-        let contradiction = fail_fast::contradiction(alarm, &checked.checks, history.events().len());
+        let contradiction = fail_fast::contradiction(alarm, &evaluation.checks(), history.events().len());
         run.notes.internal.extend(contradiction);
     }
-    let mut judgement = Judgement {
+    let mut input = VerdictInput {
         stats: OpCounts::of(history.events()),
         failures: FailureReason::table(history.events(), is_refusal),
         expectations: run.test.expectations(),
-        run: Some(end(&mut run, history, &checked)),
-        ..Judgement::default()
+        run: Some(end(&mut run, history, &evaluation)),
+        run_notes: take_notes(&mut run),
+        evaluation,
     };
-    checked.hand_over(&mut judgement);
     let placement = run.test.placement.take().filter(|_| run.notes.shortage.is_none());
-    judgement.checks.extend(placement.iter().map(growler_results::verdict::FinalPlacement::check));
+    if let Some((name, check)) = placement.as_ref().map(growler_results::verdict::FinalPlacement::check) {
+        input.add_check(&name, check);
+    }
     run.test.placement = placement;
-    measure_sensitivity(&run, history, &mut judgement, &pace).await;
+    measure_sensitivity(&run, history, &mut input, &pace).await;
     let late = run.interrupt.requested().then(|| interrupted_during("check", run.interrupt.why()));
-    if let Some(end) = &mut judgement.run {
+    if let Some(end) = &mut input.run {
         end.interrupted = end.interrupted.take().or(late);
     }
-    let ended = judgement.run.as_ref().map(|end| (&run.test, end));
+    let ended = input.run.as_ref().map(|end| (&run.test, end));
     let assessment =
         Assessment::new(&run.spec.demands.objectives, history.operations(), ended, Some(&plan(&run)));
-    let results = write_down(&mut run, judgement, &assessment, history);
+    let results = write_down(&mut run, input, &assessment, history);
     run.progress.finish();
     Finished { results, folder: run.folder.path().to_owned() }
 }
@@ -82,10 +86,9 @@ fn read_back(run: &mut Run) -> &'static History<'static> {
 }
 
 /// The workload's checks, and those that its recorded calls allow.
-fn checks_of(run: &Run, driver: &dyn Criteria, history: &History<'_>) -> Vec<Box<dyn Check>> {
-    let mut checks = driver.checks(&run.spec.promise);
-    growler_checker::dynamodb::add_checks(&mut checks, history, run.spec.demands.bounds.strict_indexes);
-    checks
+fn plan_checks(run: &Run, driver: &dyn Criteria, history: &History<'_>) -> Plan {
+    let (model, promise) = (run.spec.workload.model, &run.spec.promise);
+    Plan::of_checks(model, promise, driver.checks(promise), history, run.spec.demands.bounds.strict_indexes)
 }
 
 fn push_once(sentences: &mut Vec<String>, sentence: String) {
@@ -96,11 +99,11 @@ fn push_once(sentences: &mut Vec<String>, sentence: String) {
 
 /// Runs the checks. When the time for the end of the run is over, or the user insists, those that have not answered are
 /// *unknown*.
-async fn check(run: &Run, history: &'static History<'static>, pace: &Pace) -> Checked {
-    let Some(driver) = &run.driver else { return Checked::default() };
+async fn check(run: &Run, history: &'static History<'static>, pace: &Pace) -> Evaluation {
+    let Some(driver) = &run.driver else { return Evaluation::default() };
     let checks = Checks {
-        checks: checks_of(run, &**driver, history),
-        model: run.spec.workload.model.to_owned(),
+        plan: plan_checks(run, &**driver, history),
+        memory: None,
         history,
         file: run.folder.history(),
     };
@@ -119,7 +122,7 @@ async fn check(run: &Run, history: &'static History<'static>, pace: &Pace) -> Ch
 }
 
 /// All that happened in the run, and that bears on its verdict.
-fn end(run: &mut Run, history: &History<'_>, checked: &Checked) -> RunEnd {
+fn end(run: &mut Run, history: &History<'_>, evaluation: &Evaluation) -> RunEnd {
     let (mut not_recovered, mut crashed) = (misses(run), run.notes.crashes.clone());
     if let Some(shortage) = run.notes.shortage.clone() {
         // What happens on a machine that has no more to give shows nothing about the system.
@@ -138,18 +141,15 @@ fn end(run: &mut Run, history: &History<'_>, checked: &Checked) -> RunEnd {
         let refusals = Refusals::of(history.events());
         run.notes.warnings.extend(refusals.of_load(history.operations().len() as u64));
     }
-    if !run.spec.target.runs_nodes() {
-        run.notes.warnings.push(RunEnd::UNWATCHED.to_owned());
-    }
     if run.spec.client.is_some() {
         // Only then may an endpoint's URL hold a password, and messages about the target quote it.
         run.notes.environment.iter_mut().for_each(|why| *why = without_secrets(why));
     }
     RunEnd {
-        coverage: coverage(run, history, checked),
+        coverage: coverage(run, history, evaluation),
         not_recovered,
         crashed,
-        notes: std::mem::take(&mut run.notes.warnings),
+        notes: Vec::new(),
         usage: std::mem::take(&mut run.notes.usage),
         environment: std::mem::take(&mut run.notes.environment),
         interrupted: run
@@ -162,6 +162,15 @@ fn end(run: &mut Run, history: &History<'_>, checked: &Checked) -> RunEnd {
     }
 }
 
+fn take_notes(run: &mut Run) -> Vec<Note> {
+    let mut notes = std::mem::take(&mut run.notes.typed);
+    notes.extend(run.notes.warnings.drain(..).map(Note::remark));
+    if !run.spec.target.runs_nodes() {
+        notes.push(Note::new(NoteKind::NodesNotWatched, RunEnd::UNWATCHED));
+    }
+    notes
+}
+
 fn interrupted_during(phase: &str, why: Option<&str>) -> String {
     format!("interrupted during {phase}{}", why.map(|why| format!(": {why}")).unwrap_or_default())
 }
@@ -171,17 +180,16 @@ fn interrupted_during(phase: &str, why: Option<&str>) -> String {
 async fn measure_sensitivity(
     run: &Run,
     history: &'static History<'static>,
-    judgement: &mut Judgement,
+    input: &mut VerdictInput,
     pace: &Pace,
 ) {
     let over = run.interrupt.requested() || run.notes.interrupted.is_some();
-    let Some(driver) = run.driver.as_ref().filter(|_| !over && sensitivity::matters(judgement)) else {
+    let Some(driver) = run.driver.as_ref().filter(|_| !over && sensitivity::matters(input)) else {
         return;
     };
     run.progress.phase("sensitivity", "");
-    let checks = checks_of(run, &**driver, history);
-    let found =
-        judgement.checks.iter().map(|(name, check)| (name.clone(), check.anomalies.clone())).collect();
+    let checks = plan_checks(run, &**driver, history).checks;
+    let found = input.evaluation.checks().into_iter().map(|(name, check)| (name, check.anomalies)).collect();
     let (seed, until) = (run.spec.seeds.stream("sensitivity"), pace.measured_by());
     let work =
         tokio::task::spawn_blocking(move || sensitivity::measure(&checks, history, &found, seed, until));
@@ -189,7 +197,7 @@ async fn measure_sensitivity(
         measured = work => measured,
         () = run.interrupt.wait() => return,
     };
-    let Some(end) = &mut judgement.run else { return };
+    let Some(end) = &mut input.run else { return };
     match measured {
         Ok(mut measured) => {
             sensitivity::drop_allowed(&mut measured, run.spec.workload.model, &run.spec.promise);
@@ -200,7 +208,7 @@ async fn measure_sensitivity(
 }
 
 /// What the run covered, against what it had to. What came before the load counts for nothing.
-fn coverage(run: &Run, history: &History<'_>, checked: &Checked) -> Coverage {
+fn coverage(run: &Run, history: &History<'_>, evaluation: &Evaluation) -> Coverage {
     let (events, operations) = (history.events(), history.operations());
     let set_up = run.test.timings.phases.iter().find(|phase| phase.name == SET_UP);
     let before = set_up.map_or(events.len(), |phase| events.partition_point(|e| e.time < phase.end_ns));
@@ -210,7 +218,7 @@ fn coverage(run: &Run, history: &History<'_>, checked: &Checked) -> Coverage {
     let functions: Vec<String> = functions.iter().map(|f| (*f).to_owned()).collect();
     let demands = &run.spec.demands;
     let mut covered = Coverage::of(events, &plan(run), &functions, &run.spec.faults.kinds, demands.min_ok);
-    let anomalies = checked.checks.values().flat_map(|check| &check.anomalies);
+    let anomalies = evaluation.findings().map(|finding| &finding.anomaly);
     covered.exposure = Some(Exposure::of(of_load, anomalies.flat_map(|anomaly| &anomaly.dropped)));
     let min_exposure = can_race(run, &covered).then_some(demands.min_exposure);
     Coverage {
@@ -280,7 +288,7 @@ fn misses(run: &Run) -> Vec<RecoveryMiss> {
 /// cannot be kept is no pass.
 fn write_down(
     run: &mut Run,
-    mut judgement: Judgement,
+    mut input: VerdictInput,
     assessment: &Assessment,
     history: &History<'_>,
 ) -> Results {
@@ -290,36 +298,38 @@ fn write_down(
     let exchanges = run.connector.as_ref().and_then(|connector| {
         exchanges::collect(
             &run.exchanges.log,
-            &assessment.results(&judgement, &growler_checker::anomaly::admits),
+            &assessment.decide(input.clone(), &growler_checker::anomaly::admits),
             history.operations(),
             &run.test.nodes,
             &connector.credentials.secrets(),
         )
     });
-    let mut results = keep(run, &judgement, assessment);
+    let mut results = keep(run, &input, assessment);
     if let Some(exchanges) = exchanges
         && let Err(e) = run.folder.write_json(&run.folder.exchanges_json(), &exchanges)
     {
-        judgement.run.iter_mut().for_each(|end| end.notes.push(format!("the exchanges are lost: {e}")));
-        results = keep(run, &judgement, assessment);
+        input.run_notes.push(Note::remark(format!("the exchanges are lost: {e}")));
+        results = keep(run, &input, assessment);
     }
     let folder = &run.folder;
     let step_summary = std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from);
     let failures = growler_results::show(folder, history, step_summary.as_deref());
     let troubles: Vec<_> = failures.iter().map(ToString::to_string).collect();
     if !troubles.is_empty() {
-        judgement.run.iter_mut().for_each(|end| end.environment.extend(troubles.iter().cloned()));
-        results = keep(run, &judgement, assessment);
+        input.run.iter_mut().for_each(|end| end.environment.extend(troubles.iter().cloned()));
+        results = keep(run, &input, assessment);
     }
     results
 }
 
 /// Judges, and keeps the verdict and what it was judged by: `growler check` of the folder comes to the same.
-fn keep(run: &mut Run, judgement: &Judgement, assessment: &Assessment) -> Results {
-    run.test.end.clone_from(&judgement.run);
+fn keep(run: &mut Run, input: &VerdictInput, assessment: &Assessment) -> Results {
+    let notes = input.run_notes.iter().map(Note::to_string).collect();
+    run.test.end = input.run.clone().map(|end| RunEnd { notes, ..end });
+    run.test.typed_notes.clone_from(&input.run_notes);
     let folder = &run.folder;
     let mut results = assessment
-        .results(judgement, &growler_checker::anomaly::admits)
+        .decide(input.clone(), &growler_checker::anomaly::admits)
         .of_run(folder.path().display().to_string(), run.spec.seeds.root());
     let kept = [
         folder.write_json(&folder.test_json(), &run.test),

@@ -121,7 +121,7 @@ impl Verdicts {
         if !is_news {
             return;
         }
-        let mut anomalies = results.checks.values().flat_map(|check| results.worth_telling(check));
+        let mut anomalies = results.all_worth_telling().into_iter().map(|(_, anomaly)| anomaly);
         let anomaly = anomalies.find(|anomaly| !results.allowed.contains(&anomaly.kind));
         self.reporter.alarms.raise(match anomaly {
             Some(anomaly) => Alarm::of(anomaly, number, run),

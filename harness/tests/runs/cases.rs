@@ -212,7 +212,8 @@ fn every_case_gets_its_answer() {
 #[test]
 fn every_file_is_a_case() {
     let files = std::fs::read_dir(folder()).unwrap().map(|entry| entry.unwrap().file_name());
-    let files: BTreeSet<_> = files.map(|name| name.into_string().unwrap()).collect();
+    let files: BTreeSet<_> =
+        files.map(|name| name.into_string().unwrap()).filter(|name| name != "findings").collect();
     let named: BTreeSet<_> = CASES.iter().map(|case| case.file).chain([PLAN]).map(str::to_owned).collect();
     assert_eq!(files, named);
 }

@@ -19,6 +19,7 @@ mod existing_table;
 mod external_clients;
 mod fail_fast;
 mod faults;
+mod findings;
 mod foresight;
 mod formats;
 mod guarantees;

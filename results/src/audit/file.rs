@@ -17,9 +17,12 @@ pub struct Audit {
     /// All anomalies, grouped by cause, most severe first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub causes: Vec<CauseGroup>,
-    /// The notes and warnings of each workload's run. Those that start with "not tested: " say what it left out.
+    /// The notes and warnings of each workload's run.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub notes: BTreeMap<String, Vec<String>>,
+    /// Those of the notes that say what a run left out.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub not_tested: BTreeMap<String, Vec<String>>,
     /// Why the verdict is not `pass`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reasons: Vec<String>,
@@ -37,6 +40,7 @@ impl From<AuditFile> for Audit {
             table,
             causes: Vec::new(),
             notes: BTreeMap::new(),
+            not_tested: BTreeMap::new(),
             reasons: Vec::new(),
             skipped: Vec::new(),
             limits: Vec::new(),

@@ -1,6 +1,5 @@
 //! An audit as text and as HTML. Both show only what `audit.json` holds.
 
-use growler_checker::verdict::NOT_TESTED;
 use minijinja::value::Serde;
 use minijinja::{Value, context};
 
@@ -159,8 +158,9 @@ impl Audit {
         let table = &self.table;
         let number = |answer| table.promises.iter().filter(|row| row.answer == answer).count();
         let row = |row: &Asked| {
-            let (omitted, notes): (Vec<_>, Vec<_>) =
-                self.notes_of(row).iter().cloned().partition(|note| note.starts_with(NOT_TESTED));
+            let omitted = self.not_tested.get(&row.workload).cloned().unwrap_or_default();
+            let notes: Vec<_> =
+                self.notes_of(row).iter().filter(|note| !omitted.contains(note)).cloned().collect();
             let (label, style, evidence) = (row.answer.words(), row.answer.style(), row.grounds());
             Value::from(Serde((row.clone(), label, style, evidence, omitted, notes)))
         };

@@ -1,13 +1,14 @@
 //! The check `goodput`: what the aftermaths of a run's surges add to its verdict.
 
 use growler_checker::anomaly::METASTABLE_FAILURE;
+use growler_checker::finding::Note;
 
 use crate::figures::GOODPUT;
 use crate::performance::Aftermath;
-use crate::verdict::{Judgement, accident_check, anomaly};
+use crate::verdict::{VerdictInput, accident_check, anomaly};
 
 /// Adds the check. Returns why it is undecided, if it is.
-pub(super) fn add(judgement: &mut Judgement, aftermaths: &[Aftermath]) -> Option<String> {
+pub(super) fn add(input: &mut VerdictInput, aftermaths: &[Aftermath]) -> Option<String> {
     let (mut failures, mut returns, mut doubts, mut unobserved) =
         (Vec::new(), Vec::new(), Vec::new(), Vec::new());
     for aftermath in aftermaths {
@@ -30,17 +31,13 @@ pub(super) fn add(judgement: &mut Judgement, aftermaths: &[Aftermath]) -> Option
     let undecided = doubts.first().copied().or(last).filter(|_| check.anomalies.is_empty()).cloned();
     if undecided.is_some() {
         check.set_unchecked("it is undecided");
-        let expectations = &mut judgement.expectations;
-        if expectations.expect.iter().any(|name| name == METASTABLE_FAILURE) {
-            expectations.allow.append(&mut expectations.expect);
+        if input.expectations.expect.iter().any(|name| name == METASTABLE_FAILURE) {
+            input.expectations.relax();
         }
     } else if let Some(why) = unobserved.first().filter(|_| check.anomalies.is_empty()) {
-        judgement.notes.push(format!(
-            "{} of {} surges were not judged: {why}",
-            unobserved.len(),
-            aftermaths.len()
-        ));
+        let note = format!("{} of {} surges were not judged: {why}", unobserved.len(), aftermaths.len());
+        input.evaluation.remarks.push(Note::remark(note));
     }
-    judgement.checks.insert(GOODPUT.to_owned(), check);
+    input.add_check(GOODPUT, check);
     undecided
 }

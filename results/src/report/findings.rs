@@ -19,6 +19,7 @@ use super::replicas::{Replicas, replicas};
 use crate::contents::Contents;
 use crate::numbering;
 use crate::story::{STEPS_MAX, Step, Story, tell};
+use crate::verdict::Results;
 use crate::words::join_and;
 use growler_checker::history::Operation;
 
@@ -61,6 +62,10 @@ struct Finding {
     kind: String,
     key: String,
     explanation: String,
+    /// How many wrong responses it explains.
+    count: u64,
+    /// The other causes that fit.
+    also_fits: String,
     /// The sentences of others of its name, where these name no operations either.
     others: Vec<String>,
     /// What its name means, in a few words and in full.
@@ -145,14 +150,11 @@ pub(super) fn findings(
     Findings { untold: anomalies(contents).count() - grouped, groups }
 }
 
-/// How many anomalies of a kind the checks counted, and how many they list. One that lists only some has the count in its stats.
+/// How many findings have this name, and how many of them `results.json` lists.
 fn counts(contents: &Contents<'_>, kind: &str) -> (usize, usize) {
-    let checks = contents.results.iter().flat_map(|results| results.checks.values());
-    checks.fold((0, 0), |(all, all_listed), check| {
-        let listed = check.anomalies.iter().filter(|anomaly| anomaly.kind == kind).count();
-        let counted = check.stats.get(kind).and_then(Value::as_u64).and_then(|n| usize::try_from(n).ok());
-        (all.saturating_add(counted.unwrap_or(0).max(listed)), all_listed + listed)
-    })
+    let mut totals = contents.results.iter().flat_map(Results::totals);
+    let total = totals.find(|(name, _)| *name == kind).and_then(|(_, total)| usize::try_from(total).ok());
+    (total.unwrap_or(usize::MAX), anomalies(contents).filter(|(_, anomaly)| anomaly.kind == kind).count())
 }
 
 /// One of them. `seen` are the operations that already have a row on the page.
@@ -165,6 +167,7 @@ fn finding(
     seen: &mut BTreeSet<u64>,
 ) -> Finding {
     let plan = contents.plan.as_ref();
+    let stored = contents.finding(check, anomaly);
     let story = tell(anomaly, operations, plan, run_ns);
     let replicas = replicas(check, anomaly, operations, plan, Axis { run_ns });
     let needs_steps = replicas.as_ref().is_none_or(|replicas| !replicas.tells_all);
@@ -180,10 +183,12 @@ fn finding(
         kind: anomaly.kind.clone(),
         key: anomaly.key.as_ref().map(ToString::to_string).unwrap_or_default(),
         explanation: anomaly.explanation.clone(),
+        count: stored.map_or(1, |finding| finding.count),
+        also_fits: stored.map(|finding| join_and(&finding.also_fits, "or")).unwrap_or_default(),
         others: others.map(|(_, other)| other.explanation.clone()).collect(),
         title: meaning::of(&anomaly.kind).split([':', ';']).next().unwrap_or_default(),
         meaning: meaning::of(&anomaly.kind),
-        forbidden: meaning::forbidden(check, contents.test.as_ref().map_or("", |test| &test.promise)),
+        forbidden: meaning::forbidden(check, contents.promise()),
         allowed: contents.results.iter().any(|results| results.allowed.contains(&anomaly.kind)),
         circle: anomaly.cycle.iter().map(precedence).collect(),
         steps: steps.map(|(story, step)| step_row(story, step, seen)).collect(),

@@ -10,7 +10,7 @@ use super::meaning::is_of_the_promise;
 use crate::contents::Contents;
 use crate::figures::{Metric, Performance, Scope};
 use crate::test_file::shell_quoted;
-use crate::verdict::{OpCounts, Verdict};
+use crate::verdict::{OpCounts, Results, Verdict};
 use crate::words::{count, duration, join_and, moment};
 
 /// What the first screen says, but for the counterexample.
@@ -74,16 +74,12 @@ pub(super) fn overview(contents: &Contents<'_>, folder: &str, performance: Optio
 
 /// The reasons that no finding below tells.
 fn reasons(contents: &Contents<'_>) -> Vec<String> {
-    let reasons = contents.results.iter().flat_map(|results| &results.reasons);
-    let untold = |reason: &&String| {
-        !anomalies(contents).any(|(_, a)| reason.contains(&a.explanation) && reason.contains(&a.kind))
-    };
-    reasons.filter(untold).cloned().collect()
+    contents.results.iter().flat_map(Results::other_reasons).map(str::to_owned).collect()
 }
 
 /// What the verdict means here, in one sentence.
 fn lead(contents: &Contents<'_>, verdict: Option<Verdict>) -> String {
-    let promise = contents.test.as_ref().map_or("", |t| t.promise.as_str());
+    let promise = contents.promise();
     let promised = if promise.is_empty() {
         "The consistency model".to_owned()
     } else {

@@ -5,6 +5,8 @@
 //! new. Whatever bears on a verdict and is not told by the history belongs in here (or in [`Coverage`]): what
 //! is left out is forgotten by the next check, and makes it greener than the run was.
 
+use growler_checker::finding::{Note, NoteKind};
+use growler_checker::verdict::NOT_TESTED;
 use serde::{Deserialize, Serialize};
 
 use super::{Coverage, Ending, Verdict};
@@ -48,6 +50,15 @@ impl RunEnd {
     pub fn unrecorded() -> Self {
         let why = "the run has no recorded end: growler was killed, or is still running";
         Self { interrupted: Some(why.to_owned()), ..Self::default() }
+    }
+
+    /// The notes of a run from a release that stored only their text, in which two kinds had a fixed form.
+    pub(crate) fn released_notes(&self) -> impl Iterator<Item = Note> {
+        self.notes.iter().map(|text| match text.strip_prefix(NOT_TESTED) {
+            Some(rest) => Note::new(NoteKind::NotTested, rest),
+            None if text == Self::UNWATCHED => Note::new(NoteKind::NodesNotWatched, text),
+            None => Note::remark(text),
+        })
     }
 
     /// What is known of the end of the keys. Of a run that was interrupted or had to end that says nothing.

@@ -6,13 +6,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::verdict::{Anomaly, CheckResult, Facets, Validity};
+use growler_checker::finding::Finding;
+use growler_checker::internal::Report;
+use growler_checker::verdict::{Facets, Validity};
 
-use super::Expectations;
+use super::findings::total;
 use crate::words::{count, join_and};
 
 /// For a check of single items that refuted something: which sorts of answers are wrong by themselves, and which right.
-pub(super) fn facets(check: &CheckResult) -> Option<String> {
+pub(super) fn facets(check: &Report) -> Option<String> {
     let Facets { reads, conditions, images } = check.facets.filter(|_| check.valid == Validity::Invalid)?;
     let all = counted(check, "keys").unwrap_or_default();
     let mut told = Vec::new();
@@ -37,7 +39,7 @@ pub(super) fn facets(check: &CheckResult) -> Option<String> {
 const HELD_FOR_EACH_REFUSED: u64 = 20;
 
 /// For a server that ignores conditions: that it does, since one finding after the other does not say so.
-pub(super) fn ignores_conditions(check: &CheckResult) -> Option<String> {
+pub(super) fn ignores_conditions(check: &Report) -> Option<String> {
     let is_wrong = check.facets?.conditions.valid == Validity::Invalid;
     let (held, refused) = (counted(check, "conditions_held")?, counted(check, "conditions_refused")?);
     (is_wrong && held >= HELD_FOR_EACH_REFUSED * refused.max(1)).then(|| {
@@ -47,7 +49,7 @@ pub(super) fn ignores_conditions(check: &CheckResult) -> Option<String> {
 }
 
 /// A number that a check tells beside its answer.
-fn counted(check: &CheckResult, name: &str) -> Option<u64> {
+fn counted(check: &Report, name: &str) -> Option<u64> {
     check.stats.get(name)?.as_u64()
 }
 
@@ -56,36 +58,25 @@ fn keys(number: u64) -> String {
 }
 
 /// How many findings of each name were no failure because they were allowed or expected.
-pub(super) fn permitted(
-    checks: &BTreeMap<String, CheckResult>,
-    expectations: &Expectations,
-    admits: &dyn Fn(&str, &str) -> bool,
-) -> Option<String> {
-    let mut found: BTreeMap<&str, (u64, u64, BTreeSet<String>)> = BTreeMap::new();
-    let all = checks.values().flat_map(|check| {
-        expectations.select(check, true, admits).into_iter().map(move |(_, anomaly)| (check, anomaly))
-    });
-    for (check, Anomaly { kind, key, .. }) in all {
-        let (times, listed, keys) = found.entry(kind).or_default();
+pub(super) fn permitted(reports: &BTreeMap<String, Report>, permitted: &[&Finding]) -> Option<String> {
+    let mut found: BTreeMap<&str, (usize, BTreeSet<_>)> = BTreeMap::new();
+    for finding in permitted {
+        let (listed, keys) = found.entry(finding.name()).or_default();
         *listed += 1;
-        // Checks that show only the first few of a kind say how many there were.
-        *times = counted(check, kind).unwrap_or(*times + 1);
-        keys.extend(key.as_ref().map(ToString::to_string));
+        keys.extend(&finding.anomaly.key);
     }
-    let told: Vec<String> = found
-        .into_iter()
-        .map(|(kind, (times, listed, on))| {
-            let least = if listed < times { "at least " } else { "" };
-            let on =
-                if on.is_empty() { String::new() } else { format!(" on {least}{}", keys(on.len() as u64)) };
-            format!("{} {kind}{on}", count(times))
-        })
-        .collect();
-    (!told.is_empty()).then(|| format!("allowed or expected: {}", join_and(&told, "and")))
+    let describe = |(name, (listed, on)): (&str, (usize, BTreeSet<_>))| {
+        let total = total(name, listed, reports.values().map(|report| &report.stats));
+        let least = if (listed as u64) < total { "at least " } else { "" };
+        let on = if on.is_empty() { String::new() } else { format!(" on {least}{}", keys(on.len() as u64)) };
+        format!("{} {name}{on}", count(total))
+    };
+    let all: Vec<String> = found.into_iter().map(describe).collect();
+    (!all.is_empty()).then(|| format!("allowed or expected: {}", join_and(&all, "and")))
 }
 
 /// Where most of what was read, or written, was set aside for what is allowed: what is left says little of the rest.
-pub(super) fn too_little_left(check: &CheckResult) -> Vec<String> {
+pub(super) fn too_little_left(check: &Report) -> Vec<String> {
     let short =
         [("reads", "reads_left"), ("writes", "writes_left")].into_iter().filter_map(|(name, left)| {
             let (all, left) = (counted(check, name)?, counted(check, left)?);

@@ -4,15 +4,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::finding::Finding;
-use growler_checker::history::{Event, EventType, Key, Process};
+use growler_checker::finding::{Finding, Note, Severity};
+use growler_checker::internal::Report;
 use growler_checker::sensitivity::{Sensitivity, shows_as};
 use growler_checker::verdict::{Anomaly, CheckResult, Validity};
 use serde::{Deserialize, Serialize};
 
-use super::judge::complexity;
+use super::expectations::Admits;
 use super::{
-    Coverage, Exposure, FailureReason, Judgement, RunEnd, Verdict, by_kind, judge, known, outranked,
+    Coverage, Exposure, FailureReason, OpCounts, Reason, RunEnd, Verdict, VerdictInput, by_kind, findings,
+    judge, known,
 };
 use crate::figures::{Evaluation, Performance};
 
@@ -33,6 +34,18 @@ pub struct Results {
     /// What a person should know that is no failure, as sentences.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// The same reasons, each with its verdict.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub typed_reasons: Vec<Reason>,
+    /// The same notes, each with its kind.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub typed_notes: Vec<Note>,
+    /// The data model that was checked.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub model: String,
+    /// The consistency model that it was checked against.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub promise: String,
     /// The run's folder, for runs only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
@@ -44,7 +57,7 @@ pub struct Results {
     pub allowed: Vec<String>,
     /// Each check's answer by name.
     pub checks: BTreeMap<String, CheckResult>,
-    /// The findings of all checks with their facts, the most severe first.
+    /// The findings of all checks with their facts, the most severe first. One that several checks found is here once.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<Finding>,
     /// Counts of operations.
@@ -76,74 +89,11 @@ pub struct Results {
     pub objectives: Vec<Evaluation>,
 }
 
-/// Operations by outcome. One that is still open counts as `info`, so the three add up to `ops`.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-pub struct OpCounts {
-    /// Invocations of clients.
-    pub ops: u64,
-    /// Completed, and they happened.
-    pub ok: u64,
-    /// Completed, and they certainly did not happen.
-    pub fail: u64,
-    /// They may or may not have happened.
-    pub info: u64,
-}
-
-impl OpCounts {
-    /// Counts a history.
-    #[must_use]
-    pub fn of(events: &[Event]) -> Self {
-        let mut counts = Self::default();
-        for event in events.iter().filter(|e| e.process != Process::Nemesis) {
-            match event.kind {
-                EventType::Invoke => counts.ops += 1,
-                EventType::Ok => counts.ok += 1,
-                EventType::Fail => counts.fail += 1,
-                EventType::Info => {}
-            }
-        }
-        counts.info = counts.ops.saturating_sub(counts.ok + counts.fail);
-        counts
-    }
-}
-
-/// About so many anomalies of a check are listed. More would not be read, and a server that is wrong in all its images
-/// has thousands.
-const LISTED: usize = 1_000;
-
-/// The check with no more anomalies than are worth a list. Each finding of a key rests on what those before it set aside,
-/// so of each key the first ones are listed; all of them, where a name shows first among the others. All are counted in
-/// the `stats`, under their names.
-fn listed(mut check: CheckResult) -> CheckResult {
-    if check.anomalies.len() <= LISTED {
-        return check;
-    }
-    let mut by_name: BTreeMap<String, u64> = BTreeMap::new();
-    let mut by_key: BTreeMap<Option<Key>, usize> = BTreeMap::new();
-    let keys: BTreeSet<&Option<Key>> = check.anomalies.iter().map(|anomaly| &anomaly.key).collect();
-    let share = (LISTED / keys.len()).max(1);
-    let mut whole: BTreeSet<Option<Key>> = BTreeSet::new();
-    let mut nth = Vec::with_capacity(check.anomalies.len());
-    for anomaly in &check.anomalies {
-        let (of_name, of_key) = (
-            by_name.entry(anomaly.kind.clone()).or_default(),
-            by_key.entry(anomaly.key.clone()).or_default(),
-        );
-        (*of_name, *of_key) = (*of_name + 1, *of_key + 1);
-        nth.push(*of_key);
-        if *of_name == 1 && *of_key > share {
-            whole.insert(anomaly.key.clone());
-        }
-    }
-    let mut nth = nth.into_iter();
-    check
-        .anomalies
-        .retain(|anomaly| nth.next().is_some_and(|nth| nth <= share) || whole.contains(&anomaly.key));
-    for (name, count) in by_name {
-        check.stats.entry(name).or_insert_with(|| count.into());
-    }
-    check
+/// The number of a check's findings, listed or not.
+pub(crate) fn total_of(check: &CheckResult) -> u64 {
+    let names: BTreeSet<&str> = check.anomalies.iter().map(|anomaly| anomaly.kind.as_str()).collect();
+    let listed = |name| check.anomalies.iter().filter(|anomaly| anomaly.kind == name).count();
+    names.into_iter().map(|name| findings::total(name, listed(name), [&check.stats].into_iter())).sum()
 }
 
 /// On how many keys a check found something, as the end of a sentence: ` on 2 of 40 keys`. Nothing where it does not count
@@ -158,37 +108,49 @@ pub fn on_keys(check: &CheckResult) -> String {
 }
 
 impl Results {
-    /// Judges, and keeps what was judged. `admits(parent, child)` is the catalogue of anomalies.
+    /// Decides the verdict, and keeps what it was decided by.
+    #[doc(hidden)]
     #[must_use]
-    pub fn new(input: &Judgement, admits: &dyn Fn(&str, &str) -> bool) -> Self {
-        let (verdict, reasons) = judge(input, admits);
-        let checks = input.all_checks();
-        let permitted = known::permitted(&checks, &input.expectations, admits);
-        let valid = checks.values().map(|check| check.valid).max().unwrap_or(Validity::Valid);
+    pub fn decide(input: &VerdictInput, admits: Admits<'_>) -> Self {
+        let mut reports = input.reports();
+        reports.values_mut().for_each(findings::shorten);
+        let is_permitted = |finding: &&Finding| input.expectations.permit_finding(finding, admits);
+        let distinct = findings::distinct(reports.values().flat_map(|report| &report.findings));
+        let found =
+            findings::ranked(distinct.into_iter(), |finding| &finding.anomaly, is_permitted, Severity::of);
+        let reasons = judge::reasons(input, &reports, &found, admits);
+        let verdict = reasons.iter().fold(Verdict::Pass, |sum, reason| sum.combine(reason.verdict));
+        let applies =
+            |other: &Verdict| *other != verdict && reasons.iter().any(|reason| reason.verdict == *other);
+        let (permitted, forbidden): (Vec<&Finding>, Vec<&Finding>) =
+            found.iter().copied().partition(is_permitted);
+        let names =
+            |found: &[&Finding]| found.iter().map(|one| one.name().to_owned()).collect::<BTreeSet<_>>();
+        let mut notes = input.notes();
+        notes.extend(known::permitted(&reports, &permitted).map(Note::remark));
         let details = input.run.as_ref().map(|run| run.coverage.sensitivity.clone()).unwrap_or_default();
         let shares: BTreeMap<String, f64> =
             by_kind(&details).into_iter().map(|(kind, tally)| (kind.to_owned(), tally.share())).collect();
         let intervals =
             by_kind(&details).into_iter().map(|(kind, t)| (kind.to_owned(), t.interval())).collect();
         let permits = |name: &str| input.expectations.permit(name, admits);
-        let [permitted_names, forbidden_names] = [true, false].map(|permitted| {
-            let found = checks.values().flat_map(|check| input.expectations.select(check, permitted, admits));
-            found.map(|(_, anomaly)| anomaly.kind.clone()).collect::<BTreeSet<_>>()
-        });
-        let allowed = permitted_names.difference(&forbidden_names).cloned().collect();
         let kinds = by_kind(&details).into_keys().filter(|kind| permits(shows_as(kind)));
         let sensitivity_allowed = kinds.map(str::to_owned).collect();
         Self {
             verdict,
-            also: outranked(input, admits),
-            valid,
-            reasons,
-            notes: input.all_notes().into_iter().chain(permitted).collect(),
+            also: Verdict::ALL.into_iter().filter(applies).collect(),
+            valid: reports.values().map(|report| report.valid).max().unwrap_or(Validity::Valid),
+            reasons: reasons.iter().map(|reason| reason.text.clone()).collect(),
+            notes: notes.iter().map(Note::to_string).collect(),
+            typed_reasons: reasons,
+            typed_notes: notes,
+            model: input.evaluation.model.clone(),
+            promise: input.evaluation.promise.clone(),
             run: None,
             seed: None,
-            allowed,
-            checks: checks.into_iter().map(|(name, check)| (name, listed(check))).collect(),
-            findings: Vec::new(),
+            allowed: names(&permitted).difference(&names(&forbidden)).cloned().collect(),
+            checks: reports.iter().map(|(name, report)| (name.clone(), report.view())).collect(),
+            findings: found.into_iter().cloned().collect(),
             stats: input.stats,
             failures: input.failures.clone(),
             exposure: input.run.as_ref().and_then(|run| run.coverage.exposure.clone()),
@@ -221,40 +183,80 @@ impl Results {
         if self.sensitivity_allowed.iter().any(|allowed| allowed == kind) { " (allowed)" } else { "" }
     }
 
-    /// What a check found, in the order in which it is worth telling: what nobody knew before what is allowed, and one of
-    /// each name before the second of any. Of one name, the simplest comes first.
+    /// What a check found, in the order in which it is worth showing: the forbidden before the allowed, one of each name
+    /// before the second of any, and the most severe first. Of one name, the simplest comes first.
     #[must_use]
     pub fn worth_telling<'r>(&self, check: &'r CheckResult) -> Vec<&'r Anomaly> {
-        let ranked = self.ranked(check.anomalies.iter().map(|anomaly| ("", anomaly)));
-        ranked.into_iter().map(|(_, anomaly)| anomaly).collect()
+        findings::ranked(
+            check.anomalies.iter(),
+            |one| one,
+            |one| self.allowed.contains(&one.kind),
+            Severity::of,
+        )
     }
 
     /// What all checks found, each with its check's name, in the same order.
     #[must_use]
     pub fn all_worth_telling(&self) -> Vec<(&str, &Anomaly)> {
-        self.ranked(
-            self.checks.iter().flat_map(|(name, check)| {
-                check.anomalies.iter().map(move |anomaly| (name.as_str(), anomaly))
-            }),
+        if !self.findings.is_empty() {
+            return self.findings.iter().map(|finding| (finding.check.as_str(), &finding.anomaly)).collect();
+        }
+        // An earlier release wrote this. Its other files number the findings in its order, which ignores severity.
+        let all = self
+            .checks
+            .iter()
+            .flat_map(|(name, check)| check.anomalies.iter().map(move |one| (name.as_str(), one)));
+        findings::ranked(
+            all,
+            |(_, one)| one,
+            |(_, one)| self.allowed.contains(&one.kind),
+            |_| Severity::Inconsistent,
         )
     }
 
-    fn ranked<'r>(&self, found: impl Iterator<Item = (&'r str, &'r Anomaly)>) -> Vec<(&'r str, &'r Anomaly)> {
-        let mut kinds: Vec<Vec<(&str, &Anomaly)>> = Vec::new();
-        for (check, anomaly) in found {
-            match kinds.iter_mut().find(|kind| kind[0].1.kind == anomaly.kind) {
-                Some(kind) => kind.push((check, anomaly)),
-                None => kinds.push(vec![(check, anomaly)]),
+    /// The findings of one check, also those that [`Results::findings`] has from another.
+    pub(crate) fn findings_of(&self, check: &str) -> Vec<Finding> {
+        let mut found =
+            self.checks.get(check).map_or_else(Vec::new, |result| Report::from(result.clone()).findings);
+        for finding in &mut found {
+            // The view has only the first general name.
+            if let Some(whole) =
+                self.findings.iter().find(|whole| whole.check == check && whole.anomaly == finding.anomaly)
+            {
+                finding.clone_from(whole);
             }
         }
-        let mut ranked = Vec::new();
-        for mut kind in kinds {
-            kind.sort_by_key(|(_, anomaly)| complexity(anomaly));
-            let allowed = self.allowed.contains(&kind[0].1.kind);
-            ranked.extend(kind.into_iter().enumerate().map(|(nth, found)| ((allowed, nth), found)));
+        found
+    }
+
+    /// The number of findings with each name, listed or not, in the order in which they are shown.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn totals(&self) -> Vec<(&str, u64)> {
+        let mut listed: Vec<(&str, usize)> = Vec::new();
+        for (_, anomaly) in self.all_worth_telling() {
+            match listed.iter_mut().find(|(name, _)| *name == anomaly.kind) {
+                Some((_, count)) => *count += 1,
+                None => listed.push((&anomaly.kind, 1)),
+            }
         }
-        ranked.sort_by_key(|&(rank, _)| rank);
-        ranked.into_iter().map(|(_, found)| found).collect()
+        let stats = || self.checks.values().map(|check| &check.stats);
+        listed.into_iter().map(|(name, listed)| (name, findings::total(name, listed, stats()))).collect()
+    }
+
+    /// The reasons that do not just report a finding.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn other_reasons(&self) -> Vec<&str> {
+        if !self.typed_reasons.is_empty() {
+            let others = self.typed_reasons.iter().filter(|reason| reason.anomaly.is_none());
+            return others.map(|reason| reason.text.as_str()).collect();
+        }
+        // Earlier releases put one reason for each forbidden name first.
+        let forbidden =
+            self.totals().iter().filter(|(name, _)| !self.allowed.iter().any(|one| one == name)).count();
+        let skipped = if self.verdict == Verdict::Violation { forbidden } else { 0 };
+        self.reasons.iter().skip(skipped).map(String::as_str).collect()
     }
 
     /// Adds what came up after the verdict: it can make it worse, never better.
@@ -268,6 +270,9 @@ impl Results {
             }
         }
         if !self.reasons.contains(&why) {
+            if self.typed_reasons.len() == self.reasons.len() {
+                self.typed_reasons.push(Reason::new(verdict, &why));
+            }
             self.reasons.push(why);
         }
     }

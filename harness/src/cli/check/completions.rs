@@ -2,8 +2,9 @@
 //!
 //! A model that needs real time is checked without it. That can refute the model, and never prove it.
 
+use growler_checker::internal::Report;
 use growler_checker::transactions::{LEVELS, Level, Within, find};
-use growler_checker::verdict::{CheckResult, Validity};
+use growler_checker::verdict::Validity;
 use serde_json::Value;
 
 /// What every verdict on such a history says.
@@ -23,7 +24,7 @@ pub(super) fn without_real_time(promise: &str) -> &str {
 }
 
 /// Turns the result for [`without_real_time`] into that for `promise`.
-pub(super) fn restate(result: &mut CheckResult, promise: &str) {
+pub(super) fn restate(result: &mut Report, promise: &str) {
     let checked = without_real_time(promise);
     if checked != promise {
         result.valid = result.valid.max(Validity::Unknown);

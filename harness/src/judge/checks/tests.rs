@@ -1,9 +1,9 @@
 //! Checks that lie or break, and what becomes of the verdict.
 
-use growler_checker::history::HistoryBuilder;
+use growler_checker::history::{Event, HistoryBuilder};
 use growler_checker::linearizability::Linearizable;
-use growler_checker::verdict::Validity;
-use growler_results::verdict::{Expectations, OpCounts, Results, Verdict};
+use growler_checker::verdict::{Anomaly, Check, CheckResult, Validity};
+use growler_results::verdict::{Expectations, OpCounts, Results, Verdict, VerdictInput};
 
 use super::*;
 
@@ -43,24 +43,22 @@ fn history() -> Vec<Event> {
 }
 
 /// What the checks say of a history of this model.
-fn run_checks(checks: &[Box<dyn Check>], model: &str, events: &[Event]) -> Checked {
-    let (history, mut checked) = (History::new(events).unwrap(), Checked::default());
-    for check in checks {
-        checked.add(run_check(&**check, model, &history, Path::new("kept.jsonl")));
-    }
-    checked
+fn run_checks(checks: Vec<Box<dyn Check>>, model: &str) -> Evaluation {
+    let history = Box::leak(Box::new(History::new(history().leak()).unwrap()));
+    let plan = Plan::of_checks(model, "linearizable", checks, history, false);
+    let checks = Checks { plan, history, file: "kept.jsonl".into(), memory: None };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
+    runtime.block_on(checks.run(std::future::pending(), |_, _| ()))
 }
 
-fn judged(checks: &[Box<dyn Check>], expectations: Expectations) -> Results {
-    let events = history();
-    let stats = OpCounts::of(&events);
-    let mut judgement = Judgement { expectations, stats, ..Judgement::default() };
-    run_checks(checks, "cas-register", &events).hand_over(&mut judgement);
-    Results::new(&judgement, &growler_checker::anomaly::admits)
+fn judged(checks: Vec<Box<dyn Check>>, expectations: Expectations) -> Results {
+    let (evaluation, stats) = (run_checks(checks, "cas-register"), OpCounts::of(&history()));
+    let input = VerdictInput { evaluation, expectations, stats, ..VerdictInput::default() };
+    Results::decide(&input, &growler_checker::anomaly::admits)
 }
 
 fn tampered(tamper: fn(&mut Vec<Anomaly>)) -> Results {
-    judged(&[Box::new(Tampered(tamper))], Expectations::default())
+    judged(vec![Box::new(Tampered(tamper))], Expectations::default())
 }
 
 #[test]
@@ -105,23 +103,21 @@ fn a_member_too_many_proves_no_less() {
 
 #[test]
 fn nothing_excuses_a_wrong_certificate() {
-    let check: Box<dyn Check> = Box::new(Tampered(|anomalies| {
-        anomalies.iter_mut().for_each(|anomaly| anomaly.ops = vec![1]);
-    }));
+    let check =
+        || Box::new(Tampered(|anomalies| anomalies.iter_mut().for_each(|anomaly| anomaly.ops = vec![1])));
     let named = vec!["nonlinearizable".to_owned()];
     let allowed = Expectations { allow: named.clone(), expect: Vec::new() };
     let expected = Expectations { allow: Vec::new(), expect: named };
-    let checks = [check];
-    assert_eq!(judged(&checks, allowed).verdict, Verdict::Internal);
-    assert_eq!(judged(&checks, expected).verdict, Verdict::Internal);
+    assert_eq!(judged(vec![check()], allowed).verdict, Verdict::Internal);
+    assert_eq!(judged(vec![check()], expected).verdict, Verdict::Internal);
 }
 
 #[test]
 fn a_check_that_panics_is_a_defect_and_stops_no_other() {
-    let broken = judged(&[Box::new(Broken)], Expectations::default());
+    let broken = judged(vec![Box::new(Broken)], Expectations::default());
     assert_eq!(broken.verdict, Verdict::Internal);
     assert!(broken.reasons[0].contains("20 events are too many"), "{:?}", broken.reasons);
-    let both = judged(&[Box::new(Broken), Box::new(Tampered(|_| {}))], Expectations::default());
+    let both = judged(vec![Box::new(Broken), Box::new(Tampered(|_| {}))], Expectations::default());
     assert_eq!(both.verdict, Verdict::Violation);
     assert_eq!(both.checks.len(), 2);
 }
@@ -133,30 +129,28 @@ fn many_wrong_certificates_are_counted() {
         *anomalies = vec![one; 9];
     });
     assert_eq!(results.verdict, Verdict::Internal);
-    assert_eq!(results.reasons.len(), TOLD + 1);
-    assert!(results.reasons[TOLD].contains("6 more"), "{:?}", results.reasons);
+    assert_eq!(results.reasons.len(), 4);
+    assert!(results.reasons[3].contains("6 more"), "{:?}", results.reasons);
 }
 
 #[test]
 fn a_violation_that_is_not_confirmed_stands_and_says_why() {
     let check: Box<dyn Check> = Box::new(Tampered(|_| {}));
-    let checked = run_checks(&[check], "a model without a verifier", &history());
-    let found = &checked.checks["linearizable"];
+    let checked = run_checks(vec![check], "a model without a verifier");
+    let found = &checked.checks()["linearizable"];
     assert_eq!(found.stats["certificates_undecided"], 2);
     for anomaly in &found.anomalies {
         let told = "This is not confirmed: there is no verifier for this model.";
         assert!(anomaly.explanation.ends_with(told), "{}", anomaly.explanation);
     }
-    assert!(checked.warnings[0].contains("2 of 2"), "{:?}", checked.warnings);
-    assert!(checked.unproven.is_empty() && checked.defects.is_empty());
+    assert!(checked.remarks[0].text.contains("2 of 2"), "{:?}", checked.remarks);
+    assert!(checked.findings().count() == 2 && checked.defects.is_empty());
 }
 
 #[test]
 fn what_no_verifier_looks_at_is_told_to_be_unconfirmed() {
-    let checks = growler_checker::checks_for("register", "sessions").unwrap();
-    let checked = run_checks(&checks, "register", &history());
-    let found = checked.checks.iter().filter(|(_, result)| !result.anomalies.is_empty());
-    let found: Vec<&String> = found.map(|(name, _)| name).collect();
-    assert_eq!(found, ["sessions"]);
-    assert_eq!(checked.warnings, ["not confirmed: the check sessions has no independent verifier"]);
+    let checked = run_checks(growler_checker::checks_for("register", "sessions").unwrap(), "register");
+    assert!(checked.findings().count() > 0 && checked.findings().all(|finding| finding.check == "sessions"));
+    let remarks: Vec<_> = checked.remarks.iter().map(Note::to_string).collect();
+    assert_eq!(remarks, ["not confirmed: the check sessions has no independent verifier"]);
 }

@@ -1,7 +1,12 @@
 //! From what a run came to, to the verdict that it must have.
 
+use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED};
+use growler_checker::verdict::Validity;
+
 use super::*;
-use crate::verdict::{Coverage, FaultCoverage, Refused, Results};
+use crate::verdict::{
+    Coverage, Crash, Ending, FaultCoverage, RecoveryMiss, Refused, accident_check, anomaly,
+};
 use growler_checker::sensitivity::{Sensitivity, Tally};
 use growler_checker::verdict::{Facets, Share};
 
@@ -65,7 +70,11 @@ fn nothing_found_is_a_pass_without_reasons() {
 fn an_anomaly_is_a_violation_told_once_a_name() {
     let (verdict, reasons) = verdict(&found(&["stale-read", "stale-read", "lost-write"]));
     assert_eq!(verdict, Verdict::Violation);
-    assert_eq!(reasons, ["stale-read: it showed (and 1 more)", "lost-write: it showed"]);
+    assert_eq!(
+        reasons,
+        ["lost-write: it showed", "stale-read: it showed (and 1 more)"],
+        "the most severe first"
+    );
 }
 
 #[test]

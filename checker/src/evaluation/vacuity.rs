@@ -1,0 +1,53 @@
+//! A history in which the main check examined nothing proves nothing.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use crate::promise::checks_for;
+use crate::verdict::Report;
+
+/// Checks that examine responses under every consistency model, and so cannot stand in for its main check.
+const SECONDARY: [&str; 5] = ["provenance", "responses", "pagination", "ttl", "availability"];
+
+/// Why a history proves nothing. It displays as a sentence.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Vacuity {
+    /// The main check.
+    pub check: String,
+    /// Why it examined nothing.
+    pub reason: String,
+    /// The number of eventually consistent reads and replica reads that it ignored.
+    pub ignored_reads: u64,
+    /// A consistency model that would check those.
+    pub promise: Option<&'static str>,
+}
+
+impl Vacuity {
+    pub(super) fn of(model: &str, planned: &[&str], reports: &BTreeMap<String, Report>) -> Option<Self> {
+        let &main = planned.first()?;
+        let report = reports.get(main)?;
+        let reason = report.unchecked.clone()?;
+        let is_primary = |name: &str| !SECONDARY.contains(&name) && planned.contains(&name);
+        if reports.iter().any(|(name, other)| is_primary(name) && other.unchecked.is_none()) {
+            return None;
+        }
+        let ignored = ["ignored_eventual_reads", "ignored_replica_reads"].into_iter();
+        let ignored_reads = ignored.filter_map(|name| report.stats.get(name)?.as_u64()).sum();
+        let promise =
+            Some("eventual").filter(|promise| ignored_reads > 0 && checks_for(model, promise).is_ok());
+        Some(Self { check: main.to_owned(), reason, ignored_reads, promise })
+    }
+}
+
+impl fmt::Display for Vacuity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the check {} examined nothing: ", self.check)?;
+        match self.ignored_reads {
+            0 => f.write_str(&self.reason)?,
+            1 => f.write_str("the only read is eventually consistent")?,
+            reads => write!(f, "all {reads} reads are eventually consistent")?,
+        }
+        self.promise.map_or(Ok(()), |promise| write!(f, "; check them with --promise {promise}"))
+    }
+}

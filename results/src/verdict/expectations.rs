@@ -1,0 +1,43 @@
+//! `--allow` and `--expect`.
+
+use growler_checker::finding::Finding;
+
+/// The catalogue of anomalies: whether the first name matches the second, as itself or as a parent.
+pub(super) type Admits<'a> = &'a dyn Fn(&str, &str) -> bool;
+
+/// `--allow` and `--expect`.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Expectations {
+    /// Anomalies that are known here: reported, and no failure.
+    pub allow: Vec<String>,
+    /// At least one of these must show.
+    pub expect: Vec<String>,
+}
+
+impl Expectations {
+    /// Whether an anomaly of this name is no failure, because it or a parent of it is allowed or expected.
+    /// `admits(parent, child)` is the catalogue of anomalies.
+    #[must_use]
+    pub fn permit(&self, anomaly: &str, admits: &dyn Fn(&str, &str) -> bool) -> bool {
+        matches(&self.allow, anomaly, admits) || self.expects(anomaly, admits)
+    }
+
+    pub(super) fn expects(&self, anomaly: &str, admits: Admits<'_>) -> bool {
+        matches(&self.expect, anomaly, admits)
+    }
+
+    /// Whether a finding is no failure. The other causes that fit it do not count.
+    pub(crate) fn permit_finding(&self, finding: &Finding, admits: Admits<'_>) -> bool {
+        finding.names().any(|name| self.permit(name, admits))
+    }
+
+    /// Stops requiring the expected anomalies, because they may be in what could not be decided.
+    #[doc(hidden)]
+    pub fn relax(&mut self) {
+        self.allow.append(&mut self.expect);
+    }
+}
+
+fn matches(names: &[String], anomaly: &str, admits: Admits<'_>) -> bool {
+    names.iter().any(|name| name == anomaly || admits(name, anomaly))
+}

@@ -1,0 +1,106 @@
+//! The findings of all checks as one list: without repeats, the most severe first, with their true totals.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use growler_checker::finding::{Finding, Severity};
+use growler_checker::internal::Report;
+use growler_checker::verdict::Anomaly;
+use serde_json::Value;
+
+/// About so many findings of a check are listed. A server that is wrong in all its old images has thousands.
+const LISTED: usize = 1_000;
+
+/// Shortens the list of a report's findings, and counts all of them in its stats.
+///
+/// Each finding relies on what the earlier ones of its key excluded, so each key keeps its first ones. It keeps all of them
+/// if a later one is the first of its name, or of its general names: those decide what `--allow` matches.
+pub(super) fn shorten(report: &mut Report) {
+    if report.findings.len() <= LISTED {
+        return;
+    }
+    let keys: BTreeSet<_> = report.findings.iter().map(|finding| &finding.anomaly.key).collect();
+    let share = (LISTED / keys.len()).max(1);
+    let mut by_name: BTreeMap<String, u64> = BTreeMap::new();
+    let mut by_key = BTreeMap::new();
+    let mut seen = BTreeSet::new();
+    let mut whole = BTreeSet::new();
+    let mut is_early = Vec::with_capacity(report.findings.len());
+    for finding in &report.findings {
+        *by_name.entry(finding.name().to_owned()).or_default() += 1;
+        let of_key = by_key.entry(&finding.anomaly.key).or_insert(0);
+        *of_key += 1;
+        is_early.push(*of_key <= share);
+        if seen.insert((finding.name(), &finding.general_names)) && *of_key > share {
+            whole.insert(finding.anomaly.key.clone());
+        }
+    }
+    let mut is_early = is_early.into_iter();
+    report.findings.retain(|finding| is_early.next() == Some(true) || whole.contains(&finding.anomaly.key));
+    for (name, count) in by_name {
+        report.stats.entry(name).or_insert_with(|| count.into());
+    }
+}
+
+/// The findings without those that another check has too: a value that was never written also breaks linearizability.
+pub(super) fn distinct<'f>(findings: impl Iterator<Item = &'f Finding>) -> Vec<&'f Finding> {
+    let mut all: Vec<_> = findings.enumerate().collect();
+    // Of two that are the same, the one that explains more is kept.
+    all.sort_by_key(|(_, finding)| Reverse((finding.count, finding.anomaly.ops.len())));
+    let mut kept: BTreeMap<_, Vec<(usize, &Finding)>> = BTreeMap::new();
+    for (at, finding) in all {
+        let alike = kept.entry((finding.name(), &finding.general_names, &finding.anomaly.key)).or_default();
+        if !alike.iter().any(|(_, other)| is_repeat(finding, other)) {
+            alike.push((at, finding));
+        }
+    }
+    let mut kept: Vec<_> = kept.into_values().flatten().collect();
+    kept.sort_by_key(|&(at, _)| at);
+    kept.into_iter().map(|(_, finding)| finding).collect()
+}
+
+fn is_repeat(finding: &Finding, other: &Finding) -> bool {
+    let ops = &finding.anomaly.ops;
+    finding.check != other.check
+        && match (finding.cause, other.cause) {
+            (Some(cause), Some(other)) => cause == other,
+            _ => !ops.is_empty() && ops.iter().all(|op| other.anomaly.ops.contains(op)),
+        }
+}
+
+/// Sorts findings as they are shown: the forbidden before the allowed, one of each name before the second of any, and then
+/// by `severity`. Of one name, the one with the shortest proof comes first.
+pub(super) fn ranked<'a, T>(
+    found: impl Iterator<Item = T>,
+    anomaly: impl Fn(&T) -> &'a Anomaly,
+    is_allowed: impl Fn(&T) -> bool,
+    severity: impl Fn(&str) -> Severity,
+) -> Vec<T> {
+    let mut groups: Vec<Vec<T>> = Vec::new();
+    for one in found {
+        let is_alike =
+            |first: &T| anomaly(first).kind == anomaly(&one).kind && is_allowed(first) == is_allowed(&one);
+        match groups.iter_mut().find(|group| is_alike(&group[0])) {
+            Some(group) => group.push(one),
+            None => groups.push(vec![one]),
+        }
+    }
+    let mut all = Vec::new();
+    for mut group in groups {
+        group.sort_by_key(|one| (anomaly(one).ops.len(), anomaly(one).context.len()));
+        let (allowed, severity) = (is_allowed(&group[0]), Reverse(severity(&anomaly(&group[0]).kind)));
+        all.extend(group.into_iter().enumerate().map(|(nth, one)| ((allowed, nth, severity), one)));
+    }
+    all.sort_by_key(|(rank, _)| *rank);
+    all.into_iter().map(|(_, one)| one).collect()
+}
+
+/// The number of findings with this name, of which `listed` are known to be distinct. A check that lists only some counts all
+/// in its stats. Several checks may count the same ones, so their counts are not added.
+pub(super) fn total<'s>(
+    name: &str,
+    listed: usize,
+    stats: impl Iterator<Item = &'s BTreeMap<String, Value>>,
+) -> u64 {
+    stats.filter_map(|stats| stats.get(name)?.as_u64()).fold(listed as u64, u64::max)
+}
