@@ -7,9 +7,9 @@ use crate::support::{code, json, latest, run, stderr, stdout};
 #[test]
 fn bursts_wait_at_a_paused_node_follow_a_restart_and_keep_to_the_rate() {
     let out = tempfile::tempdir().unwrap();
-    let faults = json!({ "faults": [
-        { "fault": "pause", "targets": ["n1"], "planned": [1_500_000_000_u64, 3_000_000_000_u64] },
-        { "fault": "kill", "targets": ["n2"], "planned": [3_500_000_000_u64, 4_000_000_000_u64] },
+    let faults = json!({ "main_start_ns": 0, "faults": [
+        { "fault": "pause", "targets": ["n1"], "planned": [500_000_000_u64, 2_000_000_000_u64] },
+        { "fault": "kill", "targets": ["n2"], "planned": [2_500_000_000_u64, 3_000_000_000_u64] },
     ]});
     let plan = out.path().join("plan.json");
     std::fs::write(&plan, faults.to_string()).unwrap();
@@ -28,5 +28,6 @@ fn bursts_wait_at_a_paused_node_follow_a_restart_and_keep_to_the_rate() {
     let sent = |node: &str| burst.iter().filter(|event| event["node"] == node).count();
     assert!((10..=30).contains(&sent("n1")) && sent("n2") <= 40 && sent("n3") == 0, "{burst:#?}");
     // On a busy machine the restart may outlast the load.
-    assert!(sent("n2") > 0 || plan["faults"][1]["actual"][1].as_u64() > Some(6_000_000_000), "{plan:#}");
+    let [due, restarted] = ["planned", "actual"].map(|times| plan["faults"][1][times][1].as_u64().unwrap());
+    assert!(sent("n2") > 0 || restarted > due + 2_000_000_000, "{plan:#}");
 }

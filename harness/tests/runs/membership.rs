@@ -1,8 +1,10 @@
 //! Faults that change a cluster's shape, on a cluster that only records what is done to it, and the check `placement`.
 
+#[path = "../../../nemesis/tests/fake/clock.rs"]
+mod clock;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Instant;
 
 use async_trait::async_trait;
 use growler_nemesis::cluster::{Cluster, ClusterError, Membership, NodeName, ProcessState, Processes};
@@ -79,10 +81,8 @@ impl Membership for Fake {
 }
 
 async fn carry_out(fake: &Arc<Fake>, plan: Plan) -> NemesisReport {
-    let began = Instant::now();
     let (_go_on, stop) = tokio::sync::watch::channel(false);
-    let clock = Arc::new(move || began.elapsed().as_nanos() as u64);
-    Nemesis::new(plan, fake.clone(), clock, Arc::new(|_| ())).run(stop).await
+    Nemesis::new(plan, fake.clone(), clock::clock(), Arc::new(|_| ())).run(stop).await
 }
 
 #[tokio::test]

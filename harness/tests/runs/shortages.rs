@@ -40,7 +40,8 @@ fn a_soft_limit_is_raised_to_the_hard_one() {
     let out = tempfile::tempdir().unwrap();
     let folder = out.path().to_str().unwrap();
     let fixed = ["test", "--time", "2s", "--faults", "none", "--min-ok", "1", "--min-sensitivity", "0"];
-    let raised = after("ulimit -S -n 64", &[&fixed[..], &["--concurrency", "10", "--out", folder]].concat());
+    let more = ["--min-exposure", "0", "--concurrency", "10", "--out", folder];
+    let raised = after("ulimit -S -n 64", &[&fixed[..], &more].concat());
     assert_eq!(code(raised.status), 0, "{}{}", stdout(&raised), stderr(&raised));
 }
 

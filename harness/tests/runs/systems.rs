@@ -20,11 +20,11 @@ fn partitioned(client_flags: &str) -> (Value, Vec<Value>) {
     fs::write(out.path().join("etcd.toml"), cluster).unwrap();
     fs::copy(examples.join("clients/etcd_client.py"), out.path().join("client.py")).unwrap();
     // Long enough for the other two to elect a leader and overwrite what n3 holds.
-    let plan = json!({ "schema": 1, "seed": 1, "faults": [{
+    let plan = json!({ "schema": 1, "seed": 1, "main_start_ns": 0, "faults": [{
         "fault": "partition",
         "targets": ["n3"],
         "detail": { "grudge": { "n1": ["n3"], "n2": ["n3"], "n3": ["n1", "n2"] } },
-        "planned": [2_000_000_000_u64, 8_000_000_000_u64],
+        "planned": [1_000_000_000_u64, 7_000_000_000_u64],
     }] });
     fs::write(out.path().join("plan.json"), plan.to_string()).unwrap();
 

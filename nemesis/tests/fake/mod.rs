@@ -1,13 +1,14 @@
 //! A cluster that is only an account of what was done to it, with traffic on every link.
 
+mod clock;
 mod disks;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Instant;
 
 use async_trait::async_trait;
+pub(crate) use clock::clock;
 use growler_nemesis::cluster::{
     ClockSetting, Clocks, Cluster, ClusterError, DiskErrors, DiskEvent, Disks, Grudge, Mishap, Mishaps,
     Network, NodeName, ProcessState, Processes, Requests, Roles,
@@ -240,10 +241,4 @@ impl Roles for Fake {
     async fn leaders(&self) -> BTreeMap<String, Option<NodeName>> {
         BTreeMap::from([("p0".to_owned(), self.leader.lock().clone()), ("p1".to_owned(), None)])
     }
-}
-
-/// A run's clock that begins now.
-pub(crate) fn clock() -> Arc<dyn Fn() -> u64 + Send + Sync> {
-    let began = Instant::now();
-    Arc::new(move || u64::try_from(began.elapsed().as_nanos()).expect("not that long"))
 }
