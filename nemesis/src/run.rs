@@ -191,8 +191,11 @@ impl Scene {
             (planned.outcome, planned.reason) = (Some(Outcome::Skipped), Some(reason));
             (index, planned, Vec::new())
         };
+        let unreached = |planned: PlannedFault| {
+            skip(PlannedFault { evidence: json!({ "reached": false }), ..planned }, NOT_REACHED.to_owned())
+        };
         if !self.wait_until(planned.planned[0], &mut stop).await {
-            return skip(planned, NOT_REACHED.to_owned());
+            return unreached(planned);
         }
         let (kind, mut fault) = match build(index, &planned) {
             Ok(built) => built,
@@ -201,10 +204,14 @@ impl Scene {
         if let Some(lacking) = self.stage.lacks(kind.needs) {
             return skip(planned, format!("this cluster gives growler no control of its {lacking}"));
         }
-        if let Some(condition) = &planned.when
-            && let Err(reason) = self.comes_true(condition, planned.planned[1], &mut stop).await
-        {
-            return skip(planned, reason);
+        if let Some(Condition::Leads(node)) = planned.when.clone() {
+            match self.comes_to_lead(&node, planned.planned[1], &mut stop).await {
+                Some(true) => (),
+                Some(false) => {
+                    return skip(planned, format!("{node} was not the leader during the fault's window"));
+                }
+                None => return unreached(planned),
+            }
         }
         let admitted = tokio::select! {
             biased;
@@ -245,24 +252,23 @@ impl Scene {
         (index, planned, errors)
     }
 
-    /// Waits until a condition holds, at most until this time. Else why the fault is skipped.
-    async fn comes_true(
+    /// Waits until a node leads, at most until this time, and returns whether it does. None if the run is stopped first.
+    async fn comes_to_lead(
         &self,
-        condition: &Condition,
+        node: &NodeName,
         end: u64,
         stop: &mut watch::Receiver<bool>,
-    ) -> Result<(), String> {
-        let Condition::Leads(node) = condition;
+    ) -> Option<bool> {
         while !self.stage.leaders().await.contains(node) {
             if self.stage.now() >= end {
-                return Err(format!("{node} was not the leader during the fault's window"));
+                return Some(false);
             }
             let next = self.stage.now() + LOOK_EVERY.as_nanos() as u64;
             if !self.wait_until(next, stop).await {
-                return Err(NOT_REACHED.to_owned());
+                return None;
             }
         }
-        Ok(())
+        Some(true)
     }
 
     /// Keeps a fault active until its heal is due, and gives the observer notice of that. Returns how many of the observer's

@@ -262,6 +262,7 @@ async fn a_stop_heals_at_once_and_skips_the_rest() {
         outcome(&report.plan.faults[3]),
         (Some(Outcome::Skipped), Some("the run was stopped early, before its time had come"))
     );
+    assert_eq!(report.plan.faults[3].evidence, json!({ "reached": false }));
     assert_eq!(outcome(&report.plan.faults[0]), INSTALLED);
 }
 

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use growler_checker::history::{Event, EventType, Process};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -102,11 +103,29 @@ const CLIENT_LINKS: &str = " (client links only)";
 /// Why a fault was skipped whose time had not come when the run was stopped: the nemesis' own words.
 pub const NOT_REACHED: &str = "the run was stopped early, before its time had come";
 
+/// The faults whose effect outlasts their heal: they restart nodes, or change their data or the cluster's shape.
+const LASTING: [&str; 11] = [
+    "kill",
+    "restart",
+    "upgrade",
+    "zone",
+    "cell",
+    "region",
+    "power-loss",
+    "corrupt",
+    "split",
+    "membership",
+    "replace",
+];
+
 impl FaultEntry {
     /// Whether the run was over before it was due.
     #[must_use]
     pub fn is_unreached(&self) -> bool {
-        self.outcome == Some(FaultOutcome::Skipped) && self.reason.as_deref() == Some(NOT_REACHED)
+        // Plans of 32d22bc and earlier have only the reason.
+        let is_old_reason = || self.reason.as_deref() == Some(NOT_REACHED);
+        self.outcome == Some(FaultOutcome::Skipped)
+            && self.evidence["reached"].as_bool().map_or_else(is_old_reason, |reached| !reached)
     }
 
     /// Whether it touched nothing but the links between clients and nodes: all that can be broken where the nodes
@@ -159,6 +178,18 @@ impl FaultEntry {
         self.actual.map(|(start, end)| (start, end.unwrap_or(run_end_ns).max(start)))
     }
 
+    /// When operations could test it. A lasting fault may be over in an instant, so its window extends to the next invocation.
+    pub(crate) fn tested_window(&self, events: &[Event]) -> Option<(u64, u64)> {
+        let (start, end) = self.window(u64::MAX)?;
+        if !LASTING.contains(&self.fault.as_str()) {
+            return Some((start, end));
+        }
+        let invocations =
+            events.iter().filter(|e| e.kind == EventType::Invoke && e.process != Process::Nemesis);
+        let next = invocations.map(|e| e.time).find(|time| *time >= start);
+        Some((start, next.map_or(end, |next| next.max(end))))
+    }
+
     /// Whether it was in force at some moment of the interval, ends included.
     #[must_use]
     pub fn overlaps(&self, from_ns: u64, to_ns: u64, run_end_ns: u64) -> bool {
@@ -171,6 +202,33 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    fn entry(json: Value) -> FaultEntry {
+        serde_json::from_value(json).unwrap()
+    }
+
+    #[test]
+    fn an_unreached_fault_is_known_by_its_evidence_and_in_old_plans_by_its_reason() {
+        let skipped = |reason: &str, evidence: Value| {
+            entry(json!({"fault": "kill", "outcome": "skipped", "reason": reason, "evidence": evidence}))
+        };
+        assert!(skipped("x", json!({"reached": false})).is_unreached());
+        assert!(skipped(NOT_REACHED, Value::Null).is_unreached());
+        assert!(!skipped("x", Value::Null).is_unreached());
+    }
+
+    #[test]
+    fn only_a_lasting_fault_is_tested_by_the_next_operation() {
+        let invoke =
+            |time| Event { time, ..Event::new(Process::Client(0), EventType::Invoke, "read", Value::Null) };
+        let window = |fault: &str, actual: [u64; 2]| {
+            entry(json!({"fault": fault, "actual": actual})).tested_window(&[10, 20, 30].map(invoke))
+        };
+        assert_eq!(window("corrupt", [11, 12]), Some((11, 20)));
+        assert_eq!(window("corrupt", [11, 25]), Some((11, 25)));
+        assert_eq!(window("corrupt", [31, 32]), Some((31, 32)), "no operation follows it");
+        assert_eq!(window("partition", [11, 12]), Some((11, 12)));
+    }
 
     #[test]
     fn faults_that_touched_only_client_links_say_so() {

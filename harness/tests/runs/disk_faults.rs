@@ -17,6 +17,7 @@ fn run_fault(fault: &str, targets: &Value) -> Option<(i32, String)> {
         "[ {{ node }} != n1 ] || mkdir {{ shared }}/once || { echo panicked at start; exit 1; }\nexec ";
     let cluster = format!("disks = true\n{}", CLUSTER.replace("\nexec ", &format!("\n{once}")));
     std::fs::write(path("cluster.toml"), cluster).unwrap();
+    // So short that often no operation is invoked before the heal. Those that follow still test the fault.
     let plan = json!({ "faults": [{ "fault": fault, "targets": targets, "planned": [0, 1_000_000] }] });
     std::fs::write(path("plan.json"), plan.to_string()).unwrap();
     let files =

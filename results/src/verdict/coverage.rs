@@ -134,7 +134,7 @@ impl Coverage {
 fn fault_coverage(events: &[Event], plan: &PlanFile, kind: &str) -> FaultCoverage {
     let installed =
         plan.faults.iter().filter(|f| f.fault == kind && f.outcome == Some(FaultOutcome::Installed));
-    let windows: Vec<_> = installed.filter_map(|f| f.window(u64::MAX)).collect();
+    let windows: Vec<_> = installed.filter_map(|f| f.tested_window(events)).collect();
     let invocations = events.iter().filter(|e| e.kind == EventType::Invoke && e.process != Process::Nemesis);
     let during = |e: &&Event| windows.iter().any(|&(from, to)| (from..=to).contains(&e.time));
     FaultCoverage {
