@@ -73,11 +73,8 @@ def run(command: list[str], summary: Path) -> tuple[int, list[str]]:
     return (code if code >= 0 else 128 - code), list(tail)
 
 
-def find_directory(out: Path, tail: list[str]) -> Path | None:
-    """The directory that growler printed, or, if it was killed, the one that it had started."""
-    for line in reversed(tail):
-        if (line + "/").startswith(f"{out}/") and os.path.isdir(line):
-            return Path(line)
+def find_directory(out: Path) -> Path | None:
+    """The directory that growler started. `out` is new, so it has no other."""
     latest = out / "latest"
     return Path(os.path.relpath(latest.resolve())) if latest.is_dir() else None
 
@@ -170,7 +167,7 @@ def main() -> int:
     scratch = Path(tempfile.mkdtemp(prefix="growler-", dir=os.environ["RUNNER_TEMP"]))
     code, tail = run([os.environ["INPUT_BINARY"], arguments[0], "--out", str(out), *arguments[1:]], scratch / "summary.md")
     verdict = VERDICTS.get(code, "internal")
-    directory = find_directory(out, tail)
+    directory = find_directory(out)
     set_outputs({"verdict": verdict, "exit-code": code, "directory": directory or ""})
     log = "\n".join(tail)
     if code != 0:

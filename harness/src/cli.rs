@@ -45,6 +45,9 @@ pub(crate) struct Cli {
     /// Print only results, warnings and errors
     #[arg(short, long, global = true, conflicts_with = "verbose")]
     pub(crate) quiet: bool,
+    /// Report to the growler that started this one
+    #[arg(long, hide = true, require_equals = true)]
+    pub(crate) status_file: Option<std::path::PathBuf>,
     #[command(subcommand)]
     command: Command,
 }

@@ -20,6 +20,7 @@ mod panics;
 mod run;
 mod shrink;
 mod spec;
+mod status_file;
 mod suite;
 mod target;
 mod terminal;
@@ -51,7 +52,13 @@ pub fn main() -> ExitCode {
     if arguments.verbose > 0 {
         terminal::be_verbose();
     }
-    start_logging(arguments.verbose, arguments.quiet);
+    if let Some(path) = &arguments.status_file
+        && let Err(e) = status_file::open(path)
+    {
+        terminal::warn(&format!("growler: cannot write {}: {e}", path.display()));
+        return exit(Verdict::Environment);
+    }
+    start_logging(arguments.verbose, arguments.quiet, arguments.status_file.is_some());
     panics::watch();
     run::raise_descriptors();
     // Fails only where a provider is installed already, which is as good.
@@ -75,7 +82,8 @@ fn exit(verdict: Verdict) -> ExitCode {
 }
 
 /// Logs go to standard error: warnings and a store node's events, unless `-q`, `-v` or `RUST_LOG` asks otherwise.
-fn start_logging(verbose: u8, quiet: bool) {
+/// Warnings also go to the status file.
+fn start_logging(verbose: u8, quiet: bool, has_status_file: bool) {
     use tracing_subscriber::filter::{Targets, filter_fn};
     use tracing_subscriber::layer::{Layer, SubscriberExt};
     use tracing_subscriber::util::SubscriberInitExt;
@@ -107,5 +115,11 @@ fn start_logging(verbose: u8, quiet: bool) {
     };
     let events = lines().with_target(false).with_filter(filter_fn(is_event));
     let others = lines().with_filter(filter_fn(move |line| !is_event(line)));
-    tracing_subscriber::registry().with(events.and_then(others).with_filter(filter)).init();
+    let warnings =
+        lines().with_writer(|| terminal::Warnings).without_time().with_level(false).with_target(false);
+    let warnings =
+        warnings.with_filter(filter_fn(move |line| has_status_file && *line.level() <= tracing::Level::WARN));
+    tracing_subscriber::registry()
+        .with(events.and_then(others).and_then(warnings).with_filter(filter))
+        .init();
 }

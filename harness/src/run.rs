@@ -78,6 +78,7 @@ use crate::clock::RunClock;
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
 use crate::spec::TestSpec;
+use crate::status_file::{self, Record};
 use crate::target::{Connector, enter_namespaces};
 
 /// The phase before the load.
@@ -190,6 +191,9 @@ impl Run {
         let started = jiff::Timestamp::now();
         let clock = RunClock::start();
         let folder = RunFolder::create(&spec.out, &spec.name(), started).environment()?;
+        let relative = folder.path().strip_prefix(&spec.out).unwrap_or(folder.path());
+        let reported = status_file::append(&Record::Run(relative.to_owned()));
+        reported.map_err(|e| anyhow::anyhow!("cannot write the status file: {e}")).environment()?;
         let recorder = Recorder::create(&folder.history(), move || clock.now_ns()).environment()?;
         let exchanges = ExchangeRecorder::create(folder.path(), clock);
         progress.say(&format!("run {}, seed {}", folder.path().display(), spec.seeds.root()));

@@ -17,14 +17,13 @@ mod scratch;
 mod shortage;
 mod status;
 
-pub(crate) use bundled::{AdminClient, Bundled, BundledOptions, SECRET};
+pub(crate) use bundled::{AdminClient, Bundled, BundledOptions, FatalError, SECRET};
 pub(crate) use cluster::{OwnCluster, Trial, enter_namespaces};
 pub(crate) use connector::Connector;
 pub(crate) use endpoints::Endpoints;
 pub(crate) use excuses::Excuses;
 pub(crate) use leader_probe::{Claims, LeaderProbe};
 pub(crate) use scratch::{Scratch, remove_abandoned_scratch, scratch_directories};
-pub(crate) use shortage::told_of_start;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -162,12 +161,13 @@ impl System {
         })
     }
 
-    /// What the machine was short of, also as the nodes' logs tell.
+    /// What the machine was short of, also as failed starts and the nodes' logs show.
     pub(crate) fn shortage_told(&self) -> Option<String> {
         let told = |b: &Bundled| b.logs().into_iter().find_map(|(node, log)| shortage::told_in(&log, &node));
         self.shortage().or_else(|| match self {
-            Self::Bundled(b) => told(b),
-            Self::Cluster(_) | Self::Endpoints(_) => None,
+            Self::Bundled(b) => b.start_shortage().or_else(|| told(b)),
+            Self::Cluster(c) => c.start_shortage(),
+            Self::Endpoints(_) => None,
         })
     }
 

@@ -21,6 +21,8 @@ use growler_results::verdict::Verdict;
 use growler_results::visible::{self, visible};
 use serde::Serialize;
 
+use crate::status_file::{self, Record};
+
 /// Whether progress is told: not with `--quiet`.
 static SILENT: AtomicBool = AtomicBool::new(false);
 
@@ -101,6 +103,17 @@ pub(crate) fn warn(line: &str) {
     write_line(std::io::stderr().lock(), &shortened(&visible(line)));
 }
 
+/// A warning that a suite, a replay or a search passes on from its runs.
+pub(crate) fn warning(message: &str) {
+    warn(&format!("growler: warning: {message}"));
+    report_warning(message);
+}
+
+fn report_warning(message: &str) {
+    // Standard error has it too, and a full disk fails the run by itself.
+    let _ = status_file::append(&Record::Warning(shortened(&visible(message)).into_owned()));
+}
+
 /// What clap says of a mistake on the command line, in several lines and colours of its own, to standard error.
 pub(crate) fn complain(text: &str) {
     write_line(std::io::stderr().lock(), text);
@@ -125,6 +138,20 @@ pub(crate) struct Log;
 impl Write for Log {
     fn write(&mut self, event: &[u8]) -> std::io::Result<usize> {
         warn(String::from_utf8_lossy(event).trim_end_matches('\n'));
+        Ok(event.len())
+    }
+
+    fn flush(&mut self) -> std::io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Where logged warnings go besides: to the status file.
+pub(crate) struct Warnings;
+
+impl Write for Warnings {
+    fn write(&mut self, event: &[u8]) -> std::io::Result<usize> {
+        report_warning(String::from_utf8_lossy(event).trim());
         Ok(event.len())
     }
 

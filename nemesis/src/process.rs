@@ -23,7 +23,7 @@ use std::fs::OpenOptions;
 use std::io;
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -103,6 +103,24 @@ pub struct LocalProcesses {
     spawner: Spawner,
 }
 
+/// Why a node did not start.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct StartError {
+    /// What [`Processes::start`] returns.
+    pub error: ClusterError,
+    /// The process ran, but did not listen in time.
+    pub timed_out: bool,
+    /// The error number with which the kernel refused to create the process or its log.
+    pub os_error: Option<i32>,
+}
+
+impl From<ClusterError> for StartError {
+    fn from(error: ClusterError) -> Self {
+        Self { error, timed_out: false, os_error: None }
+    }
+}
+
 impl fmt::Debug for LocalProcesses {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("LocalProcesses").field("slots", &self.slots).finish_non_exhaustive()
@@ -176,6 +194,51 @@ impl LocalProcesses {
         self.exits.lock().clone()
     }
 
+    /// [`Processes::start`], with the cause of a failure.
+    ///
+    /// # Errors
+    /// The process could not be created, exited, or did not listen in time.
+    #[doc(hidden)]
+    pub async fn try_start(&self, node: &str) -> Result<(), StartError> {
+        let slot = self.slot(node, "start")?;
+        let _one = slot.starting.lock().await;
+        if let Some(mut ended) = slot.dying() {
+            // Whoever killed it did not wait for its end.
+            let _ = ended.wait_for(Option::is_some).await;
+        }
+        let mut ended = match slot.living() {
+            Some((_, true)) => return Ok(()),
+            // A start before this one was given up while it waited.
+            Some((ended, false)) => ended,
+            None => {
+                slot.settled().await;
+                self.spawn(slot).await?
+            }
+        };
+        let command = &slot.command;
+        let outcome = tokio::select! {
+            status = ended.wait_for(Option::is_some) => {
+                let how = status.ok().and_then(|s| *s).map_or_else(String::new, |s| format!(" ({s})"));
+                Err((format!("it exited before it started listening{how}; see {}", command.log.display()), false))
+            }
+            listening = timeout(command.start_timeout, self.listens(command.ready)) => listening.map_err(|_| {
+                let (ready, limit, log) = (command.ready, command.start_timeout, command.log.display());
+                (format!("nothing listens on {ready} after {limit:?}; see {log}"), true)
+            }),
+        };
+        match outcome {
+            Ok(()) => {
+                slot.is_up();
+                (self.on_up)(node);
+                Ok(())
+            }
+            Err((reason, timed_out)) => {
+                self.kill(node).await?;
+                Err(StartError { timed_out, ..error("start", node, &reason).into() })
+            }
+        }
+    }
+
     /// Kills and reaps everything that runs; nothing can be started afterwards.
     ///
     /// # Errors
@@ -217,23 +280,25 @@ impl LocalProcesses {
     }
 
     /// Starts the process; does not wait until it listens.
-    async fn spawn(&self, slot: &Arc<Slot>) -> Result<Ended, ClusterError> {
+    async fn spawn(&self, slot: &Arc<Slot>) -> Result<Ended, StartError> {
         let node = &slot.command.node;
+        let shutting_down = || StartError::from(error("start", node, "the cluster is being shut down"));
+        let failed = |what: &str, path: &Path, e: io::Error| StartError {
+            os_error: e.raw_os_error(),
+            ..error("start", node, &format!("cannot {what} {}: {e}", path.display())).into()
+        };
         if slot.is_closed() {
-            return Err(error("start", node, "the cluster is being shut down"));
+            return Err(shutting_down());
         }
-        let command = build(&slot.command).map_err(|e| {
-            error("start", node, &format!("cannot write its log {}: {e}", slot.command.log.display()))
-        })?;
-        let started = self.launch(node, command).await.map_err(|e| {
-            error("start", node, &format!("cannot run {}: {e}", slot.command.program.display()))
-        })?;
+        let command = build(&slot.command).map_err(|e| failed("write its log", &slot.command.log, e))?;
+        let started =
+            self.launch(node, command).await.map_err(|e| failed("run", &slot.command.program, e))?;
         let (exits, on_down, name) = (Arc::clone(&self.exits), Arc::clone(&self.on_down), node.clone());
         let ended = Arc::new(move |unexpected: Option<Exit>| {
             exits.lock().extend(unexpected);
             on_down(&name);
         });
-        slot.occupy(started, ended).ok_or_else(|| error("start", node, "the cluster is being shut down"))
+        slot.occupy(started, ended).ok_or_else(shutting_down)
     }
 
     #[cfg_attr(not(target_os = "linux"), allow(unused_variables))]
@@ -283,43 +348,7 @@ impl Processes for LocalProcesses {
     }
 
     async fn start(&self, node: &str) -> Result<(), ClusterError> {
-        let slot = self.slot(node, "start")?;
-        let _one = slot.starting.lock().await;
-        if let Some(mut ended) = slot.dying() {
-            // Whoever killed it did not wait for its end.
-            let _ = ended.wait_for(Option::is_some).await;
-        }
-        let mut ended = match slot.living() {
-            Some((_, true)) => return Ok(()),
-            // A start before this one was given up while it waited.
-            Some((ended, false)) => ended,
-            None => {
-                slot.settled().await;
-                self.spawn(slot).await?
-            }
-        };
-        let command = &slot.command;
-        let outcome = tokio::select! {
-            status = ended.wait_for(Option::is_some) => {
-                let how = status.ok().and_then(|s| *s).map_or_else(String::new, |s| format!(" ({s})"));
-                Err(format!("it exited before it started listening{how}; see {}", command.log.display()))
-            }
-            listening = timeout(command.start_timeout, self.listens(command.ready)) => listening.map_err(|_| {
-                let (ready, limit, log) = (command.ready, command.start_timeout, command.log.display());
-                format!("nothing listens on {ready} after {limit:?}; see {log}")
-            }),
-        };
-        match outcome {
-            Ok(()) => {
-                slot.is_up();
-                (self.on_up)(node);
-                Ok(())
-            }
-            Err(reason) => {
-                self.kill(node).await?;
-                Err(error("start", node, &reason))
-            }
-        }
+        self.try_start(node).await.map_err(|failure| failure.error)
     }
 
     async fn pause(&self, node: &str) -> Result<(), ClusterError> {

@@ -95,6 +95,26 @@ pub struct Plan<O> {
     pub bugs: Bugs,
 }
 
+/// No node of the cluster admitted a joining node in time. It is the source of a [`MemberError::Io`].
+#[doc(hidden)]
+#[derive(Debug, thiserror::Error)]
+#[error("cannot join the cluster: {0}")]
+pub struct NotAdmitted(String);
+
+impl NotAdmitted {
+    /// The error for the last attempt, which failed for this reason.
+    #[must_use]
+    pub fn error(why: String) -> io::Error {
+        io::Error::other(Self(why))
+    }
+
+    /// Whether it is the source of this error.
+    #[must_use]
+    pub fn caused(error: &io::Error) -> bool {
+        error.get_ref().is_some_and(<dyn std::error::Error + Send + Sync>::is::<Self>)
+    }
+}
+
 /// Why a member cannot start or go on.
 #[derive(Debug, thiserror::Error)]
 pub enum MemberError {
@@ -253,7 +273,7 @@ async fn cluster_to_join<O>(
         if world.clock.now() >= deadline || seeds.is_empty() {
             let why =
                 views.into_iter().find_map(Result::err).unwrap_or_else(|| String::from("no peer is given"));
-            return Err(io::Error::other(format!("cannot join the cluster: {why}")));
+            return Err(NotAdmitted::error(why));
         }
         world.clock.sleep(Duration::from_millis(100)).await;
     }

@@ -128,7 +128,7 @@ impl Plan {
         // TOML reads these JSON values as the same.
         for (name, sharing, value) in &options.0 {
             match sharing {
-                Sharing::Same | Sharing::Deadline(_) => writeln!(text, "{name} = {value}")?,
+                Sharing::Same | Sharing::Deadline(..) => writeln!(text, "{name} = {value}")?,
                 Sharing::First => writeln!(first, "{name} = {value}")?,
                 Sharing::Cap(unit) => {
                     let cap: u64 =

@@ -6,15 +6,16 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 use serde_json::Value;
 
-use crate::spec::TestOptions;
+use crate::spec::{CATCH_UP_DEFAULT, TABLE_WAIT_DEFAULT, TestOptions};
 
 /// How the runs share an option.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Sharing {
     /// Every run gets its value.
     Same,
-    /// Every run gets it, and the audit reports it as the deadline of this wait.
-    Deadline(&'static str),
+    /// Every run gets it, and the audit reports it as the deadline of this wait. A default that depends on the target is unknown
+    /// to clap, so it is given here.
+    Deadline(&'static str, Option<&'static str>),
     /// Only the runs that start first get it, so that the audit waits once.
     First,
     /// It caps the whole audit, in this unit: every run gets an equal part.
@@ -34,9 +35,9 @@ const PASSED: &[(&str, Sharing)] = &[
     ("restore-tolerance", Sharing::Same),
     ("restore-transactions", Sharing::Same),
     ("timeout", Sharing::Same),
-    ("recovery", Sharing::Deadline("recovery")),
-    ("table-wait", Sharing::Deadline("a table")),
-    ("catch-up", Sharing::Deadline("a stream or global index")),
+    ("recovery", Sharing::Deadline("recovery", None)),
+    ("table-wait", Sharing::Deadline("a table", Some(TABLE_WAIT_DEFAULT))),
+    ("catch-up", Sharing::Deadline("a stream or global index", Some(CATCH_UP_DEFAULT))),
     ("max-lag", Sharing::Same),
     ("max-requests", Sharing::Cap("requests")),
     ("max-write-units", Sharing::Cap("write units")),
@@ -61,21 +62,12 @@ impl RunOptions {
     /// A sentence for each wait, with its deadline.
     pub(super) fn deadlines(&self) -> impl Iterator<Item = String> {
         definitions().filter_map(|(name, sharing, argument)| {
-            let Sharing::Deadline(wait) = sharing else { return None };
+            let Sharing::Deadline(wait, default) = sharing else { return None };
             let given = self.get(name).and_then(Value::as_str);
-            let deadline = given.map(str::to_owned).or_else(|| default(&argument))?;
+            let deadline = given.or(default).or_else(|| argument.get_default_values().first()?.to_str())?;
             Some(format!("waiting for {wait} comes on top, up to --{name}: {deadline}"))
         })
     }
-}
-
-/// An option's default. One that depends on the target is described only in the help.
-fn default(argument: &Arg) -> Option<String> {
-    if let [value] = argument.get_default_values() {
-        return Some(value.to_string_lossy().into_owned());
-    }
-    let help = argument.get_long_help().or(argument.get_help())?.to_string();
-    Some(help.split_once("[default: ")?.1.split_once(']')?.0.to_owned())
 }
 
 /// Each option as `growler test` defines it.
@@ -98,7 +90,7 @@ impl Args for RunOptions {
                         "At most this many {unit} in the whole audit, divided equally among its runs"
                     ))
                     .long_help(None),
-                Sharing::Same | Sharing::Deadline(_) | Sharing::First => argument,
+                Sharing::Same | Sharing::Deadline(..) | Sharing::First => argument,
             }
         }))
     }
@@ -143,9 +135,13 @@ mod tests {
 
     #[test]
     fn every_deadline_is_reported() {
-        let waits = PASSED.iter().filter(|(_, sharing)| matches!(sharing, Sharing::Deadline(_)));
+        let waits = PASSED.iter().filter(|(_, sharing)| matches!(sharing, Sharing::Deadline(..)));
         assert_eq!(RunOptions::default().deadlines().count(), waits.count());
         let given = RunOptions(vec![("recovery", Sharing::Same, "45s".into())]);
         assert!(given.deadlines().any(|line| line.ends_with("--recovery: 45s")));
+        let defaults: Vec<_> = RunOptions::default().deadlines().collect();
+        assert!(
+            defaults[0].ends_with("--recovery: 10s") && defaults[2].ends_with("--catch-up: 2m, or --max-lag")
+        );
     }
 }

@@ -37,7 +37,6 @@ use crate::error::{Blame, CommandError};
 use crate::judge::{Checks, recorded_terms};
 use crate::memory::MemoryLimit;
 use crate::spec::{Bounds, What, check_anomalies};
-use crate::terminal::warn;
 
 /// Options of `growler check`.
 #[derive(Debug, Args)]
@@ -181,7 +180,7 @@ impl CheckCommand {
             events.iter_mut().for_each(|event| event.consistency = None);
         }
         for warning in &read.warnings {
-            warn(&format!("growler: warning: {warning}"));
+            crate::terminal::warning(warning);
         }
         let test = run.map(|run| &run.test);
         let mut input = VerdictInput {

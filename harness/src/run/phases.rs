@@ -24,7 +24,7 @@ use super::recovery::{self, Probes};
 use super::surge::{self, Surges};
 use super::{FINAL_READS, NOTABLE_WAIT, Run, faults, noise, pacing};
 use crate::clock::nanoseconds;
-use crate::target::{System, told_of_start};
+use crate::target::System;
 
 /// How often it is looked whether the run must end early.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -282,8 +282,6 @@ impl Run {
             Ok(report) => {
                 let errors = report.heal_errors.iter().map(|e| format!("a fault could not be healed: {e}"));
                 self.notes.environment.extend(errors);
-                let unable = report.crashed.iter().find_map(|e| told_of_start(&e.reason));
-                self.notes.shortage = self.notes.shortage.take().or(unable);
                 let at_ns = self.clock.now_ns();
                 let crash = |e: growler_nemesis::cluster::ClusterError| Crash {
                     node: e.node,

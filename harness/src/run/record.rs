@@ -112,7 +112,8 @@ pub(crate) fn arguments() -> Vec<String> {
 }
 
 fn given() -> Vec<String> {
-    std::env::args_os().skip(1).map(|argument| argument.to_string_lossy().into_owned()).collect()
+    let arguments = std::env::args_os().skip(1).map(|argument| argument.to_string_lossy().into_owned());
+    arguments.skip_while(|argument| argument.starts_with(crate::status_file::OPTION)).collect()
 }
 
 /// These arguments without their secrets.

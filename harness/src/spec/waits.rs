@@ -18,18 +18,27 @@ const CATCH_UP: Duration = Duration::from_secs(120);
 /// The least default of `--max-lag` for a cluster. Alternator holds stream records back for 10 s.
 const CLUSTER_LAG: Duration = Duration::from_secs(30);
 
+/// The default of `--table-wait`, for the help and the audit.
+pub(crate) const TABLE_WAIT_DEFAULT: &str = "10m, or 30s for a system that growler starts";
+
+/// The default of `--catch-up`, for the help and the audit.
+pub(crate) const CATCH_UP_DEFAULT: &str = "2m, or --max-lag";
+
+const TABLE_WAIT_HELP: &str = "Wait this long for a table to become active, and again to become deletable";
+const CATCH_UP_HELP: &str =
+    "Wait this long after the last write for a stream, global index or region to catch up";
+
 /// The waits as they were written.
 #[derive(Debug, Clone, Copy, Default, Args)]
 pub(crate) struct Waits {
-    /// Wait this long for a table to become active, and again to become deletable
-    ///
-    /// [default: 10m, or 30s for a system that growler starts]
+    #[arg(help = TABLE_WAIT_HELP, long_help = format!("{TABLE_WAIT_HELP}\n\n[default: {TABLE_WAIT_DEFAULT}]"))]
     #[arg(long, value_parser = duration, value_name = "TIME", hide_short_help = true)]
     table_wait: Option<Duration>,
 
-    /// Wait this long after the last write for a stream, global index or region to catch up
-    ///
-    /// If it has not, the verdict is `unknown`. The wait ends sooner at --max-lag. [default: 2m, or --max-lag]
+    #[arg(help = CATCH_UP_HELP, long_help = format!(
+        "{CATCH_UP_HELP}\n\nIf it has not, the verdict is `unknown`. The wait ends sooner at --max-lag. \
+         [default: {CATCH_UP_DEFAULT}]"
+    ))]
     #[arg(long, value_parser = duration, value_name = "TIME", hide_short_help = true)]
     catch_up: Option<Duration>,
 

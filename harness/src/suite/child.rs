@@ -2,12 +2,14 @@
 //!
 //! It has a process group of its own, so that a Ctrl-C on the terminal reaches only the suite, which passes it
 //! on: the first one ends the run in order, the second at once, as they do for `growler test`. It dies with the
-//! suite, whatever that dies of. What it says on standard error is kept; what it prints is its answer.
+//! suite, whatever that dies of. It prints its results, and reports its directory and its warnings in a status
+//! file. Its standard error is kept in a log, and is only ever quoted.
 
+use std::ffi::OsString;
 use std::fs::{File, OpenOptions};
-use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
+use std::io::{Read, Seek, SeekFrom};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
@@ -20,6 +22,7 @@ use tokio::process::{Child, ChildStdout, Command};
 
 use super::outcome::Exit;
 use crate::interrupt::Interrupt;
+use crate::status_file::{self, Record};
 
 /// So much of what a child said last is looked at.
 const SAID_BYTES: u64 = 4096;
@@ -63,7 +66,15 @@ pub(super) async fn run(
     let _ = kept.try_lock_shared();
     let said_from = kept.metadata()?.len();
     let mut command = std::process::Command::new(program);
-    command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(kept).process_group(0);
+    let mut option = OsString::from(status_file::OPTION);
+    option.push(status_file_of(log));
+    command
+        .arg(option)
+        .args(arguments)
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(kept)
+        .process_group(0);
     // The suite writes one summary for all its runs.
     command.env_remove("GITHUB_STEP_SUMMARY");
     die_with_parent(&mut command);
@@ -115,27 +126,22 @@ fn exit(status: ExitStatus, asked: Option<Signal>) -> Exit {
     }
 }
 
-/// The warnings and errors that a child logged.
+/// The status file of the children that write to this log.
+pub(super) fn status_file_of(log: &Path) -> PathBuf {
+    log.with_extension("jsonl")
+}
+
+/// The warnings of the children that write to this log.
 pub(super) fn warnings(log: &Path) -> Vec<String> {
-    // A log that could not be created has already failed its run.
-    let lines =
-        File::open(log).into_iter().flat_map(|file| BufReader::new(file).lines().map_while(Result::ok));
-    let mut found = lines.filter_map(|line| warning(&line).map(|text| format!("warning: {text}")));
+    let mut found = status_file::read(&status_file_of(log)).filter_map(|record| match record {
+        Record::Warning(message) => Some(format!("warning: {message}")),
+        Record::Run(_) => None,
+    });
     let mut warnings: Vec<String> = found.by_ref().take(WARNINGS_MAX).collect();
     if let more @ 1.. = found.count() {
         warnings.push(format!("{more} more warnings are in {}", log.display()));
     }
     warnings
-}
-
-/// The message of `growler: warning: MESSAGE`, or of `TIME  WARN MODULE: MESSAGE` as `tracing` writes it.
-fn warning(line: &str) -> Option<&str> {
-    line.strip_prefix("growler: warning: ").or_else(|| {
-        let (time, rest) = line.split_once(' ')?;
-        let (level, rest) = rest.trim_start().split_once(' ')?;
-        let is_warning = matches!(level, "WARN" | "ERROR") && time.parse::<jiff::Timestamp>().is_ok();
-        is_warning.then(|| rest.split_once(": ").map_or(rest, |(_, message)| message))
-    })
 }
 
 /// The last lines of a log that begins at `from`, as one.
@@ -155,12 +161,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn warnings_are_picked_from_a_log_and_the_excess_is_counted() {
-        let log = tempfile::NamedTempFile::new().unwrap();
-        let warning = "2026-12-25T19:00:00.123456Z  WARN growler::target: cannot remove x: busy\n";
-        let others = "set-up: WARN a: b\n2026-12-25T19:00:00.123456Z  INFO growler: fine\n";
-        std::fs::write(&log, format!("{others}growler: warning: first\n{}", warning.repeat(12))).unwrap();
-        let found = warnings(log.path());
+    fn warnings_come_from_the_status_file_and_the_excess_is_counted() {
+        let directory = tempfile::tempdir().unwrap();
+        let log = directory.path().join("run.log");
+        std::fs::write(&log, "growler: warning: only in the log\n").unwrap();
+        let busy = "{\"warning\":\"cannot remove x: busy\"}\n".repeat(12);
+        let records = format!("{{\"run\":\"a/b\"}}\n{{\"warning\":\"first\"}}\n{busy}");
+        std::fs::write(status_file_of(&log), records).unwrap();
+        let found = warnings(&log);
         assert_eq!(found[..2], ["warning: first", "warning: cannot remove x: busy"]);
         assert!(found[WARNINGS_MAX].starts_with("3 more warnings are in "), "{found:?}");
     }

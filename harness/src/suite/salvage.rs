@@ -5,7 +5,7 @@
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use growler_checker::verdict::Validity;
 use growler_results::run::read_json;
@@ -17,9 +17,22 @@ use serde_json::Value;
 use super::child::{self, OnInterrupt};
 use super::outcome::{self, Outcome};
 use crate::interrupt::Interrupt;
+use crate::status_file::{self, Record};
 
-/// The directory of a run's last attempt, relative to its suite's. A run logs it before its first operation.
+/// The directory of a run's last attempt, relative to its suite's.
 pub(super) fn last_attempt(folder: &SuiteFolder, stem: &str) -> Option<String> {
+    let file = folder.file(&folder.relative(&child::status_file_of(&log_of(folder, stem))));
+    let reported = file.iter().flat_map(|file| status_file::read(file)).filter_map(|record| match record {
+        Record::Run(directory) => Some(format!("runs/{}", directory.display())),
+        Record::Warning(_) => None,
+    });
+    let last = reported.last().or_else(|| last_logged(folder, stem));
+    let is_plain = |path: &str| Path::new(path).components().all(|part| matches!(part, Component::Normal(_)));
+    last.filter(|relative| is_plain(relative) && folder.directory(relative).is_some())
+}
+
+/// The same for a suite of 32d22bc or earlier, which has no status files. Its runs logged `run DIRECTORY, seed N`.
+fn last_logged(folder: &SuiteFolder, stem: &str) -> Option<String> {
     let log = File::open(folder.file(&format!("logs/{stem}.log"))?).ok()?;
     let lines = BufReader::new(log).split(b'\n').map_while(Result::ok);
     let named = lines.filter_map(|line| {
@@ -30,10 +43,10 @@ pub(super) fn last_attempt(folder: &SuiteFolder, stem: &str) -> Option<String> {
         let (start, test) = (parts.next()?, parts.next()?);
         Some(format!("runs/{test}/{start}"))
     });
-    named.last().filter(|relative| folder.directory(relative).is_some())
+    named.last()
 }
 
-/// What the files of a run show. None if it recorded nothing. Only `log` is written to.
+/// What the files of a run show. None if it recorded nothing. Only `log` and its status file are written to.
 pub(super) async fn examine(directory: &Path, log: &Path, interrupt: &Interrupt) -> Option<Outcome> {
     let stored = stored_results(directory);
     let history = RunFolder::open(directory).ok().and_then(|run| run.find_history());
@@ -82,4 +95,28 @@ pub(super) fn complete(directory: &Path, outcome: &Outcome) -> anyhow::Result<()
 /// The log of a run.
 pub(super) fn log_of(folder: &SuiteFolder, stem: &str) -> PathBuf {
     folder.logs().join(format!("{stem}.log"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn the_status_file_names_the_last_attempt_and_in_old_suites_the_log_does() {
+        let directory = tempfile::tempdir().unwrap();
+        let folder = SuiteFolder::at(directory.path());
+        for name in ["logs", "runs/t/old", "runs/t/first", "runs/t/second"] {
+            fs::create_dir_all(directory.path().join(name)).unwrap();
+        }
+        let log = log_of(&folder, "1");
+        fs::write(&log, "run /moved/runs/t/old, seed 1\n").unwrap();
+        assert_eq!(last_attempt(&folder, "1").as_deref(), Some("runs/t/old"));
+        for (last, expected) in [("t/second", Some("runs/t/second")), ("t/gone", None), ("../logs", None)] {
+            let records = format!("{{\"run\":\"t/first\"}}\n{{\"run\":\"{last}\"}}");
+            fs::write(child::status_file_of(&log), records).unwrap();
+            assert_eq!(last_attempt(&folder, "1").as_deref(), expected);
+        }
+    }
 }

@@ -7,6 +7,7 @@
 mod admin;
 mod cluster;
 mod layout;
+mod node_error;
 mod processes;
 
 use std::collections::BTreeMap;
@@ -30,7 +31,8 @@ pub(crate) use layout::{BundledOptions, SECRET};
 
 use self::cluster::{LocalCluster, partition_name};
 use self::layout::{Host, Layout};
-use self::processes::{NodeProcesses, fatal_error, log_length};
+pub(crate) use self::node_error::FatalError;
+use self::processes::NodeProcesses;
 use super::leader_probe::LeaderProbe;
 use super::scratch::Scratch;
 use super::status::Observer;
@@ -78,13 +80,10 @@ impl Bundled {
         let (layout, maps) = (Mutex::new(layout), Mutex::default());
         let cluster = LocalCluster { store, layout, processes, network, clocks, observer, secret, maps };
         let bundled = Self { cluster: Arc::new(cluster), data, _scratch: scratch };
-        let logs = bundled.logs();
-        let offsets: Vec<_> = logs.iter().map(|(_, log)| log_length(log)).collect();
         if let Err(e) = bundled.wait_until_ready().await {
             bundled.cluster.processes.shutdown().await?;
-            let printed = logs.iter().zip(offsets).find_map(|((node, log), offset)| {
-                Some(anyhow!("node {node}: {}", fatal_error(log, offset)?))
-            });
+            let fatal = bundled.cluster.processes.fatal_error();
+            let printed = fatal.map(|(node, message)| anyhow!("node {node}: {message}"));
             let why = super::System::Bundled(bundled).shortage_told().unwrap_or_else(|| {
                 format!("the bundled store did not start (logs in {})", log_directory.display())
             });
@@ -198,6 +197,11 @@ impl Bundled {
 
     pub(crate) fn is_running(&self, node: &str) -> bool {
         self.cluster.processes.state(node) != ProcessState::Dead
+    }
+
+    /// The shortage that kept a node from starting, if any.
+    pub(super) fn start_shortage(&self) -> Option<String> {
+        self.cluster.processes.shortage.sentence()
     }
 
     /// Whether the node was added, and its cluster has not admitted it yet.

@@ -83,6 +83,11 @@ struct Nodes {
 }
 
 impl OwnCluster {
+    /// The shortage that kept a node from starting, if any.
+    pub(super) fn start_shortage(&self) -> Option<String> {
+        self.nodes.orders.shortage.sentence()
+    }
+
     /// Starts all nodes, and waits until each is ready. It can then take these kinds of fault, for which this process must
     /// have [entered the namespaces](enter_namespaces). The seed decides which packets a fault hits.
     pub(crate) async fn start(
@@ -383,7 +388,7 @@ impl Processes for Nodes {
         match self.kept(node) {
             Some(Kept::Process(_)) => {
                 self.orders.starts(self.place(node)?);
-                self.processes.start(node).await?;
+                self.processes.try_start(node).await.map_err(|e| self.orders.shortage.note_local(e))?;
             }
             _ => {
                 let joined = self.changes.lock().joined.get(node).cloned();

@@ -8,7 +8,10 @@
 use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
+use std::sync::OnceLock;
 
+use growler_nemesis::cluster::ClusterError;
+use growler_nemesis::process::StartError;
 use nix::errno::Errno;
 use nix::sys::statvfs::statvfs;
 
@@ -59,17 +62,44 @@ pub(crate) fn told_in(log: &Path, node: &str) -> Option<String> {
     Some(format!("node {node} ran out of system resources ({}): {advice}", errno.desc()))
 }
 
-/// Whether a node could not be started for want of something that this process, and not the node, had asked for.
-pub(crate) fn told_of_start(reason: &str) -> Option<String> {
-    // The output of a failed `ready` command may repeat an injected ENOSPC. [`of_room`] sees a disk that is really full.
-    let own_words = reason.split_once("` failed (").map_or(reason, |(own, _)| own);
-    let told = |errno: &Errno| {
-        let text = if *errno == Errno::ENOSPC { own_words } else { reason };
-        text.contains(&format!("(os error {})", *errno as i32))
-    };
-    let mut wanting = SHORT.into_iter().chain([Errno::EAGAIN, Errno::ENOMEM]);
-    let errno = wanting.find(told)?;
-    Some(format!("growler could not start a node ({}): {reason}", errno.desc()))
+/// The errors that keep a process from starting when the machine has no more to give.
+fn of_starts() -> impl Iterator<Item = Errno> {
+    SHORT.into_iter().chain([Errno::EAGAIN, Errno::ENOMEM])
+}
+
+/// The shortage that this error number stands for, when growler itself gets it as it starts a process.
+pub(super) fn of_os_error(number: Option<i32>) -> Option<Errno> {
+    of_starts().find(|errno| number == Some(*errno as i32))
+}
+
+/// The shortage that the output of a user's failed command shows.
+pub(super) fn in_output(output: &str) -> Option<Errno> {
+    // The output may repeat an injected ENOSPC. [`of_room`] sees a disk that is really full.
+    of_starts()
+        .find(|errno| *errno != Errno::ENOSPC && output.contains(&format!("(os error {})", *errno as i32)))
+}
+
+/// The first shortage that kept growler from starting a node.
+#[derive(Debug, Default)]
+pub(super) struct StartShortage(OnceLock<String>);
+
+impl StartShortage {
+    /// Notes a failed start.
+    pub(super) fn note(&self, shortage: Option<Errno>, reason: &str) {
+        if let Some(errno) = shortage {
+            self.0.get_or_init(|| format!("growler could not start a node ({}): {reason}", errno.desc()));
+        }
+    }
+
+    /// Notes the failed start of a local process, and passes its error on.
+    pub(super) fn note_local(&self, failure: StartError) -> ClusterError {
+        self.note(of_os_error(failure.os_error), &failure.error.reason);
+        failure.error
+    }
+
+    pub(super) fn sentence(&self) -> Option<String> {
+        self.0.get().cloned()
+    }
 }
 
 #[cfg(test)]
@@ -96,11 +126,25 @@ mod tests {
             assert_eq!(told(text), None, "{text}");
         }
         assert_eq!(told_in(&folder.path().join("none"), "n1"), None);
-        let refused = told_of_start("cannot run growler: Resource temporarily unavailable (os error 11)");
-        assert!(refused.is_some_and(|said| said.starts_with("growler could not start a node")));
-        assert_eq!(told_of_start("it ended before it listened (exit status: 4); see node.log"), None);
-        assert_eq!(told_of_start("ready: `check` failed (exit status: 1): no space (os error 28)"), None);
-        assert!(told_of_start("cannot write its log node.log: no space (os error 28)").is_some());
         assert_eq!((of_room(folder.path()), of_descriptors()), (None, None));
+    }
+
+    #[test]
+    fn a_failed_start_is_a_shortage_by_its_error_number() {
+        let sentence = |os_error| {
+            let reason = "cannot run x (os error 11)".to_owned();
+            let (error, shortage) =
+                (ClusterError { action: "start", node: "n1".into(), reason }, StartShortage::default());
+            shortage.note_local(StartError { os_error, ..error.into() });
+            shortage.sentence()
+        };
+        for errno in [Errno::EAGAIN, Errno::ENOSPC] {
+            let expected =
+                format!("growler could not start a node ({}): cannot run x (os error 11)", errno.desc());
+            assert_eq!(sentence(Some(errno as i32)), Some(expected));
+        }
+        assert_eq!((sentence(Some(Errno::ENOENT as i32)), sentence(None)), (None, None));
+        assert_eq!(in_output("too many files (os error 24)"), Some(Errno::EMFILE));
+        assert_eq!(in_output("no space (os error 28)"), None);
     }
 }

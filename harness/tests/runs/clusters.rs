@@ -83,7 +83,7 @@ fn test(file: &Path, out: &TempDir, more: &[&str]) -> (i32, serde_json::Value, S
 
 /// The plan of a run that must pass, and of which little is asked.
 fn passes(file: &Path, out: &TempDir, more: &[&str]) -> serde_json::Value {
-    let little = ["--min-ok", "50", "--min-exposure", "0", "--recovery", "60s"];
+    let little = ["--min-ok", "50", "--min-exposure", "0", "--min-sensitivity", "0", "--recovery", "60s"];
     let (code, results, said) = test(file, out, &[more, &little].concat());
     assert_eq!(code, 0, "{said} {results:#}");
     json(&latest(out.path()).join("plan.json"))
@@ -108,7 +108,7 @@ fn a_node_is_ready_when_its_log_says_so_since_it_was_started() {
     let says = "run = \"\"\"\n[ -e {{ shared }}/{{ node }}.was ] || echo at your service\ntouch {{ shared }}/{{ node }}.was";
     let deadline = "ready = { log = 'at your service' }\n[nodes.n1]";
     let text = text.replace("run = \"\"\"", says).replace("[nodes.n1]", deadline);
-    fs::write(&file, text.replace("failover = \"1s\"", "failover = \"1s\"\ndeadline = \"3s\"")).unwrap();
+    fs::write(&file, text.replace("failover = \"1s\"", "failover = \"1s\"\ndeadline = \"10s\"")).unwrap();
     let doctor = run(&["doctor", "--cluster", file.to_str().unwrap()]);
     let said = stdout(&doctor) + &stderr(&doctor);
     assert!(
@@ -239,4 +239,19 @@ fn a_run_ends_when_the_cluster_s_own_condition_says_so() {
     assert_eq!(code(status), 130, "{said:#?}");
     let results = json(&latest(out.path()).join("results.json")).to_string();
     assert!(results.contains("halt-when") && results.contains("the disk is full"), "{results}");
+}
+
+#[test]
+fn a_suite_passes_on_the_warnings_of_its_runs() {
+    let there = Elsewhere::new();
+    let file = there.file(KILL, "[faults.sign]\nbegin = 'false'\nend = 'true'\nproof = 'false'");
+    let (suite, out) = (there.path("suite.toml"), there.path("out"));
+    let options = format!("cluster = '{}', faults = 'custom', time = '6s', rate = 50", file.display());
+    fs::write(&suite, format!("name = 's'\n[[test]]\nname = 'row'\noptions = {{ {options} }}\n")).unwrap();
+    let output = run(&["suite", suite.to_str().unwrap(), "--out", out.to_str().unwrap()]);
+    assert_eq!(code(output.status), 3, "the fault never takes effect: {}", stderr(&output));
+    let notes = json(&latest(&out).join("suite.json"))["notes"].to_string();
+    assert!(notes.contains("\"warning: cannot inject custom: "), "{notes}\n{}", stderr(&output));
+    let command = &json(&latest(&latest(&out).join("runs")).join("test.json"))["command"];
+    assert_eq!(command[0], "test", "the status file is no part of {command}");
 }

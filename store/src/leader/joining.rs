@@ -12,7 +12,7 @@ use super::route::Router;
 use super::types::NodeId;
 use crate::api::BackendError;
 use crate::deployment::Deployment;
-use crate::member::{Foundation, JOIN_WITHIN, MemberError};
+use crate::member::{Foundation, JOIN_WITHIN, MemberError, NotAdmitted};
 use crate::world::World;
 
 /// How long one attempt to join may take.
@@ -70,7 +70,7 @@ async fn join(foundation: &Foundation, request: &Message, world: &World) -> io::
         }
         world.clock.sleep(ATTEMPT / 40).await;
     }
-    Err(io::Error::other(format!("cannot join the cluster: {why}")))
+    Err(NotAdmitted::error(why))
 }
 
 /// Adds a node to the map, unless it is there. An earlier node of its name has lost its data, and leaves.

@@ -25,7 +25,7 @@ use super::view::{Placement, View};
 use crate::admin::{AdminRequest, Administration, ClusterView, NodeView, PartitionView};
 use crate::deployment::Deployment;
 use crate::engine::{Engine, GroupRows};
-use crate::member::{Foundation, JOIN_WITHIN, OWN_GROUP};
+use crate::member::{Foundation, JOIN_WITHIN, NotAdmitted, OWN_GROUP};
 use crate::peer::Link;
 use crate::world::World;
 
@@ -166,7 +166,7 @@ async fn join(
         }
         world.clock.sleep(Duration::from_millis(100)).await;
     }
-    Err(io::Error::other(format!("cannot join the cluster: {why}")))
+    Err(NotAdmitted::error(why))
 }
 
 pub(super) struct Topology {

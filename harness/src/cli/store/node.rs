@@ -18,6 +18,7 @@ use super::secret;
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
 use crate::spec::{is_region, key_value};
+use crate::target::FatalError;
 
 /// Options of `growler store node`.
 #[derive(Debug, Args)]
@@ -100,11 +101,21 @@ pub(super) struct NodeCommand {
     /// Random seed
     #[arg(long, default_value_t = 0, value_name = "N")]
     seed: u64,
+
+    /// Write the error that ends this node to a file, for the growler that started it
+    #[arg(long, hide = true)]
+    error_file: Option<PathBuf>,
 }
 
 impl NodeCommand {
-    pub(super) fn run(self) -> Result<Verdict, CommandError> {
-        self.runtime().environment()?.block_on(self.serve())
+    pub(super) fn run(mut self) -> Result<Verdict, CommandError> {
+        let error_file = self.error_file.take();
+        let result = self.runtime().environment().and_then(|runtime| runtime.block_on(self.serve()));
+        if let (Err(error), Some(path)) = (&result, error_file) {
+            // The log has the error too.
+            let _ = FatalError::of(error).write(&path);
+        }
+        result
     }
 
     fn deployment(&self) -> Result<Deployment, CommandError> {

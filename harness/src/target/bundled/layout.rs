@@ -9,6 +9,7 @@ use anyhow::Context;
 use growler_nemesis::cluster::CLIENTS;
 use growler_nemesis::{Link, NodeCommand, ProxyNetwork};
 
+use super::node_error::FatalError;
 use crate::spec::{NodeState, Store, StoreNode};
 use crate::target::ports::Ports;
 
@@ -142,6 +143,7 @@ impl Layout {
         add("--client", own.client.to_string().into());
         add("--listen", own.peer.to_string().into());
         add("--secret", self.data.join(SECRET).into());
+        add("--error-file", FatalError::file_beside(&self.log(node)).into());
         add("--seed", options.seed.to_string().into());
         for (option, value) in self.neighbours(own, joins, network) {
             add(option, value.into());

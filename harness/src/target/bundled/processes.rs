@@ -4,9 +4,7 @@
 //! in the way, it is started again in the background, and counts as running meanwhile.
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::{BufRead, BufReader, Seek, SeekFrom};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,6 +15,9 @@ use growler_nemesis::{Exit, LocalProcesses, NodeCommand, ProxyNetwork};
 use parking_lot::Mutex;
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::{sleep, timeout};
+
+use super::node_error::FatalError;
+use crate::target::shortage::StartShortage;
 
 /// How long a start waits for a node to join, before it leaves that to the background.
 const JOIN_WAIT: Duration = Duration::from_secs(2);
@@ -29,11 +30,12 @@ pub(super) struct NodeProcesses {
     /// Crashes under commands that have been replaced.
     earlier_exits: Mutex<Vec<Exit>>,
     network: Option<Arc<ProxyNetwork>>,
+    pub(super) shortage: Arc<StartShortage>,
 }
 
 struct Node {
     name: NodeName,
-    log: PathBuf,
+    error_file: PathBuf,
     process: LocalProcesses,
     /// The state that it should be in; none once it has joined.
     joining: Mutex<Option<ProcessState>>,
@@ -43,14 +45,17 @@ struct Node {
 
 impl NodeProcesses {
     pub(super) fn new(network: Option<Arc<ProxyNetwork>>) -> Self {
-        Self { nodes: Mutex::default(), earlier_exits: Mutex::default(), network }
+        Self { nodes: Mutex::default(), earlier_exits: Mutex::default(), network, shortage: Arc::default() }
     }
 
     /// Sets the command of a node that is new or dead. It `must_join` if it has no data yet.
     pub(super) fn declare(&self, command: NodeCommand, must_join: bool) -> anyhow::Result<()> {
+        let error_file = FatalError::file_beside(&command.log);
+        // An earlier start on the same data may have left one.
+        FatalError::take(&error_file);
         let node = Node {
             name: command.node.clone(),
-            log: command.log.clone(),
+            error_file,
             process: LocalProcesses::followed_by(vec![command], self.network.clone())?,
             joining: Mutex::new(must_join.then_some(ProcessState::Dead)),
             attempts: Arc::default(),
@@ -71,6 +76,13 @@ impl NodeProcesses {
         exits.extend(self.all().iter().flat_map(|node| node.process.unexpected_exits()));
         exits.sort_by_key(|exit| exit.time);
         exits
+    }
+
+    /// A node that has exited with an error, and that error.
+    pub(super) fn fatal_error(&self) -> Option<(NodeName, String)> {
+        self.all()
+            .iter()
+            .find_map(|node| Some((node.name.clone(), FatalError::take(&node.error_file)?.message)))
     }
 
     /// Kills and reaps everything.
@@ -103,22 +115,22 @@ impl Node {
     }
 
     /// Starts the process until it has joined, is killed, or fails for a reason of its own.
-    async fn join(&self) -> Result<(), ClusterError> {
+    async fn join(&self, shortage: &StartShortage) -> Result<(), ClusterError> {
         loop {
             let wanted = *self.joining.lock();
             match wanted {
                 None | Some(ProcessState::Dead) => return Ok(()),
                 Some(ProcessState::Stopped) => {}
                 Some(ProcessState::Running) => {
-                    let offset = log_length(&self.log);
-                    let Err(error) = self.process.start(&self.name).await else {
+                    let Err(failure) = self.process.try_start(&self.name).await else {
                         *self.joining.lock() = None;
                         return Ok(());
                     };
                     let was_killed = *self.joining.lock() == Some(ProcessState::Dead);
-                    let was_not_admitted = error.reason.starts_with("nothing listens")
-                        || fatal_error(&self.log, offset).is_some_and(|why| why.contains("cannot join"));
+                    let fatal = FatalError::take(&self.error_file);
+                    let was_not_admitted = failure.timed_out || fatal.is_some_and(|fatal| fatal.not_admitted);
                     if !was_killed && !was_not_admitted {
+                        let error = shortage.note_local(failure);
                         tracing::warn!("{error}");
                         self.want(ProcessState::Dead);
                         return Err(error);
@@ -149,12 +161,13 @@ impl Processes for NodeProcesses {
     async fn start(&self, name: &str) -> Result<(), ClusterError> {
         let node = self.node(name, "start")?;
         if !node.want(ProcessState::Running) {
-            return node.process.start(name).await;
+            return node.process.try_start(name).await.map_err(|failure| self.shortage.note_local(failure));
         }
         let Ok(attempts) = Arc::clone(&node.attempts).try_lock_owned() else { return Ok(()) };
+        let shortage = Arc::clone(&self.shortage);
         let joining = tokio::spawn(async move {
             let _attempts = attempts;
-            node.join().await
+            node.join(&shortage).await
         });
         timeout(JOIN_WAIT, joining).await.ok().and_then(Result::ok).unwrap_or(Ok(()))
     }
@@ -181,16 +194,4 @@ impl Processes for NodeProcesses {
     fn pid(&self, name: &str) -> Option<u32> {
         self.node(name, "watch").ok()?.process.pid(name)
     }
-}
-
-pub(super) fn log_length(log: &Path) -> u64 {
-    log.metadata().map_or(0, |metadata| metadata.len())
-}
-
-/// The error that a node printed as it exited. The log before `offset` is from earlier starts.
-pub(super) fn fatal_error(log: &Path, offset: u64) -> Option<String> {
-    let mut file = File::open(log).ok()?;
-    file.seek(SeekFrom::Start(offset)).ok()?;
-    let mut lines = BufReader::new(file).lines().map_while(Result::ok);
-    lines.find_map(|line| line.strip_prefix("growler: ").map(str::to_owned))
 }

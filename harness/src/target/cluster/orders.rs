@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 
 use growler_nemesis::cluster::{ClusterError, NodeName, ProcessState};
 use growler_nemesis::network::switch::SwitchNetwork;
+use nix::errno::Errno;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use parking_lot::Mutex;
@@ -24,6 +25,7 @@ use super::error;
 use super::journal::Journal;
 use crate::spec::{ClusterFile, Commands, Condition, Kept, Page, Place};
 use crate::target::probe_client::ProbeClient;
+use crate::target::shortage::{self, StartShortage};
 
 /// Between two looks.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
@@ -53,6 +55,19 @@ pub(super) struct Shell {
     said: AtomicU64,
 }
 
+/// Why a command failed, or a condition does not hold.
+#[derive(Debug)]
+pub(super) struct Failure {
+    pub(super) reason: String,
+    shortage: Option<Errno>,
+}
+
+impl From<String> for Failure {
+    fn from(reason: String) -> Self {
+        Self { reason, shortage: None }
+    }
+}
+
 /// A process group that ends with this value.
 struct Group(Option<Pid>);
 
@@ -72,20 +87,20 @@ impl Shell {
     }
 
     /// Runs a command to its end: what it said.
-    async fn run(&self, command: &str) -> Result<String, String> {
-        self.run_with(command, Command::new("sh")).await
-    }
-
-    async fn run_with(&self, command: &str, mut shell: Command) -> Result<String, String> {
-        let mut said = self.paper().map_err(|e| format!("`{command}` cannot be run: {e}"))?;
+    async fn run(&self, command: &str, mut shell: Command) -> Result<String, Failure> {
+        let not_run = |e: std::io::Error| Failure {
+            reason: format!("`{command}` cannot be run: {e}"),
+            shortage: shortage::of_os_error(e.raw_os_error()),
+        };
+        let mut said = self.paper().map_err(not_run)?;
         let (out, error) = (said.try_clone(), said.try_clone());
         shell.args(["-c", command]).current_dir(&self.folder).process_group(0).kill_on_drop(true);
         shell.stdin(Stdio::null());
-        shell.stdout(out.map_err(|e| e.to_string())?).stderr(error.map_err(|e| e.to_string())?);
-        let mut child = shell.spawn().map_err(|e| format!("`{command}` cannot be run: {e}"))?;
+        shell.stdout(out.map_err(not_run)?).stderr(error.map_err(not_run)?);
+        let mut child = shell.spawn().map_err(not_run)?;
         let mut group = Group(child.id().map(|id| Pid::from_raw(id.cast_signed())));
         let Ok(ended) = tokio::time::timeout(self.deadline, child.wait()).await else {
-            return Err(format!("`{command}` timed out after {:?} and was stopped", self.deadline));
+            return Err(format!("`{command}` timed out after {:?} and was stopped", self.deadline).into());
         };
         let status = ended.map_err(|e| format!("`{command}`: {e}"))?;
         // What it left in the background may be the node itself.
@@ -98,7 +113,10 @@ impl Shell {
             return Ok(said);
         }
         let said: String = said.chars().take(SAID).collect();
-        Err(format!("`{command}` failed ({status}): {said}"))
+        Err(Failure {
+            reason: format!("`{command}` failed ({status}): {said}"),
+            shortage: shortage::in_output(&said),
+        })
     }
 
     /// Where a command writes what it says. It is no pipe, since whatever the command leaves running may hold that for ever.
@@ -126,6 +144,7 @@ pub(super) struct Orders {
     away: Mutex<BTreeSet<NodeName>>,
     /// Nodes that were down when the run began: they are brought down again.
     started: Mutex<BTreeSet<NodeName>>,
+    pub(super) shortage: StartShortage,
 }
 
 impl Orders {
@@ -145,6 +164,7 @@ impl Orders {
             logged: Mutex::default(),
             away: Mutex::default(),
             started: Mutex::default(),
+            shortage: StartShortage::default(),
         }
     }
 
@@ -161,7 +181,7 @@ impl Orders {
                      remove {path}"
                 )
             };
-            self.shell.run(&command).await.map_err(wrong)?;
+            self.shell.run(&command, Command::new("sh")).await.map_err(|e| wrong(e.reason))?;
             journal.is_mended(&what)?;
             mended.push(format!("healed `{what}` with `{command}`"));
         }
@@ -179,11 +199,15 @@ impl Orders {
     /// Runs a template's command in the place of a node.
     pub(super) async fn run(&self, what: &str, place: &Place, template: &str) -> Result<String, String> {
         let command = place.fill(template).map_err(|e| format!("{what}: {e:#}"))?;
-        self.shell.run(&command).await.map_err(|e| format!("{what}: {e}"))
+        self.shell.run(&command, Command::new("sh")).await.map_err(|failure| {
+            let reason = format!("{what}: {}", failure.reason);
+            self.shortage.note(failure.shortage.filter(|_| what == "start"), &reason);
+            reason
+        })
     }
 
     /// Whether something is so now: what was said, or why it is not.
-    pub(super) async fn holds(&self, what: &str, place: &Place, is: &Condition) -> Result<String, String> {
+    pub(super) async fn holds(&self, what: &str, place: &Place, is: &Condition) -> Result<String, Failure> {
         match is {
             Condition::Command(command) => {
                 let command = place.fill(command).map_err(|e| format!("{what}: {e:#}"))?;
@@ -192,14 +216,19 @@ impl Orders {
                 if let (Some(switch), "ready" | "leads") = (&self.switch, what) {
                     switch.run_on(&place.node, shell.as_std_mut());
                 }
-                self.shell.run_with(&command, shell).await.map_err(|e| format!("{what}: {e}"))
+                self.shell
+                    .run(&command, shell)
+                    .await
+                    .map_err(|e| Failure { reason: format!("{what}: {}", e.reason), ..e })
             }
-            Condition::Page(page) => self.page_says(place, page).await.map_err(|e| format!("{what}: {e}")),
+            Condition::Page(page) => {
+                self.page_says(place, page).await.map_err(|e| format!("{what}: {e}").into())
+            }
             Condition::Log(text) => {
                 let from = self.logged.lock().get(&place.node).copied().unwrap_or(0);
                 match since(&place.log, from).map_err(|e| format!("{what}: {}: {e}", place.log))? {
                     said if said.contains(text) => Ok(text.clone()),
-                    _ => Err(format!("{what}: its log does not contain `{text}`")),
+                    _ => Err(format!("{what}: its log does not contain `{text}`").into()),
                 }
             }
         }
@@ -233,7 +262,10 @@ impl Orders {
         loop {
             match self.holds("ready", place, ready).await {
                 Ok(_) => return Ok(()),
-                Err(why) if Instant::now() >= deadline => return Err(why),
+                Err(Failure { reason, shortage }) if Instant::now() >= deadline => {
+                    self.shortage.note(shortage, &reason);
+                    return Err(reason);
+                }
                 Err(_) => tokio::time::sleep(LOOK_EVERY).await,
             }
         }

@@ -1,8 +1,8 @@
 //! The process that runs alarm commands: `growler alarm-runner`.
 //!
 //! With kernel network faults, growler moves into a private network namespace, where a command could reach no webhook.
-//! The runner starts before that and stays on the host. It takes a job per line, answers each with a line (empty for
-//! success), and ends with its input, so it enforces the time limit even if growler is killed.
+//! The runner starts before that and stays on the host. It takes a job per line, responds to each with a
+//! `Result`, both in JSON, and ends with its input, so it enforces the time limit even if growler is killed.
 
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::process::CommandExt;
@@ -12,7 +12,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::command;
-use crate::terminal::print;
+use crate::terminal::print_json_line;
 
 #[derive(Serialize, Deserialize)]
 struct Job {
@@ -25,8 +25,7 @@ struct Job {
 pub(crate) fn serve() -> anyhow::Result<()> {
     for line in std::io::stdin().lock().lines() {
         let job: Job = serde_json::from_str(&line?)?;
-        let failure = command::run(&job.command, job.input.as_bytes(), job.limit).err();
-        print(&failure.unwrap_or_default());
+        print_json_line(&command::run(&job.command, job.input.as_bytes(), job.limit))?;
     }
     Ok(())
 }
@@ -59,11 +58,7 @@ impl Runner {
         jobs.write_all((serde_json::to_string(&job)? + "\n").as_bytes())?;
         let mut line = String::new();
         self.results.read_line(&mut line)?;
-        match line.strip_suffix('\n') {
-            None => Err(std::io::ErrorKind::UnexpectedEof.into()),
-            Some("") => Ok(Ok(())),
-            Some(failure) => Ok(Err(failure.to_owned())),
-        }
+        Ok(serde_json::from_str(&line)?)
     }
 }
 
