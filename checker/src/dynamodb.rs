@@ -22,7 +22,9 @@ mod rule;
 pub mod stream;
 mod ttl;
 
-use crate::history::{History, INDEX_READ, Operation};
+use crate::finding::Finding;
+use crate::findings::Findings;
+use crate::history::{History, INDEX_READ, Operation, POLL};
 use crate::verdict::Check;
 use indexes::Indexes;
 
@@ -53,4 +55,20 @@ pub fn add_checks(checks: &mut Vec<Box<dyn Check>>, history: &History<'_>, stric
 #[must_use]
 pub fn has_calls(history: &History<'_>) -> bool {
     history.operations().iter().any(|operation| operation.api().is_some())
+}
+
+/// The findings about streams and indexes, one for each wrong response, as earlier releases listed them.
+#[doc(hidden)]
+#[must_use]
+pub fn unmerged_findings(history: &History<'_>) -> Vec<Finding> {
+    let has = |f: &str| history.operations().iter().any(|operation| operation.f() == f);
+    let indexes = Indexes::new(true);
+    let reports = [
+        has(POLL).then(|| (stream::Stream.name(), stream::Stream::find(history, Findings::unmerged()))),
+        has(INDEX_READ).then(|| (indexes.name(), indexes.find(history, Findings::unmerged()))),
+    ];
+    let named = reports.into_iter().flatten().flat_map(|(check, report)| {
+        report.findings.into_iter().map(move |finding| Finding { check: check.to_owned(), ..finding })
+    });
+    named.collect()
 }

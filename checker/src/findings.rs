@@ -24,17 +24,25 @@ pub(crate) struct Findings {
     counts: BTreeMap<String, u64>,
     /// The causes seen, by name and key, each with its place in the list if it is listed.
     causes: BTreeMap<(String, Option<Key>, Op), Option<usize>>,
+    merges: bool,
 }
 
 impl Findings {
     pub(crate) fn new() -> Self {
-        Self { report: Report::valid(), counts: BTreeMap::new(), causes: BTreeMap::new() }
+        Self { report: Report::valid(), counts: BTreeMap::new(), causes: BTreeMap::new(), merges: true }
+    }
+
+    /// A report that keeps the findings of one cause apart.
+    pub(crate) fn unmerged() -> Self {
+        Self { merges: false, ..Self::new() }
     }
 
     /// Adds a finding. One with the name, key and cause of an earlier one only raises that one's count.
     pub(crate) fn add(&mut self, finding: Finding) {
-        let cause =
-            finding.cause.map(|cause| (finding.name().to_owned(), finding.anomaly.key.clone(), cause));
+        let cause = finding
+            .cause
+            .filter(|_| self.merges)
+            .map(|cause| (finding.name().to_owned(), finding.anomaly.key.clone(), cause));
         if let Some(&earlier) = cause.as_ref().and_then(|cause| self.causes.get(cause)) {
             if let Some(at) = earlier {
                 self.report.findings[at].absorb(finding);

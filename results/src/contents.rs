@@ -95,15 +95,18 @@ impl<'h> Contents<'h> {
 
     /// The facts of an anomaly that a check found: the stored ones, or else those from checking the history again.
     pub(crate) fn facts(&self, check: &str, anomaly: &Anomaly) -> &Facts {
+        self.with_facts(check, anomaly).map_or(&Facts::Unstated, |finding| &finding.facts)
+    }
+
+    /// The finding that has these facts.
+    pub(crate) fn with_facts(&self, check: &str, anomaly: &Anomaly) -> Option<&Finding> {
         let stored = self.finding(check, anomaly);
         let again = || {
             let all = self.rechecked.get_or_init(|| recheck::findings(self.events, self.test.as_ref()));
             recheck::matching(all, check, anomaly)
         };
         let is_settled = |finding: &&Finding| !finding.facts.is_unstated();
-        let finding =
-            stored.filter(is_settled).or_else(|| if anomaly.ops.is_empty() { None } else { again() });
-        finding.map_or(&Facts::Unstated, |finding| &finding.facts)
+        stored.filter(is_settled).or_else(|| if anomaly.ops.is_empty() { None } else { again() })
     }
 
     /// The stored finding of an anomaly. Earlier releases stored none.

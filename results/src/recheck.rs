@@ -1,6 +1,7 @@
 //! The facts of findings that were stored without any, as earlier releases did. They come from checking the history again.
 
 use growler_checker::anomaly::Anomaly;
+use growler_checker::dynamodb::unmerged_findings;
 use growler_checker::finding::Finding;
 use growler_checker::history::{Event, History};
 use growler_checker::{Options, evaluate};
@@ -15,8 +16,10 @@ pub(crate) fn findings(events: &[Event], test: Option<&TestFile>) -> Vec<Finding
     options.promise = recorded(|test| &test.promise);
     // Without it, a run that was checked with it would lose a finding. The others only gain one that matches nothing.
     options.strict_indexes = true;
-    let evaluation = History::new(events).ok().and_then(|history| evaluate(&history, &options).ok());
-    evaluation.iter().flat_map(|evaluation| evaluation.findings().cloned()).collect()
+    let Ok(history) = History::new(events) else { return Vec::new() };
+    let evaluation = evaluate(&history, &options).ok();
+    let found = evaluation.iter().flat_map(|evaluation| evaluation.findings().cloned());
+    found.chain(unmerged_findings(&history)).collect()
 }
 
 /// The finding that has an anomaly's proof. Of several, the one with its name: a later release may have corrected that.

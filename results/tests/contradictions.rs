@@ -213,9 +213,10 @@ fn findings_without_a_cycle_have_their_steps_marked() {
 
 #[test]
 fn a_partial_transaction_has_its_missing_write_marked() {
-    let steps = json!([[["append", "a", 1], ["append", "b", 2]], [["r", "a", [1]], ["r", "b", []]]]);
-    let with_calls =
-        serial(&steps).events().into_iter().zip(["", "TransactWriteItems", "", "TransactGetItems"]);
+    let read = json!([["r", "a", [1]], ["r", "b", []]]);
+    let steps = json!([[["append", "a", 1], ["append", "b", 2]], read, read]);
+    let calls = ["", "TransactWriteItems", "", "TransactGetItems", "", "TransactGetItems"];
+    let with_calls = serial(&steps).events().into_iter().zip(calls);
     let events = with_calls.map(|(event, api)| {
         let mut line = serde_json::to_value(event).unwrap();
         line["api"] = api.into();

@@ -60,10 +60,11 @@ fn edited(model: &str, kind: &str, ops: &[Value], edit: impl Fn(&mut Anomaly)) -
     Some(page.split_once("<figure class=\"table-diagram\">")?.1.split_once("</figure>")?.0.to_owned())
 }
 
-/// Checks that the diagram's text has these parts, in this order.
+/// Checks that the diagram's text has these parts, in this order, and does not depend on the finding's sentence.
 #[track_caller]
 fn shows(model: &str, kind: &str, ops: &[Value], parts: &[&str]) {
     let html = edited(model, kind, ops, |_| {}).expect("a diagram");
+    assert_eq!(edited(model, kind, ops, |found| found.explanation = "x".into()).as_ref(), Some(&html));
     let words = html.split('<').flat_map(|tag| tag.rsplit('>').next().unwrap().split_whitespace());
     let text = words.collect::<Vec<_>>().join(" ").replace("&#x2f;", "/").replace("&quot;", "\"");
     let mut rest = text.as_str();

@@ -15,12 +15,15 @@ use serde_json::Value;
 
 use super::deadline;
 use crate::anomaly::dynamodb::{MISSING_INDEX_ENTRY, STALE_INDEX_ENTRY, VANISHED_INDEX_ENTRY};
+use crate::finding::facts::dynamodb::DynamodbFacts;
+use crate::finding::facts::dynamodb::index::{IndexFacts, IndexRule};
+use crate::finding::{Finding, Narrator};
 use crate::findings::Findings;
 use crate::history::{History, INDEX_READ, INDEX_STATUS, Operation};
 use crate::sensitivity::{AMID_WRITES, CONCURRENT, Sampled, Sensitivity, SensitivityPlan, tallies};
-use crate::verdict::{Budget, Check, CheckResult, NOT_TESTED};
-use crate::wording::{call, listed, shown};
-use entries::{Comparison, Discrepancy};
+use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::wording::{listed, shown};
+use entries::Comparison;
 pub use lag::WithIndexEntries;
 use read::{IndexRead, is_successful};
 use versions::{Requirement, Versions};
@@ -52,7 +55,7 @@ impl<'h> Table<'h> {
     }
 
     /// Every item in the read's partitions that the read does not show as required.
-    fn compare(&self, read: &IndexRead<'h>, requirement: Requirement) -> Vec<(&str, Discrepancy)> {
+    fn compare(&self, read: &IndexRead<'h>, requirement: Requirement) -> Vec<(&str, IndexRule)> {
         let mut prefixes: Vec<_> =
             read.partitions.iter().filter_map(Value::as_str).map(|pk| format!("{pk}/")).collect();
         if prefixes.is_empty() {
@@ -61,26 +64,38 @@ impl<'h> Table<'h> {
         let covered = prefixes.into_iter().flat_map(|prefix| {
             self.0.range(prefix.clone()..).take_while(move |(key, _)| key.starts_with(&prefix))
         });
-        let differing = covered.filter_map(|(key, versions)| {
+        let differing = covered.flat_map(|(key, versions)| {
             let values = read.entries.get(key.as_str()).map_or(&[][..], Vec::as_slice);
-            Some((key.as_str(), Comparison { read, requirement, key, versions }.discrepancy(values)?))
+            let found = Comparison { read, requirement, key, versions }.discrepancies(values);
+            found.into_iter().map(move |rule| (key.as_str(), rule))
         });
         differing.collect()
     }
 }
 
-fn sentence(read: &IndexRead<'_>, found: &Discrepancy) -> String {
-    let subject = match (read.index == LOCAL_INDEX, read.operation.is_eventual()) {
-        (true, _) => format!("On local index {}, a strongly consistent", read.index),
-        (false, true) => format!("On global index {},", read.index),
-        (false, false) => format!("Global index {} did not converge after the writes stopped:", read.index),
-    };
-    format!("{subject} {} {}.", call(&read.operation), found.predicate)
+fn facts(read: &IndexRead<'_>, rule: IndexRule) -> IndexFacts {
+    IndexFacts {
+        rule,
+        read: (&read.operation).into(),
+        index: read.index.to_owned(),
+        is_local: read.index == LOCAL_INDEX,
+        is_eventual: read.operation.is_eventual(),
+    }
 }
 
-fn report(findings: &mut Findings, read: &IndexRead<'_>, key: &str, found: &Discrepancy) {
-    let ops = found.ops.iter().copied().chain([read.operation.index]).collect();
-    findings.anomaly(found.kind, Some(&key.into()), ops, Vec::new(), || sentence(read, found));
+/// The sentence for a difference that is no violation.
+fn sentence(history: &History<'_>, read: &IndexRead<'_>, key: &str, rule: &IndexRule) -> String {
+    facts(read, rule.clone()).explain(&Narrator::new(history.operations()), &format!("key {key}"))
+}
+
+/// All reads that show the entry of one write wrongly are one finding.
+fn report(findings: &mut Findings, read: &IndexRead<'_>, key: &str, rule: IndexRule) {
+    let (name, cause) = (rule.name(), rule.states().first().map(|write| write.operation));
+    let cited = rule.states().into_iter().filter_map(|state| state.operation.index());
+    let ops = cited.chain([read.operation.index]).collect();
+    let mut finding = Finding::new(name, Some(&key.into()), ops, DynamodbFacts::Index(facts(read, rule)));
+    finding.cause = cause;
+    findings.add(finding);
 }
 
 impl Indexes {
@@ -88,6 +103,19 @@ impl Indexes {
     #[must_use]
     pub fn new(strict: bool) -> Self {
         Self { strict }
+    }
+
+    pub(super) fn find(self, history: &History<'_>, mut findings: Findings) -> Report {
+        match Table::new(history) {
+            Ok(table) => {
+                self.check_reads(history, &table, &mut findings);
+                check_convergence(history, &table, &mut findings);
+            }
+            Err(index) => {
+                findings.undecided(format!("event {index}: indexes need plain writes of unique integers"));
+            }
+        }
+        findings.report()
     }
 
     /// Checks what holds for each read by itself.
@@ -104,18 +132,18 @@ impl Indexes {
             for (key, values) in &read.entries {
                 let phantoms =
                     values.iter().filter_map(|value| entries::phantom(&read, key, table.0.get(*key), value));
-                phantoms.for_each(|found| report(findings, &read, key, &found));
+                phantoms.for_each(|found| report(findings, &read, key, found));
             }
             if read.index != LOCAL_INDEX || operation.is_eventual() {
                 continue;
             }
             single_pages += u64::from(read.pages == 1);
             for (key, found) in table.compare(&read, Requirement::Acknowledged) {
-                if found.kind == VANISHED_INDEX_ENTRY && !self.strict {
+                if found.name() == VANISHED_INDEX_ENTRY && !self.strict {
                     vanished += 1;
-                    example.get_or_insert_with(|| sentence(&read, &found));
+                    example.get_or_insert_with(|| sentence(history, &read, key, &found));
                 } else {
-                    report(findings, &read, key, &found);
+                    report(findings, &read, key, found);
                 }
             }
         }
@@ -131,9 +159,10 @@ impl Indexes {
 }
 
 /// Names the entries in which a global index differs from the table, and describes the first.
-fn describe_lag(read: &IndexRead<'_>, differences: &[(&str, Discrepancy)]) -> String {
-    let names: Vec<_> = differences.iter().map(|(key, found)| format!("{key} ({})", found.kind)).collect();
-    let first = differences.first().map(|(_, found)| sentence(read, found)).unwrap_or_default();
+fn describe_lag(history: &History<'_>, read: &IndexRead<'_>, differences: &[(&str, IndexRule)]) -> String {
+    let names: Vec<_> = differences.iter().map(|(key, found)| format!("{key} ({})", found.name())).collect();
+    let first =
+        differences.first().map(|(key, found)| sentence(history, read, key, found)).unwrap_or_default();
     format!("Differing entries ({}): {}. {first}", names.len(), listed(&names))
 }
 
@@ -153,7 +182,7 @@ fn check_convergence<'h>(history: &History<'h>, table: &Table<'h>, findings: &mu
             is_decided = true;
             table
                 .compare(&read, Requirement::Observed)
-                .iter()
+                .into_iter()
                 .for_each(|(key, found)| report(findings, &read, key, found));
         }
         let last = reads
@@ -172,16 +201,16 @@ fn check_convergence<'h>(history: &History<'h>, table: &Table<'h>, findings: &mu
         match reads.iter().copied().rfind(is_final).filter(|read| !read.was_capped()) {
             Some(read) if is_successful(&read) => {
                 let lacking =
-                    differences.map(|(found, last)| describe_lag(&last, &found)).unwrap_or_default();
+                    differences.map(|(found, last)| describe_lag(history, &last, &found)).unwrap_or_default();
                 findings.undecided(deadline::missed(&format!("global index {index}"), read, &lacking));
             }
             Some(read) => {
                 findings
                     .undecided(format!("the final read of index {index} failed: {}", shown(read.error())));
             }
-            None => findings.warning(format!(
-                "{NOT_TESTED}the convergence of index {index}, because the run ended first"
-            )),
+            None => {
+                findings.not_tested(format!("the convergence of index {index}, because the run ended first"))
+            }
         }
     }
     let status = operations
@@ -192,7 +221,7 @@ fn check_convergence<'h>(history: &History<'h>, table: &Table<'h>, findings: &mu
     if let Some(status) =
         status.and_then(Value::as_str).filter(|status| !status.eq_ignore_ascii_case("ACTIVE"))
     {
-        findings.warning(format!("{NOT_TESTED}a global index that is added under load ({status})"));
+        findings.not_tested(format!("a global index that is added under load ({status})"));
     }
 }
 
@@ -201,18 +230,12 @@ impl Check for Indexes {
         "indexes"
     }
 
-    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
-        let mut findings = Findings::new();
-        match Table::new(history) {
-            Ok(table) => {
-                self.check_reads(history, &table, &mut findings);
-                check_convergence(history, &table, &mut findings);
-            }
-            Err(index) => {
-                findings.undecided(format!("event {index}: indexes need plain writes of unique integers"));
-            }
-        }
-        findings.answer()
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+        self.find(history, Findings::new())
     }
 
     /// Drops an entry of the local index, or replaces it with the version before.
@@ -241,9 +264,9 @@ impl Check for Indexes {
         let kinds = tallies(kinds, plan, |(comparison, entry)| {
             let Comparison { read, key, versions, .. } = *comparison;
             let phantom = entry.as_ref().and_then(|value| entries::phantom(read, key, Some(versions), value));
-            let found = phantom.or_else(|| comparison.discrepancy(entry.as_ref().as_slice()));
+            let found = phantom.or_else(|| comparison.discrepancies(entry.as_ref().as_slice()).pop());
             found
-                .filter(|found| self.strict || found.kind != VANISHED_INDEX_ENTRY)
+                .filter(|found| self.strict || found.name() != VANISHED_INDEX_ENTRY)
                 .map(drop)
                 .ok_or(&CONCURRENT)
         });

@@ -15,9 +15,9 @@ use crate::anomaly::dynamodb::{
     ITEM_OUTSIDE_QUERY, PAGE_OUT_OF_ORDER, PAGE_OVER_LIMIT, PHANTOM_ITEM, REPEATED_ITEM, WRONG_COUNT,
     WRONG_CURSOR,
 };
+use crate::finding::facts::dynamodb::page::{Comparison, PageRule as Rule, Place};
 use crate::history::{History, Key, Operation, TRANSACTION, objects_of};
-use crate::verdict::{Budget, Check, CheckResult};
-use crate::wording::shown;
+use crate::verdict::{Budget, Check, CheckResult, Report};
 
 const PAGE_BYTES_MAX: usize = 1 << 20;
 
@@ -32,7 +32,11 @@ impl Check for Pagination {
         "pagination"
     }
 
-    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let written = written_keys(history);
         let paged = history.operations().iter().filter(|operation| is_paged(operation));
         let findings = rule::apply(paged, |_, inspection| {
@@ -42,7 +46,7 @@ impl Check for Pagination {
                 inspection.each(|inspection, call| phantoms(inspection, call, &written));
             }
         });
-        findings.answer()
+        findings.report()
     }
 }
 
@@ -64,14 +68,9 @@ fn written_keys(history: &History<'_>) -> FxHashSet<Key> {
 }
 
 fn phantoms(inspection: &mut Inspection<'_>, call: &Call, written: &FxHashSet<Key>) {
-    for item in call.items().filter(|_| call.index().is_none()) {
-        let key = inspection.key(item);
-        if !written.contains(&key) {
-            inspection.violation(
-                PHANTOM_ITEM,
-                Some(item),
-                format!("returned key {key}, which was never written"),
-            );
+    for (position, item) in call.items().enumerate().filter(|_| call.index().is_none()) {
+        if !written.contains(&inspection.key(item)) {
+            inspection.violation(PHANTOM_ITEM, Some(item), Rule::PhantomItem { position });
         }
     }
 }
@@ -84,51 +83,50 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) {
             return;
         }
         let segment = call.request["Segment"].as_u64();
-        let page = (segment, *pages.entry(segment).and_modify(|page| *page += 1).or_insert(1));
-        let mut repeats = false;
-        for item in call.items() {
+        let page = *pages.entry(segment).and_modify(|page| *page += 1).or_insert(1);
+        let mut fresh = Vec::new();
+        for (position, item) in call.items().enumerate() {
             // An item that is rewritten during the read may come again at its new position in an index.
             let version = call.index().and_then(|_| item.value(inspection.table.layout));
-            if let Some(first) = seen.insert((item.key(), version), page) {
-                let (key, first, again) = (inspection.key(item), page_name(first), page_name(page));
-                let predicate = format!("returned key {key} on {first} and again on {again}");
-                inspection.violation(REPEATED_ITEM, Some(item), predicate);
-                repeats = true;
+            let again = Place { call: inspection.current, segment, page, position };
+            match seen.insert((item.key(), version), again.clone()) {
+                Some(first) => {
+                    inspection.violation(REPEATED_ITEM, Some(item), Rule::RepeatedItem { first, again })
+                }
+                None => fresh.push((position, item)),
             }
-            membership(inspection, call, item);
+            membership(inspection, call, position, item);
         }
-        // A repeat disturbs order, counts and cursor as well, and is one defect.
-        if !repeats {
-            order(inspection, call);
-            counts(inspection, call);
-            cursor(inspection, call);
-        }
+        // A repeat disturbs order, counts and cursor as well, and is one defect. Counts and cursor may include it or not.
+        order(inspection, call, &fresh);
+        counts(inspection, call, fresh.len());
+        cursor(inspection, call, &fresh);
     });
 }
 
-fn page_name((segment, page): (Option<u64>, usize)) -> String {
-    segment.map_or_else(|| format!("page {page}"), |segment| format!("page {page} of segment {segment}"))
-}
-
-fn membership(inspection: &mut Inspection<'_>, call: &Call, item: Item<'_>) {
+fn membership(inspection: &mut Inspection<'_>, call: &Call, position: usize, item: Item<'_>) {
     for member in ["KeyConditionExpression", "FilterExpression"] {
-        if let Some(clause) = failed_clause(&call.request, member, item) {
-            let predicate =
-                format!("returned key {}, which fails the {member} {clause}", inspection.key(item));
-            inspection.violation(ITEM_OUTSIDE_QUERY, Some(item), predicate);
+        if let Some(comparison) = failed_clause(&call.request, member, item) {
+            let rule = Rule::ItemOutsideQuery { position, expression: member.into(), comparison };
+            inspection.violation(ITEM_OUTSIDE_QUERY, Some(item), rule);
         }
     }
 }
 
 /// The comparison that an item fails. Growler's conditions compare key attributes with `=` and `<`, joined by `AND`.
-fn failed_clause(request: &Value, member: &str, item: Item<'_>) -> Option<String> {
+fn failed_clause(request: &Value, member: &str, item: Item<'_>) -> Option<Comparison> {
     request[member].as_str()?.split(" AND ").find_map(|clause| {
         let mut words = clause.split(' ');
         let (name, operator) = (words.next()?, words.next()?);
         let operand = scalar(&request["ExpressionAttributeValues"][words.next()?], "S")?;
         let found = item.text(name)?;
         let holds = if operator == "<" { found < operand } else { found == operand };
-        (!holds).then(|| format!("`{name} {operator} {operand:?}` with {found:?}"))
+        (!holds).then(|| Comparison {
+            attribute: name.into(),
+            operator: operator.into(),
+            operand: operand.into(),
+            observed: found.into(),
+        })
     })
 }
 
@@ -150,25 +148,30 @@ fn precedes(call: &Call, one: Item<'_>, other: Item<'_>) -> bool {
     keys.is_some_and(|(one, other)| if is_descending(call) { one > other } else { one < other })
 }
 
-fn order(inspection: &mut Inspection<'_>, call: &Call) {
-    let mut previous = Item(&call.request["ExclusiveStartKey"]);
-    for item in call.items() {
+fn order(inspection: &mut Inspection<'_>, call: &Call, items: &[(usize, Item<'_>)]) {
+    let (mut previous_position, mut previous) = (None, Item(&call.request["ExclusiveStartKey"]));
+    for &(position, item) in items {
         if precedes(call, item, previous) {
-            let name = sort_key(call);
-            let show = |item: Item<'_>| {
-                format!("key {} (`{name}` = {:?})", inspection.key(item), item.text(name).unwrap_or_default())
+            let value = |item: Item<'_>| item.text(sort_key(call)).unwrap_or_default().to_owned();
+            let rule = Rule::ItemOutOfOrder {
+                position,
+                attribute: sort_key(call).into(),
+                observed: value(item),
+                previous: value(previous),
+                previous_key: inspection.key(previous),
+                previous_position,
+                is_descending: is_descending(call),
             };
-            let direction = if is_descending(call) { "descending" } else { "ascending" };
-            let predicate =
-                format!("returned {} after {}, but the order is {direction}", show(item), show(previous));
-            inspection.violation(PAGE_OUT_OF_ORDER, Some(item), predicate);
+            inspection.violation(PAGE_OUT_OF_ORDER, Some(item), rule);
         }
-        previous = item;
+        (previous_position, previous) = (Some(position), item);
     }
 }
 
-fn counts(inspection: &mut Inspection<'_>, call: &Call) {
-    let items = call.items().count() as u64;
+/// `fresh` is the number of items that are no repeats.
+fn counts(inspection: &mut Inspection<'_>, call: &Call, fresh: usize) {
+    let items = call.items().count();
+    let number = |value: &Value| usize::try_from(value.as_u64()?).ok();
     let is_filtered = call.request.get("FilterExpression").is_some();
     let layout = inspection.table.layout;
     let sizes =
@@ -182,18 +185,14 @@ fn counts(inspection: &mut Inspection<'_>, call: &Call) {
         } else if name == "ScannedCount" && is_cut && *count == items + 1 {
             // AWS does not say whether the item that crosses the limit counts as evaluated.
             inspection.oddity("a `ScannedCount` that includes the item beyond 1 MB");
-        } else if !count.as_u64().is_some_and(|count| count == items || (may_exceed && count > items)) {
-            let predicate = format!("returned a page of {items} items with {name} {}", shown(Some(count)));
-            inspection.violation(WRONG_COUNT, None, predicate);
+        } else if !number(count).is_some_and(|count| count >= fresh && (count <= items || may_exceed)) {
+            let rule = Rule::WrongCount { member: name.into(), items, observed: count.clone(), may_exceed };
+            inspection.violation(WRONG_COUNT, None, rule);
         }
     }
-    let evaluated = call.response["ScannedCount"].as_u64().filter(|_| is_filtered).unwrap_or(0).max(items);
-    if let Some(limit) = call.request["Limit"].as_u64().filter(|limit| evaluated > *limit) {
-        inspection.violation(
-            PAGE_OVER_LIMIT,
-            None,
-            format!("evaluated {evaluated} items with Limit {limit}"),
-        );
+    let evaluated = number(&call.response["ScannedCount"]).filter(|_| is_filtered).unwrap_or(0).max(items);
+    if let Some(limit) = number(&call.request["Limit"]).filter(|limit| evaluated - (items - fresh) > *limit) {
+        inspection.violation(PAGE_OVER_LIMIT, None, Rule::OverLimit { limit, evaluated });
     }
     // One item may cross the limit.
     if sizes().skip(1).sum::<usize>() > PAGE_BYTES_MAX {
@@ -201,31 +200,37 @@ fn counts(inspection: &mut Inspection<'_>, call: &Call) {
     }
 }
 
-fn cursor(inspection: &mut Inspection<'_>, call: &Call) {
+fn cursor(inspection: &mut Inspection<'_>, call: &Call, fresh: &[(usize, Item<'_>)]) {
     let Some(cursor) = call.response.get("LastEvaluatedKey").map(Item) else { return };
     if !cursor.is_key() || cursor.text(INDEX_KEY).is_some() != call.index().is_some() {
         inspection.oddity("a `LastEvaluatedKey` with other attributes than the keys of table and index");
     }
-    // A page that is not full may stop at an item that it does not return.
-    let is_full = call.request["Limit"] == call.items().count();
     let is_elsewhere = |last: Item<'_>| {
         last.key() != cursor.key()
             || cursor.text(INDEX_KEY).is_some_and(|key| last.text(INDEX_KEY) != Some(key))
     };
-    let show = |item: Item<'_>| match item.text(INDEX_KEY) {
-        Some(key) => format!("{} (index key {key:?})", inspection.key(item)),
-        None => inspection.key(item).to_string(),
-    };
-    let why = match call.items().last() {
-        Some(last) if (is_full && is_elsewhere(last)) || precedes(call, cursor, last) => {
-            format!("but the page ends with key {}", show(last))
+    // A page that is not full may stop at an item that it does not return.
+    let is_full = |items: usize| call.request["Limit"] == items;
+    let contradicts =
+        |last: Item<'_>, items| (is_full(items) && is_elsewhere(last)) || precedes(call, cursor, last);
+    let index_key = |item: Item<'_>| item.text(INDEX_KEY).map(str::to_owned);
+    let items = call.items().count();
+    let rule = match call.items().last().zip(fresh.last()) {
+        Some((last, (_, last_fresh)))
+            if contradicts(last, items) && contradicts(*last_fresh, fresh.len()) =>
+        {
+            Rule::CursorNotLastItem {
+                index_key: index_key(cursor),
+                last_key: inspection.key(last),
+                last_index_key: index_key(last),
+                is_full: is_full(items),
+            }
         }
-        _ if cursor.key().0.is_none() || cursor.key().1.is_none() => "which is no primary key".to_owned(),
+        _ if cursor.key().0.is_none() || cursor.key().1.is_none() => Rule::IncompleteCursor {},
         _ => match failed_clause(&call.request, "KeyConditionExpression", cursor) {
-            Some(clause) => format!("which fails the key condition {clause}"),
+            Some(comparison) => Rule::CursorOutsideQuery { comparison },
             None => return,
         },
     };
-    let predicate = format!("returned LastEvaluatedKey {}, {why}", show(cursor));
-    inspection.violation(WRONG_CURSOR, Some(cursor), predicate);
+    inspection.violation(WRONG_CURSOR, Some(cursor), rule);
 }

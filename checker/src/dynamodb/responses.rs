@@ -11,9 +11,9 @@ use super::call::Call;
 use super::item::Item;
 use super::rule::{self, Inspection};
 use crate::anomaly::dynamodb::{WRONG_ERROR, WRONG_RETURN_VALUES};
+use crate::finding::facts::dynamodb::response::ResponseRule as Rule;
 use crate::history::{CONDITION_FAILED, History};
-use crate::verdict::{Budget, Check, CheckResult};
-use crate::wording::shown;
+use crate::verdict::{Budget, Check, CheckResult, Report};
 
 pub(super) struct Responses;
 
@@ -22,9 +22,13 @@ impl Check for Responses {
         "responses"
     }
 
-    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let operations = history.operations().iter().filter(|operation| operation.api().is_some());
-        rule::apply(operations, |_, inspection| inspect(inspection)).answer()
+        rule::apply(operations, |_, inspection| inspect(inspection)).report()
     }
 }
 
@@ -33,8 +37,8 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) {
         ("TransactWriteItems" | "TransactGetItems", _) => transaction::inspect(inspection, call),
         (_, Some(CONDITION_FAILED)) => {
             if call.request.get("ConditionExpression").is_none() {
-                let predicate = "failed with ConditionalCheckFailedException, but has no condition";
-                inspection.violation(WRONG_ERROR, Some(attributes::target(&call.request)), predicate.into());
+                let target = attributes::target(&call.request);
+                inspection.violation(WRONG_ERROR, Some(target), Rule::FailedWithoutCondition {});
             }
             attributes::inspect_failed_condition(inspection, &call.request, &call.response);
         }
@@ -62,18 +66,14 @@ fn return_values(inspection: &mut Inspection<'_>, call: &Call) {
             inspection.oddity("only the key as the old item, where there was none");
         }
         Some(_) => attributes::inspect_requested(inspection, request, returned),
-        None => {
-            let predicate =
-                format!("returned Attributes of key {} without ReturnValues", inspection.key(target));
-            inspection.violation(WRONG_RETURN_VALUES, Some(target), predicate);
-        }
+        None => inspection.violation(WRONG_RETURN_VALUES, Some(target), Rule::UnrequestedAttributes {}),
     }
 }
 
 /// `UPDATED_NEW` returns the updated attributes with their new values, and no others.
 fn updated_attributes(inspection: &mut Inspection<'_>, request: &Value, returned: &Value) {
     let (layout, target) = (inspection.table.layout, attributes::target(request));
-    let (mut returned, key) = (Item(returned).expand(layout), inspection.key(target));
+    let mut returned = Item(returned).expand(layout);
     let words: Vec<&str> = request["UpdateExpression"].as_str().unwrap_or_default().split(' ').collect();
     for words in words.windows(3) {
         let (name, assigned) = match *words {
@@ -90,19 +90,23 @@ fn updated_attributes(inspection: &mut Inspection<'_>, request: &Value, returned
         if assigned.is_some_and(|assigned| *assigned != value)
             || !attributes::is_possible(layout, &returned, name, &value)
         {
-            let set = assigned.map(|assigned| format!(", which it set to {assigned}")).unwrap_or_default();
-            let predicate = format!("returned {} as the new `{name}` of key {key}{set}", shown(Some(&value)));
-            inspection.violation(WRONG_RETURN_VALUES, Some(target), predicate);
+            let rule = Rule::WrongUpdatedValue {
+                attribute: name.into(),
+                expected: assigned.cloned(),
+                observed: value,
+            };
+            inspection.violation(WRONG_RETURN_VALUES, Some(target), rule);
         }
     }
     for (name, value) in returned {
         if target.expand(layout).get(&name) == Some(&value) {
             inspection.oddity("`UPDATED_NEW` with the key attributes");
         } else {
-            let name = shown(Some(&name.into()));
-            let predicate =
-                format!("returned attribute {name} of key {key} for UPDATED_NEW, but did not update it");
-            inspection.violation(WRONG_RETURN_VALUES, Some(target), predicate);
+            inspection.violation(
+                WRONG_RETURN_VALUES,
+                Some(target),
+                Rule::AttributeNotUpdated { attribute: name },
+            );
         }
     }
 }

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use super::call::{Call, Calls, Schema};
 use super::item::Item;
+use crate::finding::facts::dynamodb::{CallFacts, CallRule, DynamodbFacts};
+use crate::finding::{Finding, Op};
 use crate::findings::Findings;
 use crate::history::{Key, Operation};
-use crate::wording::{when, who};
 
 /// Harmless deviations from DynamoDB's responses: the position of the call, and what was odd.
 pub(super) type Oddities = BTreeSet<(usize, &'static str)>;
@@ -17,15 +18,15 @@ pub(super) struct Violation {
     pub(super) call: usize,
     kind: &'static str,
     key: Option<Key>,
-    /// The rest of a sentence whose subject is the call.
-    predicate: String,
+    rule: CallRule,
 }
 
 /// What the rules found in the calls of one operation.
 pub(super) struct Inspection<'c> {
     pub(super) table: &'c Schema,
     pub(super) calls: &'c [Call],
-    current: usize,
+    /// The position of the call that rules are applied to.
+    pub(super) current: usize,
     pub(super) violations: Vec<Violation>,
     pub(super) oddities: Oddities,
 }
@@ -50,10 +51,15 @@ impl<'c> Inspection<'c> {
     }
 
     /// Reports a violation by the current call. One of each kind per operation is enough.
-    pub(super) fn violation(&mut self, kind: &'static str, item: Option<Item<'_>>, predicate: String) {
+    pub(super) fn violation(
+        &mut self,
+        kind: &'static str,
+        item: Option<Item<'_>>,
+        rule: impl Into<CallRule>,
+    ) {
         if self.violations.iter().all(|violation| violation.kind != kind) {
             let key = item.map(|item| self.key(item));
-            self.violations.push(Violation { call: self.current, kind, key, predicate });
+            self.violations.push(Violation { call: self.current, kind, key, rule: rule.into() });
         }
     }
 
@@ -88,12 +94,15 @@ pub(super) fn apply<'o, 'h: 'o>(
         }
         let mut inspection = Inspection::new(&calls);
         rules(operation, &mut inspection);
-        for Violation { call, kind, key, predicate } in inspection.violations {
-            findings.anomaly(kind, key.as_ref(), vec![index], Vec::new(), || {
-                let call = &calls.list[call];
-                let index = call.index().map(|name| format!(" of index {name}")).unwrap_or_default();
-                format!("{}{index} by {} {} {predicate}.", call.api, who(operation), when(operation, true))
-            });
+        for Violation { call, kind, key, rule } in inspection.violations {
+            let write = if let CallRule::Response(rule) = &rule { rule.write() } else { None };
+            let write = write.and_then(Op::index);
+            let (api, of_index) = (calls.list[call].api.clone(), calls.list[call].index().map(str::to_owned));
+            let facts = CallFacts { rule, operation: operation.into(), call, api, index: of_index };
+            let ops = write.into_iter().chain([index]).collect();
+            let mut finding = Finding::new(kind, key.as_ref(), ops, DynamodbFacts::Call(facts));
+            finding.cause = write.map(Op::Index);
+            findings.add(finding);
         }
     }
     findings.stat("operations", count);

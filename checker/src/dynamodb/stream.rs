@@ -6,7 +6,7 @@
 mod changes;
 mod record;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashMap;
 use serde::Deserialize;
@@ -15,13 +15,14 @@ use super::deadline;
 use crate::anomaly::dynamodb::{
     DUPLICATE_STREAM_RECORD, LOST_STREAM_RECORD, REORDERED_STREAM_RECORD, WRONG_STREAM_METADATA,
 };
+use crate::finding::facts::dynamodb::stream::StreamFacts;
 use crate::findings::Findings;
 use crate::history::{History, Key, Operation, Outcome, POLL};
 use crate::sensitivity::{INDETERMINATE, Sampled, Sensitivity, SensitivityPlan, tallies};
-use crate::verdict::{Budget, Check, CheckResult, NOT_TESTED};
-use crate::wording::{listed, shown, when};
+use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::wording::{listed, shown};
 pub use changes::CLOSING_AGAIN;
-use changes::{Delivery, Writes};
+use changes::{Delivery, Writes, finding};
 pub use record::{Change, StreamRecord};
 
 pub(crate) struct Stream;
@@ -49,9 +50,11 @@ impl<'h> Log<'h> {
     }
 
     fn item(&mut self, key: &Key) -> &mut Writes<'h> {
-        self.items
-            .entry(key.clone())
-            .or_insert_with(|| Writes { key: key.clone(), by_change: BTreeMap::new() })
+        self.items.entry(key.clone()).or_insert_with(|| Writes {
+            key: key.clone(),
+            by_change: BTreeMap::new(),
+            records: 0,
+        })
     }
 
     fn add_write(&mut self, write: &Operation<'h>) -> Result<(), String> {
@@ -69,8 +72,10 @@ impl<'h> Log<'h> {
         let Some(records) = poll.result().filter(|records| !records.is_null()) else { return Ok(()) };
         for record in Vec::<StreamRecord>::deserialize(records).map_err(|error| error.to_string())? {
             let key = Key::deserialize(&record.key).unwrap_or_else(|_| "(none)".into());
-            self.item(&key);
-            self.deliveries.push((key, Delivery { poll: *poll, record }));
+            let item = self.item(&key);
+            let position = item.records;
+            item.records += 1;
+            self.deliveries.push((key, Delivery { poll: *poll, position, record }));
         }
         Ok(())
     }
@@ -88,11 +93,14 @@ impl<'h> Log<'h> {
     }
 
     /// Sequence numbers increase within a shard, and event ids are unique.
-    fn check_metadata(&self, findings: &mut Findings) {
+    ///
+    /// A record that is repeated or out of order disturbs the sequence numbers too, and that is one defect. So the `misplaced`
+    /// records are left out. A stream that reorders records may also have swapped those of different items, so then only the
+    /// numbers of each item have to increase.
+    fn check_metadata(&self, misplaced: &BTreeSet<(&Key, usize)>, findings: &mut Findings) {
         let (mut ids, mut last) = (FxHashMap::default(), FxHashMap::default());
-        // A record that is delivered twice or out of order disturbs the sequence numbers too, and is one defect.
-        let is_ordered = !findings.has(DUPLICATE_STREAM_RECORD) && !findings.has(REORDERED_STREAM_RECORD);
-        for (key, Delivery { poll, record }) in &self.deliveries {
+        let reorders = findings.has(REORDERED_STREAM_RECORD);
+        for (key, delivery @ Delivery { poll, position, record }) in &self.deliveries {
             let digits = record
                 .sequence
                 .as_str()
@@ -102,46 +110,38 @@ impl<'h> Log<'h> {
             let same_id = ids
                 .insert(&record.id, record)
                 .filter(|other| !record.id.is_null() && other.change() != record.change());
-            let sequence = &record.sequence;
-            let what = match last.insert(&record.shard, (number, sequence)) {
-                _ if number.is_none() => format!("SequenceNumber {sequence}, which is no string of digits"),
-                Some((before, text)) if is_ordered && before >= number => {
-                    format!("SequenceNumber {sequence} after {text}")
+            let previous = (!misplaced.contains(&(key, *position)))
+                .then(|| last.insert((&record.shard, reorders.then_some(key)), (number, &record.sequence)));
+            let previous = previous.flatten().filter(|(before, _)| *before >= number);
+            if number.is_some() && previous.is_none() && same_id.is_none() {
+                continue;
+            }
+            let (id, shard, record) = (record.id.clone(), record.shard.clone(), delivery.facts());
+            let facts = match previous {
+                _ if number.is_none() => StreamFacts::MalformedSequenceNumber { record, shard },
+                Some((_, previous)) => {
+                    StreamFacts::SequenceNumberOutOfOrder { record, shard, previous: previous.clone() }
                 }
-                _ if same_id.is_some() => format!("the eventID {} of another record", record.id),
-                _ => continue,
+                None => StreamFacts::RepeatedEventId { record, shard, id },
             };
-            findings.anomaly(WRONG_STREAM_METADATA, Some(key), vec![poll.index], Vec::new(), || {
-                format!(
-                    "GetRecords {} on shard {} returned a record of key {key} with {what}.",
-                    when(poll, true),
-                    record.shard
-                )
-            });
+            findings.add(finding(WRONG_STREAM_METADATA, key, &[poll], facts));
         }
     }
 }
 
-impl Check for Stream {
-    fn name(&self) -> &'static str {
-        "stream"
-    }
-
-    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
+impl Stream {
+    pub(super) fn find(history: &History<'_>, mut findings: Findings) -> Report {
         let log = match Log::new(history) {
             Ok(log) => log,
-            Err(why) => return CheckResult::undecided(why),
+            Err(why) => return Report::undecided(why),
         };
-        let mut findings = Findings::new();
-        let pending: Vec<String> = log
-            .by_item()
-            .iter()
-            .flat_map(|(writes, records)| {
-                let pending = writes.check(records, log.last_poll(), &mut findings);
-                pending.into_iter().map(|change| format!("{change} key {}", writes.key))
-            })
-            .collect();
-        log.check_metadata(&mut findings);
+        let (mut pending, mut misplaced) = (Vec::new(), BTreeSet::new());
+        for (writes, records) in log.by_item() {
+            let rest = writes.check(&records, log.last_poll(), &mut findings);
+            pending.extend(rest.pending.iter().map(|change| format!("{change} key {}", writes.key)));
+            misplaced.extend(rest.misplaced.into_iter().map(|position| (&writes.key, position)));
+        }
+        log.check_metadata(&misplaced, &mut findings);
         findings.stat("records", log.deliveries.len());
         findings.stat("keys", log.items.len());
         let undelivered = format!("{} acknowledged changes that the stream had not delivered", pending.len());
@@ -159,9 +159,23 @@ impl Check for Stream {
             _ if log.deliveries.is_empty() => {
                 findings.undecided(format!("{undelivered}: no poll returned a record"));
             }
-            _ => findings.warning(format!("{NOT_TESTED}{undelivered} when the run ended")),
+            _ => findings.not_tested(format!("{undelivered} when the run ended")),
         }
-        findings.answer()
+        findings.report()
+    }
+}
+
+impl Check for Stream {
+    fn name(&self) -> &'static str {
+        "stream"
+    }
+
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+        Self::find(history, Findings::new())
     }
 
     /// Drops a record, repeats it, or swaps it with the item's record before.

@@ -4,15 +4,14 @@
 //! that disappears too early.
 
 use rustc_hash::FxHashMap;
-use serde_json::Value;
 
 use super::call::Calls;
 use super::item::{Item, Layout, integer};
 use super::rule;
 use crate::anomaly::dynamodb::WRONG_TTL;
+use crate::finding::facts::dynamodb::response::ResponseRule as Rule;
 use crate::history::{History, Key, Operation};
-use crate::verdict::{Budget, Check, CheckResult};
-use crate::wording::{call, shown};
+use crate::verdict::{Budget, Check, CheckResult, Report};
 
 pub(super) struct Ttl;
 
@@ -45,12 +44,15 @@ impl Check for Ttl {
         "ttl"
     }
 
-    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let mut writes: FxHashMap<Option<&Key>, Vec<_>> = FxHashMap::default();
         for write in history.operations().iter().filter(|operation| operation.f() == "write") {
             writes.entry(write.key()).or_default().push((write, Expiry::of(write)));
         }
-        let mut sources = FxHashMap::default();
         let findings = rule::apply(history.operations().iter(), |operation, inspection| {
             let writes = writes.get(&operation.key()).map_or(&[][..], Vec::as_slice);
             inspection.each(|inspection, one| {
@@ -62,32 +64,22 @@ impl Check for Ttl {
                 else {
                     return;
                 };
-                let time = |time: Option<i64>| shown(Some(&Value::from(time)));
                 // A write that never completed has no recorded request, so it may have set any time.
                 let may_set =
                     |(_, expiry): &(_, Option<Expiry>)| expiry.is_none_or(|set| set == Expiry::Set(found));
-                let why = match *expiry {
-                    Expiry::Set(set) if set != found => {
-                        format!("{} wrote that value with {}", call(write), time(set))
+                let write = (*write).into();
+                let rule = match (*expiry, found) {
+                    (Expiry::Set(expected), observed) if expected != observed => {
+                        Rule::WrongExpiry { write, value, expected, observed }
                     }
-                    Expiry::Unchanged if found.is_some() && !writes.iter().any(may_set) => {
-                        "No write set that".into()
+                    (Expiry::Unchanged, Some(observed)) if !writes.iter().any(may_set) => {
+                        Rule::UnwrittenExpiry { write, value, observed }
                     }
                     _ => return,
                 };
-                sources.insert(operation.index, write.index);
-                let key = inspection.key(item);
-                let predicate =
-                    format!("returned key {key} with value {value} and expiry time {}. {why}", time(found));
-                inspection.violation(WRONG_TTL, Some(item), predicate);
+                inspection.violation(WRONG_TTL, Some(item), rule);
             });
         });
-        let mut result = findings.answer();
-        for anomaly in &mut result.anomalies {
-            anomaly.ops.extend(anomaly.ops.first().and_then(|read| sources.get(read)));
-            anomaly.ops.sort_unstable();
-            anomaly.ops.dedup();
-        }
-        result
+        findings.report()
     }
 }

@@ -4,37 +4,38 @@ use std::collections::BTreeSet;
 
 use growler_checker::dynamodb::add_checks;
 use growler_checker::dynamodb::diagnosis::diagnose;
+use growler_checker::finding::Finding;
 use growler_checker::history::{Event, History};
 use growler_checker::verdict::{Budget, CheckResult};
-use growler_checker::{checks_for, default_promise};
+use growler_checker::{Evaluation, Options, checks_for, default_promise, evaluate};
 use serde_json::{Value, json};
 
 /// A successful operation on the key `g0/01`, as its completion's line.
-fn op(api: &str, f: &str, value: impl Into<Value>) -> Value {
+pub(crate) fn op(api: &str, f: &str, value: impl Into<Value>) -> Value {
     let key = (f != "txn").then_some("g0/01");
     json!({"type": "ok", "api": api, "f": f, "key": key, "value": value.into()})
 }
 
-fn with(mut op: Value, field: &str, value: impl Into<Value>) -> Value {
+pub(crate) fn with(mut op: Value, field: &str, value: impl Into<Value>) -> Value {
     op[field] = value.into();
     op
 }
 
-fn put(value: i64) -> Value {
+pub(crate) fn put(value: i64) -> Value {
     op("PutItem", "write", value)
 }
 
-fn get(value: impl Into<Value>) -> Value {
+pub(crate) fn get(value: impl Into<Value>) -> Value {
     op("GetItem", "read", value)
 }
 
-fn with_call(op: Value, layout: &str, request: &Value, response: &Value) -> Value {
+pub(crate) fn with_call(op: Value, layout: &str, request: &Value, response: &Value) -> Value {
     let call = json!({"api": op["api"], "request": request, "response": response});
     with(op, "calls", json!({"table": {"layout": layout}, "list": [call]}))
 }
 
-/// Checks operations that ran one after the other.
-fn check(model: &str, ops: &[Value], strict: bool) -> Vec<CheckResult> {
+/// Operations that ran one after the other.
+fn events(ops: &[Value]) -> Vec<Event> {
     let lines = ops.iter().zip(0..).flat_map(|(op, process)| {
         let is_read = ["read", "index-read", "poll", "acquire"].iter().any(|f| op["f"] == *f);
         let value = (!is_read).then_some(&op["value"]);
@@ -42,8 +43,31 @@ fn check(model: &str, ops: &[Value], strict: bool) -> Vec<CheckResult> {
             json!({"process": process, "type": "invoke", "f": op["f"], "key": op["key"], "value": value});
         [start, with(op.clone(), "process", process)]
     });
-    let events: Vec<Event> =
-        lines.zip(0..).map(|(line, at)| serde_json::from_value(with(line, "index", at)).unwrap()).collect();
+    lines.zip(0..).map(|(line, at)| serde_json::from_value(with(line, "index", at)).unwrap()).collect()
+}
+
+/// No proof may be wrong, and every finding must have a sentence and facts that survive JSON.
+pub(crate) fn evaluated(model: &str, ops: &[Value], strict: bool) -> Evaluation {
+    let mut options = Options::default();
+    options.model = Some(model.to_owned());
+    options.strict_indexes = strict;
+    let evaluation = evaluate(&History::new(&events(ops)).unwrap(), &options).unwrap();
+    assert_eq!(evaluation.defects, [""; 0]);
+    for finding in evaluation.findings() {
+        let stored: Finding = serde_json::from_str(&serde_json::to_string(finding).unwrap()).unwrap();
+        assert_eq!(&stored, finding);
+        let sentence = &finding.anomaly.explanation;
+        assert!(
+            sentence.ends_with('.') && !sentence.contains(" .") && !sentence.starts_with(' '),
+            "{sentence}"
+        );
+    }
+    evaluation
+}
+
+/// The released way: each check's result, and then its diagnosis.
+fn check(model: &str, ops: &[Value], strict: bool) -> Vec<CheckResult> {
+    let events = events(ops);
     let history = History::new(&events).unwrap();
     let mut checks = checks_for(model, default_promise(model)).unwrap();
     add_checks(&mut checks, &history, strict);
@@ -53,12 +77,14 @@ fn check(model: &str, ops: &[Value], strict: bool) -> Vec<CheckResult> {
 }
 
 #[track_caller]
-fn expect(names: &str, model: &str, ops: &[Value]) {
-    let results = check(model, ops, false);
-    let found: BTreeSet<_> =
-        results.iter().flat_map(|result| &result.anomalies).map(|one| one.kind.as_str()).collect();
-    assert_eq!(found, names.split_whitespace().collect(), "{results:#?}");
-    assert!(results.iter().all(|result| result.unknown.is_empty()), "{results:#?}");
+pub(crate) fn expect(names: &str, model: &str, ops: &[Value]) {
+    let evaluated = evaluated(model, ops, false).checks().into_values().collect();
+    for results in [evaluated, check(model, ops, false)] {
+        let found: BTreeSet<_> =
+            results.iter().flat_map(|result| &result.anomalies).map(|one| one.kind.as_str()).collect();
+        assert_eq!(found, names.split_whitespace().collect(), "{results:#?}");
+        assert!(results.iter().all(|result| result.unknown.is_empty()), "{results:#?}");
+    }
 }
 
 #[test]
@@ -93,6 +119,23 @@ fn findings_about_items_are_named_after_their_cause() {
 fn a_renamed_finding_keeps_its_general_name() {
     let results = check("register", &[put(1), op("Query", "read", ()), get(1)], false);
     assert_eq!(results[0].names(0).collect::<Vec<_>>(), ["skipped-item", "stale-read"]);
+}
+
+#[test]
+fn a_loss_is_only_listed_where_a_stale_response_fits() {
+    let item = json!({"Item": {"pk": {"S": "g0"}, "v": {"N": "1"}, "e": {"N": "99"}}});
+    let over = |new, old: i64| with(put(new), "observed", old);
+    for (ops, name, loss) in [
+        ([put(1), op("BatchWriteItem", "write", 2), get(1)], "stale-read", "lost-batch-write"),
+        ([put(1), over(2, 1), over(3, 1)], "stale-image", "lost-write"),
+        ([with_call(put(1), "expiring", &item, &json!({})), get(1), get(())], "stale-read", "early-expiry"),
+    ] {
+        let evaluation = evaluated("cas-register", &ops, false);
+        let [finding] = evaluation.findings().collect::<Vec<_>>()[..] else { panic!("{evaluation:#?}") };
+        assert_eq!(finding.name(), name);
+        assert!(finding.also_fits.iter().any(|other| other == loss), "{finding:#?}");
+        assert!(evaluation.passes(&[name]) && !evaluation.passes(&[loss]));
+    }
 }
 
 #[test]
@@ -150,7 +193,7 @@ fn a_page_is_checked_against_its_request() {
     }
 }
 
-fn index_read(index: &str, values: &[i64]) -> Value {
+pub(crate) fn index_read(index: &str, values: &[i64]) -> Value {
     let page: Vec<_> = values.iter().map(|value| json!(["g0/01", value])).collect();
     with(with(op("Query", "index-read", json!([page])), "via", index), "key", index)
 }

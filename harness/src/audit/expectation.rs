@@ -55,10 +55,8 @@ fn is_listed(finding: &Finding<'_>, earlier: &Audit) -> bool {
     // A listed name is one that was found, not a category. Only a name that replaced it matches too.
     let matches = |listed: &String| {
         listed == finding.name
-            || finding.general_name.map_or_else(
-                || is_specific(finding.name) && admits(listed, finding.name),
-                |general| listed == general,
-            )
+            || finding.general_names.contains(listed)
+            || (finding.general_names.is_empty() && is_specific(finding.name) && admits(listed, finding.name))
     };
     let row_lists = |workload: &&str| {
         let mut broken = earlier.table.promises.iter().filter(|row| row.answer == Answer::Broken);

@@ -2,7 +2,10 @@
 
 use std::path::Path;
 
+use growler_checker::finding;
 use growler_checker::history::History;
+use growler_checker::internal::Report;
+use growler_checker::verdict::CheckResult;
 use growler_results::Results;
 use growler_results::audit::Answer;
 use growler_results::history::read_history;
@@ -15,8 +18,8 @@ pub(super) struct Outcome {
     pub(super) guarantee: &'static Guarantee,
     pub(super) run: Run,
     pub(super) results: Option<Results>,
-    /// One for each anomaly of a violation, in the order of the results.
-    evidence: Vec<Evidence>,
+    /// The findings of a violation, each with what attribution needs of it.
+    evidence: Vec<(finding::Finding, Evidence)>,
 }
 
 /// An anomaly and what it means for the audit.
@@ -24,8 +27,8 @@ pub(super) struct Finding<'a> {
     /// The workload that found it.
     pub(super) workload: &'static str,
     pub(super) name: &'a str,
-    /// The name it had before it was named after its cause.
-    pub(super) general_name: Option<&'a str>,
+    /// The names it had before it was named after its cause.
+    pub(super) general_names: &'a [String],
     pub(super) explanation: &'a str,
     pub(super) attribution: Attribution,
     /// Whether `--expect-file` covers it.
@@ -48,10 +51,11 @@ impl Outcome {
         if self.run.verdict == Some(Verdict::Violation) {
             let events = read_history(run)?.events;
             let history = History::new(&events)?;
-            let anomalies = results.checks.values().flat_map(|check| &check.anomalies);
-            self.evidence = anomalies
-                .map(|anomaly| Evidence::new(self.guarantee, anomaly, history.operations()))
-                .collect();
+            let describe = |finding| {
+                let evidence = Evidence::of(self.guarantee, &finding, history.operations());
+                (finding, evidence)
+            };
+            self.evidence = stored_findings(results).into_iter().map(describe).collect();
         }
         Ok(())
     }
@@ -79,6 +83,19 @@ impl Outcome {
     }
 }
 
+/// The findings of each check in turn. Those of earlier releases have no facts.
+fn stored_findings(results: &Results) -> Vec<finding::Finding> {
+    let of_check = |(check, result): (&String, &CheckResult)| {
+        let with_facts = |view: finding::Finding| {
+            let stored =
+                results.findings.iter().find(|one| one.check == *check && one.anomaly == view.anomaly);
+            stored.cloned().unwrap_or(view)
+        };
+        Report::from(result.clone()).findings.into_iter().map(with_facts).collect::<Vec<_>>()
+    };
+    results.checks.iter().flat_map(of_check).collect()
+}
+
 /// The limitation that kept a run from starting its load, if any.
 pub(super) fn limitation(run: &Run) -> Option<Limitation> {
     run.reasons
@@ -98,18 +115,14 @@ pub(super) fn label(run: &Run) -> &'static str {
 
 /// The findings of all runs.
 pub(super) fn findings(outcomes: &[Outcome]) -> Vec<Finding<'_>> {
-    let evidence: Vec<_> = outcomes.iter().flat_map(|outcome| outcome.evidence.clone()).collect();
-    let anomalies = outcomes.iter().filter(|outcome| !outcome.evidence.is_empty()).flat_map(|outcome| {
-        let checks = outcome.results.iter().flat_map(|results| results.checks.values());
-        checks.flat_map(move |check| (0..check.anomalies.len()).map(move |at| (outcome, check, at)))
-    });
-    anomalies
-        .zip(attribute(&evidence))
-        .map(|((outcome, check, at), attribution)| Finding {
+    let all = outcomes.iter().flat_map(|outcome| outcome.evidence.iter().map(move |one| (outcome, one)));
+    let evidence: Vec<_> = all.clone().map(|(_, (_, evidence))| evidence.clone()).collect();
+    all.zip(attribute(&evidence))
+        .map(|((outcome, (finding, _)), attribution)| Finding {
             workload: outcome.guarantee.workload,
-            name: &check.anomalies[at].kind,
-            general_name: check.names(at).nth(1),
-            explanation: &check.anomalies[at].explanation,
+            name: finding.name(),
+            general_names: &finding.general_names,
+            explanation: &finding.anomaly.explanation,
             attribution,
             known: false,
         })

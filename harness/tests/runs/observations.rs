@@ -46,7 +46,7 @@ fn a_lost_record_matches_its_own_name_and_its_former_ones() {
     for (name, expected) in [("lost-stream-record", 0), ("G0-key-realtime", 0), ("stale-image", 1)] {
         let (exit, output) = check(&lines, &["--allow", name]);
         assert!(
-            exit == expected && output.contains("The stream never delivered the write of"),
+            exit == expected && output.contains("The stream never delivered that change"),
             "{name}: {output}"
         );
     }

@@ -1,6 +1,7 @@
 //! The cause that one finding suggests by itself: from its name or, if that is general, from its API calls.
 
 use growler_checker::anomaly::{self as general, Anomaly, Facet, dynamodb as names};
+use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::{INDEX_READ, Operation};
 
 use super::cause::{CONDITIONAL, Cause};
@@ -121,6 +122,18 @@ impl Evidence {
             }
         }
         Self { run, name: anomaly.kind.clone(), facet: disputed.map(|dropped| dropped.facet), calls }
+    }
+
+    /// Describes a finding with its facts. A loss that the API calls suggest counts as that loss, even if the finding is named
+    /// after a stale read that fits too: whether reads are stale is for the other runs to show.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of(run: &'static Guarantee, finding: &Finding, operations: &[Operation<'_>]) -> Self {
+        let evidence = Self::new(run, &finding.anomaly, operations);
+        match &finding.diagnosis {
+            Facts::Diagnosis(diagnosis) => Self { name: diagnosis.name().to_owned(), ..evidence },
+            _ => evidence,
+        }
     }
 
     pub(super) fn rule(&self) -> Rule {

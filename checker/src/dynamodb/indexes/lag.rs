@@ -1,9 +1,10 @@
 //! Projects eventually consistent index reads onto register reads, for the check that measures staleness.
 
 use super::read::{IndexRead, is_successful};
+use crate::finding::Op;
 use crate::history::{Event, EventType, History, INDEX_READ, Process};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
-use crate::verdict::{Budget, Check, CheckResult};
+use crate::verdict::{Budget, Check, CheckResult, Report};
 
 /// A check of registers that also sees each entry of a global index as a read of its item.
 #[derive(Debug)]
@@ -15,14 +16,27 @@ impl<C: Check> Check for WithIndexEntries<C> {
     }
 
     fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        let Some((events, origins)) = project(history) else { return self.0.judge(history, budget) };
-        let mut result = self.0.check(&events, budget);
-        for index in
-            result.anomalies.iter_mut().flat_map(|found| found.ops.iter_mut().chain(&mut found.context))
-        {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
+        let Some((events, origins)) = project(history) else { return self.0.examine(history, budget) };
+        let mut report = match History::new(&events) {
+            Ok(projected) => self.0.examine(&projected, budget),
+            Err(error) => return Report::undecided(error.to_string()),
+        };
+        let restore = |index: &mut u64| {
             *index = usize::try_from(*index).ok().and_then(|at| origins.get(at)).copied().unwrap_or(*index);
+        };
+        for finding in &mut report.findings {
+            finding.anomaly.ops.iter_mut().chain(&mut finding.anomaly.context).for_each(restore);
+            finding.each_cited(&mut |op| {
+                if let Op::Index(index) = op {
+                    restore(index);
+                }
+            });
         }
-        result
+        report
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {

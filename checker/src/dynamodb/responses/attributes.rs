@@ -1,13 +1,13 @@
 //! Rules for a returned item: its key, and the names, types and agreement of its attributes.
 
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use crate::anomaly::dynamodb::{
     PHANTOM_INDEX_ENTRY, TORN_ITEM, WRONG_ATTRIBUTES, WRONG_KEY, WRONG_RETURN_VALUES,
 };
 use crate::dynamodb::item::{Item, Layout, integer, shorten, typed};
 use crate::dynamodb::rule::Inspection;
-use crate::wording::{clipped, shown};
+use crate::finding::facts::dynamodb::response::ResponseRule as Rule;
 
 /// The key or item that a request, or a part of one, is about.
 pub(super) fn target(request: &Value) -> Item<'_> {
@@ -23,12 +23,15 @@ pub(super) fn inspect_requested(inspection: &mut Inspection<'_>, request: &Value
     if wanted.key() == item.key() {
         return inspect(inspection, request, item);
     }
-    let predicate = format!(
-        "asked for key {} and returned an item with key {}",
-        inspection.key(wanted),
-        inspection.key(item)
-    );
-    inspection.violation(WRONG_KEY, Some(wanted), predicate);
+    inspection.violation(WRONG_KEY, Some(wanted), Rule::WrongKey { observed: inspection.key(item) });
+    // The wrong key explains a missing key attribute, and nothing about the others.
+    let mut attributes = item.expand(inspection.table.layout);
+    if attributes.keys().any(|name| name != "pk" && name != "sk") {
+        for name in ["pk", "sk"].into_iter().filter(|name| item.text(name).is_none()) {
+            attributes.extend(wanted.text(name).map(|text| (name.to_owned(), json!({"S": text}))));
+        }
+        inspect(inspection, request, Item(&attributes.into()));
+    }
 }
 
 /// The item in a ConditionalCheckFailedException or a cancellation reason.
@@ -42,9 +45,7 @@ pub(super) fn inspect_failed_condition(inspection: &mut Inspection<'_>, request:
         inspection.oddity("a failed condition without the requested `Item`");
     }
     if is_returned && !is_requested {
-        let key = inspection.key(target(request));
-        let predicate = format!("returned the item of key {key} without ReturnValuesOnConditionCheckFailure");
-        inspection.violation(WRONG_RETURN_VALUES, Some(target(request)), predicate);
+        inspection.violation(WRONG_RETURN_VALUES, Some(target(request)), Rule::UnrequestedItem {});
     }
     inspect_requested(inspection, request, &error["Item"]);
 }
@@ -53,40 +54,49 @@ pub(super) fn inspect_failed_condition(inspection: &mut Inspection<'_>, request:
 pub(super) fn inspect(inspection: &mut Inspection<'_>, request: &Value, item: Item<'_>) {
     let (layout, projection) = (inspection.table.layout, request["ProjectionExpression"].as_str());
     let is_projected = |name: &str| projection.is_none_or(|names| names.split(", ").any(|one| one == name));
-    let defect = match item.value(layout) {
-        Some(element) if layout == Layout::Element && item.text("sk") != Some(&element.to_string()) => {
-            Some((WRONG_ATTRIBUTES, format!("with the element {element} of another item")))
+    match item.value(layout) {
+        Some(observed) if layout == Layout::Element && item.text("sk") != Some(&observed.to_string()) => {
+            inspection.violation(WRONG_ATTRIBUTES, Some(item), Rule::ForeignElement { observed });
         }
         // Only an item with the right attributes is abbreviated.
-        Some(_) if item.0.is_array() && projection.is_none() => None,
+        Some(_) if item.0.is_array() && projection.is_none() => {}
         _ => {
-            let attributes = item.expand(layout);
-            let kind = if request.get("IndexName").is_some() { PHANTOM_INDEX_ENTRY } else { TORN_ITEM };
-            let torn = torn(layout, item, &attributes, &is_projected).map(|what| (kind, what));
-            torn.or_else(|| {
-                malformed(layout, &attributes, &is_projected).map(|what| (WRONG_ATTRIBUTES, what))
-            })
+            let mut attributes = item.expand(layout);
+            if let Some(rule) = repair_torn(layout, item, &mut attributes, &is_projected) {
+                let kind = if request.get("IndexName").is_some() { PHANTOM_INDEX_ENTRY } else { TORN_ITEM };
+                inspection.violation(kind, Some(item), rule);
+            }
+            if let Some(rule) = malformed(layout, &attributes, &is_projected) {
+                inspection.violation(WRONG_ATTRIBUTES, Some(item), rule);
+            }
         }
-    };
-    if let Some((kind, what)) = defect {
-        inspection.violation(kind, Some(item), format!("returned key {} {what}", inspection.key(item)));
     }
 }
 
-/// How the attributes of a composite item disagree with its value.
-fn torn(
+/// How the attributes of a composite item disagree with its value. Corrects them, so that other rules see only the rest.
+fn repair_torn(
     layout: Layout,
     item: Item<'_>,
-    attributes: &Map<String, Value>,
+    attributes: &mut Map<String, Value>,
     is_projected: &dyn Fn(&str) -> bool,
-) -> Option<String> {
+) -> Option<Rule> {
     let value = item.value(layout).filter(|_| layout.is_composite())?;
     let mut expected = layout.attributes(item.text("sk")?, value);
     expected.values_mut().for_each(shorten);
-    let mut names = layout.required().iter().copied().chain(layout.optional()).map(|(name, _)| name);
-    let name = names.find(|name| is_projected(name) && attributes.get(*name) != expected.get(*name))?;
-    let (found, written) = (shown(attributes.get(name)), shown(expected.get(name)));
-    Some(format!("with `v` = {value} and `{name}` = {found}. A write of {value} sets `{name}` to {written}"))
+    let names = layout.required().iter().copied().chain(layout.optional()).map(|(name, _)| name);
+    let mut first = None;
+    for name in names.filter(|name| is_projected(name)) {
+        let expected = expected.remove(name);
+        let observed = match &expected {
+            Some(expected) => attributes.insert(name.to_owned(), expected.clone()),
+            None => attributes.remove(name),
+        };
+        if observed != expected && first.is_none() {
+            let (expected, observed) = (expected.unwrap_or_default(), observed.unwrap_or_default());
+            first = Some(Rule::TornItem { value, attribute: name.to_owned(), expected, observed });
+        }
+    }
+    first
 }
 
 /// An attribute that is missing, was never written, or has the wrong type.
@@ -94,27 +104,20 @@ fn malformed(
     layout: Layout,
     attributes: &Map<String, Value>,
     is_projected: &dyn Fn(&str) -> bool,
-) -> Option<String> {
+) -> Option<Rule> {
     // Legacy global tables add attributes of their own.
     for (name, value) in attributes.iter().filter(|(name, _)| !name.starts_with("aws:rep:")) {
         if !is_projected(name) {
-            return Some(format!(
-                "with attribute `{}`, which is not in the ProjectionExpression",
-                clipped(name)
-            ));
+            return Some(Rule::UnprojectedAttribute { attribute: name.clone() });
         }
         if !is_possible(layout, attributes, name, value) {
-            return Some(format!(
-                "with `{}` = {}, which was never written",
-                clipped(name),
-                shown(Some(value))
-            ));
+            return Some(Rule::UnwrittenAttribute { attribute: name.clone(), observed: value.clone() });
         }
     }
     let sort_key = layout.is_composite().then_some("sk");
     let mut required = layout.required().iter().map(|(name, _)| *name).chain(["pk"]).chain(sort_key);
     let missing = required.find(|name| is_projected(name) && !attributes.contains_key(*name))?;
-    Some(format!("without its attribute `{missing}`"))
+    Some(Rule::MissingAttribute { attribute: missing.to_owned() })
 }
 
 /// Whether an item of the layout can have this attribute, with a value of this type.

@@ -9,15 +9,15 @@ use crate::anomaly::dynamodb::WRONG_BATCH_RESULT;
 use crate::dynamodb::call::{Call, elements};
 use crate::dynamodb::item::Item;
 use crate::dynamodb::rule::Inspection;
-use crate::wording::clipped;
+use crate::finding::facts::dynamodb::response::ResponseRule as Rule;
 
 /// For each table in a member of the response: what was requested of it, and what the member has.
 fn tables<'c>(inspection: &mut Inspection<'_>, call: &'c Call, member: &str) -> Vec<(&'c Value, &'c Value)> {
     let requested = |(table, returned): (&String, &'c Value)| {
         let request = call.request["RequestItems"].get(table);
         if request.is_none() {
-            let predicate = format!("lists table {} in {member}, which was not requested", clipped(table));
-            inspection.violation(WRONG_BATCH_RESULT, None, predicate);
+            let rule = Rule::UnrequestedTable { member: member.into(), table: table.clone() };
+            inspection.violation(WRONG_BATCH_RESULT, None, rule);
         }
         Some((request?, returned))
     };
@@ -37,10 +37,20 @@ pub(super) fn inspect_get(inspection: &mut Inspection<'_>, call: &Call) {
             }
             for item in items.iter().map(Item) {
                 if !requested.contains(&item.key()) || !(is_read || item.is_key()) {
-                    report(inspection, item, member, "which was not requested");
+                    inspection.violation(
+                        WRONG_BATCH_RESULT,
+                        Some(item),
+                        Rule::UnrequestedKey { member: member.into() },
+                    );
                 } else if !seen.insert(item.key()) {
-                    report(inspection, item, member, "although the response already has that key");
-                } else if is_read {
+                    inspection.violation(
+                        WRONG_BATCH_RESULT,
+                        Some(item),
+                        Rule::RepeatedKey { member: member.into() },
+                    );
+                }
+                // An item without a key is not requested, and that is one defect.
+                if is_read && item.text("pk").is_some() {
                     attributes::inspect(inspection, request, item);
                 }
             }
@@ -55,15 +65,14 @@ pub(super) fn inspect_write(inspection: &mut Inspection<'_>, call: &Call) {
         for write in elements(returned) {
             let item = attributes::target(write.get("PutRequest").unwrap_or(&write["DeleteRequest"]));
             if !elements(requested).contains(write) {
-                report(inspection, item, member, "with a write that was not requested");
+                inspection.violation(WRONG_BATCH_RESULT, Some(item), Rule::UnrequestedWrite {});
             } else if !seen.insert(item.key()) {
-                report(inspection, item, member, "and lists it twice");
+                inspection.violation(
+                    WRONG_BATCH_RESULT,
+                    Some(item),
+                    Rule::RepeatedKey { member: member.into() },
+                );
             }
         }
     }
-}
-
-fn report(inspection: &mut Inspection<'_>, item: Item<'_>, member: &str, why: &str) {
-    let predicate = format!("lists key {} in {member}, {why}", inspection.key(item));
-    inspection.violation(WRONG_BATCH_RESULT, Some(item), predicate);
 }

@@ -9,7 +9,7 @@ use crate::anomaly::dynamodb::WRONG_STREAM_METADATA;
 use crate::dynamodb::call::{Call, elements};
 use crate::dynamodb::item::Item;
 use crate::dynamodb::rule::Inspection;
-use crate::wording::shown;
+use crate::finding::facts::dynamodb::response::ResponseRule as Rule;
 
 /// The view type of growler's streams.
 const VIEW_TYPE: &str = "NEW_AND_OLD_IMAGES";
@@ -21,12 +21,10 @@ pub(super) fn inspect_stream(inspection: &mut Inspection<'_>, call: &Call) {
     let mut seen = BTreeSet::new();
     for shard in elements(&stream["Shards"]) {
         let id = &shard["ShardId"];
-        if !seen.insert(id.as_str()) || shard["ParentShardId"] == *id {
-            inspection.violation(
-                WRONG_STREAM_METADATA,
-                None,
-                format!("lists shard {id} twice, or as its own parent"),
-            );
+        if !seen.insert(id.as_str()) {
+            inspection.violation(WRONG_STREAM_METADATA, None, Rule::RepeatedShard { shard: id.clone() });
+        } else if shard["ParentShardId"] == *id {
+            inspection.violation(WRONG_STREAM_METADATA, None, Rule::ShardIsOwnParent { shard: id.clone() });
         }
     }
 }
@@ -36,15 +34,17 @@ pub(super) fn inspect_records(inspection: &mut Inspection<'_>, call: &Call) {
         let change = &record["dynamodb"];
         let keys = Item(&change["Keys"]);
         if !keys.is_key() {
-            let predicate = format!("returned a record whose Keys are {}", shown(Some(keys.0)));
-            inspection.violation(WRONG_STREAM_METADATA, None, predicate);
+            inspection.violation(
+                WRONG_STREAM_METADATA,
+                None,
+                Rule::MalformedKeys { observed: keys.0.clone() },
+            );
         }
         for name in ["OldImage", "NewImage"] {
             let Some(image) = change.get(name).map(Item) else { continue };
             if image.key() != keys.key() {
-                let (key, other) = (inspection.key(keys), inspection.key(image));
-                let predicate = format!("returned a record of key {key} whose {name} has key {other}");
-                inspection.violation(WRONG_STREAM_METADATA, Some(keys), predicate);
+                let rule = Rule::ImageOfOtherKey { member: name.into(), observed: inspection.key(image) };
+                inspection.violation(WRONG_STREAM_METADATA, Some(keys), rule);
             }
             attributes::inspect(inspection, &call.request, image);
         }
@@ -71,8 +71,12 @@ fn expect(inspection: &mut Inspection<'_>, object: &Value, name: &str, expected:
     match object.get(name) {
         None => inspection.oddity("no `StreamArn` or `StreamViewType`"),
         Some(found) if found != expected => {
-            let predicate = format!("returned {name} {} instead of {expected}", shown(Some(found)));
-            inspection.violation(WRONG_STREAM_METADATA, None, predicate);
+            let rule = Rule::WrongMember {
+                member: name.into(),
+                expected: expected.clone(),
+                observed: found.clone(),
+            };
+            inspection.violation(WRONG_STREAM_METADATA, None, rule);
         }
         Some(_) => {}
     }

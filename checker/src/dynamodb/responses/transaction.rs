@@ -5,7 +5,9 @@ use serde_json::Value;
 use super::attributes;
 use crate::anomaly::dynamodb::{TOKEN_MISMATCH_ACCEPTED, WRONG_ERROR, WRONG_TRANSACTION_RESULT};
 use crate::dynamodb::call::{Call, elements};
+use crate::dynamodb::item::Item;
 use crate::dynamodb::rule::Inspection;
+use crate::finding::facts::dynamodb::response::ResponseRule as Rule;
 
 const MISMATCH: &str = "IdempotentParameterMismatchException";
 
@@ -32,14 +34,14 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>, call: &Call) {
             }
         }
         None if others.any(|other| other.error.is_none()) => {
-            let predicate = format!(
-                "succeeded for two different transactions with ClientRequestToken {token}. The second must fail with {MISMATCH}"
+            inspection.violation(
+                TOKEN_MISMATCH_ACCEPTED,
+                None,
+                Rule::TokenMismatchAccepted { token: token.clone() },
             );
-            inspection.violation(TOKEN_MISMATCH_ACCEPTED, None, predicate);
         }
         Some(MISMATCH) if others.next().is_none() => {
-            let predicate = format!("failed with {MISMATCH}, but no other transaction used token {token}");
-            inspection.violation(WRONG_ERROR, None, predicate);
+            inspection.violation(WRONG_ERROR, None, Rule::FalseTokenMismatch { token: token.clone() });
         }
         Some("TransactionCanceledException") => cancellation(inspection, call),
         _ => {}
@@ -53,12 +55,20 @@ fn positions<'c>(
     member: &str,
 ) -> Vec<(&'c Value, &'c Value)> {
     let (items, entries) = (elements(&call.request["TransactItems"]), elements(&call.response[member]));
-    if items.len() != entries.len() {
-        let predicate = format!("returned {} {member} for {} items", entries.len(), items.len());
-        inspection.violation(WRONG_TRANSACTION_RESULT, None, predicate);
-        return Vec::new();
+    let actions = items.iter().filter_map(|item| item.as_object()?.values().next());
+    if items.len() == entries.len() {
+        return actions.zip(entries).collect();
     }
-    items.iter().filter_map(|item| item.as_object()?.values().next()).zip(entries).collect()
+    let rule =
+        Rule::WrongEntryCount { member: member.into(), expected: items.len(), observed: entries.len() };
+    inspection.violation(WRONG_TRANSACTION_RESULT, None, rule);
+    // Positions mean nothing now, but each item must still have a key of the request.
+    let pair = |entry: &'c Value| {
+        let key = Item(entry.get("Item")?).key();
+        let own = actions.clone().find(|action| attributes::target(action).key() == key);
+        Some((own.or_else(|| actions.clone().next())?, entry))
+    };
+    entries.iter().filter_map(pair).collect()
 }
 
 fn cancellation(inspection: &mut Inspection<'_>, call: &Call) {
@@ -67,8 +77,7 @@ fn cancellation(inspection: &mut Inspection<'_>, call: &Call) {
     }
     let reasons = positions(inspection, call, "CancellationReasons");
     if reasons.iter().all(|(_, reason)| reason["Code"] == "None") {
-        let predicate = "was cancelled, but every cancellation reason is None";
-        inspection.violation(WRONG_TRANSACTION_RESULT, None, predicate.into());
+        inspection.violation(WRONG_TRANSACTION_RESULT, None, Rule::NoCancellationReason {});
     }
     for (action, reason) in reasons {
         let target = attributes::target(action);
@@ -76,10 +85,7 @@ fn cancellation(inspection: &mut Inspection<'_>, call: &Call) {
             inspection.oddity("a cancellation reason without a documented `Code`");
         }
         if reason["Code"] == "ConditionalCheckFailed" && action.get("ConditionExpression").is_none() {
-            let key = inspection.key(target);
-            let predicate =
-                format!("was cancelled with ConditionalCheckFailed for key {key}, which has no condition");
-            inspection.violation(WRONG_TRANSACTION_RESULT, Some(target), predicate);
+            inspection.violation(WRONG_TRANSACTION_RESULT, Some(target), Rule::CancelledWithoutCondition {});
         }
         attributes::inspect_failed_condition(inspection, action, reason);
     }

@@ -1,6 +1,6 @@
 //! Compares the records of one item with its writes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
@@ -9,9 +9,11 @@ use crate::anomaly::dynamodb::{
     DUPLICATE_STREAM_RECORD, LOST_STREAM_RECORD, PHANTOM_STREAM_RECORD, REORDERED_STREAM_RECORD,
     WRONG_STREAM_RECORD,
 };
+use crate::finding::Finding;
+use crate::finding::facts::dynamodb::DynamodbFacts;
+use crate::finding::facts::dynamodb::stream::{Evidence, Record, StreamFacts, Write};
 use crate::findings::Findings;
 use crate::history::{Key, Operation, Outcome};
-use crate::wording::{call, shown, when};
 
 /// The `via` of a write that is sent while the run waits for the stream. It has had less time than the others, so its record
 /// need not arrive; if it does, it shows what was lost before it.
@@ -20,7 +22,16 @@ pub const CLOSING_AGAIN: &str = "closing-again";
 /// A record, and the poll that returned it.
 pub(super) struct Delivery<'h> {
     pub(super) poll: Operation<'h>,
+    /// Among the records of its item.
+    pub(super) position: usize,
     pub(super) record: StreamRecord,
+}
+
+impl Delivery<'_> {
+    pub(super) fn facts(&self) -> Record {
+        let StreamRecord { sequence, old, new, .. } = self.record.clone();
+        Record { poll: (&self.poll).into(), position: self.position, sequence, old, new }
+    }
 }
 
 /// The first delivery of a change, and the write that made it.
@@ -35,6 +46,31 @@ struct Matched<'a, 'h> {
 pub(super) struct Writes<'h> {
     pub(super) key: Key,
     pub(super) by_change: BTreeMap<Change, Operation<'h>>,
+    /// The number of its records.
+    pub(super) records: usize,
+}
+
+/// What the check of one item leaves to that of the whole stream.
+pub(super) struct Rest {
+    /// The acknowledged changes that may still be on their way.
+    pub(super) pending: Vec<Change>,
+    /// The positions of the records that are phantoms, duplicates or out of order.
+    pub(super) misplaced: BTreeSet<usize>,
+}
+
+pub(super) fn finding(name: &str, key: &Key, proof: &[&Operation<'_>], facts: StreamFacts) -> Finding {
+    Finding::new(name, Some(key), proof.iter().map(|op| op.index).collect(), DynamodbFacts::Stream(facts))
+}
+
+fn write_facts(change: Change, write: &Operation<'_>) -> Write {
+    let (Change::Write(value) | Change::Delete(value)) = change;
+    Write { operation: write.into(), value, is_delete: change == Change::Delete(value) }
+}
+
+impl Matched<'_, '_> {
+    fn facts(&self) -> (Write, Record) {
+        (write_facts(self.change, self.write), self.delivery.facts())
+    }
 }
 
 fn acknowledged_before(write: &Operation<'_>, other: &Operation<'_>) -> bool {
@@ -46,18 +82,15 @@ fn is_awaited(write: &Operation<'_>) -> bool {
 }
 
 impl<'h> Writes<'h> {
-    /// Checks the item's records, in the order of delivery. `last_poll` had to drain the stream. Returns the
-    /// acknowledged changes that may still be on their way.
+    /// Checks the item's records, in the order of delivery. `last_poll` had to drain the stream.
     pub(super) fn check(
         &self,
         records: &[&Delivery<'h>],
         last_poll: Option<&Operation<'h>>,
         findings: &mut Findings,
-    ) -> Vec<Change> {
-        let before = findings.count();
-        let matched = self.match_writes(records, findings);
-        let positions: BTreeMap<Change, usize> =
-            matched.iter().enumerate().map(|(at, one)| (one.change, at)).collect();
+    ) -> Rest {
+        let (matched, unmatched) = self.match_writes(records, findings);
+        let delivered: BTreeSet<Change> = records.iter().filter_map(|one| one.record.change()).collect();
         // A broken chain of images names the change that has to come just before a record.
         let mut gaps = Vec::new();
         let mut previous = &Value::Null;
@@ -71,174 +104,181 @@ impl<'h> Writes<'h> {
         }
         let needed: BTreeMap<Change, usize> =
             gaps.iter().rev().filter_map(|(at, _, change)| Some(((*change)?, *at))).collect();
-        self.check_order(&matched, &needed, findings);
-        let mut pending = Vec::new();
+        let moved = self.check_order(&matched, &needed, findings);
+        let (mut pending, mut lost) = (Vec::new(), BTreeSet::new());
         for (change, write) in &self.by_change {
-            if write.outcome() != Outcome::Fail && !positions.contains_key(change) {
-                let successor = needed.get(change).map(|at| &matched[*at]);
-                let successor = successor
-                    .or_else(|| matched.iter().find(|later| acknowledged_before(write, later.write)));
-                let is_lost = self.report_lost(*change, successor, last_poll, findings);
-                pending.extend((!is_lost && is_awaited(write)).then_some(*change));
+            if write.outcome() != Outcome::Fail && !delivered.contains(change) {
+                let by_image = needed.get(change).map(|at| (&matched[*at], Evidence::OldImage));
+                let by_time = || matched.iter().find(|later| acknowledged_before(write, later.write));
+                let successor = by_image.or_else(|| Some((by_time()?, Evidence::RealTime)));
+                if self.report_lost(*change, successor, last_poll, findings) {
+                    lost.insert(*change);
+                } else if is_awaited(write) {
+                    pending.push(*change);
+                }
             }
         }
-        // Each of the other anomalies breaks the chain too.
-        if findings.count() == before {
-            for (at, previous, _) in gaps {
-                let old = shown(Some(&matched[at].delivery.record.old));
-                let what = format!(
-                    "{old} as its OldImage, but the records before it left {}",
-                    shown(Some(previous))
-                );
-                self.report_wrong(&matched[at], &what, findings);
+        // Each of the other anomalies breaks the chain too: beside a record that moved, or where one is absent.
+        let misplaced = moved.iter().map(|at| matched[*at].delivery).chain(unmatched);
+        let left: BTreeSet<_> = misplaced.clone().map(|one| one.record.new.to_string()).collect();
+        for (at, previous, _) in gaps {
+            let one = &matched[at];
+            let is_explained = moved.range(at.saturating_sub(1)..=at).next().is_some()
+                || left.contains(&one.delivery.record.old.to_string())
+                || self.follows_loss(one, matched[..at].last(), &lost, &delivered);
+            if !is_explained {
+                let (write, record) = one.facts();
+                let facts = StreamFacts::WrongOldImage { write, record, expected: previous.clone() };
+                findings.add(finding(
+                    WRONG_STREAM_RECORD,
+                    &self.key,
+                    &[one.write, &one.delivery.poll],
+                    facts,
+                ));
             }
         }
         matched.iter().for_each(|one| self.check_event_name(one, findings));
-        pending
+        Rest { pending, misplaced: misplaced.map(|one| one.position).collect() }
     }
 
+    /// Whether lost changes explain the old image of a record.
+    fn follows_loss(
+        &self,
+        one: &Matched<'_, 'h>,
+        previous: Option<&Matched<'_, 'h>>,
+        lost: &BTreeSet<Change>,
+        delivered: &BTreeSet<Change>,
+    ) -> bool {
+        let old = &one.delivery.record.old;
+        if !old.is_null() {
+            return old.as_i64().is_some_and(|old| lost.contains(&Change::Write(old)));
+        }
+        // An indeterminate delete of a lost value is not known to be lost itself.
+        lost.iter().any(|(Change::Write(value) | Change::Delete(value))| {
+            let change = Change::Delete(*value);
+            self.by_change.get(&change).is_some_and(|delete| {
+                delete.outcome() != Outcome::Fail
+                    && !delivered.contains(&change)
+                    && !acknowledged_before(one.write, delete)
+                    && previous.is_none_or(|previous| !acknowledged_before(delete, previous.write))
+            })
+        })
+    }
+
+    /// Returns the first record of each change, and the phantoms and duplicates.
     fn match_writes<'a>(
         &'a self,
         records: &[&'a Delivery<'h>],
         findings: &mut Findings,
-    ) -> Vec<Matched<'a, 'h>> {
-        let (key, mut matched, mut first) = (&self.key, Vec::new(), BTreeMap::new());
+    ) -> (Vec<Matched<'a, 'h>>, Vec<&'a Delivery<'h>>) {
+        let (key, mut matched, mut unmatched, mut firsts) =
+            (&self.key, Vec::new(), Vec::new(), BTreeMap::new());
         for &delivery in records {
-            let Delivery { poll, record } = delivery;
-            let found = record.change().and_then(|change| self.by_change.get_key_value(&change));
-            let mut ops: Vec<u64> = found.iter().map(|(_, write)| write.index).chain([poll.index]).collect();
-            let explains =
-                |write: &Operation<'_>| write.outcome() != Outcome::Fail && Some(write.call) < poll.ret;
-            let Some((&change, write)) = found.filter(|(_, write)| explains(write)) else {
-                findings.anomaly(PHANTOM_STREAM_RECORD, Some(key), ops, Vec::new(), || {
-                    let why = match found {
-                        None => "No client requested that change".to_owned(),
-                        Some((_, write)) if write.outcome() == Outcome::Fail => {
-                            format!("{} failed", call(write))
-                        }
-                        Some((_, write)) => format!("{} began only later", call(write)),
-                    };
-                    let (old, new, when) =
-                        (shown(Some(&record.old)), shown(Some(&record.new)), when(poll, true));
-                    format!(
-                        "GetRecords {when} returned a stream record of key {key} from {old} to {new}. {why}."
-                    )
-                });
+            let poll = &delivery.poll;
+            let found = delivery.record.change().and_then(|change| self.by_change.get_key_value(&change));
+            let Some((&change, write)) = found else {
+                let facts = StreamFacts::UnrequestedRecord { record: delivery.facts() };
+                findings.add(finding(PHANTOM_STREAM_RECORD, key, &[poll], facts));
+                unmatched.push(delivery);
                 continue;
             };
-            let Some(earlier) = first.insert(change, delivery) else {
-                matched.push(Matched { change, write, delivery });
+            let one = Matched { change, write, delivery };
+            let wrong = if write.outcome() == Outcome::Fail || Some(write.call) >= poll.ret {
+                let has_failed = write.outcome() == Outcome::Fail;
+                let facts = match one.facts() {
+                    (write, record) if has_failed => StreamFacts::RecordOfFailedWrite { write, record },
+                    (write, record) => StreamFacts::RecordBeforeWrite { write, record },
+                };
+                finding(PHANTOM_STREAM_RECORD, key, &[write, poll], facts)
+            } else if let Some(earlier) = firsts.insert(change, delivery) {
+                let (facts, again) = one.facts();
+                let facts = StreamFacts::DuplicateRecord { write: facts, first: earlier.facts(), again };
+                finding(DUPLICATE_STREAM_RECORD, key, &[write, &earlier.poll, poll], facts)
+            } else {
+                matched.push(one);
                 continue;
             };
-            ops.push(earlier.poll.index);
-            findings.anomaly(DUPLICATE_STREAM_RECORD, Some(key), ops, Vec::new(), || {
-                format!(
-                    "The stream delivered {change} key {key} twice: GetRecords returned it with sequence numbers {} and {}. \
-                     {} was sent once.",
-                    earlier.record.sequence, record.sequence, call(write)
-                )
-            });
+            findings.add(wrong.caused_by(write.index));
+            unmatched.push(delivery);
         }
-        matched
+        (matched, unmatched)
     }
 
+    /// Returns the places in `matched` of the records that are out of order. One that overtakes many is one finding.
     fn check_order(
         &self,
         matched: &[Matched<'_, 'h>],
         needed: &BTreeMap<Change, usize>,
         findings: &mut Findings,
-    ) {
-        let (key, mut newest) = (&self.key, 0);
+    ) -> BTreeSet<usize> {
+        let (mut moved, mut newest) = (BTreeSet::new(), 0);
         for (at, late) in matched.iter().enumerate() {
-            let by_time = acknowledged_before(late.write, matched[newest].write);
-            let early = if by_time {
-                Some(newest)
+            let early = if acknowledged_before(late.write, matched[newest].write) {
+                Some((newest, Evidence::RealTime))
             } else {
-                needed.get(&late.change).copied().filter(|early| *early < at)
+                needed
+                    .get(&late.change)
+                    .filter(|early| **early < at)
+                    .map(|early| (*early, Evidence::OldImage))
             };
-            if let Some(early) = early.map(|early| &matched[early]) {
-                let ops =
-                    [early, late].iter().flat_map(|one| [one.write.index, one.delivery.poll.index]).collect();
-                findings.anomaly(REORDERED_STREAM_RECORD, Some(key), ops, Vec::new(), || {
-                    let why = if by_time {
-                        format!("{} was acknowledged before {} began", call(late.write), call(early.write))
-                    } else {
-                        "the OldImage of the first record shows that it came second".to_owned()
-                    };
-                    format!(
-                        "The stream is out of order: GetRecords returned {} key {key} before {} it, but {why}.",
-                        early.change, late.change
-                    )
-                });
+            if let Some((place, evidence)) = early {
+                moved.extend([place, at]);
+                let first = &matched[place];
+                let proof = [first.write, &first.delivery.poll, late.write, &late.delivery.poll];
+                let ((early_write, early), (late_write, late)) = (first.facts(), late.facts());
+                let facts = StreamFacts::RecordsOutOfOrder { early, early_write, late, late_write, evidence };
+                findings.add(
+                    finding(REORDERED_STREAM_RECORD, &self.key, &proof, facts).caused_by(first.write.index),
+                );
             }
             if late.write.call > matched[newest].write.call {
                 newest = at;
             }
         }
+        moved
     }
 
     /// Reports an undelivered change if it can no longer arrive in order.
     fn report_lost(
         &self,
         change: Change,
-        successor: Option<&Matched<'_, 'h>>,
+        successor: Option<(&Matched<'_, 'h>, Evidence)>,
         last_poll: Option<&Operation<'h>>,
         findings: &mut Findings,
     ) -> bool {
-        let (key, write) = (&self.key, &self.by_change[&change]);
-        let (ops, proof) = match (successor, last_poll) {
-            (Some(Matched { change, write: later, delivery }), _) => (
-                vec![write.index, later.index, delivery.poll.index],
-                format!(
-                    "returned a later record of the item, {change} it, with OldImage {}",
-                    shown(Some(&delivery.record.old))
-                ),
-            ),
-            (None, Some(poll)) if is_awaited(write) && acknowledged_before(write, poll) => (
-                vec![write.index, poll.index],
-                format!("had no more records in the final poll {}", when(poll, true)),
-            ),
+        let operation = &self.by_change[&change];
+        let write = write_facts(change, operation);
+        let (proof, facts) = match (successor, last_poll) {
+            (Some((next, evidence)), _) => {
+                let (later_write, later) = next.facts();
+                let facts = StreamFacts::SkippedRecord { write, later, later_write, evidence };
+                (vec![operation, next.write, &next.delivery.poll], facts)
+            }
+            (None, Some(poll)) if is_awaited(operation) && acknowledged_before(operation, poll) => {
+                (vec![operation, poll], StreamFacts::OverdueRecord { write, poll: poll.into() })
+            }
             _ => return false,
         };
-        findings.anomaly(LOST_STREAM_RECORD, Some(key), ops, Vec::new(), || {
-            let outcome = if write.outcome() == Outcome::Ok { "was acknowledged" } else { "was applied" };
-            let lost = match successor {
-                Some(_) => format!("never delivered {change} key {key}"),
-                None => format!("did not deliver {change} key {key} within the bound on its lag"),
-            };
-            format!("The stream {lost}. {} {outcome}; GetRecords {proof}.", call(write))
-        });
+        findings.add(finding(LOST_STREAM_RECORD, &self.key, &proof, facts));
         true
     }
 
     fn check_event_name(&self, one: &Matched<'_, 'h>, findings: &mut Findings) {
-        let record = &one.delivery.record;
+        let StreamRecord { old, event, .. } = &one.delivery.record;
         let expected = match one.change {
             Change::Delete(_) => "REMOVE",
-            Change::Write(_) if record.old.is_null() => "INSERT",
+            Change::Write(_) if old.is_null() => "INSERT",
             Change::Write(_) => "MODIFY",
         };
-        if record.event != expected {
-            let what =
-                format!("eventName {}, but its images call for {expected}", shown(Some(&record.event)));
-            self.report_wrong(one, &what, findings);
+        if *event != expected {
+            let (write, record) = one.facts();
+            let facts = StreamFacts::WrongEventName {
+                write,
+                record,
+                expected: expected.into(),
+                observed: event.clone(),
+            };
+            findings.add(finding(WRONG_STREAM_RECORD, &self.key, &[one.write, &one.delivery.poll], facts));
         }
-    }
-
-    fn report_wrong(&self, one: &Matched<'_, 'h>, what: &str, findings: &mut Findings) {
-        let (key, poll) = (&self.key, &one.delivery.poll);
-        findings.anomaly(
-            WRONG_STREAM_RECORD,
-            Some(key),
-            vec![one.write.index, poll.index],
-            Vec::new(),
-            || {
-                format!(
-                    "GetRecords {} returned the stream record of {} key {key} with {what}.",
-                    when(poll, true),
-                    one.change
-                )
-            },
-        );
     }
 }

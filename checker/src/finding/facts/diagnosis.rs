@@ -163,10 +163,10 @@ impl DiagnosisFacts {
                 named(anomaly.key.as_ref())
             ),
             Self::RepeatedItem { read, key, observed } => format!(
-                "{} returned {} {} times, with the values {}.",
+                "{} returned {} {}, with the values {}.",
                 text.call(*read),
                 named_value(key),
-                observed.len(),
+                if observed.len() == 2 { "twice".to_owned() } else { format!("{} times", observed.len()) },
                 Narrator::list(observed, &[])
             ),
             Self::SkippedItem { read, key } => omitted(read, key, "on any of its pages"),

@@ -1,17 +1,103 @@
-//! The facts of responses, pagination, indexes, streams and TTL.
+//! The facts of responses, pagination, indexes, streams and TTL. They concern the item with the finding's key.
+
+pub mod index;
+pub mod page;
+pub mod response;
+pub mod stream;
+
+use serde::{Deserialize, Serialize};
 
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
-use crate::finding::op::facts;
+use crate::finding::op::{Cites, Op};
+use crate::wording::named;
+use index::IndexFacts;
+use page::PageRule;
+use response::ResponseRule;
+use stream::StreamFacts;
 
-facts! {
-    enum DynamodbFacts {
-        Placeholder {},
+/// The variants do not appear in JSON, because no two have a rule of the same name.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(untagged)]
+#[allow(missing_docs, reason = "internal, and the names suffice")]
+pub enum DynamodbFacts {
+    Call(CallFacts),
+    Index(IndexFacts),
+    Stream(StreamFacts),
+}
+
+/// One response that breaks a rule of its API call.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "internal, and most names suffice")]
+pub struct CallFacts {
+    #[serde(flatten)]
+    pub rule: CallRule,
+    pub operation: Op,
+    /// The position of the call in the operation's `calls`.
+    pub call: usize,
+    pub api: String,
+    /// The secondary index that it read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub index: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(untagged)]
+#[allow(missing_docs, reason = "internal, and the names suffice")]
+pub enum CallRule {
+    Response(ResponseRule),
+    Page(PageRule),
+}
+
+impl From<ResponseRule> for CallRule {
+    fn from(rule: ResponseRule) -> Self {
+        Self::Response(rule)
+    }
+}
+
+impl From<PageRule> for CallRule {
+    fn from(rule: PageRule) -> Self {
+        Self::Page(rule)
+    }
+}
+
+impl Cites for DynamodbFacts {
+    fn each_op(&mut self, visit: &mut dyn FnMut(&mut Op)) {
+        match self {
+            Self::Call(CallFacts { operation, rule, .. }) => {
+                visit(operation);
+                if let CallRule::Response(rule) = rule {
+                    rule.each_op(visit);
+                }
+            }
+            Self::Index(facts) => {
+                visit(&mut facts.read);
+                facts.rule.each_op(visit);
+            }
+            Self::Stream(facts) => facts.each_op(visit),
+        }
     }
 }
 
 impl DynamodbFacts {
-    pub(super) fn explain(&self, _text: &Narrator<'_, '_>, _anomaly: &Anomaly) -> String {
-        String::new()
+    pub(super) fn explain(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
+        let item = named(anomaly.key.as_ref());
+        match self {
+            Self::Call(facts) => facts.explain(text, &item),
+            Self::Index(facts) => facts.explain(text, &item),
+            Self::Stream(facts) => facts.explain(text, &item),
+        }
+    }
+}
+
+impl CallFacts {
+    fn explain(&self, text: &Narrator<'_, '_>, item: &str) -> String {
+        let index = self.index.as_ref().map(|name| format!(" of index {name}")).unwrap_or_default();
+        let when = text.find(self.operation).map(|operation| text.when(operation)).unwrap_or_default();
+        let predicate = match &self.rule {
+            CallRule::Response(rule) => rule.predicate(text, item),
+            CallRule::Page(rule) => rule.predicate(item),
+        };
+        format!("{}{index} by {} {when} {predicate}.", self.api, text.who(self.operation))
     }
 }

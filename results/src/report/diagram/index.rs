@@ -5,15 +5,16 @@
 
 mod lanes;
 
-use growler_checker::anomaly::dynamodb as names;
 use growler_checker::dynamodb::deadline;
-use growler_checker::dynamodb::indexes::LOCAL_INDEX;
 use growler_checker::dynamodb::item::index_key;
+use growler_checker::finding::Facts;
 use growler_checker::history::{INDEX_READ, Operation, Outcome};
+use growler_checker::internal::facts::dynamodb::DynamodbFacts;
+use growler_checker::internal::facts::dynamodb::index::IndexRule;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::table::{Part, Summary, api, counted, delay, fold, is_write, json, list, proof, text};
+use super::table::{Part, Summary, api, counted, delay, find, fold, is_write, json, list, text};
 use super::{Diagram, Subject};
 use lanes::{Bar, Grid};
 
@@ -36,38 +37,31 @@ struct Case<'h> {
     read: &'h Operation<'h>,
     /// The values of the item's entries in that read.
     entries: Vec<&'h Value>,
-    /// The operations on the table that the proof names.
+    /// The operations on the table that the facts name, in their order.
     cited: Vec<&'h Operation<'h>>,
     /// The item's writes that may have been applied.
     writes: Vec<&'h Operation<'h>>,
 }
 
 /// The rest of the headline after the index's name, what was expected, and the operation that the read had to reflect.
-type Fault<'h> = Option<(String, String, Option<&'h Operation<'h>>)>;
+type Fault<'h> = (String, String, Option<&'h Operation<'h>>);
 
 pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
-    let locate = match subject.anomaly.kind.as_str() {
-        names::MISSING_INDEX_ENTRY => Case::missing,
-        names::ORPHANED_INDEX_ENTRY => Case::orphaned,
-        names::STALE_INDEX_ENTRY => Case::stale,
-        names::PHANTOM_INDEX_ENTRY => Case::phantom,
-        names::VANISHED_INDEX_ENTRY => Case::vanished,
-        _ => return None,
-    };
-    let (reads, cited): (Vec<&Operation<'_>>, Vec<_>) =
-        proof(subject)?.into_iter().partition(|op| op.f() == INDEX_READ);
+    let Facts::Dynamodb(DynamodbFacts::Index(facts)) = subject.facts else { return None };
     let (key, operations) = (subject.anomaly.key.as_ref()?.to_string(), subject.contents.operations);
-    let read = *reads.first().filter(|read| read.outcome() == Outcome::Ok && cited.len() <= 2)?;
+    let read = find(subject, facts.read).filter(|read| read.outcome() == Outcome::Ok)?;
+    let cited =
+        facts.rule.states().iter().map(|state| find(subject, state.operation)).collect::<Option<_>>()?;
     let on_item: Vec<_> = operations.iter().filter(|op| op.key() == subject.anomaly.key.as_ref()).collect();
     let writes = on_item.iter().copied().filter(|op| is_write(op) && op.outcome() != Outcome::Fail).collect();
     let case = Case { entries: entries(read, &key), key, read, cited, writes };
-    let (predicate, expected, decisive) = locate(&case)?;
+    let (predicate, expected, decisive) = case.fault(&facts.rule)?;
 
     let table = case.table_lane(&on_item);
     let (index_lane, earlier) =
         case.index_lane(operations, table.iter().map(Bar::start).min().unwrap_or(read.call));
-    let index = text(read.via()?);
-    let scope = if index == LOCAL_INDEX { "Local" } else { "Global" };
+    let index = text(&facts.index);
+    let scope = if facts.is_local { "Local" } else { "Global" };
     let observed = match scope {
         "Local" if !read.is_eventual() => format!("in a strongly consistent {}", api(read)),
         "Global" if !read.is_eventual() => {
@@ -167,91 +161,49 @@ impl<'h> Case<'h> {
         }
     }
 
-    fn missing(&self) -> Fault<'h> {
-        let write = *self.cited.first().filter(|_| self.entries.is_empty())?;
-        let predicate = format!("has no entry for item {}{}", text(&self.key), self.since(write));
-        Some((predicate, self.expected(write), Some(write)))
-    }
-
-    /// The value of the outdated entry, and the operation that shows a later one.
-    fn outdated(&self) -> Option<(&'h Value, &'h Operation<'h>)> {
-        let [one, other] = self.cited[..] else { return None };
-        let is_shown = |(old, _): &(&Operation<'_>, _)| is_write(old) && self.entries.contains(&value(old));
-        [(one, other), (other, one)].into_iter().find(is_shown).map(|(old, by)| (value(old), by))
-    }
-
-    fn stale(&self) -> Fault<'h> {
-        self.doubled().or_else(|| {
-            let (old, by) = self.outdated()?;
-            let predicate = format!(
-                "still has the old value {} of item {}{}",
-                json(old),
-                text(&self.key),
-                self.since(by)
-            );
-            Some((predicate, self.expected(by), Some(by)))
-        })
-    }
-
-    fn orphaned(&self) -> Fault<'h> {
-        self.doubled().or_else(|| {
-            let (old, by) = self.outdated()?;
-            let (key, index_key) = (text(&self.key), self.index_key(old)?);
-            let predicate = format!("still lists item {key} under index key {index_key}{}", self.since(by));
-            Some((predicate, self.expected(by), Some(by)))
-        })
-    }
-
-    /// The read shows both versions of the proof.
-    fn doubled(&self) -> Fault<'h> {
-        let [one, other] = self.cited[..] else { return None };
-        let shows_both =
-            value(one) != value(other) && [one, other].iter().all(|op| self.entries.contains(&value(op)));
-        let last = if one.ret < other.ret { other } else { one };
-        let predicate = format!("lists two versions of item {}{}", text(&self.key), self.since(last));
-        shows_both.then(|| (predicate, "one entry, of the current version".to_owned(), Some(last)))
-    }
-
-    fn phantom(&self) -> Fault<'h> {
-        let (found, why) = match self.cited.first() {
-            Some(write) => {
-                let found = value(write);
-                let is_early = self.read.ret < Some(write.call);
-                let why =
-                    if is_early { "before it was written" } else { "although that value has no index key" };
-                (self.entries.contains(&found) && (is_early || self.index_key(found).is_none()))
-                    .then_some((found, why))?
-            }
-            None => {
-                let is_written =
-                    |found: &Value| found.is_i64() && self.writes.iter().any(|op| value(op) == found);
-                let found = self.entries.iter().copied().take(64).find(|found| !is_written(found))?;
-                (found, "which no write gave it")
-            }
+    fn fault(&self, rule: &IndexRule) -> Option<Fault<'h>> {
+        let key = text(&self.key);
+        let behind = |predicate: String, by| (predicate + &self.since(by), self.expected(by), Some(by));
+        let phantom = |what: String| {
+            let expected = "only values that were written, and that have an index key".to_owned();
+            (format!("returned item {key} with {what}"), expected, None)
         };
-        let what = if found.is_object() {
-            "attributes that do not come from one write".to_owned()
-        } else {
-            format!("the value {}, {why}", json(found))
-        };
-        let predicate = format!("returned item {} with {what}", text(&self.key));
-        Some((predicate, "only values that were written, and that have an index key".to_owned(), None))
-    }
-
-    fn vanished(&self) -> Fault<'h> {
-        let [one, other] = self.cited[..] else { return None };
-        let acknowledged =
-            |op: &Operation<'_>| op.ret.filter(|_| op.outcome() == Outcome::Ok).unwrap_or(usize::MAX);
-        let (settled, mover) =
-            if acknowledged(other) < acknowledged(one) { (other, one) } else { (one, other) };
-        let (from, to) = (self.index_key(value(settled))?, self.index_key(value(mover))?);
-        let predicate = format!(
-            "left item {} out of a single page while {} moved it from {from} to {to}",
-            text(&self.key),
-            api(mover)
-        );
-        let expected = format!("{} or {}", self.state(value(settled)), self.state(value(mover)));
-        self.entries.is_empty().then_some((predicate, expected, None))
+        let with_value = |found: &Value, why: &str| phantom(format!("the value {}, {why}", json(found)));
+        Some(match (rule, &self.cited[..]) {
+            (IndexRule::UnwrittenEntry { observed: Value::Object(_) }, _) => {
+                phantom("attributes that do not come from one write".to_owned())
+            }
+            (IndexRule::UnwrittenEntry { observed }, _) => with_value(observed, "which no write gave it"),
+            (IndexRule::FutureEntry { .. }, [write]) => with_value(value(write), "before it was written"),
+            (IndexRule::UnindexedEntry { .. }, [write]) => {
+                with_value(value(write), "although that value has no index key")
+            }
+            (IndexRule::MissingEntry { .. }, &[write]) => {
+                behind(format!("has no entry for item {key}"), write)
+            }
+            (IndexRule::VanishedEntry { .. }, [settled, mover]) => {
+                let (before, after) = (value(settled), value(mover));
+                let (from, to) = (self.index_key(before)?, self.index_key(after)?);
+                let predicate = format!(
+                    "left item {key} out of a single page while {} moved it from {from} to {to}",
+                    api(mover)
+                );
+                (predicate, format!("{} or {}", self.state(before), self.state(after)), None)
+            }
+            // Also an outdated entry beside the one that replaces it.
+            (_, &[one, other]) if self.entries.contains(&value(other)) => {
+                let last = if one.ret < other.ret { other } else { one };
+                let predicate = format!("lists two versions of item {key}{}", self.since(last));
+                (predicate, "one entry, of the current version".to_owned(), Some(last))
+            }
+            (IndexRule::StaleEntry { .. }, &[old, by]) => {
+                behind(format!("still has the old value {} of item {key}", json(value(old))), by)
+            }
+            (IndexRule::OrphanedEntry { .. }, &[old, by]) => {
+                behind(format!("still lists item {key} under index key {}", self.index_key(value(old))?), by)
+            }
+            _ => return None,
+        })
     }
 
     /// The proof, the last writes up to the read, and a read of the table that shows their result.

@@ -5,14 +5,13 @@
 mod fault;
 mod pages;
 
-use growler_checker::anomaly::dynamodb::is_specific;
 use serde::Serialize;
 
-use super::table::{Link, Part, Summary, counted, fold, json, proof, text};
+use super::table::{Link, Part, Summary, counted, fold, json, text};
 use super::{Diagram, Subject};
 use crate::words::seconds;
-use fault::{Case, Evidence, Fault};
-use pages::{Item, Page, Pages, is_paged};
+use fault::{Evidence, Fault};
+use pages::{Item, Page, Pages};
 
 /// Items that are shown on each side of a mark, and at each end of a page.
 const NEIGHBOURS: usize = 2;
@@ -55,26 +54,18 @@ struct Chip {
 }
 
 pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
-    if !is_specific(&subject.anomaly.kind) {
-        return None;
-    }
-    let proof = proof(subject)?;
-    // A proof has few reads, unless its file is damaged.
-    proof.iter().rev().filter(|op| is_paged(op)).take(8).find_map(|read| {
-        let pages = Pages::of(read, subject.contents.operations)?;
-        let fault = Case { subject, proof: &proof, read, pages: &pages }.fault()?;
-        let marked = marked_pages(&fault);
-        let members = request(pages.list.get(marked.first().copied().unwrap_or(0))?);
-        let view = View {
-            read: Link::to(read),
-            request: format!("{} to {}{members}", seconds(read.start_ns()), seconds(read.end_ns()?)),
-            rows: rows(&pages, &fault, &marked),
-            unplaced: fault.skipped.filter(|(_, place)| place.is_none()).map(|(key, _)| key),
-            summary: fault.summary,
-            evidence: fault.evidence,
-        };
-        Some(Diagram::new("pagination.html", &view))
-    })
+    let (read, pages, fault) = fault::locate(subject)?;
+    let marked = marked_pages(&fault);
+    let members = request(pages.list.get(marked.first().copied().unwrap_or(0))?);
+    let view = View {
+        read: Link::to(read),
+        request: format!("{} to {}{members}", seconds(read.start_ns()), seconds(read.end_ns()?)),
+        rows: rows(&pages, &fault, &marked),
+        unplaced: fault.skipped.filter(|(_, place)| place.is_none()).map(|(key, _)| key),
+        summary: fault.summary,
+        evidence: fault.evidence,
+    };
+    Some(Diagram::new("pagination.html", &view))
 }
 
 fn marked_pages(fault: &Fault) -> Vec<usize> {

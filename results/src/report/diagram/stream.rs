@@ -4,13 +4,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::anomaly::dynamodb as names;
 use growler_checker::dynamodb::stream::{Change, StreamRecord};
+use growler_checker::finding::Facts;
 use growler_checker::history::{Key, Operation, Outcome, POLL};
+use growler_checker::internal::facts::dynamodb::DynamodbFacts;
+use growler_checker::internal::facts::dynamodb::stream::{Evidence, Record, StreamFacts, Write};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::table::{Link, Part, Summary, api, counted, delay, fold, is_write, json, list, proof, text};
+use super::table::{Link, Part, Summary, api, counted, delay, find, fold, is_write, json, list, text};
 use super::{Diagram, Subject};
 use crate::words::seconds;
 
@@ -64,9 +66,6 @@ struct Log<'h> {
     key: String,
     writes: BTreeMap<Change, &'h Operation<'h>>,
     deliveries: Vec<Delivery<'h>>,
-    /// The changes and polls that the proof names.
-    cited: Vec<Change>,
-    polls: Vec<&'h Operation<'h>>,
 }
 
 /// What to mark.
@@ -74,8 +73,8 @@ struct Fault {
     summary: Summary,
     /// Positions of records, in order.
     marks: Vec<(usize, &'static str)>,
-    /// A lost change, and the position of the record that it had to precede.
-    lost: Option<(Change, usize)>,
+    /// A lost change, and the position of the record that it had to precede, if any.
+    lost: Option<(Change, Option<usize>)>,
 }
 
 fn fault(marks: Vec<(usize, &'static str)>, [headline, expected, observed]: [String; 3]) -> Fault {
@@ -83,16 +82,16 @@ fn fault(marks: Vec<(usize, &'static str)>, [headline, expected, observed]: [Str
 }
 
 pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
-    let locate = match subject.anomaly.kind.as_str() {
-        names::LOST_STREAM_RECORD => lost,
-        names::DUPLICATE_STREAM_RECORD => duplicate,
-        names::REORDERED_STREAM_RECORD => reordered,
-        names::PHANTOM_STREAM_RECORD => phantom,
-        names::WRONG_STREAM_RECORD => wrong,
-        _ => return None,
-    };
+    let Facts::Dynamodb(DynamodbFacts::Stream(facts)) = subject.facts else { return None };
     let log = Log::new(subject)?;
-    let fault = locate(&log, &subject.anomaly.explanation)?;
+    let fault = delivery_fault(subject, facts, &log.key).or_else(|| record_fault(facts, &log.key))?;
+    // Stored facts may not be those of this history.
+    let records = log.deliveries.len();
+    if fault.marks.iter().any(|(at, _)| *at >= records)
+        || fault.lost.is_some_and(|(_, at)| at > Some(records))
+    {
+        return None;
+    }
     let acknowledged = log.writes.values().filter(|write| write.outcome() == Outcome::Ok).count();
     let view = View {
         rows: log.rows(&fault),
@@ -106,8 +105,7 @@ pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
 
 impl<'h> Log<'h> {
     fn new(subject: Subject<'h>) -> Option<Self> {
-        let (key, operations, proof) =
-            (subject.anomaly.key.as_ref()?, subject.contents.operations, proof(subject)?);
+        let (key, operations) = (subject.anomaly.key.as_ref()?, subject.contents.operations);
         let change = |op: &Operation<'_>| Change::of(op.argument()).filter(|_| is_write(op));
         let of_item =
             |record: &&Value| Key::deserialize(&record["key"]).unwrap_or_else(|_| "(none)".into()) == *key;
@@ -119,20 +117,7 @@ impl<'h> Log<'h> {
         });
         let on_key = operations.iter().filter(|op| op.key() == Some(key));
         let writes: BTreeMap<_, _> = on_key.filter_map(|op| Some((change(op)?, op))).collect();
-        Some(Self {
-            key: text(&key.to_string()),
-            deliveries: deliveries.collect(),
-            cited: proof.iter().filter_map(|op| change(op)).filter(|one| writes.contains_key(one)).collect(),
-            polls: proof.into_iter().filter(|op| op.f() == POLL).take(2).collect(),
-            writes,
-        })
-    }
-
-    /// The positions of the records that the polls of the proof returned.
-    fn polled(&self) -> impl Iterator<Item = (usize, &StreamRecord)> {
-        let is_cited =
-            |(_, one): &(usize, &Delivery<'_>)| self.polls.iter().any(|poll| poll.index == one.poll.index);
-        self.deliveries.iter().enumerate().filter(is_cited).map(|(at, one)| (at, &one.record))
+        Some(Self { key: text(&key.to_string()), deliveries: deliveries.collect(), writes })
     }
 
     /// The position of the first record of a change.
@@ -141,20 +126,21 @@ impl<'h> Log<'h> {
     }
 
     fn rows(&self, fault: &Fault) -> Vec<Row> {
+        let lost = fault.lost.map(|(change, at)| (change, at.unwrap_or(self.deliveries.len())));
         let marked = || fault.marks.iter().map(|(at, _)| *at);
-        let first = marked().chain(fault.lost.map(|(_, at)| at)).min().unwrap_or(0);
+        let first = marked().chain(lost.map(|(_, at)| at)).min().unwrap_or(0);
         let last = marked().max().unwrap_or(first);
         let is_crossing = fault.marks.iter().any(|(_, mark)| *mark == "early");
         let is_between = |at| is_crossing && first < at && at < last;
         // The record after a gap is itself a neighbour.
-        let end = last + NEIGHBOURS + usize::from(fault.lost.is_none());
+        let end = last + NEIGHBOURS + usize::from(lost.is_none());
         let is_near = |at: usize| at + NEIGHBOURS >= first && at < end && (at <= first || at >= last);
         let is_shown = |at| is_near(at) || (!is_crossing && at == first + 1 && at + 1 == last);
         let mut listed: BTreeSet<Change> =
             self.deliveries.iter().filter_map(|one| one.record.change()).collect();
-        listed.extend(fault.lost.map(|(change, _)| change));
+        listed.extend(lost.map(|(change, _)| change));
         let undelivered = |change, mark| Row { write: self.write_cells(change), mark, ..Row::default() };
-        let gap = |at| fault.lost.filter(|lost| lost.1 == at).map(|(change, _)| undelivered(change, "lost"));
+        let gap = |at| lost.filter(|lost| lost.1 == at).map(|(change, _)| undelivered(change, "lost"));
         let mut rows = Vec::new();
         for part in fold(self.deliveries.len(), is_shown) {
             let at = match part {
@@ -232,120 +218,92 @@ fn word(value: &Value) -> String {
     value.as_str().map_or_else(|| json(value), text)
 }
 
-/// `the write of 48`.
-fn name(change: Change) -> String {
-    match change {
-        Change::Write(value) => format!("the write of {value}"),
-        Change::Delete(value) => format!("the delete of {value}"),
-    }
+fn change(write: &Write) -> Change {
+    if write.is_delete { Change::Delete(write.value) } else { Change::Write(write.value) }
 }
 
-fn lost(log: &Log<'_>, _explanation: &str) -> Option<Fault> {
-    let change = log.cited.iter().copied().take(2).find(|change| log.position(*change).is_none())?;
-    let (key, write) = (&log.key, log.writes[&change]);
-    let expected = format!("one record of {}", name(change));
-    let Some(later) = log.cited.iter().copied().find(|later| *later != change) else {
-        let delay = delay(write, log.polls.first()?)?;
-        let headline = format!("The stream had not delivered {change} item {key} after {delay}");
-        let words = [headline, expected, "none, up to and including the final poll".to_owned()];
-        return Some(Fault { lost: Some((change, log.deliveries.len())), ..fault(Vec::new(), words) });
-    };
-    let at = log.position(later)?;
-    let old = &log.deliveries[at].record.old;
-    let is_named = old.as_i64().map(Change::Write) == Some(change);
-    let observed = if is_named {
-        format!("none, although the record of {} has {old} as its OldImage", name(later))
-    } else {
-        format!("none, although {}, which came later, was delivered", name(later))
-    };
-    let words = [format!("The stream lost the record of {change} item {key}"), expected, observed];
-    let marks = is_named.then_some((at, "proof")).into_iter().collect();
-    Some(Fault { lost: Some((change, at)), ..fault(marks, words) })
-}
-
-fn duplicate(log: &Log<'_>, _explanation: &str) -> Option<Fault> {
-    let change = *log.cited.first()?;
-    let mut copies = log.polled().filter(|(_, record)| record.change() == Some(change));
-    let ((first, one), (again, other)) = (copies.next()?, copies.next()?);
-    let numbers = if one.sequence == other.sequence {
-        "the same sequence number"
-    } else {
-        "different sequence numbers"
-    };
-    let words = [
-        format!("The stream delivered {change} item {} twice", log.key),
-        format!("one record of {}, which was sent once", name(change)),
-        format!("two records, with {numbers}"),
-    ];
-    Some(fault(vec![(first, "first"), (again, "again")], words))
-}
-
-fn reordered(log: &Log<'_>, _explanation: &str) -> Option<Fault> {
-    let [one, other] = log.cited[..] else { return None };
-    let mut both = [(log.position(one)?, one), (log.position(other)?, other)];
-    both.sort_unstable();
-    let [(first, early), (second, late)] = both;
-    let why = match delay(log.writes[&late], log.writes[&early]) {
-        Some(delay) => format!("it was acknowledged {delay} before the other began"),
-        None => {
-            let old = &log.deliveries[first].record.old;
-            let follows = match late {
-                Change::Write(value) => *old == value,
-                Change::Delete(_) => old.is_null(),
-            };
-            follows.then(|| format!("the other's OldImage is {}", json(old)))?
+/// A record that is lost, repeated or out of order.
+fn delivery_fault(subject: Subject<'_>, facts: &StreamFacts, key: &str) -> Option<Fault> {
+    let one_record = |write: &Write| format!("one record of {}", write.noun());
+    Some(match facts {
+        StreamFacts::OverdueRecord { write, poll } => {
+            let delay = delay(find(subject, write.operation)?, find(subject, *poll)?)?;
+            let headline = format!("The stream had not delivered {} item {key} after {delay}", change(write));
+            let words = [headline, one_record(write), "none, up to and including the final poll".to_owned()];
+            Fault { lost: Some((change(write), None)), ..fault(Vec::new(), words) }
         }
-    };
-    let words = [
-        format!("The stream delivered two changes of item {} in the wrong order", log.key),
-        format!("{} before {}: {why}", name(late), name(early)),
-        format!("{} before {}", name(early), name(late)),
-    ];
-    Some(fault(vec![(first, "early"), (second, "late")], words))
+        StreamFacts::SkippedRecord { write, later, later_write, evidence } => {
+            let is_named = *evidence == Evidence::OldImage && !write.is_delete;
+            let observed = if is_named {
+                format!(
+                    "none, although the record of {} has {} as its OldImage",
+                    later_write.noun(),
+                    write.value
+                )
+            } else {
+                format!("none, although {}, which came later, was delivered", later_write.noun())
+            };
+            let headline = format!("The stream lost the record of {} item {key}", change(write));
+            let marks = is_named.then_some((later.position, "proof")).into_iter().collect();
+            let lost = Some((change(write), Some(later.position)));
+            Fault { lost, ..fault(marks, [headline, one_record(write), observed]) }
+        }
+        StreamFacts::DuplicateRecord { write, first, again } => {
+            let numbers = if first.sequence == again.sequence {
+                "the same sequence number"
+            } else {
+                "different sequence numbers"
+            };
+            let words = [
+                format!("The stream delivered {} item {key} twice", change(write)),
+                format!("{}, which was sent once", one_record(write)),
+                format!("two records, with {numbers}"),
+            ];
+            fault(vec![(first.position, "first"), (again.position, "again")], words)
+        }
+        StreamFacts::RecordsOutOfOrder { early, early_write, late, late_write, .. } => {
+            let why = match delay(find(subject, late_write.operation)?, find(subject, early_write.operation)?)
+            {
+                Some(delay) => format!("it was acknowledged {delay} before the other began"),
+                None => format!("the other's OldImage is {}", json(&early.old)),
+            };
+            let words = [
+                format!("The stream delivered two changes of item {key} in the wrong order"),
+                format!("{} before {}: {why}", late_write.noun(), early_write.noun()),
+                format!("{} before {}", early_write.noun(), late_write.noun()),
+            ];
+            fault(vec![(early.position, "early"), (late.position, "late")], words)
+        }
+        _ => return None,
+    })
 }
 
-fn phantom(log: &Log<'_>, explanation: &str) -> Option<Fault> {
-    let cited = log.cited.first().copied();
-    let records = log
-        .polled()
-        .filter(|(_, record)| record.change().filter(|one| log.writes.contains_key(one)) == cited);
-    // One poll may return several phantoms of an item.
-    let is_quoted = |record: &StreamRecord| explanation.contains(&format!(" to {}. ", record.new));
-    let (at, record) = records.min_by_key(|(_, record)| !is_quoted(record))?;
-    let why = match cited.map(|change| log.writes[&change]) {
-        None => "that no client requested",
-        Some(write) if write.outcome() == Outcome::Fail => "whose write had failed",
-        Some(write) if log.deliveries[at].poll.ret <= Some(write.call) => "before its write began",
-        Some(_) => return None,
+/// A record that is wrong in itself.
+fn record_fault(facts: &StreamFacts, key: &str) -> Option<Fault> {
+    let phantom = |record: &Record, why: &str| {
+        let words = [
+            format!("The stream delivered a change of item {key} {why}"),
+            "records only of writes that were applied".to_owned(),
+            format!("a record with OldImage {} and NewImage {}", json(&record.old), json(&record.new)),
+        ];
+        fault(vec![(record.position, "phantom")], words)
     };
-    let words = [
-        format!("The stream delivered a change of item {} {why}", log.key),
-        "records only of writes that were applied".to_owned(),
-        format!("a record with OldImage {} and NewImage {}", json(&record.old), json(&record.new)),
-    ];
-    Some(fault(vec![(at, "phantom")], words))
-}
-
-fn wrong(log: &Log<'_>, explanation: &str) -> Option<Fault> {
-    let change = *log.cited.first()?;
-    let at = log.position(change)?;
-    let record = &log.deliveries[at].record;
-    // One record may be wrong in both members, which makes two findings.
-    let (mark, member, found, expected, why) = if explanation.contains(" with eventName ") {
-        let event = match change {
-            Change::Delete(_) => "REMOVE",
-            Change::Write(_) if record.old.is_null() => "INSERT",
-            Change::Write(_) => "MODIFY",
-        };
-        ("event", "eventName", word(&record.event), event.to_owned(), "as its images show")
-    } else {
-        let previous = log.deliveries[..at].last().map_or(&Value::Null, |previous| &previous.record.new);
-        ("old", "OldImage", json(&record.old), json(previous), "which the records before it left")
+    let wrong = |write: &Write, mark, member: &str, expected: String, observed: String| {
+        let headline = format!("The stream record of {} item {key} has the wrong {member}", change(write));
+        fault(vec![mark], [headline, format!("{member} {expected}"), format!("{member} {observed}")])
     };
-    let words = [
-        format!("The stream record of {change} item {} has the wrong {member}", log.key),
-        format!("{member} {expected}, {why}"),
-        format!("{member} {found}"),
-    ];
-    (found != expected).then(|| fault(vec![(at, mark)], words))
+    Some(match facts {
+        StreamFacts::UnrequestedRecord { record } => phantom(record, "that no client requested"),
+        StreamFacts::RecordOfFailedWrite { record, .. } => phantom(record, "whose write had failed"),
+        StreamFacts::RecordBeforeWrite { record, .. } => phantom(record, "before its write began"),
+        StreamFacts::WrongEventName { write, record, expected, observed } => {
+            let expected = format!("{}, as its images show", text(expected));
+            wrong(write, (record.position, "event"), "eventName", expected, word(observed))
+        }
+        StreamFacts::WrongOldImage { write, record, expected } => {
+            let expected = format!("{}, which the records before it left", json(expected));
+            wrong(write, (record.position, "old"), "OldImage", expected, json(&record.old))
+        }
+        _ => return None,
+    })
 }

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use growler_checker::history::{Operation, Outcome};
+use growler_checker::internal::Op;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -41,11 +42,10 @@ impl Link {
     }
 }
 
-/// The operations of a finding's proof. None if the history lacks one.
-pub(super) fn proof<'a>(subject: Subject<'a>) -> Option<Vec<&'a Operation<'a>>> {
+/// An operation that facts cite. None if the history lacks it.
+pub(super) fn find<'a>(subject: Subject<'a>, op: Op) -> Option<&'a Operation<'a>> {
     let operations = subject.contents.operations;
-    let find = |index| operations.binary_search_by_key(index, |op| op.index).ok().map(|at| &operations[at]);
-    subject.anomaly.ops.iter().map(find).collect()
+    operations.binary_search_by_key(&op.index()?, |op| op.index).ok().map(|at| &operations[at])
 }
 
 /// The API call, or else the function.

@@ -1,15 +1,17 @@
-//! Locates a finding in the pages of its read, and puts it into words.
+//! Marks the facts of a finding in the pages of its read, and puts them into words.
 
-use std::collections::BTreeMap;
-
-use growler_checker::anomaly::dynamodb as names;
+use growler_checker::finding::Facts;
 use growler_checker::history::{Operation, Outcome, TRANSACTION};
+use growler_checker::internal::Op;
+use growler_checker::internal::facts::diagnosis::DiagnosisFacts;
+use growler_checker::internal::facts::dynamodb::page::PageRule;
+use growler_checker::internal::facts::dynamodb::{CallFacts, CallRule, DynamodbFacts};
 use serde::Serialize;
 use serde_json::Value;
 
 use super::pages::{Item, Page, Pages, Place, is_paged};
 use crate::report::diagram::Subject;
-use crate::report::diagram::table::{Link, Summary, api, counted, delay, json, list, text};
+use crate::report::diagram::table::{Link, Summary, api, counted, delay, find, json, list, text};
 use crate::words::seconds;
 
 /// Operations that are quoted to show that a skipped item existed.
@@ -42,52 +44,106 @@ impl Fault {
     }
 }
 
-/// A finding and one read of its proof.
-pub(super) struct Case<'a> {
-    pub(super) subject: Subject<'a>,
-    pub(super) proof: &'a [&'a Operation<'a>],
-    pub(super) read: &'a Operation<'a>,
-    pub(super) pages: &'a Pages,
+/// The read that a finding is about, its pages, and what is wrong with them. None if the pages do not show it.
+pub(super) fn locate(subject: Subject<'_>) -> Option<(&Operation<'_>, Pages, Fault)> {
+    let marked = |read: Op, fault: &dyn Fn(Case<'_>) -> Option<Fault>| {
+        let read = find(subject, read).filter(|read| is_paged(read))?;
+        let pages = Pages::of(read, subject.contents.operations)?;
+        let fault = fault(Case { subject, read, pages: &pages })?;
+        Some((read, pages, fault))
+    };
+    if let Facts::Dynamodb(DynamodbFacts::Call(facts)) = subject.facts {
+        let CallFacts { rule: CallRule::Page(rule), operation, call, .. } = facts else { return None };
+        return marked(*operation, &|case| case.broken(rule, *call));
+    }
+    match &subject.contents.with_facts(subject.check, subject.anomaly)?.diagnosis {
+        Facts::Diagnosis(DiagnosisFacts::SkippedItem { read, key }) => {
+            marked(*read, &|case| case.skipped(key.as_str()?))
+        }
+        Facts::Diagnosis(DiagnosisFacts::SkippedAccount { read, account }) => {
+            marked(*read, &|case| case.skipped(&case.key_of_account(account)?))
+        }
+        // The model saw only the item's values, so its places come from the pages.
+        Facts::Diagnosis(DiagnosisFacts::RepeatedItem { read, key, .. }) => marked(*read, &|case| {
+            let mut places = case.pages.find(key.as_str()?).map(|(place, _)| place);
+            case.repeated(places.next()?, places.next()?)
+        }),
+        _ => None,
+    }
+}
+
+/// A finding and its read.
+#[derive(Clone, Copy)]
+struct Case<'a> {
+    subject: Subject<'a>,
+    read: &'a Operation<'a>,
+    pages: &'a Pages,
 }
 
 impl Case<'_> {
-    /// None if the pages do not show it.
-    pub(super) fn fault(&self) -> Option<Fault> {
-        let key = self.key();
-        match self.subject.anomaly.kind.as_str() {
-            names::SKIPPED_ITEM => self.skipped(&key?),
-            names::REPEATED_ITEM => self.repeated(&key?),
-            names::PAGE_OUT_OF_ORDER => self.out_of_order(&key?),
-            names::PHANTOM_ITEM => self.unwanted(&key?, "was never written", "never written"),
-            names::ITEM_OUTSIDE_QUERY => {
-                self.unwanted(&key?, "does not match the request's condition", "does not match")
+    /// `call` is the position of the call that breaks the rule.
+    fn broken(&self, rule: &PageRule, call: usize) -> Option<Fault> {
+        let (at, page) = self.pages.of_call(call)?;
+        match rule {
+            PageRule::PhantomItem { position } => {
+                self.unwanted((at, *position), "was never written", "never written")
             }
-            names::WRONG_CURSOR => self.wrong_cursor(&key?),
-            names::PAGE_OVER_LIMIT => self.each_page(Self::over_limit),
-            names::WRONG_COUNT => self.each_page(Self::wrong_count),
-            _ => None,
+            PageRule::ItemOutsideQuery { position, .. } => {
+                self.unwanted((at, *position), "does not match the request's condition", "does not match")
+            }
+            PageRule::RepeatedItem { first, again } => {
+                self.repeated((self.pages.of_call(first.call)?.0, first.position), (at, again.position))
+            }
+            PageRule::ItemOutOfOrder { position, previous_key, previous_position, is_descending, .. } => {
+                let (name, other) = (self.name((at, *position))?, text(&previous_key.to_string()));
+                let direction = if *is_descending { "descending" } else { "ascending" };
+                let cursor = if previous_position.is_none() { "ExclusiveStartKey " } else { "" };
+                let mut fault = Fault::new(
+                    format!("Query returned item {name} out of order"),
+                    format!("{name} before {other}, in {direction} order of the sort key"),
+                    format!("{name} after {cursor}{other}, on {}", page.name()),
+                );
+                fault.items.push(((at, *position), "too late"));
+                match previous_position {
+                    Some(slot) => fault.items.push(((at, *slot), "too early")),
+                    None => fault.members.push((at, "ExclusiveStartKey")),
+                }
+                Some(fault)
+            }
+            PageRule::WrongCount { member, items, observed, may_exceed } => {
+                let name = ["Count", "ScannedCount"].into_iter().find(|name| name == member)?;
+                let count = json(observed);
+                let fault = Fault::new(
+                    format!(
+                        "{} reported {name} {count} for a page of {}",
+                        api(self.read),
+                        counted(*items, "item")
+                    ),
+                    format!("{name} {items}{}", if *may_exceed { " or more" } else { "" }),
+                    format!("{name} {count} on {}", page.name()),
+                );
+                Some(Fault { members: vec![(at, name)], ..fault })
+            }
+            PageRule::OverLimit { limit, evaluated } => Some(self.over_limit(at, page, *limit, *evaluated)),
+            PageRule::CursorNotLastItem { is_full, .. } => self.wrong_cursor(at, page, *is_full),
+            PageRule::IncompleteCursor {} | PageRule::CursorOutsideQuery { .. } => {
+                self.wrong_cursor(at, page, false)
+            }
         }
     }
 
-    /// A transactional model records the read of one item as a transaction, whose findings have no key.
-    fn key(&self) -> Option<String> {
-        let step =
-            || Some(self.read.result().filter(|_| self.read.f() == TRANSACTION)?[0][1].as_str()?.to_owned());
-        self.subject.anomaly.key.as_ref().map(ToString::to_string).or_else(step).or_else(|| self.account())
+    /// The key of the item at a place.
+    fn name(&self, (at, slot): Place) -> Option<String> {
+        Some(text(&self.pages.list.get(at)?.items.get(slot)?.key))
     }
 
     /// A bank's finding names only the account, which is the sort key. Another Query shows the whole key.
-    fn account(&self) -> Option<String> {
-        let Subject { anomaly, contents, .. } = self.subject;
-        let account = anomaly.explanation.split_once(" did not return account ")?.1.split(' ').next()?;
+    fn key_of_account(&self, account: &str) -> Option<String> {
+        let operations = self.subject.contents.operations;
         let has_it =
             |op: &&Operation<'_>| is_paged(op) && op.result().is_some_and(|all| all.get(account).is_some());
-        let pages = Pages::of(contents.operations.iter().find(has_it)?, contents.operations)?;
+        let pages = Pages::of(operations.iter().find(has_it)?, operations)?;
         pages.items().find(|(_, item)| item.sk == account).map(|(_, item)| item.key.clone())
-    }
-
-    fn each_page(&self, fault: impl Fn(&Self, usize, &Page) -> Option<Fault>) -> Option<Fault> {
-        self.pages.list.iter().enumerate().find_map(|(at, page)| fault(self, at, page))
     }
 
     fn skipped(&self, key: &str) -> Option<Fault> {
@@ -96,7 +152,8 @@ impl Case<'_> {
             return None;
         }
         let (call, name) = (api(read), text(key));
-        let witnesses = self.proof.iter().filter_map(|op| Some((*op, sighting(op, key)?))).take(EVIDENCE_MAX);
+        let proof = self.subject.anomaly.ops.iter().filter_map(|index| find(self.subject, Op::Index(*index)));
+        let witnesses = proof.filter_map(|op| Some((op, sighting(op, key)?))).take(EVIDENCE_MAX);
         let (mut evidence, mut age) = (Vec::new(), String::new());
         for (op, (verb, value)) in witnesses {
             let when = match (delay(op, read), delay(read, op)) {
@@ -128,14 +185,9 @@ impl Case<'_> {
         Some(Fault { skipped: Some((name, place)), evidence, ..fault })
     }
 
-    fn repeated(&self, key: &str) -> Option<Fault> {
-        // An index may return an item again with another value.
-        let mut seen = BTreeMap::new();
-        let (first, again) = self.pages.find(key).find_map(|(place, item)| {
-            let version = self.pages.list[place.0].index().and(item.value);
-            Some((seen.insert(version, place)?, place))
-        })?;
-        let (name, [one, other]) = (text(key), [first, again].map(|(at, _)| self.pages.list[at].name()));
+    fn repeated(&self, first: Place, again: Place) -> Option<Fault> {
+        let (name, [one, other]) =
+            (self.name(again)?, [first, again].map(|(at, _)| self.pages.list[at].name()));
         let fault = Fault::new(
             format!("{} returned item {name} twice", api(self.read)),
             "each item once, over all pages".to_owned(),
@@ -148,57 +200,21 @@ impl Case<'_> {
         Some(Fault { items: vec![(first, "first"), (again, "again")], ..fault })
     }
 
-    fn out_of_order(&self, key: &str) -> Option<Fault> {
-        self.pages.find(key).find_map(|((at, slot), item)| {
-            let page = &self.pages.list[at];
-            let previous = if slot == 0 { page.start.as_ref()? } else { &page.items[slot - 1] };
-            if !page.is_query || !page.precedes(item, previous) {
-                return None;
-            }
-            let (name, other) = (text(key), text(&previous.key));
-            let direction = if page.is_descending() { "descending" } else { "ascending" };
-            let cursor = if slot == 0 { "ExclusiveStartKey " } else { "" };
-            let mut fault = Fault::new(
-                format!("Query returned item {name} out of order"),
-                format!("{name} before {other}, in {direction} order of the sort key"),
-                format!("{name} after {cursor}{other}, on {}", page.name()),
-            );
-            fault.items.push(((at, slot), "too late"));
-            match slot.checked_sub(1) {
-                Some(slot) => fault.items.push(((at, slot), "too early")),
-                None => fault.members.push((at, "ExclusiveStartKey")),
-            }
-            Some(fault)
-        })
-    }
-
-    fn unwanted(&self, key: &str, predicate: &str, label: &'static str) -> Option<Fault> {
-        let mut found = self.pages.find(key).map(|(place, _)| place);
-        // Another request of the same read may rightly return the item.
-        let (place, name) = (found.next().filter(|_| found.next().is_none())?, text(key));
+    fn unwanted(&self, place: Place, predicate: &str, label: &'static str) -> Option<Fault> {
+        let name = self.name(place)?;
         let fault = Fault::new(
             format!("{} returned item {name}, which {predicate}", api(self.read)),
-            format!("no {name} on any page"),
+            format!("no {name} in this response"),
             format!("{name} on {}", self.pages.list[place.0].name()),
         );
         Some(Fault { items: vec![(place, label)], ..fault })
     }
 
-    fn wrong_cursor(&self, key: &str) -> Option<Fault> {
-        let is_full = |page: &Page| page.request["Limit"] == page.items.len();
-        let is_elsewhere = |(_, page): &(usize, &Page)| {
-            page.last.as_ref().filter(|cursor| cursor.key == key).is_some_and(|cursor| {
-                page.items.last().is_none_or(|last| {
-                    last.key != key || (cursor.index_key.is_some() && cursor.index_key != last.index_key)
-                })
-            })
-        };
-        let pages = self.pages.list.iter().enumerate().filter(is_elsewhere);
-        let (at, page) = pages.min_by_key(|(_, page)| !is_full(page))?;
+    fn wrong_cursor(&self, at: usize, page: &Page, is_full: bool) -> Option<Fault> {
         let end = page.items.last().map(Item::name);
         let cursor = page.last.as_ref()?.name();
         let which = end.as_ref().map_or("is empty".to_owned(), |end| format!("ends with {end}"));
-        let expected = match end.filter(|_| is_full(page)) {
+        let expected = match end.filter(|_| is_full) {
             Some(end) => format!("LastEvaluatedKey {end}, the last item of a full page"),
             None => "the key at which the page stopped".to_owned(),
         };
@@ -210,11 +226,7 @@ impl Case<'_> {
         Some(Fault { members: vec![(at, "LastEvaluatedKey")], ..fault })
     }
 
-    fn over_limit(&self, at: usize, page: &Page) -> Option<Fault> {
-        let number = |value: &Value| usize::try_from(value.as_u64()?).ok();
-        let scanned = number(&page.scanned).filter(|_| page.request.get("FilterExpression").is_some());
-        let evaluated = scanned.unwrap_or(0).max(page.items.len());
-        let limit = number(&page.request["Limit"]).filter(|limit| evaluated > *limit)?;
+    fn over_limit(&self, at: usize, page: &Page, limit: usize, evaluated: usize) -> Fault {
         let items = counted(evaluated, "item");
         let mut fault = Fault::new(
             format!("{} evaluated {items} for one page, with Limit {limit}", api(self.read)),
@@ -227,30 +239,7 @@ impl Case<'_> {
         } else {
             fault.members.push((at, "ScannedCount"));
         }
-        Some(fault)
-    }
-
-    fn wrong_count(&self, at: usize, page: &Page) -> Option<Fault> {
-        let items = page.items.len();
-        // Filters and the 1 MB limit excuse some counts, so the check's sentence decides which one is meant.
-        let is_meant = |(name, count): &(&str, &Value)| {
-            **count != items
-                && self.subject.anomaly.explanation.contains(&format!(" {items} items with {name} {count}."))
-        };
-        let (name, count) =
-            [("Count", &page.count), ("ScannedCount", &page.scanned)].into_iter().find(is_meant)?;
-        let may_exceed = name == "ScannedCount" && page.request.get("FilterExpression").is_some();
-        let fault = Fault::new(
-            format!(
-                "{} reported {name} {} for a page of {}",
-                api(self.read),
-                json(count),
-                counted(items, "item")
-            ),
-            format!("{name} {items}{}", if may_exceed { " or more" } else { "" }),
-            format!("{name} {} on {}", json(count), page.name()),
-        );
-        Some(Fault { members: vec![(at, name)], ..fault })
+        fault
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use growler_checker::dynamodb::indexes::LOCAL_INDEX;
 use growler_checker::dynamodb::item::INDEX_KEY;
 use growler_checker::history::{Operation, Outcome};
 use serde_json::Value;
@@ -23,7 +22,6 @@ pub(super) struct Item {
     pk: String,
     pub(super) sk: String,
     pub(super) index_key: Option<String>,
-    pub(super) value: Option<i64>,
 }
 
 impl Item {
@@ -37,7 +35,6 @@ impl Item {
             pk: pk.to_owned(),
             sk: sk.unwrap_or_default().to_owned(),
             index_key: part(3, INDEX_KEY).map(str::to_owned),
-            value: item[2].as_i64().or_else(|| item["v"]["N"].as_str()?.parse().ok()),
         }
     }
 
@@ -50,7 +47,9 @@ impl Item {
 
 #[derive(Debug)]
 pub(super) struct Page {
-    pub(super) is_query: bool,
+    /// Its position in the operation's `calls`.
+    call: usize,
+    is_query: bool,
     pub(super) request: Value,
     pub(super) segment: Option<u64>,
     /// The partition key that a Query of the table names.
@@ -70,22 +69,9 @@ impl Page {
         format!("page {}{segment}", self.number)
     }
 
-    pub(super) fn index(&self) -> Option<&str> {
-        self.request["IndexName"].as_str()
-    }
-
-    pub(super) fn is_descending(&self) -> bool {
-        self.request["ScanIndexForward"] == false
-    }
-
-    /// Whether a Query must return `one` before `other`.
-    pub(super) fn precedes(&self, one: &Item, other: &Item) -> bool {
-        let order = match self.index() {
-            None => one.sk.cmp(&other.sk),
-            Some(LOCAL_INDEX) => one.index_key.cmp(&other.index_key),
-            Some(_) => one.pk.cmp(&other.pk),
-        };
-        if self.is_descending() { order.is_gt() } else { order.is_lt() }
+    /// Whether a Query of the table must return `one` before `other`.
+    fn precedes(&self, one: &Item, other: &Item) -> bool {
+        if self.request["ScanIndexForward"] == false { one.sk > other.sk } else { one.sk < other.sk }
     }
 
     /// An expression of the request, with its values filled in.
@@ -127,16 +113,17 @@ impl Pages {
     fn new(calls: &Value) -> Self {
         let prefix = calls["table"]["prefix"].as_str().unwrap_or_default();
         let item = |item: &Value| Item::new(item, prefix);
-        let is_page = |call: &&Value| {
+        let is_page = |(_, call): &(usize, &Value)| {
             (call["api"] == "Query" || call["api"] == "Scan")
                 && call["error"].is_null()
                 && !call["response"].is_null()
         };
         let mut numbers = BTreeMap::new();
-        let page = |call: &Value| {
+        let page = |(at, call): (usize, &Value)| {
             let (request, response) = (&call["request"], &call["response"]);
             let segment = request["Segment"].as_u64();
             Page {
+                call: at,
                 is_query: call["api"] == "Query",
                 request: request.clone(),
                 segment,
@@ -151,9 +138,14 @@ impl Pages {
                 last: response.get("LastEvaluatedKey").map(item),
             }
         };
-        let mut list: Vec<Page> = list(&calls["list"]).iter().filter(is_page).map(page).collect();
+        let mut list: Vec<Page> = list(&calls["list"]).iter().enumerate().filter(is_page).map(page).collect();
         list.sort_by_key(|page| page.segment);
         Self { list, is_truncated: calls["truncated"] == true }
+    }
+
+    /// The page that a call returned, with its position.
+    pub(super) fn of_call(&self, call: usize) -> Option<(usize, &Page)> {
+        self.list.iter().enumerate().find(|(_, page)| page.call == call)
     }
 
     pub(super) fn items(&self) -> impl Iterator<Item = (Place, &Item)> {
@@ -168,7 +160,7 @@ impl Pages {
     /// Where the sort key puts an item that a Query lacks.
     pub(super) fn place_in_query(&self, key: &str) -> Option<Place> {
         let (pk, sk) = key.rsplit_once('/')?;
-        let first = self.list.first().filter(|page| page.is_query && page.index().is_none())?;
+        let first = self.list.first().filter(|page| page.is_query && page.request["IndexName"].is_null())?;
         let missing = Item { sk: sk.to_owned(), ..Item::default() };
         let covers = |page: &Page| page.partition.as_ref().is_none_or(|own| own == pk);
         self.place(covers, |item| (item.pk == pk).then(|| first.precedes(item, &missing)))

@@ -1,0 +1,99 @@
+//! The rules for the pages of a Query or Scan. `position` is that of an item on its page, from 0.
+
+use std::fmt;
+
+use serde_json::Value;
+
+use crate::finding::op::facts;
+use crate::history::Key;
+use crate::wording::shown;
+
+facts! {
+    enum PageRule {
+        PhantomItem { position: usize },
+        RepeatedItem { first: Place, again: Place },
+        /// `expression` is the member of the request that has the comparison.
+        ItemOutsideQuery { position: usize, expression: String, comparison: Comparison },
+        /// `observed` and `previous` are values of the sort key `attribute`.
+        ItemOutOfOrder {
+            position: usize,
+            attribute: String,
+            observed: String,
+            previous: String,
+            previous_key: Key,
+            /// None for the request's ExclusiveStartKey.
+            previous_position: Option<usize>,
+            is_descending: bool,
+        },
+        /// With a filter, ScannedCount `may_exceed` the number of items.
+        WrongCount { member: String, items: usize, observed: Value, may_exceed: bool },
+        OverLimit { limit: usize, evaluated: usize },
+        /// The finding's key and `index_key` are those of LastEvaluatedKey.
+        CursorNotLastItem { index_key: Option<String>, last_key: Key, last_index_key: Option<String>, is_full: bool },
+        IncompleteCursor {},
+        CursorOutsideQuery { comparison: Comparison },
+    }
+
+    /// Where a read returned an item. `page` counts from 1 in each segment.
+    struct Place { call: usize, segment: Option<u64>, page: usize, position: usize }
+
+    /// A comparison that an item fails, because its `attribute` is `observed`.
+    struct Comparison { attribute: String, operator: String, operand: String, observed: String }
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "page {}", self.page)?;
+        self.segment.map_or(Ok(()), |segment| write!(f, " of segment {segment}"))
+    }
+}
+
+impl fmt::Display for Comparison {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { attribute, operator, operand, observed } = self;
+        write!(f, "`{attribute} {operator} {operand:?}` with {observed:?}")
+    }
+}
+
+impl PageRule {
+    /// The rest of a sentence whose subject is the call.
+    pub(super) fn predicate(&self, item: &str) -> String {
+        let in_index = |key: &Option<String>| {
+            key.as_ref().map(|key| format!(" (index key {key:?})")).unwrap_or_default()
+        };
+        match self {
+            Self::PhantomItem { .. } => format!("returned {item}, which was never written"),
+            Self::RepeatedItem { first, again } if first.call == again.call => {
+                format!("returned {item} twice on {first}")
+            }
+            Self::RepeatedItem { first, again } => format!("returned {item} on {first} and again on {again}"),
+            Self::ItemOutsideQuery { expression, comparison, .. } => {
+                format!("returned {item}, which fails the {expression} {comparison}")
+            }
+            Self::ItemOutOfOrder { attribute, observed, previous, previous_key, is_descending, .. } => {
+                format!(
+                    "returned {item} (`{attribute}` = {observed:?}) after key {previous_key} (`{attribute}` = {previous:?}), \
+                 but the order is {}",
+                    if *is_descending { "descending" } else { "ascending" }
+                )
+            }
+            Self::WrongCount { member, items, observed, .. } => format!(
+                "returned a page of {items} item{} with {member} {}",
+                if *items == 1 { "" } else { "s" },
+                shown(Some(observed))
+            ),
+            Self::OverLimit { limit, evaluated } => format!("evaluated {evaluated} items with Limit {limit}"),
+            Self::CursorNotLastItem { index_key, last_key, last_index_key, .. } => format!(
+                "returned {item}{} as LastEvaluatedKey, but the page ends with key {last_key}{}",
+                in_index(index_key),
+                in_index(last_index_key)
+            ),
+            Self::IncompleteCursor {} => {
+                format!("returned {item} as LastEvaluatedKey, which is no primary key")
+            }
+            Self::CursorOutsideQuery { comparison } => {
+                format!("returned {item} as LastEvaluatedKey, which fails the key condition {comparison}")
+            }
+        }
+    }
+}

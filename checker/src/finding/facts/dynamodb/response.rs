@@ -1,0 +1,180 @@
+//! The rules that compare one response with its request. `member` is the name of a member of the response.
+
+use serde_json::Value;
+
+use crate::finding::narrator::Narrator;
+use crate::finding::op::{Op, facts};
+use crate::history::Key;
+use crate::wording::{clipped, shown};
+
+const MISMATCH: &str = "IdempotentParameterMismatchException";
+
+facts! {
+    enum ResponseRule {
+        WrongKey { observed: Key },
+        /// An item of a set holds another element than its sort key.
+        ForeignElement { observed: i64 },
+        /// A write of `value` sets `attribute` to `expected`. Null: no such attribute.
+        TornItem { value: i64, attribute: String, expected: Value, observed: Value },
+        UnprojectedAttribute { attribute: String },
+        UnwrittenAttribute { attribute: String, observed: Value },
+        MissingAttribute { attribute: String },
+        /// `write` wrote `value` with the `expected` expiry time, in Unix seconds.
+        WrongExpiry { write: Op, value: i64, expected: Option<i64>, observed: Option<i64> },
+        /// `write` wrote `value` and kept the expiry time, which no write set to `observed`.
+        UnwrittenExpiry { write: Op, value: i64, observed: i64 },
+
+        UnrequestedAttributes {},
+        /// A failed condition returned the item.
+        UnrequestedItem {},
+        WrongUpdatedValue { attribute: String, expected: Option<Value>, observed: Value },
+        AttributeNotUpdated { attribute: String },
+        FailedWithoutCondition {},
+
+        UnrequestedTable { member: String, table: String },
+        UnrequestedKey { member: String },
+        UnrequestedWrite {},
+        RepeatedKey { member: String },
+
+        WrongEntryCount { member: String, expected: usize, observed: usize },
+        NoCancellationReason {},
+        CancelledWithoutCondition {},
+        TokenMismatchAccepted { token: Value },
+        FalseTokenMismatch { token: Value },
+
+        WrongMember { member: String, expected: Value, observed: Value },
+        RepeatedShard { shard: Value },
+        ShardIsOwnParent { shard: Value },
+        MalformedKeys { observed: Value },
+        ImageOfOtherKey { member: String, observed: Key },
+    }
+}
+
+impl ResponseRule {
+    /// The write that the response contradicts, if its own request is not the whole proof.
+    pub(crate) fn write(&self) -> Option<Op> {
+        match self {
+            Self::WrongExpiry { write, .. } | Self::UnwrittenExpiry { write, .. } => Some(*write),
+            _ => None,
+        }
+    }
+
+    /// The rest of a sentence whose subject is the call.
+    pub(super) fn predicate(&self, text: &Narrator<'_, '_>, item: &str) -> String {
+        let returned = self.about_item(text).map(|what| format!("returned {item} {what}"));
+        returned.or_else(|| self.about_request(item)).unwrap_or_else(|| self.about_many(item))
+    }
+
+    fn about_item(&self, text: &Narrator<'_, '_>) -> Option<String> {
+        let expiry = |time: &Option<i64>| {
+            time.map_or("no expiry time".to_owned(), |time| format!("expiry time {time}"))
+        };
+        let setting = |attribute: &str, value: &Value| match value {
+            Value::Null => format!("no `{attribute}`"),
+            value => format!("`{attribute}` = {}", shown(Some(value))),
+        };
+        Some(match self {
+            Self::ForeignElement { observed } => format!("with the element {observed} of another item"),
+            Self::TornItem { value, attribute, expected, observed } => format!(
+                "with `v` = {value} and {}. A write of {value} leaves {}",
+                setting(attribute, observed),
+                setting(attribute, expected)
+            ),
+            Self::UnprojectedAttribute { attribute } => {
+                format!("with attribute `{}`, which is not in the ProjectionExpression", clipped(attribute))
+            }
+            Self::UnwrittenAttribute { attribute, observed } => {
+                format!(
+                    "with `{}` = {}, which was never written",
+                    clipped(attribute),
+                    clipped(&observed.to_string())
+                )
+            }
+            Self::MissingAttribute { attribute } => format!("without its attribute `{attribute}`"),
+            Self::WrongExpiry { write, value, expected, observed } => format!(
+                "with value {value} and {}. But {} wrote that value with {}",
+                expiry(observed),
+                text.call(*write),
+                expiry(expected)
+            ),
+            Self::UnwrittenExpiry { write, value, observed } => format!(
+                "with value {value} and expiry time {observed}. {} wrote that value without changing the expiry time, and \
+                 no write set that time",
+                text.call(*write)
+            ),
+            _ => return None,
+        })
+    }
+
+    fn about_request(&self, item: &str) -> Option<String> {
+        Some(match self {
+            Self::WrongKey { observed } => {
+                format!("requested {item}, but returned an item with key {observed}")
+            }
+            Self::UnrequestedAttributes {} => format!("returned Attributes of {item} without ReturnValues"),
+            Self::UnrequestedItem {} => {
+                format!("returned the item of {item} without ReturnValuesOnConditionCheckFailure")
+            }
+            Self::WrongUpdatedValue { attribute, expected, observed } => format!(
+                "returned {} as the new `{attribute}` of {item}, {}",
+                shown(Some(observed)),
+                match expected {
+                    Some(expected) => format!("but had set it to {}", shown(Some(expected))),
+                    None => "which its update cannot produce".to_owned(),
+                }
+            ),
+            Self::AttributeNotUpdated { attribute } => format!(
+                "returned attribute `{}` of {item} for UPDATED_NEW, but did not update it",
+                clipped(attribute)
+            ),
+            Self::FailedWithoutCondition {} => {
+                "failed with ConditionalCheckFailedException, but has no condition".to_owned()
+            }
+            _ => return None,
+        })
+    }
+
+    /// The rules of batches, transactions and streams.
+    fn about_many(&self, item: &str) -> String {
+        match self {
+            Self::UnrequestedTable { member, table } => {
+                format!("listed table {} in {member}, which was not requested", clipped(table))
+            }
+            Self::UnrequestedKey { member } => format!("listed {item} in {member}, which was not requested"),
+            Self::UnrequestedWrite {} => {
+                format!("listed {item} in UnprocessedItems, with a write that was not requested")
+            }
+            Self::RepeatedKey { member } => {
+                format!("listed {item} in {member}, although the response already has that key")
+            }
+            Self::WrongEntryCount { member, expected, observed } => {
+                format!("returned {observed} {member} for {expected} items")
+            }
+            Self::NoCancellationReason {} => {
+                "was cancelled, but every cancellation reason is None".to_owned()
+            }
+            Self::CancelledWithoutCondition {} => {
+                format!("was cancelled with ConditionalCheckFailed for {item}, which has no condition")
+            }
+            Self::TokenMismatchAccepted { token } => format!(
+                "succeeded for two different transactions with ClientRequestToken {token}. The second must fail with \
+                 {MISMATCH}"
+            ),
+            Self::FalseTokenMismatch { token } => {
+                format!("failed with {MISMATCH}, but no other transaction used token {token}")
+            }
+            Self::WrongMember { member, expected, observed } => {
+                format!("returned {member} {} instead of {expected}", clipped(&observed.to_string()))
+            }
+            Self::RepeatedShard { shard } => format!("listed shard {shard} twice"),
+            Self::ShardIsOwnParent { shard } => format!("listed shard {shard} as its own parent"),
+            Self::MalformedKeys { observed } => {
+                format!("returned a record whose Keys are no primary key: {}", shown(Some(observed)))
+            }
+            Self::ImageOfOtherKey { member, observed } => {
+                format!("returned a record of {item} whose {member} has key {observed}")
+            }
+            _ => String::new(),
+        }
+    }
+}
