@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use growler_checker::history::{Consistency, Event, HistoryBuilder};
+use growler_checker::history::{Consistency, Event, History, HistoryBuilder};
 use growler_checker::invariants::bank::Bank;
 use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
 use serde_json::{Value, json};
@@ -58,8 +58,9 @@ fn a_total_that_is_off_by_an_open_transfer_is_torn() {
     assert_eq!(result.anomalies[0].context, [0]);
     assert_eq!(
         result.anomalies[0].explanation,
-        "Process 1 read a total of 17 instead of 20 (0.003 s to 0.004 s): the transfer of 3 from a to b \
-         by process 0 (0.002 s to 0.005 s) was debited but not yet credited."
+        "Process 0 transferred 3 from account \"a\" to account \"b\" (0.002 s to 0.005 s). Meanwhile, process 1 read a \
+         total of 17 (0.003 s to 0.004 s) instead of 20, as if that amount was debited but not credited. A transaction \
+         must see all of a transfer or none of it."
     );
 
     let after = HistoryBuilder::new()
@@ -87,7 +88,8 @@ fn a_total_that_is_wrong_for_good_is_money_made_or_lost() {
     assert_eq!(result.anomalies[0].ops, [4, 6]);
     assert_eq!(
         result.anomalies[0].explanation,
-        "3 were lost: after the last transfer every transactional read shows a total of 17 instead of 20."
+        "After the last transfer, process 1 read a total of 17 (0.004 s to 0.005 s) instead of 20, and every snapshot \
+         agreed until process 1 read a total of 17 (0.006 s to 2.007 s). Transfers never change the total, so 3 was lost."
     );
     assert_eq!(kinds(&check(&end(json!({"a": 10, "b": 15})))), ["money-created"]);
     assert_eq!(kinds(&check(&end(json!({"a": 7, "b": 13})))), Vec::<&str>::new());
@@ -114,22 +116,26 @@ fn accounts_must_be_those_that_exist_with_whole_balances() {
     assert_eq!(kinds(&empty), ["nil-balance"]);
     assert_eq!(
         empty.anomalies[0].explanation,
-        "Process 0 found nothing instead of a balance in account b (events 0 to 1)."
+        "Process 0 read nothing in account b (0.000 s to 0.001 s). That account exists, so it must have an integer balance."
     );
     assert_eq!(kinds(&check(&read(&json!({"a": 5, "b": 10, "c": 5}), "txn"))), ["unexpected-key"]);
     assert_eq!(kinds(&check(&read(&json!({"a": -5, "b": 25}), "txn"))), ["negative-value"]);
 }
 
 #[test]
-fn reports_the_first_of_each_kind_and_counts_the_rest() {
+fn reads_with_the_same_cause_are_one_finding() {
     let events = HistoryBuilder::new()
         .read(0, json!({"a": 1, "b": 1}))
+        .read(0, json!({"a": 0, "b": 2}))
         .read(0, json!({"a": -2, "b": 22}))
+        .read(0, json!({"a": -3, "b": 23}))
         .read(0, json!({"a": 2, "b": 2}))
         .events();
-    let result = check(&events);
-    assert_eq!(kinds(&result), ["wrong-total", "negative-value"]);
-    assert_eq!(result.stats["wrong-total"], json!(2));
+    let initial = BTreeMap::from([("a".to_owned(), 10), ("b".to_owned(), 10)]);
+    let report = Bank::new(initial).examine(&History::new(&events).unwrap(), &Budget::default());
+    let found: Vec<_> = report.findings.iter().map(|finding| (finding.name(), finding.count)).collect();
+    assert_eq!(found, [("wrong-total", 2), ("negative-value", 2), ("wrong-total", 1)]);
+    assert_eq!(report.stats["wrong-total"], json!(2));
 }
 
 #[test]

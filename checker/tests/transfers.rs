@@ -36,14 +36,15 @@ fn a_transfer_that_is_lost_whole_leaves_the_total_right_and_is_found() {
     let events = lost().read(1, json!({"a": 10, "b": 10, "c": 10})).events();
     assert_eq!(Bank::new(first()).check(&events, &Budget::default()).valid, Validity::Valid);
     let result = check(&events);
-    assert_eq!(kinds(&result), ["lost-write", "lost-write"]);
+    assert_eq!(kinds(&result), ["lost-write"]);
     assert_eq!(
         result.anomalies[0].explanation,
-        "Process 1 read 10 in account a (0.002 s to 0.003 s), expected 7: every acknowledged transfer \
-         must be included, and only concurrent ones may be missing. No later read is correct either."
+        "Process 0 transferred 3 from account \"a\" to account \"b\" (0.000 s to 0.001 s). Later, process 1 read 10 in \
+         account a and 10 in account b (0.002 s to 0.003 s), where the transfers allow only 7 and 13. The balances lack \
+         that transfer, and no later read restores it."
     );
-    assert_eq!(kinds(&check(&lost().read(1, json!({"a": 7, "b": 13, "c": 10})).events())), ["stale-read"; 2]);
-    assert_eq!(kinds(&check(&lost().events())), ["stale-read"; 2], "one look may be old");
+    assert_eq!(kinds(&check(&lost().read(1, json!({"a": 7, "b": 13, "c": 10})).events())), ["stale-read"]);
+    assert_eq!(kinds(&check(&lost().events())), ["stale-read"], "one look may be old");
     let without_books = Transfers::default().check(&events, &Budget::default());
     assert_eq!(without_books.valid, Validity::Valid, "nothing says what there was at first");
     let seen = moved(moved(HistoryBuilder::new(), 3).read(1, json!({"a": 7})), 2).read(1, json!({"a": 7}));

@@ -2,21 +2,22 @@
 //!
 //! The last writer wins, by timestamps that clients cannot see and whose error AWS does not bound. So real time orders
 //! operations only within a region: [`order`] looks for an order of a key's writes in which no region goes back.
-//! [`agreement`] compares the final reads, and [`figures`] measures lag and conflicts.
+//! [`reversals`] names each read that prevents one, [`agreement`] compares the final reads, and [`figures`] measures lag and conflicts.
 
 mod access;
 mod agreement;
 mod figures;
 mod order;
+mod reversals;
 
 use std::collections::BTreeSet;
 
-use crate::anomaly::dynamodb::{REPLICATED_DELETE_UNDONE, REPLICATED_WRITE_LOST};
-use crate::anomaly::{ABORTED_READ, FUTURE_READ, PHANTOM_VALUE, STALE_READ};
+use crate::anomaly::{ABORTED_READ, FUTURE_READ, PHANTOM_VALUE};
+use crate::finding::Finding;
+use crate::finding::facts::copies::CopyFacts;
 use crate::findings::Findings;
 use crate::history::{History, Key, Operation, Outcome};
-use crate::verdict::{Budget, Check, CheckResult};
-use crate::wording::{capitalised, listed};
+use crate::verdict::{Budget, Check, CheckResult, Report};
 use access::Access;
 pub use access::{FINAL_READ, region};
 use figures::Figures;
@@ -35,6 +36,10 @@ impl Check for GlobalTable {
     }
 
     fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
         let mut findings = Findings::new();
         let regions: BTreeSet<&str> = history.operations().iter().filter_map(region).collect();
         if regions.len() < 2 {
@@ -55,15 +60,7 @@ impl Check for GlobalTable {
             let accesses = with_known_origin(key, &all, &mut findings);
             let granted = steps.min(budget.steps / BUDGET_SHARES);
             let mut left = granted;
-            match order::contradiction(&accesses, &mut left) {
-                Ok(None) => {}
-                Ok(Some((read, proof))) => report(key, &read, &proof, &accesses, &mut findings),
-                Err(order::OutOfSteps) => {
-                    findings.undecided(format!(
-                        "key {key}: the search for an order of its writes ran out of steps"
-                    ));
-                }
-            }
+            reversals::check(key, &accesses, &mut left, &mut findings);
             steps -= granted - left;
             if accesses.iter().any(|access| access.is_write) {
                 written += 1;
@@ -80,7 +77,7 @@ impl Check for GlobalTable {
         findings.stat("keys_written", written);
         findings.stat("keys_converged", converged);
         figures.record(&mut findings);
-        findings.answer()
+        findings.report()
     }
 }
 
@@ -93,13 +90,14 @@ fn with_known_origin<'h>(key: &Key, all: &[Access<'h>], findings: &mut Findings)
             continue;
         }
         let source = all.iter().find(|write| write.is_write && write.value == access.value);
-        let (kind, why) = match source {
-            None => (PHANTOM_VALUE, "No write of this key had that value".to_owned()),
+        let read = access.facts();
+        let (name, facts) = match source {
+            None => (PHANTOM_VALUE, CopyFacts::UnwrittenValue { read }),
             Some(write) if write.operation.outcome() == Outcome::Fail => {
-                (ABORTED_READ, format!("That write definitely failed: {write}"))
+                (ABORTED_READ, CopyFacts::FailedWriteRead { write: write.facts(), read })
             }
             Some(write) if write.call > access.ret => {
-                (FUTURE_READ, format!("That write began later: {write}"))
+                (FUTURE_READ, CopyFacts::FutureWriteRead { read, write: write.facts() })
             }
             Some(_) => {
                 kept.push(*access);
@@ -107,35 +105,10 @@ fn with_known_origin<'h>(key: &Key, all: &[Access<'h>], findings: &mut Findings)
             }
         };
         let ops = source.into_iter().chain([access]).map(Access::index).collect();
-        findings.anomaly(kind, Some(key), ops, Vec::new(), || format!("On key {key}, {access}. {why}."));
+        let cause = source.or_else(|| all.iter().find(|first| first.value == access.value)).unwrap_or(access);
+        findings.add(Finding::new(name, Some(key), ops, facts).caused_by(cause.index()));
     }
     kept
-}
-
-/// Names and explains a read that no order of the writes allows after the operations of `proof`.
-fn report(key: &Key, read: &Access<'_>, proof: &[Access<'_>], all: &[Access<'_>], findings: &mut Findings) {
-    let newer = || proof.iter().filter(|other| other.value != read.value);
-    let returns = |later: &Access<'_>| {
-        let is_later_read = !later.is_write && later.region == read.region && later.call > read.ret;
-        is_later_read && newer().any(|other| other.value == later.value)
-    };
-    let (kind, what) = if newer().any(|other| other.value.is_null()) {
-        (REPLICATED_DELETE_UNDONE, "a deleted value came back")
-    } else if all.iter().any(returns) {
-        (STALE_READ, "a strongly consistent read missed a write that its region had, and showed again later")
-    } else {
-        (REPLICATED_WRITE_LOST, "a write gave way to a state that it had superseded")
-    };
-    let ops = proof.iter().chain([read]).map(Access::index).collect();
-    let deletes = all.iter().filter(|other| other.is_write && other.value.is_null() && other.call < read.ret);
-    findings.anomaly(kind, Some(key), ops, deletes.map(Access::index).collect(), || {
-        let proof: Vec<_> = proof.iter().map(ToString::to_string).collect();
-        format!(
-            "On key {key}, {what}: {read}. {}. A write supersedes what its region had before, and a region never goes \
-             back, so no choice of timestamps explains this read.",
-            capitalised(&listed(&proof))
-        )
-    });
 }
 
 /// Whether an operation names what this model needs besides its function.

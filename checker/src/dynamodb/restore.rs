@@ -11,10 +11,11 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
+use crate::finding::Op;
+use crate::finding::facts::copies::Restore;
 use crate::findings::Findings;
 use crate::history::{History, Operation, Outcome};
-use crate::verdict::{Budget, Check, CheckResult, NOT_TESTED};
-use crate::wording::{call, seconds};
+use crate::verdict::{Budget, Check, CheckResult, Report};
 pub(crate) use format::is_contents;
 pub use format::{BACKUP, Contents, RESTORE, RESTORE_STEP, Request, Source};
 use table::Restored;
@@ -55,27 +56,25 @@ fn check<'h>(
     let request = Request::from_value(operation.argument()).ok_or("its request is malformed")?;
     let contents = operation.result().and_then(Contents::from_value).ok_or("its result is malformed")?;
     let (window, backup) = window(&request, history)?;
-    let source = match (request.source, &backup) {
-        (Source::Time(time), _) => format!("to {}", seconds(time)),
-        (Source::Backup(id), backup) => {
-            format!("of backup {id}, taken by {},", backup.as_ref().map(call).unwrap_or_default())
-        }
-    };
-    let name = format!("The restore {source} in operation {}", operation.index);
+    let to_ns = (window.to != u64::MAX).then_some(window.to);
+    let time_ns = if let Source::Time(time) = request.source { Some(time) } else { None };
+    let backup = backup.as_ref().map(Op::from);
+    let restore = Restore { op: operation.into(), backup, time_ns, from_ns: window.from, to_ns };
     let ended = operation.end_ns().unwrap_or(u64::MAX);
-    let restored = Restored { operation, backup, name, window, ended, writes };
-    let before = findings.count();
-    restored.check(&contents, request.transactions, findings);
+    let found =
+        Restored { restore, window, ended, writes, found: Vec::new() }.check(&contents, request.transactions);
+    let violations: u64 = found.iter().map(|finding| finding.count).sum();
+    found.into_iter().for_each(|finding| findings.add(finding));
     Ok(json!({
         "op": operation.index,
         "source": request.source,
         "from_ns": window.from,
-        "to_ns": (window.to != u64::MAX).then_some(window.to),
+        "to_ns": to_ns,
         "items": contents.items.len(),
         "index_entries": contents.index.as_ref().map(Vec::len),
         "transactions": request.transactions,
         "usable": writes.surround(window, ended),
-        "violations": findings.count() - before,
+        "violations": violations,
     }))
 }
 
@@ -84,11 +83,15 @@ impl Check for Restores {
         NAME
     }
 
-    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let writes = match Writes::new(history) {
             Ok(writes) => writes,
             Err(index) => {
-                return CheckResult::undecided(format!(
+                return Report::undecided(format!(
                     "event {index}: restores need writes with keys and unique values"
                 ));
             }
@@ -119,11 +122,11 @@ impl Check for Restores {
             );
         }
         if !rows.is_empty() && rows.iter().all(|row| row["index_entries"].is_null()) {
-            findings.warning(format!("{NOT_TESTED}the indexes of restored tables, because none was scanned"));
+            findings.not_tested("the indexes of restored tables, because none was scanned".to_owned());
         }
         findings.stat("restores_usable", usable);
         findings.stat("restores_incomplete", errors.values().sum::<u64>());
         findings.stat("restores", rows);
-        findings.answer()
+        findings.report()
     }
 }

@@ -32,11 +32,13 @@ use open::Open;
 use serde_json::Value;
 
 use crate::anomaly;
+use crate::finding::facts::bank::{Amount, BankFacts};
+use crate::finding::{Finding, Op};
+use crate::findings::Findings;
 use crate::history::{History, Operation, Outcome};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
-use crate::verdict::{Anomaly, Budget, Check, CheckResult, Validity};
+use crate::verdict::{Budget, Check, CheckResult, Report};
 use crate::wording::shown;
-use crate::wording::{capitalised, when, who};
 
 /// What each account holds.
 pub type Balances = BTreeMap<String, i64>;
@@ -87,8 +89,12 @@ impl Bank {
         let (books, source) = self.books(operations);
         let transfers: Vec<Transfer<'_>> = operations.iter().filter_map(Transfer::of).collect();
         let open = Open::of(&transfers);
-        let timed = operations.iter().any(|operation| operation.invocation.time > 0);
-        Ledger { books, source, transfers, open, timed }
+        Ledger { books, source, transfers, open }
+    }
+
+    /// The snapshots whose total is wrong. Other checks report what follows from that under the same name and cause.
+    pub(crate) fn wrong_totals(initial: Option<&Balances>, operations: &[Operation<'_>]) -> WrongTotals {
+        Self { initial: initial.cloned() }.ledger(operations).audit_all(operations).wrong_totals
     }
 }
 
@@ -108,11 +114,14 @@ impl Books {
 }
 
 /// A transfer that may have moved money.
+#[derive(Debug, Clone)]
 pub(crate) struct Transfer<'h> {
     pub(crate) operation: Operation<'h>,
     pub(crate) from: String,
     pub(crate) to: String,
     pub(crate) amount: i128,
+    /// Whether it stands for a fault of its operation, such as a second application. It then counts as indeterminate.
+    pub(super) is_assumed: bool,
 }
 
 impl<'h> Transfer<'h> {
@@ -134,12 +143,13 @@ impl<'h> Transfer<'h> {
             from: account("from")?,
             to: account("to")?,
             amount: argument.get("amount").and_then(Value::as_i64)?.into(),
+            is_assumed: false,
         })
     }
 
     /// When it ended for certain; none where it may take effect for ever.
     pub(super) fn ended(&self) -> Option<usize> {
-        self.operation.ret.filter(|_| self.operation.outcome() != Outcome::Info)
+        self.operation.ret.filter(|_| !self.is_assumed && self.operation.outcome() != Outcome::Info)
     }
 
     /// Whether it was open at some moment of the read.
@@ -180,43 +190,25 @@ impl Check for Bank {
         "bank"
     }
 
-    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
-        let mut result = CheckResult::valid();
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let operations = history.operations();
         if let Some(operation) = malformed(operations) {
-            return CheckResult::undecided(format!(
-                "event {} is neither a read nor a transfer",
-                operation.index
-            ));
+            return Report::undecided(format!("event {} is neither a read nor a transfer", operation.index));
         }
         let ledger = self.ledger(operations);
-        let (mut snapshots, mut all) = (0_u64, 0_u64);
-        let mut in_order: Vec<&Operation<'_>> = reads(operations).collect();
-        in_order.sort_by_key(|read| read.ret);
-        let mut audit = Audit { ending: Ending::of(&ledger, &in_order), ..ledger.audit() };
-        audit.left_over();
-        for read in in_order {
-            all += 1;
-            snapshots += u64::from(is_snapshot(read));
-            if let Err(reason) = audit.read(read) {
-                result.valid = result.valid.max(Validity::Unknown);
-                result.unknown.push(reason);
-            }
-        }
-        let counts = [("reads", all), ("snapshots", snapshots), ("transfers", ledger.transfers.len() as u64)];
-        result.stats.extend(counts.map(|(name, count)| (name.to_owned(), Value::from(count))));
-        for (name, (count, anomaly)) in audit.found {
-            result.valid = Validity::Invalid;
-            result.stats.insert(name.to_owned(), Value::from(count));
-            result.anomalies.push(anomaly);
-        }
-        let lasts =
-            |found: &Anomaly| [anomaly::MONEY_CREATED, anomaly::MONEY_LOST].contains(&found.kind.as_str());
-        result.anomalies.sort_by(|a, b| {
-            let by_end = a.ops.last().cmp(&b.ops.last());
-            lasts(b).cmp(&lasts(a)).then(by_end).then_with(|| a.kind.cmp(&b.kind))
-        });
-        result
+        let mut findings = ledger.audit_all(operations).findings;
+        findings.stat("reads", reads(operations).count());
+        findings.stat("snapshots", reads(operations).filter(|read| is_snapshot(read)).count());
+        findings.stat("transfers", ledger.transfers.len());
+        let mut report = findings.report();
+        report
+            .findings
+            .sort_by_key(|found| ![anomaly::MONEY_CREATED, anomaly::MONEY_LOST].contains(&found.name()));
+        report
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
@@ -224,142 +216,166 @@ impl Check for Bank {
     }
 }
 
-/// What reads are held against.
+/// The name and cause under which a finding is reported.
+pub(crate) type Blame = (&'static str, u64);
+
+/// The snapshots whose total is wrong.
+#[derive(Debug, Default)]
+pub(crate) struct WrongTotals {
+    by_read: BTreeMap<u64, Blame>,
+    /// If the last snapshot is wrong: the invocation of the last right one, and the finding of the last.
+    lasting: Option<(Option<usize>, Blame)>,
+}
+
+impl WrongTotals {
+    /// The finding that covers a read: its own, or the last one if the total may have been wrong for good by then.
+    pub(crate) fn blame(&self, read: &Operation<'_>) -> Option<Blame> {
+        let lasting = || self.lasting.filter(|&(right, _)| read.ret > right && !is_snapshot(read));
+        self.by_read.get(&read.index).copied().or_else(|| Some(lasting()?.1))
+    }
+
+    /// The invocation of the last right snapshot, or 0, if all later ones are wrong.
+    pub(super) fn wrong_since(&self) -> Option<usize> {
+        self.lasting.map(|(right, _)| right.unwrap_or(0))
+    }
+}
+
+/// What reads are checked against.
 struct Ledger<'h> {
     books: Books,
     /// The read that the books were taken from.
     source: Option<Operation<'h>>,
     transfers: Vec<Transfer<'h>>,
     open: Open,
-    /// Whether the history has times.
-    timed: bool,
 }
 
 impl<'h> Ledger<'h> {
-    /// When an operation was called and answered, in words.
-    fn when(&self, operation: &Operation<'_>) -> String {
-        when(operation, self.timed)
-    }
-
-    /// Who moved how much and when, in words.
-    fn tell(&self, Transfer { operation, from, to, amount }: &Transfer<'_>) -> String {
-        let (who, when) = (who(operation), self.when(operation));
-        format!("{amount} from {from} to {to} by {who} {when}")
-    }
-
     /// An audit that has seen no read yet.
     fn audit(&self) -> Audit<'_, 'h> {
-        Audit { ledger: self, ending: Ending::default(), last_right: None, found: BTreeMap::new() }
+        let (ending, last_right, same_total, first_wrong, wrong_totals) = Default::default();
+        Audit {
+            ledger: self,
+            ending,
+            last_right,
+            same_total,
+            first_wrong,
+            wrong_totals,
+            findings: Findings::new(),
+        }
+    }
+
+    fn audit_all(&self, operations: &[Operation<'_>]) -> Audit<'_, 'h> {
+        let mut in_order: Vec<&Operation<'_>> = reads(operations).collect();
+        in_order.sort_by_key(|read| read.ret);
+        let mut audit = Audit { ending: Ending::of(self, &in_order), ..self.audit() };
+        for read in in_order {
+            if let Err(reason) = audit.read(read) {
+                audit.findings.undecided(reason);
+            }
+        }
+        audit
     }
 }
 
-/// The books, held against one read after the other.
+/// Checks one read after the other against the books.
 struct Audit<'l, 'h> {
     ledger: &'l Ledger<'h>,
     ending: Ending,
-    /// The last snapshot that added up.
-    last_right: Option<u64>,
-    /// Of each kind of anomaly, how many there were and the first.
-    found: BTreeMap<&'static str, (u64, Anomaly)>,
+    /// The index and invocation of the last snapshot that added up.
+    last_right: Option<(u64, usize)>,
+    /// The latest wrong total, and the first snapshot since the last right one that had it.
+    same_total: Option<(i128, u64)>,
+    /// For each account that is wrong now, the read since which it is.
+    first_wrong: BTreeMap<String, u64>,
+    wrong_totals: WrongTotals,
+    findings: Findings,
 }
 
 impl Audit<'_, '_> {
-    /// Judges one read. An error says why it cannot be judged.
-    fn read(&mut self, read: &Operation<'_>) -> Result<(), String> {
-        let Some(balances) = read.result().and_then(Value::as_object) else {
+    /// Checks one read. An error says why it cannot be checked.
+    fn read(&mut self, operation: &Operation<'_>) -> Result<(), String> {
+        let Some(balances) = operation.result().and_then(Value::as_object) else {
             return Err(format!(
                 "event {}: a bank's read must return an object of balances, not {}",
-                read.index,
-                shown(read.result())
+                operation.index,
+                shown(operation.result())
             ));
         };
-        let mut complete = true;
-        for account in &self.ledger.books.accounts {
-            let Some(balance) = balances.get(account).and_then(Value::as_i64) else {
-                complete = false;
-                let found = shown(balances.get(account));
-                let did = format!("found {found} instead of a balance in account {account}");
-                self.note(anomaly::NIL_BALANCE, vec![read.index], self.told(read, &did) + ".");
-                continue;
-            };
-            if balance < 0 {
-                let did = format!("read a balance of {balance} in account {account}");
-                let mut told = self.told(read, &did);
-                let takes = |transfer: &Transfer<'_>| transfer.from == *account && transfer.overlaps(read);
-                let is_first = !self.found.contains_key(anomaly::NEGATIVE_VALUE);
-                if is_first && !self.ledger.transfers.iter().any(takes) {
-                    told.push_str(", while no transfer from it was in progress");
+        let (read, books) = (Op::from(operation), &self.ledger.books);
+        let mut wrong = Vec::new();
+        for name in &books.accounts {
+            match balances.get(name).and_then(Value::as_i64) {
+                None => {
+                    let (account, observed) = (name.clone(), balances.get(name).cloned().unwrap_or_default());
+                    wrong.push((
+                        anomaly::NIL_BALANCE,
+                        name,
+                        BankFacts::MissingBalance { read, account, observed },
+                    ));
                 }
-                self.note(anomaly::NEGATIVE_VALUE, vec![read.index], told + ".");
+                Some(observed @ ..0) => {
+                    let facts = BankFacts::NegativeBalance { read, account: name.clone(), observed };
+                    wrong.push((anomaly::NEGATIVE_VALUE, name, facts));
+                }
+                Some(_) => drop(self.first_wrong.remove(name)),
             }
         }
-        if let Some((account, balance)) =
-            balances.iter().find(|(name, _)| !self.ledger.books.accounts.contains(*name))
-        {
-            let told = self.told(read, &format!("read {} in account {account}", shown(Some(balance))));
-            self.note(anomaly::UNEXPECTED_KEY, vec![read.index], told + ", which does not exist.");
-            complete = false;
+        if let Some((name, balance)) = balances.iter().find(|(name, _)| !books.accounts.contains(*name)) {
+            let facts = BankFacts::UnknownAccount { read, account: name.clone(), observed: balance.clone() };
+            wrong.push((anomaly::UNEXPECTED_KEY, name, facts));
         }
-        if let Some(expected) = self.ledger.books.total.filter(|_| complete && is_snapshot(read)) {
+        let is_complete = wrong.iter().all(|&(name, ..)| name == anomaly::NEGATIVE_VALUE);
+        let mut counted = BTreeSet::new();
+        for (name, account, facts) in wrong {
+            let cause = *self.first_wrong.entry(account.clone()).or_insert(operation.index);
+            if counted.insert((name, cause)) {
+                self.add((name, cause), vec![operation.index], facts);
+            }
+        }
+        if let Some(expected) = books.total.filter(|_| is_complete && is_snapshot(operation)) {
             let total = balances.values().filter_map(Value::as_i64).map(i128::from).sum::<i128>();
-            self.total(read, total, expected);
+            self.total(operation, total, expected);
         }
         Ok(())
     }
 
-    /// Judges the total of a snapshot that shows every account.
-    fn total(&mut self, read: &Operation<'_>, total: i128, expected: i128) {
-        let off = total - expected;
-        if off == 0 {
-            self.last_right = Some(read.index);
+    /// Checks the total of a snapshot that shows every account.
+    fn total(&mut self, operation: &Operation<'_>, total: i128, expected: i128) {
+        let Operation { index, call, ret, .. } = *operation;
+        if total == expected {
+            (self.last_right, self.same_total, self.wrong_totals.lasting) = (Some((index, call)), None, None);
             return;
         }
-        let is_right_later = self.ending.right_until > read.ret;
-        if !is_right_later && self.ending.left.is_some_and(|(left, _)| left == total) {
-            // What is left in the end was so by now, and is told as that.
-            return;
-        }
-        let told = self.told(read, &format!("read a total of {total} instead of {expected}"));
-        let torn = self.ledger.open.during(read, off.abs(), &self.ledger.transfers);
-        if let Some(place) = torn.filter(|_| is_right_later) {
-            let transfer = &self.ledger.transfers[place];
-            let half =
-                if off < 0 { "was debited but not yet credited" } else { "was credited but not yet debited" };
-            let text = format!("{told}: the transfer of {} {half}.", self.ledger.tell(transfer));
-            let mut ops = vec![read.index, transfer.operation.index];
-            ops.sort_unstable();
-            self.note(anomaly::TORN_READ, ops, text);
-            return;
-        }
-        let text = format!("{told}, in one transaction.");
-        let mut ops: Vec<u64> = self.ledger.source.map(|source| source.index).into_iter().collect();
-        ops.push(read.index);
-        self.note(anomaly::WRONG_TOTAL, ops, text);
-    }
-
-    /// Notes money that was made or lost for good.
-    fn left_over(&mut self) {
-        let (Some((left, ops)), Some(expected)) = (self.ending.left, self.ledger.books.total) else { return };
-        let (kind, how) = if left > expected {
-            (anomaly::MONEY_CREATED, "were created")
+        let Ledger { open, transfers, source, .. } = self.ledger;
+        let is_right_later = self.ending.right_until > ret;
+        let left = self
+            .ending
+            .left
+            .filter(|(left, ends)| *left == total && (!is_right_later || ends.contains(&index)));
+        let torn = open.during(operation, (total - expected).abs(), transfers).filter(|_| is_right_later);
+        let (read, observed, expected) = (Op::Index(index), Amount(total), Amount(expected));
+        let (blame, ops, facts) = if let Some((_, ends)) = left {
+            let name = if observed > expected { anomaly::MONEY_CREATED } else { anomaly::MONEY_LOST };
+            let [first, last] = ends.map(Op::Index);
+            ((name, ends[0]), ends.to_vec(), BankFacts::FinalTotal { first, last, observed, expected })
+        } else if let Some(torn) = torn.map(|place| transfers[place].operation.index) {
+            let facts = BankFacts::TornTransfer { read, transfer: Op::Index(torn), observed, expected };
+            ((anomaly::TORN_READ, torn), vec![index, torn], facts)
         } else {
-            (anomaly::MONEY_LOST, "were lost")
+            let same = self.same_total.filter(|&(same, _)| same == total).unwrap_or((total, index));
+            self.same_total = Some(same);
+            let ops = source.iter().map(|source| source.index).chain([index]).collect();
+            let facts =
+                BankFacts::WrongTotal { read, observed, expected, source: source.as_ref().map(Op::from) };
+            ((anomaly::WRONG_TOTAL, same.1), ops, facts)
         };
-        let text = format!(
-            "{} {how}: after the last transfer every transactional read shows a total of {left} instead of {expected}.",
-            (left - expected).abs()
-        );
-        self.note(kind, ops.to_vec(), text);
+        self.wrong_totals.by_read.insert(index, blame);
+        self.wrong_totals.lasting = Some((self.last_right.map(|(_, call)| call), blame));
+        self.add(blame, ops, facts);
     }
 
-    /// Who did it and when, in words.
-    fn told(&self, read: &Operation<'_>, did: &str) -> String {
-        format!("{} {did} {}", capitalised(&who(read)), self.ledger.when(read))
-    }
-
-    fn note(&mut self, kind: &'static str, ops: Vec<u64>, explanation: String) {
-        let context: Vec<u64> = self.last_right.into_iter().filter(|index| !ops.contains(index)).collect();
-        let first = Anomaly { ops, context, explanation, ..Anomaly::claim(kind, &[]) };
-        self.found.entry(kind).or_insert((0, first)).0 += 1;
+    fn add(&mut self, (name, cause): Blame, ops: Vec<u64>, facts: BankFacts) {
+        let context = self.last_right.map(|(index, _)| index);
+        self.findings.add(Finding::new(name, None, ops, facts).with_context(context).caused_by(cause));
     }
 }

@@ -1,55 +1,55 @@
-//! Every transfer that was acknowledged is in the books.
+//! Every acknowledged transfer is applied once, and no failed one is.
 //!
-//! That money is conserved ([`bank`](super::bank)) says nothing of a transfer that is lost whole, nor of a read that
-//! shows the past: the total is right either way. But each account is an item, and a strong read of an item shows every
-//! write that was acknowledged before it. So what it finds in an account is what was there at first, with all that
-//! the transfers moved that were acknowledged before the read began, and with or without those that were under way
-//! during it, or were never answered. Where it is anything else, a transfer is missing or came back:
+//! That money is conserved ([`bank`](super::bank)) says nothing of a transfer that is lost whole, nor of a read that shows
+//! the past: the total is right either way. But a strong read shows every transfer that was acknowledged before it began.
 //!
-//! - **`lost-write`**: no later read is right again, and there are at least two such reads;
-//! - **`stale-read`**: a later one is right, or this one look was the last.
+//! `bounds` checks each balance by itself. `search` decides exactly: the snapshots and the transfers need one order that
+//! follows real time wherever two of them share an account, and each account by itself must be linearizable. Where there is
+//! no order, `sweep` finds the cause and checks the rest given that cause:
 //!
-//! **Bounds.** Each read says within which bounds lies what was there at first, and there must be an amount that all of them
-//! allow. So the check needs no first balances, though it sees more with them. The bounds are those of all sums that the
-//! open transfers can come to. What a read proves of indeterminate transfers holds for all later reads. O(n log n).
+//! | name | cause |
+//! |---|---|
+//! | `stale-read` | the balances once existed, and a later read is right or only this one missed the transfer |
+//! | `lost-write` | a transfer is missing for good |
+//! | `double-apply` | a transfer was applied twice |
+//! | `aborted-read` | a failed transfer was applied |
+//! | `nonlinearizable` | none of these |
 //!
-//! **Search.** If the bounds hold, [`orders`] decides exactly (**`nonlinearizable`**): the snapshots and the transfers need one order
-//! that follows real time wherever two of them share an account, and each account by itself must be linearizable.
-//!
-//! Eventual reads promise none of this, and reads of an index neither.
+//! Eventual reads and reads of an index guarantee none of this.
 
-mod orders;
+mod bounds;
+mod causes;
 mod problem;
 mod search;
+mod state;
 mod subsets;
+mod suspects;
+mod sweep;
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
-use orders::Orders;
-use serde_json::Value;
+use bounds::{Bounds, Wrong};
+use causes::{Causes, is_same_read, reading};
+use problem::Problem;
+use sweep::{End, sweep};
 
-use super::bank::{Balances, Transfer, reads};
-use crate::anomaly;
+use super::bank::{Balances, Bank, Transfer, WrongTotals, is_snapshot, reads};
+use crate::finding::Finding;
+use crate::finding::facts::bank::BankFacts;
 use crate::findings::Findings;
 use crate::history::{History, Operation};
-use crate::verdict::{Anomaly, Budget, Check, CheckResult, Validity};
-use crate::wording::{capitalised, when, who};
+use crate::verdict::{Budget, Check, CheckResult, Report};
 
-/// The bounds of an initial balance that nothing has shown.
-const UNKNOWN: (i128, i128) = (i128::MIN, i128::MAX);
+/// Search steps for a history of any size, and for each of its operations.
+const STEPS: (u64, u64) = (20_000_000, 1_000);
 
-/// The check that no acknowledged transfer is missing. Its name in verdicts is `transfers`.
+/// The single accounts together get this part of it.
+const ACCOUNTS_PART: u64 = 4;
+
+/// The check that each transfer had the effect that its response reported. Its name in verdicts is `transfers`.
 #[derive(Debug, Clone, Default)]
 pub struct Transfers {
     initial: Balances,
-}
-
-impl Transfers {
-    /// The check for a bank that started with these balances. What other accounts held at first follows from the reads.
-    #[must_use]
-    pub fn new(initial: Balances) -> Self {
-        Self { initial }
-    }
 }
 
 impl Check for Transfers {
@@ -58,77 +58,99 @@ impl Check for Transfers {
     }
 
     fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        let operations = history.operations();
-        let timed = operations.iter().any(|operation| operation.invocation.time > 0);
-        let transfers: Vec<Transfer<'_>> = operations.iter().filter_map(Transfer::of).collect();
-        let mut accounts = self.accounts(&transfers);
-        let strong: Vec<&Operation<'_>> = reads(operations).filter(|read| is_strong(read)).collect();
-        let mut in_order = strong.clone();
-        in_order.sort_by_key(|read| read.ret);
-        let (mut looks, mut compared) = (0_u64, 0_u64);
-        for read in in_order {
-            for (name, balance) in read.result().and_then(Value::as_object).into_iter().flatten() {
-                let Some(balance) = balance.as_i64() else { continue };
-                let account = accounts.entry(name.clone()).or_insert_with(|| self.account(name));
-                looks += 1;
-                compared += u64::from(account.first != UNKNOWN);
-                account.look(read, balance.into());
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
+        self.examine_operations(history.operations(), budget)
+    }
+}
+
+impl Transfers {
+    /// The check for a bank that started with these balances. What other accounts held at first follows from the reads.
+    #[must_use]
+    pub fn new(initial: Balances) -> Self {
+        Self { initial }
+    }
+
+    pub(crate) fn examine_operations(&self, operations: &[Operation<'_>], budget: &Budget) -> Report {
+        let transfers: Vec<_> = operations.iter().filter_map(Transfer::of).collect();
+        let mut strong: Vec<_> = reads(operations).filter(|read| is_strong(read)).collect();
+        let last = strong.iter().map(|read| read.call).max();
+        let Bounds { mut wrong, balances, compared } =
+            Bounds::check(&self.initial, &transfers, &strong, |_, _| true);
+        let mut findings = Findings::new();
+        findings.stat("balances", balances);
+        findings.stat("balances_compared", compared);
+        let accounts = self.accounts(&transfers, &strong);
+        let mut whole = self.whole(&accounts, &transfers, &strong);
+        if !wrong.is_empty() || !whole.conserves_money() {
+            let totals =
+                Bank::wrong_totals(Some(&self.initial).filter(|initial| !initial.is_empty()), operations);
+            exclude_wrong_totals(&totals, &mut strong, &mut wrong, &mut findings);
+            whole = self.whole(&accounts, &transfers, &strong);
+        }
+        let attempts: Vec<_> = operations.iter().filter_map(Transfer::attempted).collect();
+        let steps = budget.steps.min(STEPS.0 + STEPS.1 * (transfers.len() + strong.len()) as u64);
+        let mut causes = Causes::new(&self.initial, &transfers, &strong);
+        let mut left = Budget { steps, ..*budget };
+        let (faults, end) = sweep(&whole, &attempts, !wrong.is_empty(), &mut left);
+        findings.stat("steps", steps - left.steps);
+        match end {
+            End::Stopped(read) if wrong.is_empty() && faults.is_empty() => findings.undecided(format!(
+                "every balance is within its bounds, but the search found no order of the transfers that explains the read \
+                 at event {} within its budget; --promise conservation checks only the totals",
+                whole.reads[read].operation.index
+            )),
+            _ => causes.add(&whole, None, faults, end),
+        }
+        if let End::Explained { late, unseen } = end {
+            note_indeterminate(late, unseen, &mut findings);
+            if whole.reads.len() < strong.len() {
+                let budget = Budget { steps: steps / ACCOUNTS_PART, ..*budget };
+                sweep_each(&accounts, &attempts, !wrong.is_empty(), budget, &mut causes, &mut findings);
             }
         }
-        let mut findings = Findings::new();
-        findings.stat("balances", looks);
-        findings.stat("balances_compared", compared);
-        let anomalies: Vec<_> =
-            accounts.iter().filter_map(|(name, account)| account.anomaly(name, timed)).collect();
-        if !anomalies.is_empty() {
-            return CheckResult { valid: Validity::Invalid, anomalies, ..findings.answer() };
+        if !wrong.is_empty() || !causes.is_empty() {
+            causes.report(&wrong, &mut findings);
         }
-        Orders { initial: &self.initial, transfers: &transfers, reads: &strong, timed }
-            .check(budget, &mut findings);
-        let last = strong.iter().map(|read| read.call).max();
         let unread =
             transfers.iter().filter(|transfer| transfer.ended().is_some_and(|end| Some(end) > last)).count();
         if unread > 0 && compared > 0 {
             findings
                 .blind_spot(&format!("acknowledged transfers that no read follows could be lost: {unread}"));
         }
-        findings.answer()
+        findings.report()
     }
-}
 
-impl Transfers {
-    /// The accounts between which money was moved, with all that was.
-    fn accounts<'h>(&self, transfers: &[Transfer<'h>]) -> BTreeMap<String, Account<'h>> {
-        let mut accounts: BTreeMap<String, Account<'h>> = BTreeMap::new();
-        let mut transfers: Vec<&Transfer<'h>> = transfers.iter().collect();
-        for transfer in &transfers {
-            for (name, by) in transfer.sides() {
-                let account = accounts.entry(name.clone()).or_insert_with(|| self.account(name));
-                let moved =
-                    if transfer.ended().is_some() { &mut account.begun } else { &mut account.indeterminate };
-                moved.add(transfer.operation.call, by);
+    /// The accounts that are searched together, sorted: those that transfers name, and those that all snapshots show.
+    fn accounts<'a>(&self, transfers: &'a [Transfer<'_>], reads: &[&Operation<'a>]) -> Vec<&'a str> {
+        let mut accounts: BTreeSet<_> =
+            transfers.iter().flat_map(|transfer| [&*transfer.from, &*transfer.to]).collect();
+        let snapshots =
+            || reads.iter().filter(|read| is_snapshot(read)).filter_map(|read| read.result()?.as_object());
+        for name in snapshots().next().into_iter().flat_map(|balances| balances.keys()) {
+            let is_shown =
+                || snapshots().all(|balances| balances.get(name).is_some_and(serde_json::Value::is_i64));
+            if !accounts.contains(&**name)
+                && (self.initial.is_empty() || self.initial.contains_key(name))
+                && is_shown()
+            {
+                accounts.insert(name);
             }
         }
-        transfers.sort_by_key(|transfer| transfer.ended());
-        for transfer in &transfers {
-            let Some(end) = transfer.ended() else { continue };
-            for (name, by) in transfer.sides() {
-                accounts.entry(name.clone()).and_modify(|account| account.over.add(end, by));
-            }
-        }
-        accounts
+        accounts.into_iter().collect()
     }
 
-    fn account<'h>(&self, name: &str) -> Account<'h> {
-        let first = self.initial.get(name).map(|&balance| i128::from(balance));
-        Account { first: first.map_or(UNKNOWN, |first| (first, first)), ..Account::default() }
-    }
-}
-
-impl Transfer<'_> {
-    /// The two accounts, and what it puts into each.
-    fn sides(&self) -> [(&String, i128); 2] {
-        [(&self.from, -self.amount), (&self.to, self.amount)]
+    /// The problem of all accounts and the snapshots.
+    fn whole<'h>(
+        &self,
+        accounts: &[&str],
+        transfers: &[Transfer<'h>],
+        reads: &[&Operation<'h>],
+    ) -> Problem<'h> {
+        let snapshots: Vec<_> = reads.iter().copied().filter(|read| is_snapshot(read)).collect();
+        Problem::new(accounts, &self.initial, transfers, &snapshots)
     }
 }
 
@@ -137,102 +159,69 @@ fn is_strong(read: &Operation<'_>) -> bool {
     !read.is_eventual() && read.via() != Some("gsi")
 }
 
-/// Money that was moved, in the order of some moments: what came and what went, up to each.
-#[derive(Debug, Default)]
-struct Moved(Vec<(usize, i128, i128)>);
-
-impl Moved {
-    fn add(&mut self, moment: usize, by: i128) {
-        let (_, came, went) = self.0.last().copied().unwrap_or_default();
-        self.0.push((moment, came + by.max(0), went + by.min(0)));
+/// Leaves out the reads that a wrong total explains. Their first wrong balances get the name and cause that the check
+/// `bank` gives, which counts the reads.
+fn exclude_wrong_totals(
+    totals: &WrongTotals,
+    reads: &mut Vec<&Operation<'_>>,
+    wrong: &mut Vec<Wrong<'_>>,
+    findings: &mut Findings,
+) {
+    let mut reported = BTreeSet::new();
+    for balances in wrong.chunk_by(is_same_read) {
+        let blame = totals.blame(&balances[0].read);
+        let Some((name, cause)) = blame.filter(|&blame| reported.insert(blame)) else { continue };
+        let facts = BankFacts::UnexplainedBalances { earlier: None, reading: reading(balances) };
+        findings.add(Finding::new(name, None, vec![balances[0].read.index], facts).caused_by(cause));
     }
-
-    /// From this moment on, at least so much has come and gone.
-    fn reach(&mut self, moment: usize, came: i128, went: i128) {
-        let known = self.before(usize::MAX);
-        if came > known.0 || went < known.1 {
-            self.0.push((moment, came.max(known.0), went.min(known.1)));
+    if let Some(since) = totals.wrong_since() {
+        let mut unchecked =
+            reads.iter().filter(|read| read.ret > Some(since) && totals.blame(read).is_some());
+        if let (Some(first), Some(_)) = (unchecked.next(), unchecked.next()) {
+            findings.undecided(format!(
+                "the total never becomes right again, so the reads from event {} on may hide other anomalies",
+                first.index
+            ));
         }
     }
+    wrong.retain(|wrong| totals.blame(&wrong.read).is_none());
+    reads.retain(|read| totals.blame(read).is_none());
+}
 
-    /// What came and what went before this moment.
-    fn before(&self, moment: usize) -> (i128, i128) {
-        let count = self.0.partition_point(|&(at, ..)| at < moment);
-        count.checked_sub(1).map_or((0, 0), |last| (self.0[last].1, self.0[last].2))
+fn note_indeterminate(late: usize, unseen: usize, findings: &mut Findings) {
+    if late + unseen > 0 {
+        findings.stat("indeterminate_late", late);
+        findings.stat("indeterminate_unseen", unseen);
+        findings.blind_spot(&format!(
+            "an indeterminate transfer may take effect at any time, and so can hide a lost one; in the order that explains \
+             the snapshots, {late} take effect after a later read and {unseen} never"
+        ));
     }
 }
 
-/// A look into an account that does not fit.
-#[derive(Debug, Clone, Copy)]
-struct Wrong<'h> {
-    read: Operation<'h>,
-    balance: i128,
-    /// What there can have been.
-    bounds: (i128, i128),
-}
-
-/// One account, as the reads show it one after the other.
-#[derive(Debug, Default)]
-struct Account<'h> {
-    /// The acknowledged transfers, by their invocation.
-    begun: Moved,
-    /// The indeterminate ones, by their invocation.
-    indeterminate: Moved,
-    /// How much of those the reads prove to be applied, by the reads' completions. It cannot be applied again, or undone.
-    applied: Moved,
-    /// Those that were acknowledged, by their answer.
-    over: Moved,
-    /// Between which bounds lies what was there at first.
-    first: (i128, i128),
-    /// The last read that fits.
-    last_right: Option<u64>,
-    /// The first read since that does not, and how many there are.
-    wrong: Option<(Wrong<'h>, u64)>,
-    /// The first read that did not fit, though a later one does.
-    stale: Option<Wrong<'h>>,
-}
-
-impl<'h> Account<'h> {
-    fn look(&mut self, read: &Operation<'h>, balance: i128) {
-        let (came, went) = self.over.before(read.call);
-        let end = read.ret.unwrap_or(usize::MAX);
-        let (may_come, may_go) = self.begun.before(end);
-        // What was acknowledged has begun, too: beside that, all that comes may have come, and all that goes gone.
-        let acknowledged = (came + may_go, may_come + went);
-        let (gained, spent) = self.applied.before(read.call);
-        let (may_gain, may_spend) = self.indeterminate.before(end);
-        let (least, most) = (acknowledged.0 + gained + may_spend, acknowledged.1 + may_gain + spent);
-        let (low, high) = self.first;
-        let first = (low.max(balance - most), high.min(balance - least));
-        if first.0 <= first.1 {
-            self.first = first;
-            // What the acknowledged transfers leave unexplained must come from indeterminate ones.
-            let (surplus, deficit) = (balance - first.1 - acknowledged.1, balance - first.0 - acknowledged.0);
-            self.applied.reach(end, surplus - spent, deficit - gained);
-            self.last_right = Some(read.index);
-            self.stale = self.stale.or(self.wrong.take().map(|(wrong, _)| wrong));
+/// Reads that are no snapshots show each account at a moment of its own.
+fn sweep_each<'a, 'h>(
+    accounts: &[&'a str],
+    attempts: &[Transfer<'h>],
+    is_invalid: bool,
+    mut budget: Budget,
+    causes: &mut Causes<'a, 'h>,
+    findings: &mut Findings,
+) {
+    for (done, &account) in accounts.iter().enumerate() {
+        let problem = causes.problem_of(account);
+        let (faults, end) = sweep(&problem, attempts, is_invalid, &mut budget);
+        if faults.is_empty() && matches!(end, End::Stopped(_)) {
+            return findings.blind_spot(&format!(
+                "in {} of {} accounts, reads that are not snapshots were checked only against bounds, because the search \
+                 ran out of its budget",
+                accounts.len() - done,
+                accounts.len()
+            ));
+        }
+        causes.add(&problem, Some(account), faults, end);
+        if !matches!(end, End::Explained { .. }) {
             return;
         }
-        let bounds = (low.saturating_add(least), high.saturating_add(most));
-        self.wrong.get_or_insert((Wrong { read: *read, balance, bounds }, 0)).1 += 1;
-    }
-
-    /// The worst of what was found.
-    fn anomaly(&self, name: &str, timed: bool) -> Option<Anomaly> {
-        let (kind, wrong, later) = match (self.wrong, self.stale) {
-            (Some((wrong, 2..)), _) => (anomaly::LOST_WRITE, wrong, " No later read is correct either."),
-            (_, Some(wrong)) => (anomaly::STALE_READ, wrong, " A later read is correct."),
-            (Some((wrong, _)), None) => (anomaly::STALE_READ, wrong, ""),
-            (None, None) => return None,
-        };
-        let Wrong { read, balance, bounds: (least, most) } = wrong;
-        let (who, when) = (capitalised(&who(&read)), when(&read, timed));
-        let range = if least == most { least.to_string() } else { format!("{least} to {most}") };
-        let explanation = format!(
-            "{who} read {balance} in account {name} {when}, expected {range}: every acknowledged transfer \
-             must be included, and only concurrent ones may be missing.{later}"
-        );
-        let context = self.last_right.into_iter().collect();
-        Some(Anomaly { key: Some(name.into()), context, explanation, ..Anomaly::claim(kind, &[read.index]) })
     }
 }

@@ -69,7 +69,7 @@ pub(super) fn judge(report: &mut Report<'_, '_>, initial: Option<&Balances>) {
 /// What transfers moved into each account and out of it: those that did not certainly fail, and those that did.
 fn transfers(operations: &[Operation<'_>]) -> HashMap<String, (Sums, Sums)> {
     let mut moved: HashMap<String, (Sums, Sums)> = HashMap::new();
-    for Transfer { operation, from, to, amount } in operations.iter().filter_map(Transfer::attempted) {
+    for Transfer { operation, from, to, amount, .. } in operations.iter().filter_map(Transfer::attempted) {
         for (account, amount) in [(from, -amount), (to, amount)] {
             let (sums, failed) = moved.entry(account).or_default();
             let sums = if operation.outcome() == Outcome::Fail { failed } else { sums };

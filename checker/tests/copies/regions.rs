@@ -39,14 +39,19 @@ fn run(text: &str) -> CheckResult {
 fn each_anomaly_has_its_name() {
     for (text, expected) in [
         ("Aw1 Bw2 AF1 BF2", "regions-diverged"),
-        ("Aw1 Aw2 AF2 BF1", "regions-diverged replicated-write-lost"),
-        ("Aw1 Aw- AF- BF1", "regions-diverged replicated-write-lost"),
+        ("Aw1 Aw2 AF2 BF1", "replicated-write-lost"),
+        ("Aw1 Aw- AF- BF1", "replicated-write-lost"),
         ("A?1 Af1 Bf- AF1 BF-", "regions-diverged"),
         ("Aw1 Aw2 Af1 Bf1", "replicated-write-lost"),
         ("Aw1 Af- Bf-", "replicated-write-lost"),
         ("Aw1 Br1 Bw2 Cr2 Cw3 Af1 Bf1 Cf1", "replicated-write-lost"),
         ("Aw1 Br1 Bw- Af1 Bf1", "replicated-delete-undone"),
-        ("Aw1 A?- Br1 Br- Br1", "replicated-delete-undone"),
+        ("Aw1 A?- Br1 Br- Br1 Br1", "replicated-delete-undone"),
+        ("Aw1 A?- Br1 Br- Br1", "stale-read"),
+        ("Aw1 Aw2 Ar1 Ar1 Aw3 Af3 Bf3", "stale-read"),
+        ("Aw1 Aw2 Ar1 Ar2 Aw3 Aw4 Ar3 Ar3 Af3 Bf3", "replicated-write-lost stale-read"),
+        ("Aw1 Aw2 Ar1 Ar2 Ar1 Af1 Bf1", "replicated-write-lost stale-read"),
+        ("Aw1 Ar- Ar1 Aw- Af1 Bf1", "replicated-delete-undone stale-read"),
         ("Aw1 Aw2 Ar1 Af2 Bf2", "stale-read"),
         ("Ax1 Br1", "aborted-read"),
         ("Aw1 Br7", "phantom-value"),
@@ -54,6 +59,15 @@ fn each_anomaly_has_its_name() {
     ] {
         assert_eq!(names(&run(text)), expected, "{text}");
     }
+}
+
+#[test]
+fn a_finding_keeps_the_other_names_that_are_true_of_it() {
+    let all = |text| run(text).names(0).collect::<Vec<_>>().join(" ");
+    assert_eq!(all("Aw1 Aw2 AF2 BF1"), "replicated-write-lost regions-diverged");
+    assert_eq!(all("Aw1 A?- Br1 Br- Br1"), "stale-read replicated-delete-undone");
+    assert_eq!(all("Aw1 Aw2 Ar1 Af2 Bf2"), "stale-read");
+    assert_eq!(all("Aw1 Aw2 Af1 Bf1"), "replicated-write-lost");
 }
 
 #[test]
@@ -91,7 +105,11 @@ fn unproven_convergence_is_unknown() {
 fn a_finding_cites_only_what_it_needs() {
     let found = run("Aw1 Ar1 Cw5 Br1 Bw- Cr5 Br1 Br1").anomalies.remove(0);
     assert_eq!(found.ops, [0, 6, 8, 12]);
-    for part in ["On key k", "process 6 read 1 in B", "process 4 deleted it in B"] {
+    for part in [
+        "On key k, process 0 wrote 1",
+        "Yet process 6 read 1 (0.012 s to 0.013 s) in region B",
+        "process 4 deleted the item (0.008 s to 0.009 s) in region B",
+    ] {
         assert!(found.explanation.contains(part), "{}", found.explanation);
     }
 }

@@ -46,6 +46,7 @@ fn each_anomaly_has_its_name() {
             (json!([["a", 9], ["b", 2]]), "restore-phantom"),
             (json!([["a", 2], ["b", 2], ["c", 2]]), "restore-phantom"),
             (json!([["a", 2], ["a", 2], ["b", 2]]), "restore-phantom"),
+            (json!([["a", 1], ["a", 2], ["b", 2]]), "restore-missing-write restore-phantom"),
             (json!([["a", 2], ["b", null]]), "restore-phantom"),
         ] {
             assert_eq!(names(&run(request, &items)), expected, "{items}");
@@ -76,10 +77,21 @@ fn an_absence_in_a_stale_restore_is_not_taken_for_a_torn_transaction() {
 }
 
 #[test]
+fn another_finding_does_not_hide_a_transaction_that_an_absence_tears() {
+    let steps = json!([["w", "c", 5], ["w", "d", 5]]);
+    let history = writes().invoke(0, "txn", steps.clone()).ok(0, steps);
+    for (a, other) in [(9, "restore-phantom"), (2, "restore-missing-write")] {
+        let items = json!([["a", a], ["c", 5]]);
+        let events = restore(history.clone(), at(12, 0), &items, &items).events();
+        assert_eq!(names(&check("restore", &events)), format!("{other} restore-torn-transaction"));
+    }
+}
+
+#[test]
 fn a_finding_says_what_was_expected() {
     let found = run(at(6, 1), &json!([["a", 3], ["b", 2]])).anomalies.remove(0);
     assert_eq!((found.key, found.ops), (Some("a".into()), vec![8, 12]));
-    for part in ["restore to 0.006 s", "the write of 3", "between 0.005 s and 0.007 s: 2."] {
+    for part in ["process 0 wrote 3", "restored the table as of 0.006 s", "between 0.005 s and 0.007 s: 2."] {
         assert!(found.explanation.contains(part), "{}", found.explanation);
     }
 }

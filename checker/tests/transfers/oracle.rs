@@ -83,6 +83,14 @@ fn check(events: &[Event], accounts: usize, is_known: bool) -> (Validity, CheckR
     (bank.check(events, &Budget::default()).valid.max(result.valid), result)
 }
 
+/// Whether the history is not invalid when the search has no steps.
+fn is_within_bounds(events: &[Event], accounts: usize, is_known: bool) -> bool {
+    let initial = (0..accounts).filter(|_| is_known).map(|account| (account.to_string(), INITIAL));
+    let budget = Budget { steps: 0, ..Budget::default() };
+    let is_conserved = Bank::from_history().check(events, &budget).valid == Validity::Valid;
+    is_conserved && Transfers::new(initial.collect()).check(events, &budget).valid != Validity::Invalid
+}
+
 /// Fails a transfer, moves money within a read, or gives a read the result of another.
 fn corrupt(events: &mut [Event], accounts: usize, rng: &mut ChaCha8Rng) {
     let completions: Vec<usize> = (0..events.len()).filter(|&at| events[at].kind == EventType::Ok).collect();
@@ -130,7 +138,7 @@ fn the_checks_agree_with_a_search_of_all_orders() {
         let name = match valid {
             Validity::Valid => "valid",
             Validity::Unknown => "unknown",
-            Validity::Invalid if result.stats.contains_key("nonlinearizable") => "invalid by search",
+            Validity::Invalid if is_within_bounds(&events, accounts, is_known) => "invalid by search",
             Validity::Invalid => "invalid",
         };
         *counts.entry(name).or_default() += 1;
@@ -161,6 +169,32 @@ fn lost_transfers_are_found_among_indeterminate_ones() {
     }
 }
 
+/// The names of the findings, if the rest of the history could be checked.
+fn causes(events: &[Event], is_known: bool) -> BTreeMap<String, usize> {
+    let (_, result) = check(events, 8, is_known);
+    assert_eq!(result.unknown, [""; 0], "{result:#?}");
+    let mut names = BTreeMap::new();
+    result.anomalies.into_iter().for_each(|found| *names.entry(found.kind).or_default() += 1);
+    names
+}
+
+#[test]
+fn causes_are_named_among_many_concurrent_transfers() {
+    let busy = Simulation { operations: 600, clients: 10, indeterminate: 0.0, ..USUAL };
+    for (seed, is_known) in (0..4 * times() as u64).map(|seed| (seed, seed % 2 == 0)) {
+        let lost = causes(&Simulation { lost: 2, ..busy }.history(seed), is_known);
+        assert_eq!(lost, [("lost-write".to_owned(), 2)].into(), "seed {seed}");
+        // Every fifth read returns what an earlier one did, up to some time before the end.
+        let mut events = busy.history(seed);
+        let is_read = |&at: &usize| events[at].f == "read" && events[at].kind == EventType::Ok;
+        let reads: Vec<usize> = (0..events.len() - 100).filter(is_read).collect();
+        for at in (23..reads.len()).step_by(5) {
+            events[reads[at]].value = events[reads[at - 12]].value.clone();
+        }
+        assert_eq!(Vec::from_iter(causes(&events, is_known).into_keys()), ["stale-read"], "seed {seed}");
+    }
+}
+
 #[test]
 fn healthy_banks_pass_and_name_their_blind_spot() {
     let harsh = Simulation { indeterminate: 0.2, late: 0.2, queries: 0.3, ..USUAL };
@@ -185,8 +219,7 @@ fn one_lost_transfer_is_found_at_a_cost_that_is_near_linear() {
             result.stats.get("steps").and_then(serde_json::Value::as_u64)
         });
         eprintln!("dropped {dropped}, lost {lost}: steps {steps:?}");
-        // The bounds need no steps.
-        assert!(steps[0].zip(steps[1]).is_none_or(|(small, large)| large < 15 * small), "{steps:?}");
+        assert!(steps[0].zip(steps[1]).is_some_and(|(small, large)| large < 15 * small), "{steps:?}");
     }
 }
 

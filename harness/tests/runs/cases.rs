@@ -51,7 +51,7 @@ const CASES: &[Case] = &[
     // No check ignores an operation, or passes what it did not examine.
     case("bank-numeric-accounts.jsonl", "", Violation(&["lost-write"])),
     case("bank-lost-after-info.jsonl", "", Violation(&["lost-write"])),
-    case("bank-untouched-account.jsonl", "", Violation(&["lost-write"])),
+    case("bank-untouched-account.jsonl", "", Violation(&["aborted-read"])),
     case("bank-allow-negative.jsonl", "", Violation(&["negative-value"])),
     case("bank-allow-negative.jsonl", "--allow negative-value", Pass),
     case("bank-amount-as-text.jsonl", "", Refused("text.jsonl:3: not a valid bank history")),
@@ -61,7 +61,7 @@ const CASES: &[Case] = &[
         Refused("event 2: `transfer` of the `bank` model needs"),
     ),
     case("bank-two-keys.jsonl", "", Refused("the same `key`")),
-    case("bank-lost-within-bounds.jsonl", "", Violation(&["nonlinearizable"])),
+    case("bank-lost-within-bounds.jsonl", "", Violation(&["stale-read"])),
     case("bank-first-transfer-lost.jsonl", "", Says("transfers: not checked")),
     case("bank-first-transfer-lost.jsonl", "--initial 50", Violation(&["stale-read"])),
     case("bank-first-transfer-lost.jsonl", r#"--initial {"a":54,"b":46}"#, Says("transfers: valid")),

@@ -38,7 +38,7 @@ fn a_global_table_shows_findings_lag_and_conflicts_as_text() {
         history = invoked.edit(|event| event.via = Some(region.into())).ok(0, value);
     }
     let page = page("global-table", &history.events());
-    assert!(page.contains("The regions still disagreed on key diverged"));
+    assert!(page.contains("On key diverged, process 0 wrote 2"));
     assert!(section(&page, "lag").contains("<td>east</td><td>&lt;i&gt;west</td><td>1</td><td>0 s</td>"));
     assert!(section(&page, "lag").contains("<td>4.00 ms</td>"));
     let conflicts = section(&page, "conflicts");

@@ -1,12 +1,11 @@
 //! The writes and successful reads of one key, each with its region.
 
 use std::collections::BTreeSet;
-use std::fmt;
 
 use serde_json::Value;
 
+use crate::finding::facts::copies::Regional;
 use crate::history::{Operation, Outcome};
-use crate::wording::{clipped, shown, when, who};
 
 /// The function of a strongly consistent read after the last write of its key. It is marked eventual while the regions
 /// still have time to converge.
@@ -73,19 +72,8 @@ impl<'h> Access<'h> {
     pub(super) fn is_acknowledged_write(&self) -> bool {
         self.is_write && self.ret != OPEN
     }
-}
 
-/// `client 3 wrote 17 in us-east-1 (0.951 s to 0.958 s)`.
-impl fmt::Display for Access<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let operation = &self.operation;
-        let action = match (self.is_write, self.value.is_null()) {
-            (true, true) => "deleted it".to_owned(),
-            (true, false) => format!("wrote {}", shown(Some(self.value))),
-            (false, _) => format!("read {}", shown(Some(self.value))),
-        };
-        let time = when(operation, operation.end_ns() != Some(0));
-        let doubt = if operation.outcome() == Outcome::Info { ", without acknowledgement" } else { "" };
-        write!(f, "{} {action} in {} {time}{doubt}", who(operation), clipped(self.region))
+    pub(super) fn facts(&self) -> Regional {
+        Regional { op: (&self.operation).into(), region: self.region.to_owned(), value: self.value.clone() }
     }
 }

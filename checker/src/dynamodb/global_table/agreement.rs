@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 
 use super::access::{Access, OPEN};
 use crate::anomaly::dynamodb::{REGIONS_DIVERGED, REPLICATED_WRITE_LOST};
+use crate::finding::Finding;
+use crate::finding::facts::copies::CopyFacts;
 use crate::findings::Findings;
 use crate::history::Key;
-use crate::wording::{clipped, listed};
+use crate::wording::{clipped, listed, shown};
 
 /// Compares the last final read of each region. True if there is one in every region, and all agree.
 pub(super) fn check(
@@ -43,15 +45,18 @@ pub(super) fn check(
             || !writes().any(|write| write.ret == OPEN && write.value == read.value)
     });
     if differ(&due) {
-        report(key, &due, accesses, findings);
+        findings.add(divergence(key, &due, accesses));
     } else {
         let why = if is_bounded {
             "An indeterminate write may have taken effect just then"
         } else {
             "Replication may only be late: --catch-up waits longer, and --max-lag makes this a violation"
         };
-        findings
-            .undecided(format!("the regions did not agree on key {key} in the end: {}. {why}", told(&last)));
+        let held = |read: &&Access<'_>| {
+            format!("{} had {} (event {})", clipped(read.region), shown(Some(read.value)), read.index())
+        };
+        let held = listed(&last.iter().map(held).collect::<Vec<_>>());
+        findings.undecided(format!("the regions did not agree on key {key} in the end: {held}. {why}"));
     }
     false
 }
@@ -60,41 +65,42 @@ fn differ(reads: &[&Access<'_>]) -> bool {
     reads.iter().any(|read| read.value != reads[0].value)
 }
 
-fn told(accesses: &[&Access<'_>]) -> String {
-    listed(&accesses.iter().map(ToString::to_string).collect::<Vec<_>>())
-}
-
-fn report(key: &Key, reads: &[&Access<'_>], accesses: &[Access<'_>], findings: &mut Findings) {
+/// The finding about final reads that differ.
+fn divergence(key: &Key, reads: &[&Access<'_>], accesses: &[Access<'_>]) -> Finding {
     let writes: Vec<_> = accesses.iter().filter(|access| access.is_write).collect();
     let sources = writes.iter().filter(|write| reads.iter().any(|read| read.value == write.value));
-    let (ops, context) = (reads.iter().map(|read| read.index()), sources.map(|write| write.index()));
-    findings.anomaly(REGIONS_DIVERGED, Some(key), ops.collect(), context.collect(), || {
-        format!(
-            "The regions still disagreed on key {key} at the deadline, after its last write: {}.",
-            told(reads)
+    let facts = |reads: &[&Access<'_>]| reads.iter().map(|read| read.facts()).collect();
+    let indexes = reads.iter().map(|read| read.index());
+    let finding = if let Some((write, home, behind)) = unreplicated(reads, &writes) {
+        let ops = behind.iter().chain([&home, &write]).map(|access| access.index()).collect();
+        let facts =
+            CopyFacts::WriteNotReplicated { write: write.facts(), home: home.facts(), reads: facts(&behind) };
+        let mut finding = Finding::new(REGIONS_DIVERGED, Some(key), ops, facts);
+        finding.specialise(REPLICATED_WRITE_LOST);
+        Finding { count: behind.len() as u64, ..finding.with_context(indexes) }
+    } else {
+        Finding::new(
+            REGIONS_DIVERGED,
+            Some(key),
+            indexes.collect(),
+            CopyFacts::Diverged { reads: facts(reads) },
         )
-    });
-    // Where one region alone writes, no conflict can explain that another lacks its last write.
-    let Some(home) = reads.iter().find(|read| writes.iter().all(|write| write.region == read.region)) else {
-        return;
     };
-    let Some(write) = writes.iter().rfind(|write| write.value == home.value && write.is_acknowledged_write())
-    else {
-        return;
-    };
+    finding.with_context(sources.map(|write| write.index()))
+}
+
+/// Where one region alone writes, no conflict can explain that another lacks its last write. Returns that write, the final
+/// read of its region, and the reads that lack it.
+fn unreplicated<'a, 'h>(
+    reads: &[&'a Access<'h>],
+    writes: &[&'a Access<'h>],
+) -> Option<(&'a Access<'h>, &'a Access<'h>, Vec<&'a Access<'h>>)> {
+    let home = *reads.iter().find(|read| writes.iter().all(|write| write.region == read.region))?;
+    let write = *writes.iter().rfind(|write| write.value == home.value && write.is_acknowledged_write())?;
     let is_older = |read: &&Access<'_>| {
         read.value != home.value
             && writes.iter().all(|source| source.value != read.value || source.ret < write.call)
     };
     let behind: Vec<_> = reads.iter().copied().filter(is_older).collect();
-    if !behind.is_empty() {
-        let ops = behind.iter().chain([home, write]).map(|access| access.index()).collect();
-        findings.anomaly(REPLICATED_WRITE_LOST, Some(key), ops, Vec::new(), || {
-            format!(
-                "Only {} wrote key {key}, so every region must end with its last write: {write}. But at the deadline {}.",
-                clipped(home.region),
-                told(&behind)
-            )
-        });
-    }
+    (!behind.is_empty()).then_some((write, home, behind))
 }

@@ -1,6 +1,7 @@
 //! One restored table: its items, its transactions and its index.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::discriminant;
 
 use serde_json::Value;
 
@@ -10,19 +11,21 @@ use crate::anomaly::dynamodb::{
     RESTORE_FUTURE_WRITE, RESTORE_INDEX_MISMATCH, RESTORE_MISSING_WRITE, RESTORE_PHANTOM,
     RESTORE_TORN_TRANSACTION,
 };
-use crate::findings::Findings;
-use crate::history::{Operation, TRANSACTION};
-use crate::wording::{call, capitalised, clipped, listed, shown};
+use crate::finding::facts::copies::{CopyFacts, Restore};
+use crate::finding::{Facts, Finding, Op};
+use crate::history::TRANSACTION;
+
+/// Facts list at most so many rows or expected values.
+const LISTED: usize = 50;
 
 pub(super) struct Restored<'a, 'h> {
-    pub(super) operation: &'a Operation<'h>,
-    pub(super) backup: Option<Operation<'h>>,
-    /// The subject of a finding's first sentence.
-    pub(super) name: String,
+    pub(super) restore: Restore,
     pub(super) window: Window,
     /// When its scans were complete.
     pub(super) ended: u64,
     pub(super) writes: &'a Writes<'h>,
+    /// One finding for each cause, with the number of items.
+    pub(super) found: Vec<Finding>,
 }
 
 /// The writes that can have left an item as it was restored. None stands for its initial absence.
@@ -38,52 +41,67 @@ fn by_key(rows: &[Value]) -> Rows<'_> {
     by_key
 }
 
-fn told(rows: &[&Value]) -> String {
-    let rows: Vec<_> = rows.iter().map(|row| shown(Some(row))).collect();
-    if rows.is_empty() { "nothing".to_owned() } else { listed(&rows) }
+fn owned(rows: &[&Value]) -> Vec<Value> {
+    rows.iter().take(LISTED).map(|&row| row.clone()).collect()
 }
 
 impl<'a, 'h> Restored<'a, 'h> {
-    pub(super) fn check(&self, contents: &Contents, whole_transactions: bool, findings: &mut Findings) {
-        let (items, before) = (by_key(&contents.items), findings.count());
+    pub(super) fn check(mut self, contents: &Contents, whole_transactions: bool) -> Vec<Finding> {
+        let (items, writes) = (by_key(&contents.items), self.writes);
         let mut sources = BTreeMap::new();
         for (key, rows) in &items {
-            sources.insert(key.as_str(), self.check_item(key, rows, findings));
+            if rows.len() > 1 {
+                let facts = CopyFacts::RepeatedItem { restore: self.restore.clone(), observed: owned(rows) };
+                self.report(&[RESTORE_PHANTOM], key, &[], facts);
+            }
+            let shown: Sources<'a, 'h> =
+                rows.iter().filter_map(|row| self.check_item(key, &row[1])).map(Some).collect();
+            sources.insert(key.as_str(), shown);
         }
         let is_too_new = sources.values().flatten().flatten().any(|write| self.is_future(write));
-        for key in self.writes.0.keys().filter(|key| !items.contains_key(*key)) {
-            sources.insert(key, self.check_absence(key, is_too_new, findings));
+        for key in writes.0.keys().filter(|key| !items.contains_key(*key)) {
+            sources.insert(key, self.check_absence(key, is_too_new));
         }
-        if findings.count() > before {
-            // Which delete an absence shows is inferred from the window, and this restore does not keep to it.
-            sources.retain(|key, _| items.contains_key(*key));
+        if self.found.iter().any(|finding| finding.name() != RESTORE_PHANTOM) {
+            // This restore does not keep to its window, so an absence may show any delete.
+            for (key, own) in
+                sources.iter_mut().filter(|(key, own)| !items.contains_key(**key) && !own.is_empty())
+            {
+                let deletes =
+                    self.writes_of(key).iter().filter(|write| write.value.is_null() && !write.failed());
+                *own = [None].into_iter().chain(deletes.map(Some)).collect();
+            }
         }
         if whole_transactions {
-            self.check_transactions(&sources, findings);
+            self.check_transactions(&sources);
         }
-        let Some(index) = contents.index.as_deref().map(by_key) else { return };
+        let Some(index) = contents.index.as_deref().map(by_key) else { return self.found };
         for key in items.keys().chain(index.keys()).collect::<BTreeSet<_>>() {
             let [item, entry] = [&items, &index].map(|rows| rows.get(key).map_or(&[][..], Vec::as_slice));
             if item != entry {
-                self.report(findings, RESTORE_INDEX_MISMATCH, key, &[], || {
-                    format!("has {} in its table, but {} in its index", told(item), told(entry))
-                });
+                let restore = self.restore.clone();
+                let facts = CopyFacts::IndexMismatch { restore, table: owned(item), index: owned(entry) };
+                self.report(&[RESTORE_INDEX_MISMATCH], key, &[], facts);
             }
         }
+        self.found
     }
 
-    fn report(
-        &self,
-        findings: &mut Findings,
-        kind: &'static str,
-        key: &str,
-        cited: &[&Write<'_>],
-        predicate: impl FnOnce() -> String,
-    ) {
-        let ops = cited.iter().map(|write| &write.operation).chain(&self.backup).chain([self.operation]);
-        findings.anomaly(kind, Some(&key.into()), ops.map(|op| op.index).collect(), Vec::new(), || {
-            format!("{} is wrong on key {}: it {}.", self.name, clipped(key), predicate())
-        });
+    /// Reports a wrong item, with the causes that fit. Another of the same name only raises the count, but the kinds of
+    /// phantoms have different causes.
+    fn report(&mut self, causes: &[&str], key: &str, cited: &[&Write<'_>], facts: CopyFacts) {
+        let has_rule = |found: &&mut Finding| {
+            let is_same_rule =
+                matches!(&found.facts, Facts::Copies(own) if discriminant(own) == discriminant(&facts));
+            found.name() == causes[0] && (is_same_rule || causes[0] != RESTORE_PHANTOM)
+        };
+        if let Some(first) = self.found.iter_mut().find(has_rule) {
+            first.count += 1;
+            return;
+        }
+        let restore = self.restore.backup.into_iter().chain([self.restore.op]).filter_map(Op::index);
+        let ops = cited.iter().map(|write| write.operation.index).chain(restore).collect();
+        self.found.push(Finding::new(causes[0], Some(&key.into()), ops, facts).named_after_mildest(causes));
     }
 
     fn writes_of(&self, key: &str) -> &'a [Write<'h>] {
@@ -103,14 +121,16 @@ impl<'a, 'h> Restored<'a, 'h> {
     }
 
     /// What a correct restore could have shown.
-    fn expectation(&self, key: &str) -> String {
-        let values = self.possible(key).into_iter().map(|write| shown(write.map(|write| write.value)));
-        let values: Vec<_> = values.collect::<BTreeSet<_>>().into_iter().collect();
-        format!(
-            "Expected what the item held at some instant {}: {}",
-            self.window,
-            listed(&values).replace("; ", ", ")
-        )
+    fn expected(&self, key: &str) -> Vec<Value> {
+        let mut values = Vec::new();
+        for value in
+            self.possible(key).into_iter().map(|write| write.map_or(&Value::Null, |write| write.value))
+        {
+            if values.len() < LISTED && !values.contains(value) {
+                values.push(value.clone());
+            }
+        }
+        values
     }
 
     /// Every state that the item can have had within the window.
@@ -125,60 +145,74 @@ impl<'a, 'h> Restored<'a, 'h> {
         initial.into_iter().chain(self.writes_of(key).iter().filter(is_possible).map(Some)).collect()
     }
 
-    fn check_item(&self, key: &str, rows: &[&Value], findings: &mut Findings) -> Sources<'a, 'h> {
-        let [row] = rows else {
-            self.report(findings, RESTORE_PHANTOM, key, &[], || {
-                format!("has the item more than once: {}", told(rows))
-            });
-            return Vec::new();
-        };
-        let value = &row[1];
+    /// Checks a restored value, and returns its write unless there is none that can have been applied.
+    fn check_item(&mut self, key: &str, value: &Value) -> Option<&'a Write<'h>> {
+        let restore = self.restore.clone();
         let Some(write) = self.writes_of(key).iter().find(|write| !value.is_null() && write.value == value)
         else {
-            self.report(findings, RESTORE_PHANTOM, key, &[], || {
-                format!("has {}, which nobody wrote", told(rows))
-            });
-            return Vec::new();
+            self.report(
+                &[RESTORE_PHANTOM],
+                key,
+                &[],
+                CopyFacts::UnwrittenItem { restore, observed: value.clone() },
+            );
+            return None;
         };
         if write.failed() {
-            self.report(findings, RESTORE_PHANTOM, key, &[write], || {
-                format!("has {write}, which definitely failed")
-            });
-            return Vec::new();
+            self.report(
+                &[RESTORE_PHANTOM],
+                key,
+                &[write],
+                CopyFacts::FailedWriteRestored { restore, write: write.facts() },
+            );
+            return None;
         }
         if self.is_future(write) {
-            self.report(findings, RESTORE_FUTURE_WRITE, key, &[write], || {
-                format!("has {write}, which began too late. {}", self.expectation(key))
-            });
+            let facts = CopyFacts::FutureWriteRestored {
+                restore,
+                write: write.facts(),
+                expected: self.expected(key),
+            };
+            self.report(&[RESTORE_FUTURE_WRITE], key, &[write], facts);
         } else if let Some(newer) = self.settled(key).filter(|settled| write.end < settled.start) {
-            self.report(findings, RESTORE_MISSING_WRITE, key, &[write, newer], || {
-                format!("has {write}, and lacks {newer}, which had replaced it. {}", self.expectation(key))
-            });
+            let (older, expected) = (Some(write.facts()), self.expected(key));
+            let facts = CopyFacts::WriteNotRestored { restore, write: newer.facts(), older, expected };
+            self.report(&[RESTORE_MISSING_WRITE], key, &[write, newer], facts);
         }
-        vec![Some(write)]
+        Some(write)
     }
 
     /// A wrong absence is a missing put or a future delete. It is taken for the latter if the restore `is_too_new` elsewhere.
-    fn check_absence(&self, key: &str, is_too_new: bool, findings: &mut Findings) -> Sources<'a, 'h> {
+    fn check_absence(&mut self, key: &str, is_too_new: bool) -> Sources<'a, 'h> {
         let mut sources = self.possible(key);
         sources.retain(|source| source.is_none_or(|write| write.value.is_null()));
         let Some(put) = self.settled(key).filter(|_| sources.is_empty()) else { return sources };
         let is_late_delete = |write: &&Write<'_>| {
             write.value.is_null() && !write.failed() && self.is_future(write) && write.start < self.ended
         };
-        match self.writes_of(key).iter().find(is_late_delete).filter(|_| is_too_new) {
-            Some(delete) => self.report(findings, RESTORE_FUTURE_WRITE, key, &[put, delete], || {
-                format!("lacks the item, but {delete} began too late. {}", self.expectation(key))
-            }),
-            None => self.report(findings, RESTORE_MISSING_WRITE, key, &[put], || {
-                format!("lacks the item, although {put} was acknowledged. {}", self.expectation(key))
-            }),
+        let (restore, expected) = (self.restore.clone(), self.expected(key));
+        match self.writes_of(key).iter().find(is_late_delete) {
+            Some(delete) if is_too_new => {
+                let facts = CopyFacts::FutureDeleteRestored {
+                    restore,
+                    put: put.facts(),
+                    delete: delete.facts(),
+                    expected,
+                };
+                self.report(&[RESTORE_FUTURE_WRITE, RESTORE_MISSING_WRITE], key, &[put, delete], facts);
+            }
+            delete => {
+                let facts =
+                    CopyFacts::WriteNotRestored { restore, write: put.facts(), older: None, expected };
+                let causes = &[RESTORE_MISSING_WRITE, RESTORE_FUTURE_WRITE][..=usize::from(delete.is_some())];
+                self.report(causes, key, &[put], facts);
+            }
         }
         sources
     }
 
     /// Where an item certainly shows a transaction, its other items must show it too, or a write that can have followed it.
-    fn check_transactions(&self, sources: &BTreeMap<&str, Sources<'a, 'h>>, findings: &mut Findings) {
+    fn check_transactions(&mut self, sources: &BTreeMap<&str, Sources<'a, 'h>>) {
         let mut torn = BTreeSet::new();
         for (&key, own) in sources {
             let [Some(write)] = own[..] else { continue };
@@ -192,8 +226,14 @@ impl<'a, 'h> Restored<'a, 'h> {
                     || changes(&other.operation).is_some_and(|changes| changes.contains_key(key));
                 other.operation.index == transaction.index || (other.end >= write.start && !overwrites())
             };
+            // If the item is older than the window, another that was deleted since is rightly absent.
+            let is_too_old = self.settled(key).is_some_and(|settled| write.end < settled.start);
             let lacking = changes(transaction).unwrap_or_default().into_keys().find_map(|other| {
                 let found = sources.get(other.as_str())?;
+                let is_deleted = found.iter().flatten().any(|source| source.value.is_null());
+                if is_too_old && is_deleted {
+                    return None;
+                }
                 (!found.is_empty() && !found.iter().flatten().any(|source| can_follow(source)))
                     .then_some((other, found))
             });
@@ -201,14 +241,13 @@ impl<'a, 'h> Restored<'a, 'h> {
             torn.insert(transaction.index);
             let older = found.last().copied().flatten();
             let cited: Vec<_> = older.into_iter().chain([write]).collect();
-            self.report(findings, RESTORE_TORN_TRANSACTION, &other, &cited, || {
-                let instead = older.map_or_else(
-                    || "the item is absent, as before any write".to_owned(),
-                    |older| format!("the item has {older}, which cannot have followed the transaction"),
-                );
-                let (transaction, key) = (call(transaction), clipped(key));
-                format!("shows {transaction} on key {key}, but not on this key. {}", capitalised(&instead))
-            });
+            let facts = CopyFacts::TornTransaction {
+                restore: self.restore.clone(),
+                transaction: transaction.into(),
+                shown_on: key.to_owned(),
+                older: older.map(Write::facts),
+            };
+            self.report(&[RESTORE_TORN_TRANSACTION], &other, &cited, facts);
         }
     }
 }

@@ -1,26 +1,18 @@
 //! The writes to the source table, by key, and when each can have been current.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use serde_json::Value;
 
 use super::format::key_name;
+use crate::finding::facts::copies::Written;
 use crate::history::{History, Operation, Outcome, TRANSACTION};
-use crate::wording::{call, seconds, shown};
 
 /// The instants that a restore may show, both ends included.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Window {
     pub(super) from: u64,
     pub(super) to: u64,
-}
-
-impl fmt::Display for Window {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let to = if self.to == u64::MAX { "the restore".to_owned() } else { seconds(self.to) };
-        write!(f, "between {} and {to}", seconds(self.from))
-    }
 }
 
 /// What one operation did to one key.
@@ -38,15 +30,9 @@ impl Write<'_> {
     pub(super) fn failed(&self) -> bool {
         self.operation.outcome() == Outcome::Fail
     }
-}
 
-/// `the write of 17 in PutItem by client 3 (0.951 s to 0.958 s)`.
-impl fmt::Display for Write<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.value {
-            Value::Null => write!(f, "the delete in {}", call(&self.operation)),
-            value => write!(f, "the write of {} in {}", shown(Some(value)), call(&self.operation)),
-        }
+    pub(super) fn facts(&self) -> Written {
+        Written { op: (&self.operation).into(), value: self.value.clone() }
     }
 }
 

@@ -1,21 +1,29 @@
 //! A bank's history as the search sees it: transfers and reads over numbered accounts.
 
-use rustc_hash::FxHashMap;
+use std::rc::Rc;
+
+use rustc_hash::FxHashSet;
 use serde_json::Value;
 
 use crate::history::Operation;
 use crate::invariants::bank::{Balances, Transfer};
 
+/// The balance of each of a problem's accounts.
+pub(super) type Held = Rc<[i128]>;
+
+/// The two accounts of a transfer, and what each gains.
+pub(super) type Sides = [(usize, i128); 2];
+
 /// A transfer that did not fail.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Move {
+    pub(super) index: u64,
     pub(super) call: usize,
     /// Its completion. For an indeterminate transfer that is only a hint: it may take effect later.
     pub(super) ret: usize,
     /// Its number among the indeterminate transfers; none if it was acknowledged.
     pub(super) doubt: Option<usize>,
-    /// Each account, and what it gains.
-    pub(super) sides: [(usize, i128); 2],
+    pub(super) sides: Sides,
 }
 
 impl Move {
@@ -26,24 +34,22 @@ impl Move {
 }
 
 /// A read that shows all of the problem's accounts at one moment.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(super) struct Read<'h> {
     pub(super) operation: Operation<'h>,
     pub(super) ret: usize,
-    /// A position in [`Problem::balances`].
-    pub(super) balances: usize,
+    pub(super) balances: Held,
 }
 
 /// What must be ordered. Transfers and reads are sorted by invocation.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Problem<'h> {
+    accounts: Vec<String>,
     pub(super) moves: Vec<Move>,
     /// The positions of the indeterminate ones.
     pub(super) doubtful: Vec<usize>,
     pub(super) reads: Vec<Read<'h>>,
-    /// The distinct states of the accounts.
-    pub(super) balances: Vec<Vec<i128>>,
-    pub(super) initial: Option<usize>,
+    pub(super) initial: Option<Held>,
 }
 
 impl<'h> Problem<'h> {
@@ -54,41 +60,54 @@ impl<'h> Problem<'h> {
         transfers: &[Transfer<'h>],
         reads: &[&Operation<'h>],
     ) -> Self {
-        let mut problem = Self::default();
+        let mut problem =
+            Self { accounts: accounts.iter().map(|&name| name.to_owned()).collect(), ..Self::default() };
         for transfer in transfers {
-            let number = |name: &String| accounts.binary_search(&name.as_str()).ok();
-            let sides = match (number(&transfer.from), number(&transfer.to)) {
-                (None, None) => continue,
-                (Some(from), Some(to)) if from == to => [(from, 0); 2],
-                (Some(from), Some(to)) => [(from, -transfer.amount), (to, transfer.amount)],
-                (Some(from), None) => [(from, -transfer.amount), (from, 0)],
-                (None, Some(to)) => [(to, transfer.amount), (to, 0)],
-            };
-            let Operation { call, ret, .. } = transfer.operation;
+            let Some(sides) = problem.sides(transfer) else { continue };
+            let Operation { index, call, ret, .. } = transfer.operation;
             let doubt = transfer.ended().is_none().then_some(problem.doubtful.len());
             problem.doubtful.extend(doubt.map(|_| problem.moves.len()));
-            problem.moves.push(Move { call, ret: ret.unwrap_or(call), doubt, sides });
+            problem.moves.push(Move { index, call, ret: ret.unwrap_or(call), doubt, sides });
         }
-        let mut numbers = FxHashMap::default();
-        let mut number = |balance: &dyn Fn(&str) -> Option<i64>| {
-            let balances = accounts.iter().map(|name| balance(name).map(i128::from));
-            Some(*numbers.entry(balances.collect::<Option<Vec<_>>>()?).or_insert_with_key(|balances| {
-                problem.balances.push(balances.clone());
-                problem.balances.len() - 1
-            }))
+        let mut distinct = FxHashSet::<Held>::default();
+        let mut held = |balance: &dyn Fn(&str) -> Option<i64>| {
+            let held: Held =
+                accounts.iter().map(|name| balance(name).map(i128::from)).collect::<Option<_>>()?;
+            distinct.insert(Rc::clone(&held));
+            distinct.get(&held).cloned()
         };
-        problem.initial = number(&|name| initial.get(name).copied());
+        problem.initial = held(&|name| initial.get(name).copied());
         for &&operation in reads {
-            let balances = number(&|name| operation.result()?.get(name).and_then(Value::as_i64));
+            let balances = held(&|name| operation.result()?.get(name).and_then(Value::as_i64));
             let read = operation.ret.zip(balances).map(|(ret, balances)| Read { operation, ret, balances });
             problem.reads.extend(read);
         }
         problem
     }
 
+    /// What a transfer does to these accounts. None if it concerns none of them.
+    pub(super) fn sides(&self, transfer: &Transfer<'_>) -> Option<Sides> {
+        let number = |name| self.accounts.binary_search(name).ok();
+        Some(match (number(&transfer.from), number(&transfer.to)) {
+            (None, None) => return None,
+            (Some(from), Some(to)) if from == to => [(from, 0); 2],
+            (Some(from), Some(to)) => [(from, -transfer.amount), (to, transfer.amount)],
+            (Some(from), None) => [(from, -transfer.amount), (from, 0)],
+            (None, Some(to)) => [(to, transfer.amount), (to, 0)],
+        })
+    }
+
     /// Whether all states have the same total.
     pub(super) fn conserves_money(&self) -> bool {
-        let mut totals = self.balances.iter().map(|balances| balances.iter().sum::<i128>());
+        let states = self.initial.iter().chain(self.reads.iter().map(|read| &read.balances));
+        let mut totals = states.map(|balances| balances.iter().sum::<i128>());
         totals.next().is_none_or(|first| totals.all(|total| total == first))
     }
+}
+
+/// The balances after these gains.
+pub(super) fn gained(held: &[i128], gains: impl IntoIterator<Item = (usize, i128)>) -> Held {
+    let mut held = held.to_vec();
+    gains.into_iter().for_each(|(account, gain)| held[account] += gain);
+    held.into()
 }

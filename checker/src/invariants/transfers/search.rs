@@ -11,9 +11,9 @@ use std::rc::Rc;
 
 use rustc_hash::FxHashMap;
 
-use super::problem::Problem;
+use super::problem::{Held, Problem, gained};
+use super::state::{Position, State};
 use super::subsets::{Step, Subsets};
-use crate::history::Operation;
 use crate::verdict::Budget;
 
 /// The search backtracks over this many reads before it spends more effort on a state.
@@ -24,38 +24,25 @@ const NODES: u64 = 64;
 
 /// The result of a search. The read is the earliest to complete that no order got past.
 #[derive(Debug)]
-pub(super) enum Order<'h> {
-    /// There is one. It applies `late` indeterminate transfers only after a later read, and `unseen` ones never.
+pub(super) enum Order {
+    /// There is one. It applies `late` indeterminate transfers only after a later read, and `unseen` ones never. `origin`
+    /// has the initial balances that it implies, if they were unknown.
     Found {
         late: usize,
         unseen: usize,
+        origin: Option<Held>,
     },
-    Impossible(Operation<'h>),
-    GaveUp(Operation<'h>),
+    Impossible(usize),
+    GaveUp(usize),
 }
 
-/// What is left to do, apart from indeterminate transfers.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-struct Position {
-    next_read: usize,
-    /// The reads that may come next.
-    reads: Vec<usize>,
-    /// The acknowledged transfers that may come next.
-    open: Vec<usize>,
-    balances: Option<usize>,
-}
-
-#[derive(Debug, Clone, Default)]
-struct State {
-    position: Rc<Position>,
-    next_move: usize,
-    /// Available indeterminate transfers that had not completed when the last ordered read began.
-    recent: Vec<usize>,
-    /// A bit for each indeterminate transfer that is applied.
-    used: Rc<Vec<u64>>,
-    /// How many are available, recent or late.
-    available: usize,
-    applied_late: usize,
+/// When a search ends early.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Limits {
+    /// It needs to order only the reads that complete by this position.
+    pub(super) until: usize,
+    /// It gives up after so many steps without progress, plus four times those that it needed to get there.
+    pub(super) stalled: u64,
 }
 
 struct Search<'p, 'h> {
@@ -67,38 +54,45 @@ struct Search<'p, 'h> {
     spent: Budget,
 }
 
-/// Searches until the budget is spent, and deducts the steps from it.
-pub(super) fn search<'h>(problem: &Problem<'h>, budget: &mut Budget) -> Order<'h> {
+/// Searches on from the seeds until the budget is spent, and deducts the steps from it. Also returns all states reached.
+pub(super) fn search(
+    problem: &Problem<'_>,
+    seeds: Vec<State>,
+    limits: Limits,
+    budget: &mut Budget,
+) -> (Order, Vec<State>) {
     let (states, seen, queue) = Default::default();
     let mut search = Search { problem, states, seen, queue, spent: Budget { steps: 0, bytes: 0 } };
-    let order = search.run(budget);
+    seeds.into_iter().for_each(|seed| search.add(seed, 0, 0));
+    let order = search.run(limits, budget);
     budget.steps = budget.steps.saturating_sub(search.spent.steps);
-    order
+    (order, search.states)
 }
 
-impl<'h> Search<'_, 'h> {
-    fn run(&mut self, budget: &Budget) -> Order<'h> {
+impl Search<'_, '_> {
+    fn run(&mut self, limits: Limits, budget: &Budget) -> Order {
         let problem = self.problem;
-        let position = Rc::new(Position { balances: problem.initial, ..Position::default() });
-        let used = Rc::new(vec![0; problem.doubtful.len().div_ceil(64)]);
-        self.add(State { position, used, ..State::default() }, 0, 0);
-        let mut furthest: Option<Operation<'h>> = None;
+        let ret = |read: usize| problem.reads[read].ret;
+        let (mut furthest, mut limit) = (None, budget.steps);
         while let Some((.., at, effort)) = self.queue.pop() {
             let state = &self.states[at];
-            let reads = state.position.reads.iter().map(|&read| problem.reads[read].operation);
-            let Some(due) = reads.min_by_key(|read| read.ret) else {
+            let Some(due) = state.due(problem).filter(|&due| ret(due) <= limits.until) else {
                 let used: usize = state.used.iter().map(|bits| bits.count_ones() as usize).sum();
-                return Order::Found { late: state.applied_late, unseen: problem.doubtful.len() - used };
+                let (late, origin) = (state.applied_late, state.origin.clone());
+                return Order::Found { late, unseen: problem.doubtful.len() - used, origin };
             };
-            let stuck = *furthest.insert(furthest.filter(|read| read.ret > due.ret).unwrap_or(due));
-            if self.spent.steps >= budget.steps || self.spent.bytes >= budget.bytes {
-                return Order::GaveUp(stuck);
+            if furthest.is_none_or(|furthest| ret(furthest) < ret(due)) {
+                furthest = Some(due);
+                limit = budget.steps.min(self.spent.steps.saturating_mul(5).saturating_add(limits.stalled));
             }
-            if self.expand(at, effort, budget.steps - self.spent.steps) {
+            if self.spent.steps >= limit || self.spent.bytes >= budget.bytes {
+                return Order::GaveUp(furthest.unwrap_or(due));
+            }
+            if self.expand(at, effort, limit - self.spent.steps) {
                 self.enqueue(at, effort + 1, 0);
             }
         }
-        furthest.map_or(Order::Found { late: 0, unseen: 0 }, Order::Impossible)
+        furthest.map_or(Order::Found { late: 0, unseen: 0, origin: None }, Order::Impossible)
     }
 
     fn enqueue(&mut self, at: usize, effort: usize, transfers: usize) {
@@ -173,8 +167,8 @@ impl<'h> Search<'_, 'h> {
         let first_late = open.len() + recent.len();
         let moves = candidates.iter().map(|&at| &problem.moves[at]).collect();
         let mut subsets = Subsets::new(moves, open.len(), first_late);
-        let from = balances.map(|balances| &problem.balances[balances][..]);
-        let to = |read: usize| &problem.balances[problem.reads[read].balances][..];
+        let from = balances.as_deref();
+        let to = |read: usize| &problem.reads[read].balances[..];
         // The nearest read first: its step prunes those of the others.
         let mut nearest = reads.clone();
         nearest.sort_by_cached_key(|&read| {
@@ -198,17 +192,22 @@ impl<'h> Search<'_, 'h> {
     }
 
     fn follow(&mut self, state: &State, step: &Step, candidates: &[usize], first_late: usize) {
-        let read = self.problem.reads[step.read];
-        let mut next = state.clone();
+        let Problem { reads, moves, .. } = self.problem;
+        let (read, mut next) = (&reads[step.read], state.clone());
+        if state.position.balances.is_none() {
+            let gains = step.applied.iter().flat_map(|&at| moves[candidates[at]].sides);
+            next.origin = Some(gained(&read.balances, gains.map(|(account, gain)| (account, -gain))));
+            self.spent.bytes += 16 * read.balances.len() as u64;
+        }
         let position = Rc::make_mut(&mut next.position);
-        position.balances = Some(read.balances);
+        position.balances = Some(Rc::clone(&read.balances));
         position.reads.retain(|&other| other != step.read);
         // The open and the recent transfers are the first candidates, in this order.
         let mut stays = (0..).map(|at| step.applied.binary_search(&at).is_err());
         position.open.retain(|_| stays.next() == Some(true));
         next.recent.retain(|_| stays.next() == Some(true));
         for &at in &step.applied {
-            let Some(bit) = self.problem.moves[candidates[at]].doubt else { continue };
+            let Some(bit) = moves[candidates[at]].doubt else { continue };
             Rc::make_mut(&mut next.used)[bit / 64] |= 1 << (bit % 64);
             next.available -= 1;
             next.applied_late += usize::from(at >= first_late);

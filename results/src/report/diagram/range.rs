@@ -22,10 +22,10 @@ enum Figure {
 }
 
 pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
-    let figure = match quote::model(subject.contents)? {
-        "counter" => Figure::Counter(counter::figure(subject)?),
-        "bank" => Figure::Bank(bank::figure(subject)?),
-        _ => return None,
+    let figure = match bank::figure(subject) {
+        Some(figure) => Figure::Bank(figure),
+        None if quote::model(subject.contents)? == "counter" => Figure::Counter(counter::figure(subject)?),
+        None => return None,
     };
     Some(Diagram::new("range.html", &figure))
 }

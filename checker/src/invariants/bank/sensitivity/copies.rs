@@ -118,7 +118,7 @@ impl<'b, 'h> Subject<'b, 'h> {
         let changed = Event { value: shown.into(), ..completion.clone() };
         let read = Operation { completion: Some(&changed), ..*read };
         let mut audit = self.ledger.audit();
-        audit.read(&read).is_ok() && !audit.found.is_empty()
+        audit.read(&read).is_ok() && audit.findings.count() > 0
     }
 
     /// The whole history with the slip in it.

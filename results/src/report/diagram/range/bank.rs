@@ -3,8 +3,10 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use growler_checker::anomaly::{MONEY_CREATED, MONEY_LOST, NEGATIVE_VALUE, TORN_READ, WRONG_TOTAL};
+use growler_checker::finding::Facts;
 use growler_checker::history::{Operation, Outcome};
+use growler_checker::internal::Op;
+use growler_checker::internal::facts::bank::BankFacts;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -143,21 +145,40 @@ fn total(read: &Operation<'_>) -> Option<i128> {
 }
 
 pub(super) fn figure(subject: Subject<'_>) -> Option<Figure> {
-    let Subject { anomaly, contents, check, .. } = subject;
-    let named = || contents.operations.iter().filter(|op| anomaly.ops.contains(&op.index));
-    let mut reads = named().filter(|op| balances(op).is_some());
-    match (check, anomaly.kind.as_str()) {
-        ("transfers", _) => one_account(contents, reads.next_back()?, &anomaly.key.as_ref()?.to_string()),
-        (_, NEGATIVE_VALUE) => overdrawn(contents, reads.next_back()?),
-        (_, TORN_READ | WRONG_TOTAL | MONEY_LOST | MONEY_CREATED) => {
-            // The history does not hold the initial total. The check's sentence does.
-            let (read, expected) = reads.rev().find_map(|read| {
-                let (_, rest) =
-                    anomaly.explanation.split_once(&format!("total of {} instead of ", total(read)?))?;
-                let digits = rest.split(|c: char| c != '-' && !c.is_ascii_digit()).next()?;
-                Some((read, i128::from(digits.parse::<i64>().ok()?)))
-            })?;
-            wrong_total(subject, read, expected, named().find(|op| transfer(op).is_some()))
+    let Subject { anomaly, contents, check, facts } = subject;
+    let find = |op: &Op| contents.operations.iter().find(|operation| Some(operation.index) == op.index());
+    let facts = match facts {
+        Facts::Bank(facts) => facts,
+        // Earlier releases reported each account of a wrong read, with the account as the key.
+        Facts::Unstated if check == "transfers" => {
+            return one_account(
+                contents,
+                find(&Op::Index(*anomaly.ops.last()?))?,
+                &anomaly.key.as_ref()?.to_string(),
+            );
+        }
+        _ => return None,
+    };
+    match facts {
+        BankFacts::LostTransfer { reading, .. }
+        | BankFacts::RepeatedTransfer { reading, .. }
+        | BankFacts::FailedTransferApplied { reading, .. }
+        | BankFacts::StaleBalances { reading, .. }
+        | BankFacts::UnexplainedBalances { reading, .. } => {
+            let read = find(&reading.read)?;
+            reading.balances.iter().find_map(|balance| one_account(contents, read, &balance.account))
+        }
+        BankFacts::NegativeBalance { read, account, observed } => {
+            overdrawn(contents, find(read)?, account, *observed)
+        }
+        BankFacts::WrongTotal { read, expected, .. } => {
+            wrong_total(contents, find(read)?, expected.0, None, false)
+        }
+        BankFacts::TornTransfer { read, transfer, expected, .. } => {
+            wrong_total(contents, find(read)?, expected.0, find(transfer), false)
+        }
+        BankFacts::FinalTotal { last, expected, .. } => {
+            wrong_total(contents, find(last)?, expected.0, None, true)
         }
         _ => None,
     }
@@ -187,9 +208,7 @@ fn one_account(contents: &Contents<'_>, read: &Operation<'_>, account: &str) -> 
     })
 }
 
-fn overdrawn(contents: &Contents<'_>, read: &Operation<'_>) -> Option<Figure> {
-    let is_negative = |balance: &Value| balance.as_i64().is_some_and(i64::is_negative);
-    let (account, value) = balances(read)?.iter().find(|(_, balance)| is_negative(balance))?;
+fn overdrawn(contents: &Contents<'_>, read: &Operation<'_>, account: &str, value: i64) -> Option<Figure> {
     let is_base = |op: &&Operation<'_>| {
         precedes(op, read) && is_strong(op) && balance(op, account).is_some_and(|seen| seen.value >= 0)
     };
@@ -205,16 +224,17 @@ fn overdrawn(contents: &Contents<'_>, read: &Operation<'_>) -> Option<Figure> {
     })
 }
 
+/// A snapshot with a wrong total, which shows half of a `torn` transfer or `lasts` to the end.
 fn wrong_total(
-    subject: Subject<'_>,
+    contents: &Contents<'_>,
     read: &Operation<'_>,
     expected: i128,
     torn: Option<&Operation<'_>>,
+    lasts: bool,
 ) -> Option<Figure> {
-    let operations = subject.contents.operations;
+    let operations = contents.operations;
     let gap = Some(total(read)? - expected).filter(|&gap| gap != 0)?;
     let is_right = |op: &&Operation<'_>| total(op) == Some(expected);
-    let lasts = [MONEY_LOST, MONEY_CREATED].contains(&subject.anomaly.kind.as_str());
     // By the end many transfers may have gone wrong. The read after the last right one shows the first of them.
     let shown = if lasts {
         let since = operations.iter().rfind(is_right).map(|op| op.call);
@@ -227,7 +247,7 @@ fn wrong_total(
     let base = operations.iter().rev().filter(before).find(is_right);
     // The bank workload gives every account the same initial balance.
     let count = i128::try_from(balances(shown)?.len()).ok().filter(|&count| count > 0)?;
-    let initial = (subject.contents.test.is_some() && expected % count == 0).then_some(expected / count);
+    let initial = (contents.test.is_some() && expected % count == 0).then_some(expected / count);
     let base_of = |name: &str| match base {
         Some(base) => balance(base, name).map(Base::Observed),
         None => initial.map(Base::Initial),
@@ -259,7 +279,7 @@ fn wrong_total(
         }
         None => format!("{call} returned balances that add up to {total}, not {expected}"),
     };
-    let accounts = accounts(subject.contents, shown, base_of, torn);
+    let accounts = accounts(contents, shown, base_of, torn);
     Some(Figure { headline, totals, accounts, ..Figure::default() })
 }
 

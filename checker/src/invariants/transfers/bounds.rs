@@ -1,0 +1,176 @@
+//! The least and the greatest balance that each strong read can show. O(n log n).
+//!
+//! A read shows the initial balance, all transfers that were acknowledged before it began, and any of those that were
+//! concurrent or indeterminate. So each read bounds the initial balance, and some amount must satisfy all of them: the check
+//! needs no initial balances, though it sees more with them. What a read proves of indeterminate transfers holds for all
+//! later reads.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use crate::history::Operation;
+use crate::invariants::bank::{Balances, Transfer};
+
+/// The bounds of an initial balance that nothing has shown.
+const UNKNOWN: (i128, i128) = (i128::MIN, i128::MAX);
+
+/// A balance outside its bounds.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Wrong<'h> {
+    pub(super) read: Operation<'h>,
+    pub(super) account: &'h str,
+    pub(super) balance: i64,
+    pub(super) bounds: (i128, i128),
+    /// Whether it was within the bounds of some earlier time.
+    pub(super) may_be_stale: bool,
+    /// Whether it would be within its bounds without some of the acknowledged transfers.
+    pub(super) may_be_loss: bool,
+    /// Whether no later balance of the account is within its bounds.
+    pub(super) lasts: bool,
+}
+
+/// The result of comparing balances with their bounds.
+#[derive(Debug, Default)]
+pub(super) struct Bounds<'h> {
+    /// By the completion of their reads.
+    pub(super) wrong: Vec<Wrong<'h>>,
+    pub(super) balances: u64,
+    /// The balances of accounts about which something was known.
+    pub(super) compared: u64,
+}
+
+impl<'h> Bounds<'h> {
+    /// Checks the balances that `counts` selects by read and account. The transfers are sorted by invocation.
+    pub(super) fn check(
+        initial: &Balances,
+        transfers: &[Transfer<'_>],
+        reads: &[&Operation<'h>],
+        counts: impl Fn(&Operation<'_>, &str) -> bool,
+    ) -> Self {
+        let (mut accounts, mut result) = (accounts(initial, transfers), Self::default());
+        let mut in_order = reads.to_vec();
+        in_order.sort_by_key(|read| read.ret);
+        for read in in_order {
+            for (name, balance) in read.result().and_then(Value::as_object).into_iter().flatten() {
+                let Some(balance) = balance.as_i64().filter(|_| counts(read, name)) else { continue };
+                let account = accounts.entry(name).or_insert_with(|| Account::new(initial.get(name)));
+                result.balances += 1;
+                result.compared += u64::from(account.first != UNKNOWN);
+                result.wrong.extend(account.check(read, name, balance));
+            }
+        }
+        for wrong in &mut result.wrong {
+            wrong.lasts = accounts[wrong.account].last_right < wrong.read.ret;
+        }
+        result
+    }
+}
+
+/// The accounts that the transfers name.
+fn accounts<'t>(initial: &Balances, transfers: &'t [Transfer<'_>]) -> BTreeMap<&'t str, Account> {
+    let sides =
+        |transfer: &'t Transfer<'_>| [(&*transfer.from, -transfer.amount), (&*transfer.to, transfer.amount)];
+    let mut accounts = BTreeMap::new();
+    for transfer in transfers {
+        for (name, by) in sides(transfer) {
+            let account = accounts.entry(name).or_insert_with(|| Account::new(initial.get(name)));
+            let moved =
+                if transfer.ended().is_some() { &mut account.begun } else { &mut account.indeterminate };
+            moved.add(transfer.operation.call, by);
+        }
+    }
+    let mut acknowledged: Vec<_> =
+        transfers.iter().filter_map(|transfer| Some((transfer.ended()?, transfer))).collect();
+    acknowledged.sort_by_key(|&(end, _)| end);
+    for (end, transfer) in acknowledged {
+        for (name, by) in sides(transfer) {
+            accounts.entry(name).and_modify(|account| account.over.add(end, by));
+        }
+    }
+    accounts
+}
+
+/// Money that was moved, in the order of some moments: what came and what went, up to each.
+#[derive(Debug, Default)]
+struct Moved(Vec<(usize, i128, i128)>);
+
+impl Moved {
+    fn add(&mut self, moment: usize, by: i128) {
+        let (_, came, went) = self.0.last().copied().unwrap_or_default();
+        self.0.push((moment, came + by.max(0), went + by.min(0)));
+    }
+
+    /// From this moment on, at least so much has come and gone.
+    fn reach(&mut self, moment: usize, came: i128, went: i128) {
+        let known = self.before(usize::MAX);
+        if came > known.0 || went < known.1 {
+            self.0.push((moment, came.max(known.0), went.min(known.1)));
+        }
+    }
+
+    /// What came and what went before this moment.
+    fn before(&self, moment: usize) -> (i128, i128) {
+        let count = self.0.partition_point(|&(at, ..)| at < moment);
+        count.checked_sub(1).map_or((0, 0), |last| (self.0[last].1, self.0[last].2))
+    }
+}
+
+/// One account, as the reads show it one after the other.
+#[derive(Debug, Default)]
+struct Account {
+    /// The acknowledged transfers, by their invocation.
+    begun: Moved,
+    /// The indeterminate ones, by their invocation.
+    indeterminate: Moved,
+    /// How much of those the reads prove to be applied, by the reads' completions. It cannot be applied again, or undone.
+    applied: Moved,
+    /// The acknowledged ones, by their completion.
+    over: Moved,
+    /// The bounds of the initial balance.
+    first: (i128, i128),
+    /// The least and the greatest change that any read so far could show.
+    ever: (i128, i128),
+    /// The completion of the last read that fits.
+    last_right: Option<usize>,
+}
+
+impl Account {
+    fn new(initial: Option<&i64>) -> Self {
+        Self { first: initial.map_or(UNKNOWN, |&first| (first.into(), first.into())), ..Self::default() }
+    }
+
+    fn check<'h>(&mut self, read: &Operation<'h>, account: &'h str, observed: i64) -> Option<Wrong<'h>> {
+        let balance = i128::from(observed);
+        let (came, went) = self.over.before(read.call);
+        let end = read.ret.unwrap_or(usize::MAX);
+        let (may_come, may_go) = self.begun.before(end);
+        // At the least, all concurrent debits and no concurrent credit are applied; at the most, the reverse.
+        let acknowledged = (came + may_go, may_come + went);
+        let (gained, spent) = self.applied.before(read.call);
+        let (may_gain, may_spend) = self.indeterminate.before(end);
+        let (least, most) = (acknowledged.0 + gained + may_spend, acknowledged.1 + may_gain + spent);
+        self.ever = (self.ever.0.min(least), self.ever.1.max(most));
+        let (low, high) = self.first;
+        let first = (low.max(balance - most), high.min(balance - least));
+        if first.0 <= first.1 {
+            self.first = first;
+            // What the acknowledged transfers leave unexplained must come from indeterminate ones.
+            let (surplus, deficit) = (balance - first.1 - acknowledged.1, balance - first.0 - acknowledged.0);
+            self.applied.reach(end, surplus - spent, deficit - gained);
+            self.last_right = read.ret;
+            return None;
+        }
+        let after = |(least, most): (i128, i128)| (low.saturating_add(least), high.saturating_add(most));
+        let is_within = |change| (after(change).0..=after(change).1).contains(&balance);
+        Some(Wrong {
+            read: *read,
+            account,
+            balance: observed,
+            bounds: after((least, most)),
+            may_be_stale: is_within(self.ever),
+            may_be_loss: is_within((may_go + may_spend, may_come + may_gain)),
+            lasts: false,
+        })
+    }
+}

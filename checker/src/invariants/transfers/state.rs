@@ -1,0 +1,99 @@
+//! A state of the search: the balances after some reads and transfers, and what may come next.
+
+use std::rc::Rc;
+
+use super::problem::{Held, Move, Problem, Sides, gained};
+use super::subsets::Subsets;
+
+/// Nodes for finding the transfers between a state and one read.
+const NODES: u64 = 256;
+
+/// What is left to do, apart from indeterminate transfers.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub(super) struct Position {
+    pub(super) next_read: usize,
+    /// The reads that may come next.
+    pub(super) reads: Vec<usize>,
+    /// The acknowledged transfers that may come next.
+    pub(super) open: Vec<usize>,
+    pub(super) balances: Option<Held>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct State {
+    pub(super) position: Rc<Position>,
+    pub(super) next_move: usize,
+    /// Available indeterminate transfers that had not completed when the last ordered read began.
+    pub(super) recent: Vec<usize>,
+    /// A bit for each indeterminate transfer that is applied.
+    pub(super) used: Rc<Vec<u64>>,
+    /// How many are available, recent or late.
+    pub(super) available: usize,
+    pub(super) applied_late: usize,
+    /// The initial balances that the order implies, if they were unknown.
+    pub(super) origin: Option<Held>,
+}
+
+impl State {
+    pub(super) fn start(problem: &Problem<'_>) -> Self {
+        let used = Rc::new(vec![0; problem.doubtful.len().div_ceil(64)]);
+        Self { used, ..Self::default() }.holding(problem.initial.clone())
+    }
+
+    /// The same state with other balances.
+    pub(super) fn holding(&self, balances: Option<Held>) -> Self {
+        Self { position: Rc::new(Position { balances, ..Position::clone(&self.position) }), ..self.clone() }
+    }
+
+    /// The same state after one more transfer.
+    pub(super) fn shifted(&self, sides: Sides) -> Self {
+        self.holding(self.position.balances.as_ref().map(|held| gained(held, sides)))
+    }
+
+    /// The same state without a read. It applies the transfers that all remaining reads must show, so that they do not pile
+    /// up while reads are left out.
+    pub(super) fn without(&self, read: usize, problem: &Problem<'_>) -> Self {
+        let mut position = Position::clone(&self.position);
+        position.reads.retain(|&other| other != read);
+        let next = problem.reads.get(position.reads.first().copied().unwrap_or(position.next_read));
+        if let Some((held, next)) = position.balances.as_ref().zip(next) {
+            let (due, open): (Vec<usize>, _) =
+                position.open.iter().partition(|&&at| problem.moves[at].ret < next.operation.call);
+            position.balances = Some(gained(held, due.into_iter().flat_map(|at| problem.moves[at].sides)));
+            position.open = open;
+        }
+        Self { position: Rc::new(position), ..self.clone() }
+    }
+
+    /// Of the reads that may come next, the first to complete.
+    pub(super) fn due(&self, problem: &Problem<'_>) -> Option<usize> {
+        self.position.reads.iter().copied().min_by_key(|&read| problem.reads[read].ret)
+    }
+
+    pub(super) fn has_applied(&self, transfer: &Move) -> bool {
+        transfer.doubt.is_some_and(|bit| self.used[bit / 64] >> (bit % 64) & 1 == 1)
+    }
+
+    /// The state in which a read's balances follow from this one, whenever that read began. Adds its steps to `work`.
+    pub(super) fn showing(&self, read: usize, problem: &Problem<'_>, work: &mut u64) -> Option<Self> {
+        let Position { open, balances, .. } = &*self.position;
+        let candidates: Vec<_> = open.iter().chain(&self.recent).map(|&at| &problem.moves[at]).collect();
+        let (count, to) = (candidates.len(), &problem.reads[read].balances);
+        let mut subsets = Subsets::new(candidates, open.len(), count);
+        subsets.reach((read, 0), (Some(balances.as_deref()?), to), 0, NODES);
+        *work += subsets.work;
+        let applied = &subsets.steps.first()?.applied;
+        let mut next = self.holding(Some(Rc::clone(to)));
+        let mut stays = (0..).map(|at| applied.binary_search(&at).is_err());
+        Rc::make_mut(&mut next.position).open.retain(|_| stays.next() == Some(true));
+        next.recent.retain(|_| stays.next() == Some(true));
+        Some(next)
+    }
+
+    /// An acknowledged transfer that this state lacks, and that completed before this position.
+    pub(super) fn lacks(&self, before: usize, problem: &Problem<'_>) -> Option<Move> {
+        let later = problem.moves[self.next_move..].iter().take_while(|next| next.call < before);
+        let mut all = self.position.open.iter().map(|&at| &problem.moves[at]).chain(later);
+        all.find(|next| next.doubt.is_none() && next.ret < before && next.sides[0].1 != 0).copied()
+    }
+}

@@ -1,0 +1,384 @@
+//! Finds a cause for each read at which the search is stuck, and searches on given that cause.
+//!
+//! A read of balances that once existed is taken for stale and left out. That holds once enough right reads follow. If a read
+//! of balances that never existed comes first, or the history ends, each [suspect](super::suspects) is tried from the reads
+//! that were left out, and the one that explains the most reads is the cause.
+
+use std::cmp::Reverse;
+
+use super::problem::{Held, Move, Problem, Sides};
+use super::search::{Limits, Order, search};
+use super::state::State;
+use super::suspects::{Suspect, suspects};
+use crate::anomaly::ABORTED_READ;
+use crate::invariants::bank::Transfer;
+use crate::verdict::Budget;
+
+/// So many right reads confirm a cause. Fewer may fit by chance, with the help of concurrent transfers.
+const CONFIRMING: usize = 16;
+
+/// The sweep stops at so many unconfirmed reads without a cause.
+const UNEXPLAINED_MAX: usize = 8;
+
+/// The sweep stops after so many faults of transfers.
+const LASTING_MAX: usize = 32;
+
+/// Steps without progress after which a search is stuck, once the history is known to be invalid; and for a suspect.
+const STALLED: (u64, u64) = (50_000, 5_000);
+
+/// How many of the latest states are searched for a stale read's balances. Older ones must equal them.
+const LOOKED_BACK: usize = 20_000;
+
+/// Why a read is wrong.
+#[derive(Debug, Clone)]
+pub(super) enum Cause<'h> {
+    /// Its balances once existed. `first` is the first of a series of stale reads.
+    Stale {
+        missed: Option<Move>,
+        first: usize,
+        also_fits: Vec<&'static str>,
+    },
+    /// Only this read shows a fault of a transfer.
+    Passing(Vec<Suspect<'h>>),
+    /// The reads from this one on show a fault of a transfer, to the end or `until` another read.
+    Lasting {
+        suspects: Vec<Suspect<'h>>,
+        until: Option<usize>,
+    },
+    /// It is one of the last reads, from `first` on, which all lack several transfers.
+    Losses {
+        missed: Option<Move>,
+        first: usize,
+    },
+    Unknown,
+}
+
+/// A read at which the search was stuck.
+#[derive(Debug, Clone)]
+pub(super) struct Fault<'h> {
+    pub(super) read: usize,
+    pub(super) cause: Cause<'h>,
+    /// Whether no order explains the read, given the earlier faults. Otherwise the search only found none.
+    pub(super) is_proven: bool,
+    /// The number of right reads before it.
+    right: usize,
+    /// The states in which the read may come next. Kept until its cause is confirmed.
+    states: Vec<State>,
+}
+
+/// How a sweep ended.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum End {
+    /// The faults explain all reads. See [`Order::Found`].
+    Explained { late: usize, unseen: usize },
+    /// No single cause explains the reads from this one on.
+    Unexplained { read: usize, is_proven: bool },
+    /// The budget ran out at this read, or there were too many faults.
+    Stopped(usize),
+}
+
+/// How far a suspect explains the reads, from one of the faults on.
+struct Trial<'h> {
+    /// The completion of the first read that it does not explain, and the late transfers that it needs.
+    score: (usize, Reverse<usize>),
+    fault: usize,
+    sides: Sides,
+    suspects: Vec<Suspect<'h>>,
+    /// The lasting fault that it takes back, instead of being a new one.
+    ends: Option<usize>,
+}
+
+struct Sweep<'a, 'h> {
+    problem: &'a Problem<'h>,
+    attempts: &'a [Transfer<'h>],
+    budget: &'a mut Budget,
+    /// The completions of the reads, sorted.
+    ends: Vec<usize>,
+    faults: Vec<Fault<'h>>,
+    /// The number of faults whose cause is confirmed.
+    confirmed: usize,
+    /// The positions of the lasting faults.
+    lasting: Vec<usize>,
+    is_left_out: Vec<bool>,
+    /// The states reached so far, oldest first.
+    past: Vec<State>,
+}
+
+/// Searches for an order, and for the causes where there is none. `attempts` has all transfers, failed ones too. Unless the
+/// history `is_invalid` already, the first fault is proven.
+pub(super) fn sweep<'h>(
+    problem: &Problem<'h>,
+    attempts: &[Transfer<'h>],
+    is_invalid: bool,
+    budget: &mut Budget,
+) -> (Vec<Fault<'h>>, End) {
+    let mut ends: Vec<_> = problem.reads.iter().map(|read| read.ret).collect();
+    ends.sort_unstable();
+    let (faults, confirmed, lasting, past) = Default::default();
+    let is_left_out = vec![false; ends.len()];
+    let mut sweep = Sweep { problem, attempts, budget, ends, faults, confirmed, lasting, is_left_out, past };
+    let end = sweep.run(is_invalid);
+    (sweep.faults, end)
+}
+
+impl<'h> Sweep<'_, 'h> {
+    fn run(&mut self, mut is_invalid: bool) -> End {
+        let (mut seeds, mut is_proven) = (vec![State::start(self.problem)], true);
+        loop {
+            let limits = Limits { until: usize::MAX, stalled: if is_invalid { STALLED.0 } else { u64::MAX } };
+            let (order, mut states) = search(self.problem, seeds, limits, self.budget);
+            let next = match order {
+                Order::Found { late, unseen, .. } => self.finish(End::Explained { late, unseen }),
+                Order::GaveUp(read) if !is_invalid || self.budget.steps == 0 => Err(self.stop(read)),
+                Order::GaveUp(read) | Order::Impossible(read) => {
+                    (is_invalid, is_proven) = (true, is_proven && matches!(order, Order::Impossible(_)));
+                    states.sort_by_key(|state| state.position.next_read);
+                    self.stuck(read, is_proven, states)
+                }
+            };
+            match next {
+                Ok(next) => seeds = next,
+                Err(end) => return end,
+            }
+        }
+    }
+
+    fn ret(&self, read: usize) -> usize {
+        self.problem.reads[read].ret
+    }
+
+    /// The number of reads that complete before this one.
+    fn rank(&self, read: usize) -> usize {
+        self.ends.partition_point(|&end| end < self.ret(read))
+    }
+
+    /// Finds the cause of a read that no state gets past. Returns the states from which to go on.
+    fn stuck(&mut self, read: usize, is_proven: bool, reached: Vec<State>) -> Result<Vec<State>, End> {
+        let states: Vec<_> =
+            reached.iter().filter(|state| state.position.reads.contains(&read)).cloned().collect();
+        let start = reached.first().filter(|start| start.position.balances.is_none()).cloned();
+        if let Some(start) = &start {
+            let mut origins: Vec<Held> = states.iter().filter_map(|state| state.origin.clone()).collect();
+            origins.sort_unstable();
+            origins.dedup();
+            self.past.extend(origins.into_iter().map(|origin| start.holding(Some(origin))));
+        }
+        self.past.extend(reached);
+        self.is_left_out[read] = true;
+        let stale = self.once_held(read);
+        if let Some(start) = start.filter(|_| stale.is_none() && self.faults.is_empty())
+            && let Some(start) = self.start_of_stale_reads(&start, read)
+        {
+            self.is_left_out[read] = false;
+            self.past.clear();
+            return Ok(vec![start]);
+        }
+        let last = self.faults.last().map_or(0, |last| self.rank(last.read) + 1 - last.right);
+        let right = self.rank(read).saturating_sub(last);
+        while let Some(fault) =
+            self.faults.get_mut(self.confirmed).filter(|fault| fault.right + CONFIRMING <= right)
+        {
+            fault.states = Vec::new();
+            self.confirmed += 1;
+        }
+        let seeds: Vec<_> = states.iter().map(|state| state.without(read, self.problem)).collect();
+        let cause = stale.map_or(Cause::Unknown, |state| {
+            let missed = state.lacks(self.problem.reads[read].operation.call, self.problem);
+            let first = match self.faults[self.confirmed..].last() {
+                Some(Fault { cause: Cause::Stale { first, .. }, .. }) => *first,
+                _ => read,
+            };
+            Cause::Stale { missed, first, also_fits: Vec::new() }
+        });
+        let is_stale = matches!(cause, Cause::Stale { .. });
+        self.faults.push(Fault { read, cause, is_proven, right, states });
+        if is_stale { Ok(seeds) } else { self.blame(read, seeds) }
+    }
+
+    /// The latest state in which the balances were those of a read.
+    fn once_held(&mut self, read: usize) -> Option<State> {
+        let (problem, mut work) = (self.problem, 0);
+        let (old, recent) = self.past.split_at(self.past.len().saturating_sub(LOOKED_BACK));
+        let found = recent.iter().rev().find_map(|state| {
+            let stale = state.showing(read, problem, &mut work)?;
+            // Two reads may each show one of two concurrent transfers. Then only one of them shows what existed.
+            let next = state.due(problem).filter(|&next| !self.is_left_out[next]);
+            next.is_none_or(|next| stale.showing(next, problem, &mut work).is_some()).then_some(stale)
+        });
+        let is_equal =
+            |state: &&State| state.position.balances.as_ref() == Some(&problem.reads[read].balances);
+        work += if found.is_none() { old.len() as u64 / 8 } else { 0 };
+        self.budget.steps = self.budget.steps.saturating_sub(work);
+        found.or_else(|| old.iter().rfind(is_equal).cloned())
+    }
+
+    /// Unknown initial balances follow from the first reads, which is wrong if those are stale. Returns the start that this
+    /// read implies, if that makes them stale.
+    fn start_of_stale_reads(&mut self, start: &State, read: usize) -> Option<State> {
+        let (problem, ret) = (self.problem, self.ret(read));
+        let mut later = problem.clone();
+        later.reads.retain(|other| other.ret >= ret);
+        let limits = Limits { until: self.horizon(read), stalled: STALLED.0 };
+        let (Order::Found { origin, .. }, _) =
+            search(&later, vec![State::start(&later)], limits, self.budget)
+        else {
+            return None;
+        };
+        let start = start.holding(origin);
+        let mut earlier = (0..problem.reads.len()).filter(|&other| self.ret(other) < ret);
+        earlier.all(|other| start.showing(other, problem, &mut 0).is_some()).then_some(start)
+    }
+
+    /// The position by which enough reads have followed this one to confirm its cause.
+    fn horizon(&self, read: usize) -> usize {
+        let reads = &self.problem.reads;
+        let later = reads.partition_point(|other| other.operation.call < self.ret(read));
+        reads.get(later + CONFIRMING).map_or(usize::MAX, |last| last.ret)
+    }
+
+    /// How far an order gets from these states.
+    fn score(&mut self, seeds: Vec<State>, until: usize) -> (usize, Reverse<usize>) {
+        let before = seeds.iter().map(|state| state.applied_late).min().unwrap_or(0);
+        match search(self.problem, seeds, Limits { until, stalled: STALLED.1 }, self.budget).0 {
+            Order::Found { late, .. } => (usize::MAX, Reverse(late - before)),
+            Order::Impossible(read) | Order::GaveUp(read) => (self.ret(read), Reverse(0)),
+        }
+    }
+
+    /// Tries the suspects of these faults, until one explains everything up to a position. The best trial comes first.
+    fn try_suspects(&mut self, faults: &[usize], until: usize) -> Vec<Trial<'h>> {
+        let mut trials = Vec::new();
+        'faults: for &fault in faults {
+            let Fault { read, states, .. } = self.faults[fault].clone();
+            let ending = self.lasting.iter().rev().filter_map(|&at| match &self.faults[at].cause {
+                Cause::Lasting { suspects, until: None } => {
+                    Some((self.problem.sides(&suspects[0].effect.reversed())?, Vec::new(), Some(at)))
+                }
+                _ => None,
+            });
+            let new = suspects(self.problem, self.attempts, read, &states).into_iter();
+            let all: Vec<_> = ending.chain(new.map(|(sides, suspects)| (sides, suspects, None))).collect();
+            for (sides, suspects, ends) in all {
+                let score = self.score(states.iter().map(|state| state.shifted(sides)).collect(), until);
+                trials.push(Trial { score, fault, sides, suspects, ends });
+                if score == (usize::MAX, Reverse(0)) || self.budget.steps == 0 {
+                    break 'faults;
+                }
+            }
+        }
+        trials.sort_by_key(|trial| Reverse(trial.score));
+        trials
+    }
+
+    /// The unconfirmed faults at which a lasting one may have begun: the first of the last few series, and the last.
+    fn beginnings(&self) -> Vec<usize> {
+        let (first, last) = (self.confirmed, self.faults.len() - 1);
+        let begins =
+            |&at: &usize| at == first || at == last || self.faults[at - 1].right < self.faults[at].right;
+        let mut all: Vec<usize> = (first..=last).filter(begins).collect();
+        all.drain(1..all.len().saturating_sub(3).max(1));
+        all
+    }
+
+    /// Finds the cause of the last fault, whose balances never existed. `seeds` go on without its read.
+    fn blame(&mut self, read: usize, seeds: Vec<State>) -> Result<Vec<State>, End> {
+        if self.lasting.len() == LASTING_MAX {
+            return Err(self.stop(read));
+        }
+        let (until, ret, last) = (self.horizon(read), self.ret(read), self.faults.len() - 1);
+        let trials = self.try_suspects(&self.beginnings(), until);
+        // A lasting fault must explain the reads that overlap this one, and more than leaving it out does.
+        let overlapping = self.problem.reads.iter().take_while(|other| other.operation.call < ret);
+        let needed = overlapping.map(|other| other.ret).fold(self.score(seeds.clone(), until).0, usize::max);
+        if let Some(best) = trials.first().filter(|best| best.score.0 == usize::MAX || best.score.0 > needed)
+        {
+            return Ok(self.assume(best));
+        }
+        let passing = trials.into_iter().filter(|trial| trial.fault == last && trial.score.0 > ret);
+        if let Some(failed) =
+            passing.flat_map(|trial| trial.suspects).find(|suspect| suspect.name == ABORTED_READ)
+        {
+            self.faults[last].cause = Cause::Passing(vec![failed]);
+        }
+        let unconfirmed = &self.faults[self.confirmed..];
+        match unconfirmed.iter().filter(|fault| matches!(fault.cause, Cause::Unknown)).count() {
+            _ if self.budget.steps == 0 => Err(self.stop(read)),
+            UNEXPLAINED_MAX.. => Err(self.unexplained(self.confirmed)),
+            _ => Ok(seeds),
+        }
+    }
+
+    /// Takes a trial's fault for the cause, and returns the states from which to go on.
+    fn assume(&mut self, trial: &Trial<'h>) -> Vec<State> {
+        self.faults[trial.fault..].iter().for_each(|fault| self.is_left_out[fault.read] = false);
+        let fault = &mut self.faults[trial.fault];
+        let (read, states) = (fault.read, std::mem::take(&mut fault.states));
+        fault.cause = Cause::Lasting { suspects: trial.suspects.clone(), until: None };
+        self.faults.truncate(trial.fault + usize::from(trial.ends.is_none()));
+        self.confirmed = self.faults.len();
+        match trial.ends.map(|at| &mut self.faults[at].cause) {
+            Some(Cause::Lasting { until, .. }) => *until = Some(read),
+            _ => self.lasting.push(trial.fault),
+        }
+        states.iter().map(|state| state.shifted(trial.sides)).collect()
+    }
+
+    /// Decides about the reads that no right read follows: they are stale only if a single one missed the transfer.
+    fn finish(&mut self, end: End) -> Result<Vec<State>, End> {
+        let last_right = self.is_left_out.iter().rposition(|&is_left_out| !is_left_out);
+        let trailing: Vec<usize> = (self.confirmed..self.faults.len())
+            .filter(|&at| Some(self.faults[at].read) > last_right)
+            .collect();
+        let Some(&last) = trailing.iter().max_by_key(|&&at| self.faults[at].read) else { return Err(end) };
+        if trailing.iter().any(|&at| matches!(self.faults[at].cause, Cause::Unknown)) {
+            return Err(self.unexplained(trailing[0]));
+        }
+        let Cause::Stale { missed, .. } = self.faults[last].cause else { return Err(end) };
+        let misses = |&at: &usize| {
+            missed.is_none_or(|missed| missed.ret < self.problem.reads[self.faults[at].read].operation.call)
+        };
+        let missing: Vec<usize> = trailing.into_iter().filter(misses).collect();
+        let mut faults = if missing.len() > 1 { self.beginnings() } else { Vec::new() };
+        faults.push(missing[0]);
+        faults.sort_unstable();
+        faults.dedup();
+        faults.retain(|&at| at <= missing[0]);
+        let best = self
+            .try_suspects(&faults, usize::MAX)
+            .into_iter()
+            .next()
+            .filter(|best| best.score.0 == usize::MAX);
+        match (best, &mut self.faults[last].cause) {
+            (best, Cause::Stale { also_fits, .. }) if missing.len() == 1 => {
+                also_fits.extend(best.iter().flat_map(|best| &best.suspects).map(|suspect| suspect.name));
+            }
+            (Some(best), _) => return Ok(self.assume(&best)),
+            (None, _) => {
+                let first = self.faults[missing[0]].read;
+                missing.into_iter().for_each(|at| self.faults[at].cause = Cause::Losses { missed, first });
+            }
+        }
+        Err(end)
+    }
+
+    /// Ends at a fault, whose cause is none that was tried.
+    fn unexplained(&mut self, fault: usize) -> End {
+        let Fault { read, is_proven, .. } = self.faults[fault];
+        self.faults.truncate(fault);
+        End::Unexplained { read, is_proven }
+    }
+
+    /// Ends early. Stale reads that no right read follows may be losses, so their cause stays open.
+    fn stop(&mut self, read: usize) -> End {
+        let right = self.faults.last().map(|last| last.right);
+        let open = (self.confirmed..self.faults.len()).find(|&at| Some(self.faults[at].right) == right);
+        let Some(open) = open else { return End::Stopped(read) };
+        if open == 0 && self.faults[0].is_proven {
+            // The proof that the history is invalid must not be dropped.
+            return self.unexplained(0);
+        }
+        let read = self.faults[open].read;
+        self.faults.truncate(open);
+        End::Stopped(read)
+    }
+}
