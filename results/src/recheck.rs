@@ -25,7 +25,10 @@ pub(crate) fn findings(events: &[Event], test: Option<&TestFile>) -> Vec<Finding
 /// The finding that has an anomaly's proof. Of several, the one with its name: a later release may have corrected that.
 pub(crate) fn matching<'f>(findings: &'f [Finding], check: &str, anomaly: &Anomaly) -> Option<&'f Finding> {
     let has_proof = |finding: &&Finding| {
-        finding.check == check && finding.anomaly.key == anomaly.key && finding.anomaly.ops == anomaly.ops
+        // A run knew its bank's initial total. Here that comes from the first snapshot, which joins the proof.
+        let ops = &finding.anomaly.ops;
+        let is_same = *ops == anomaly.ops || (check == "bank" && ops.get(1..) == Some(&anomaly.ops[..]));
+        finding.check == check && finding.anomaly.key == anomaly.key && is_same
     };
     let rank = |finding: &&Finding| {
         (
