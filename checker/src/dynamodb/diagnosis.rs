@@ -58,6 +58,11 @@ impl Case<'_, '_> {
     fn is_named_after(&self, diagnosis: &DiagnosisFacts) -> bool {
         match diagnosis {
             DiagnosisFacts::UnseenTransactionWrite { is_permanent, .. } => *is_permanent,
+            // A stale old image is the item as the write before found it. If that write found the item, it is gone.
+            DiagnosisFacts::EarlyExpiry { write, .. } if self.is(STALE_IMAGE) => {
+                let write = self.related.iter().find(|op| Op::from(*op) == *write);
+                write.and_then(Operation::observed).is_some_and(|old| !old.is_null())
+            }
             _ => Severity::of(diagnosis.name()) < Severity::Lost || !self.is_stale(),
         }
     }

@@ -146,6 +146,9 @@ fn an_item_keeps_its_expiry_time_and_lives_until_then() {
     expect("", "cas-register", &[write.clone(), read("99")]);
     expect("wrong-ttl", "cas-register", &[write.clone(), read("98")]);
     expect("early-expiry", "cas-register", &[write.clone(), read("99"), get(()), get(())]);
+    let over = |write: &Value, old: Option<i64>| with(write.clone(), "observed", old);
+    expect("early-expiry", "cas-register", &[put(7), over(&write, Some(7)), over(&put(2), None)]);
+    expect("stale-image", "cas-register", &[over(&write, None), over(&put(2), None)]);
     expect("stale-read", "cas-register", &[write, read("99"), get(()), read("99")]);
 }
 
