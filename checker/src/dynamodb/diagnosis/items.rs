@@ -90,7 +90,8 @@ fn failed_write(case: &Case<'_, '_>) -> Diagnosis {
         return None;
     }
     let has_failed = |op: &&Operation<'_>| op.outcome() == Outcome::Fail;
-    let culprit = case.culprit.filter(has_failed);
+    // Amounts are not unique, so sums do not prove which failed transfer or increment was applied.
+    let culprit = case.culprit.filter(has_failed).filter(|op| !matches!(op.f(), "transfer" | "add"));
     // The value of a register names its write.
     let by_value = case.proof.iter().copied().find_map(|read| {
         let value = seen(read)?;
