@@ -153,6 +153,7 @@ fn predicate(operation: &Operation<'_>) -> String {
             return "found the queue empty".to_owned();
         }
         ("dequeue", Outcome::Info) => return "tried to dequeue, with an unknown outcome".to_owned(),
+        ("index-read", Outcome::Ok) => return format!("read index {}", operation.via().unwrap_or_default()),
         ("drain", Outcome::Ok) => return format!("drained {}", shown(result)),
         _ => {}
     }
