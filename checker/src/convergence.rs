@@ -23,6 +23,7 @@ pub(crate) mod faults;
 pub(crate) mod final_reads;
 mod final_state;
 pub mod lww;
+mod proof;
 pub mod replicas;
 pub mod resurrection;
 mod sensitivity;
@@ -31,7 +32,7 @@ pub mod sessions;
 pub mod set_full;
 pub mod siblings;
 pub mod staleness;
-mod words;
+mod stats;
 
 use crate::history::book::{Book, Moment, Place};
 

@@ -232,8 +232,10 @@ fn provenance(model: &str) -> Option<Box<dyn Check>> {
 /// How stale reads were, and who was served, is measured in any case.
 fn weak_checks(model: &str, promise: &str, terms: &Terms) -> Vec<Box<dyn Check>> {
     let rules = terms.rules;
-    let mut checks: Vec<Box<dyn Check>> =
-        vec![Box::new(Convergence::new(rules)), Box::new(Resurrection::new(rules).of_model(model))];
+    let mut checks: Vec<Box<dyn Check>> = vec![
+        Box::new(Convergence::new(rules).of_model(model)),
+        Box::new(Resurrection::new(rules).of_model(model)),
+    ];
     checks.extend(provenance(model));
     if model == "set" {
         checks.push(Box::new(SetFull::eventual()));

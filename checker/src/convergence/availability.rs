@@ -21,11 +21,12 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::faults::{Fault, faults};
-use super::words::moment;
 use crate::anomaly;
+use crate::finding::Finding;
+use crate::finding::facts::eventual::EventualFacts;
 use crate::findings::Findings;
 use crate::history::{Event, History, Operation, POLL, Process};
-use crate::verdict::{Budget, Check, CheckResult};
+use crate::verdict::{Budget, Check, CheckResult, Report};
 
 /// The name for all clients together in a grudge.
 const CLIENTS: &str = "clients";
@@ -58,7 +59,11 @@ impl Check for Availability {
         "availability"
     }
 
-    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let eras = eras(history.events());
         let mut count = Count::default();
         let mut era = 0;
@@ -68,7 +73,7 @@ impl Check for Availability {
             }
             count.take(operation, &eras[era], eras.get(era + 1).map(|next| next.begun), self.floor.as_ref());
         }
-        count.answer(self.floor.as_ref())
+        count.report(self.floor.as_ref())
     }
 }
 
@@ -236,7 +241,7 @@ impl<'e> Count<'e> {
         }
     }
 
-    fn answer(self, floor: Option<&Floor>) -> CheckResult {
+    fn report(self, floor: Option<&Floor>) -> Report {
         let mut findings = Findings::new();
         let mut judged_sides = 0_u64;
         for ((partition, side), judged) in self.judged {
@@ -246,16 +251,17 @@ impl<'e> Count<'e> {
             if served as f64 >= floor.share * operations as f64 {
                 continue;
             }
-            let what = if floor.writes_only { "writes" } else { "operations" };
-            findings.anomaly(anomaly::UNAVAILABLE, None, judged.refused, vec![partition], || {
-                format!(
-                    "During the partition that began at {}, the side {side} served {served} of \
-                     {operations} {what} ({:.1} %), below the required {:.1} %.",
-                    moment(judged.since),
-                    100.0 * served as f64 / operations as f64,
-                    100.0 * floor.share
-                )
-            });
+            let facts = EventualFacts::Unavailable {
+                side: side.to_owned(),
+                partition_ns: judged.since,
+                requests: operations,
+                served,
+                required: floor.share,
+                writes_only: floor.writes_only,
+            };
+            findings.add(
+                Finding::new(anomaly::UNAVAILABLE, None, judged.refused, facts).with_context([partition]),
+            );
         }
         if judged_sides == 0 && floor.is_some_and(|floor| floor.share > 0.0) {
             let reason = "--min-availability measures the sides of a partition while no other fault is active, and this \
@@ -277,6 +283,6 @@ impl<'e> Count<'e> {
         }
         let sum = |share: Share| json!({"operations": share.operations, "served": share.served});
         findings.stat("settled", json!({"majority": sum(self.majority), "minority": sum(self.minority)}));
-        findings.answer()
+        findings.report()
     }
 }

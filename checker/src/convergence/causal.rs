@@ -42,14 +42,15 @@ use super::session_view::lives::Lives;
 use super::session_view::parts::{PartId, Parts};
 use super::session_view::shown::Shown;
 use super::session_view::trails::{Logs, Trails};
-use super::words;
+use super::stats::{self, Rate};
+use crate::findings::Findings;
 use crate::history::History;
 use crate::history::book::{Act, Book, Dot, Order, Place, Rules, SessionId};
 use crate::ids::IdVec;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
-use crate::verdict::{Budget, Check, CheckResult, Validity};
+use crate::verdict::{Budget, Check, CheckResult, Report};
 use path::Pasts;
-use report::Report;
+use report::Lack;
 use vectors::Vectors;
 
 /// The check of causal consistency. Its name in verdicts is `causal`.
@@ -72,30 +73,27 @@ impl Check for Causal {
     }
 
     fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
         let book = history.book(self.rules);
         let shown = Shown::new(book);
         let causes = causes(book, &shown);
-        let (vectors, too_much) = match Vectors::new(book, &causes, budget.bytes) {
-            Ok(vectors) => (Some(vectors), None),
-            Err(reason) => (None, Some(reason)),
-        };
-        let mut report = Report::new(book);
-        if let Some(vectors) = vectors {
-            let mut audit = Audit::new(book, &shown, &causes, vectors);
-            audit.sweep(history.events().len());
-            let pasts = Pasts { book, causes: &causes, lines: audit.lines };
-            report.baseless(audit.baseless);
-            report.lacking(&pasts, audit.lacking, &audit.rates);
-            report.circles(circle::find(book, &shown, &pasts));
+        let mut findings = Findings::new();
+        match Vectors::new(book, &causes, budget.bytes) {
+            Ok(vectors) => {
+                let mut audit = Audit::new(book, &shown, &causes, vectors);
+                audit.sweep(history.events().len());
+                let pasts = Pasts { book, causes: &causes, lines: audit.lines };
+                report::unwritten(book, &audit.baseless, &mut findings);
+                report::lacking(&pasts, &audit.lacking, &audit.rates, &mut findings);
+                report::cycles(book, &circle::find(book, &shown, &pasts), &mut findings);
+            }
+            Err(reason) => findings.undecided(reason),
         }
-        let mut result = report.result();
-        result.stats.extend(words::counts(book));
-        result.unknown.extend(too_much);
-        result.unknown.extend(words::incomparable(book));
-        if !result.unknown.is_empty() {
-            result.valid = result.valid.max(Validity::Unknown);
-        }
-        result
+        stats::summarize(book, &mut findings);
+        findings.report()
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
@@ -129,8 +127,8 @@ struct Audit<'b, 'h> {
     /// Reads of values that nobody can have written by then, with the write that came too late.
     baseless: Vec<(Place, Option<Place>)>,
     /// Operations that lack something of their past.
-    lacking: Vec<Place>,
-    rates: Vec<words::Rate>,
+    lacking: Vec<Lack>,
+    rates: Vec<Rate>,
 }
 
 impl<'b, 'h> Audit<'b, 'h> {
@@ -200,23 +198,24 @@ impl<'b, 'h> Audit<'b, 'h> {
         if self.book.order(place) == Order::Nothing {
             return;
         }
-        let lacks = self.lives.of(self.book, place).any(|life| {
-            self.logs.recent(self.book, life, place).any(|trail| {
-                if self.asked[trail].replace(place) == Some(place) {
-                    return false;
-                }
-                let until = self.vectors.of(entry.session, self.parts.owners[trail].0);
-                until > 0 && self.trails.missing(self.book, trail, until, place).is_some()
-            })
+        let missed = |trail: PartId| {
+            let until = self.vectors.of(entry.session, self.parts.owners[trail].0);
+            (until > 0).then(|| self.trails.missing(self.book, trail, until, place)).flatten()
+        };
+        let lack = self.lives.of(self.book, place).find_map(|life| {
+            let recent = self.logs.recent(self.book, life, place);
+            let any =
+                recent.filter(|&trail| self.asked[trail].replace(place) != Some(place)).find_map(missed)?;
+            // What the session itself did comes first, since that has the name of a session guarantee.
+            let own = self.parts.find(entry.session, life).and_then(missed);
+            Some(Lack { response: place, missed: own.unwrap_or(any).place })
         });
         let kind = usize::from(entry.kind);
         if self.rates.len() <= kind {
-            self.rates.resize(kind + 1, words::Rate::default());
+            self.rates.resize(kind + 1, Rate::default());
         }
-        self.rates[kind].count(lacks);
-        if lacks {
-            self.lacking.push(place);
-        }
+        self.rates[kind].count(lack.is_some());
+        self.lacking.extend(lack);
     }
 
     /// From here on, what this operation wrote or showed is part of its session.

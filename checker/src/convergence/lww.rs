@@ -40,18 +40,18 @@ use super::final_state::ending::{End, Quiet};
 use super::final_state::holding::shows;
 use super::final_state::outdone::{Newest, Outdone};
 use super::final_state::remains::versions_of;
+use super::proof::{Tally, finding, state};
 use super::replicas::SETTLE;
 use super::sensitivity::{FaultKind, Scope, measure};
-use super::words::noun;
 use crate::anomaly;
+use crate::finding::Finding;
+use crate::finding::facts::eventual::{Basis, EventualFacts, Timestamp};
 use crate::findings::Findings;
 use crate::history::book::{Act, ActorId, Book, Dot, Moment, Place, Rules, Stamp};
 use crate::history::{History, Outcome};
 use crate::lists::counted;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
-use crate::verdict::{Budget, Check, CheckResult};
-use crate::wording::capitalised;
-use crate::wording::named;
+use crate::verdict::{Budget, Check, CheckResult, Report};
 
 /// The audit of a store in which the last writer wins. Its name in verdicts is `lww`.
 #[derive(Debug, Clone, Copy)]
@@ -78,21 +78,27 @@ impl Check for Lww {
         "lww"
     }
 
-    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let book = history.book(Rules { lww: true, ..Rules::default() });
         let quiet = Quiet::new(history.events(), self.settle);
         let mut audit = Audit { book, findings: Findings::new(), counts: Counts::default() };
         for places in causes::by_key(book).iter() {
             let key = KeyAudit::new(book, places);
             audit.counts.writes += key.writes.len() as u64;
-            audit.by_clocks(places, &key);
+            let mut lost = Tally::new();
+            audit.by_clocks(places, &key, &mut lost);
             let end = quiet.ending(book, places).seen();
             if let Some(end) = &end {
-                audit.in_the_end(&key, end);
+                audit.in_the_end(&key, end, &mut lost);
             }
+            lost.into_proofs().into_iter().for_each(|(lost, count)| audit.lost(lost, count));
             audit.count_losses(places, end.as_ref());
         }
-        audit.answer()
+        audit.report()
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
@@ -227,6 +233,15 @@ impl<'h> KeyAudit<'h> {
     }
 }
 
+/// A write, and a read that shows a lower timestamp.
+#[derive(Clone, Copy)]
+struct Lost<'h> {
+    write: Place,
+    stamp: Stamp<'h>,
+    read: Place,
+    basis: Basis,
+}
+
 struct Audit<'b, 'h> {
     book: &'b Book<'h>,
     findings: Findings,
@@ -254,7 +269,7 @@ impl<'h> Audit<'_, 'h> {
     }
 
     /// Looks for answers that know of a write and show something older.
-    fn by_clocks(&mut self, places: &[Place], key: &KeyAudit<'h>) {
+    fn by_clocks(&self, places: &[Place], key: &KeyAudit<'h>, lost: &mut Tally<Place, Lost<'h>>) {
         let book = self.book;
         for &answer in places.iter().filter(|&&place| shows(book, place)) {
             let (Some(clock), Some(shown)) = (book.clock(answer), self.shown(answer)) else { continue };
@@ -262,13 +277,13 @@ impl<'h> Audit<'_, 'h> {
             let known = clock.iter().filter_map(|&seen| key.newest(book, seen, shown, end));
             let Some((stamp, write)) = known.max() else { continue };
             if shown < Some(stamp) && !key.may_be_deleted(stamp, end, self.shown_end(answer)) {
-                self.lost(answer, write);
+                lost.add(write, Lost { write, stamp, read: answer, basis: Basis::Context });
             }
         }
     }
 
     /// Looks for writes with a greater timestamp than all that there is in the end.
-    fn in_the_end(&mut self, key: &KeyAudit<'h>, end: &End) {
+    fn in_the_end(&self, key: &KeyAudit<'h>, end: &End, lost: &mut Tally<Place, Lost<'h>>) {
         let shown =
             end.answers.iter().map(|&answer| Some((self.shown(answer)?, answer))).collect::<Option<Vec<_>>>();
         let Some((shown, answer)) = shown.and_then(|shown| shown.into_iter().max()) else { return };
@@ -280,31 +295,24 @@ impl<'h> Audit<'_, 'h> {
             let is_less = ended && shown < Some(stamp);
             let replaced = || key.may_be_replaced(self.book.own_dot(write), stamp, came);
             if is_less && !replaced() && !key.may_be_deleted(stamp, came, shown_end) {
-                self.lost(answer, write);
+                lost.add_if_new(write, Lost { write, stamp, read: answer, basis: Basis::FinalReads });
             }
         }
     }
 
-    fn lost(&mut self, answer: Place, write: Place) {
+    fn lost(&mut self, Lost { write, stamp, read, basis }: Lost<'_>, count: u64) {
         let book = self.book;
-        let say = |stamp: Option<Stamp<'_>>| {
-            stamp.map_or_else(
-                || "no timestamp".to_owned(),
-                |stamp| format!("timestamp {} of {}", stamp.ns, stamp.node),
-            )
-        };
-        let (wrote, shown) = (book.entry_at(write).stamp, book.entry_at(answer).stamp);
-        let (write, answer) = (book.operation(write), book.operation(answer));
-        let ops = vec![write.index, answer.index];
-        self.findings.anomaly(anomaly::LOST_AGAINST_LWW, write.key(), ops, Vec::new(), || {
-            format!(
-                "{} on {} with {} was acknowledged, but the surviving value is {} with {}.",
-                capitalised(&noun(write)),
-                named(write.key()),
-                say(wrote),
-                answer.result().unwrap_or(&serde_json::Value::Null),
-                say(shown)
-            )
+        self.findings.add_with(anomaly::LOST_AGAINST_LWW, || {
+            let timestamp = |stamp: Stamp<'_>| Timestamp { ns: stamp.ns, node: stamp.node.to_owned() };
+            let facts = EventualFacts::LowerTimestampWon {
+                write: state(book, write),
+                expected_timestamp: timestamp(stamp),
+                observed: state(book, read),
+                observed_timestamp: book.entry_at(read).stamp.map(timestamp),
+                basis,
+            };
+            let finding = finding(book, anomaly::LOST_AGAINST_LWW, &[write, read], facts);
+            Finding { count, ..finding.caused_by(book.operation(write).index) }
         });
     }
 
@@ -327,7 +335,7 @@ impl<'h> Audit<'_, 'h> {
         }
     }
 
-    fn answer(mut self) -> CheckResult {
+    fn report(mut self) -> Report {
         let counts = [
             ("writes", self.counts.writes),
             ("lww_losses", self.counts.losses),
@@ -337,6 +345,6 @@ impl<'h> Audit<'_, 'h> {
         for (name, count) in counts {
             self.findings.stat(name, count);
         }
-        self.findings.answer()
+        self.findings.report()
     }
 }

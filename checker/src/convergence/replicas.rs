@@ -37,21 +37,26 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use rustc_hash::FxHashSet;
+use serde_json::Value;
+
 pub use super::final_reads::SETTLE;
 use super::final_state::causes;
 use super::final_state::ending::{End, Ending, Quiet, Source};
-use super::final_state::holding::{Agreement, Holding, agreement};
+use super::final_state::holding::{Agreement, Holding, agreement, elements};
 use super::final_state::remains::Remains;
+use super::proof::{final_reads, finding, op, state};
 use super::sensitivity::{FaultKind, Scope, measure};
-use super::words::noun;
-use crate::anomaly;
+use crate::anomaly::{DIVERGED, LOST_AGAINST_LWW, LOST_ELEMENT, LOST_WRITE, SIBLING_LOST};
+use crate::finding::facts::eventual::{EventualFacts, SetState};
 use crate::findings::{Findings, distribution};
-use crate::history::book::{Act, Book, Place, Rules};
-use crate::history::{History, Outcome};
+use crate::history::book::{Act, Book, Place, Rules, covers};
+use crate::history::{History, Operation, Outcome};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
-use crate::verdict::{Budget, Check, CheckResult};
-use crate::wording::capitalised;
-use crate::wording::named;
+use crate::verdict::{Budget, Check, CheckResult, Report};
+
+/// Missing elements that a finding lists. All are counted.
+const LISTED: usize = 8;
 
 const NANOSECONDS_PER_MS: u64 = 1_000_000;
 
@@ -60,13 +65,29 @@ const NANOSECONDS_PER_MS: u64 = 1_000_000;
 pub struct Convergence {
     rules: Rules,
     settle: Duration,
+    peers: Peers,
+}
+
+/// The checks that run beside this one and find some of the same losses. A loss has the same name in all of them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Peers {
+    None,
+    /// `lww` or `siblings`.
+    Versions,
+    /// `set-full` too.
+    Sets,
 }
 
 impl Convergence {
     /// The check for a store with these rules.
     #[must_use]
     pub fn new(rules: Rules) -> Self {
-        Self { rules, settle: SETTLE }
+        Self { rules, settle: SETTLE, peers: Peers::None }
+    }
+
+    /// The same check, run beside the other checks of this model.
+    pub(crate) fn of_model(self, model: &str) -> Self {
+        Self { peers: if model == "set" { Peers::Sets } else { Peers::Versions }, ..self }
     }
 
     /// The same check, but ordinary reads count only this long after all was quiet (otherwise [`SETTLE`]).
@@ -81,12 +102,17 @@ impl Check for Convergence {
         "convergence"
     }
 
-    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let book = history.book(self.rules);
         let quiet = Quiet::new(history.events(), self.settle);
         let mut audit = Audit {
             book,
             rules: self.rules,
+            peers: self.peers,
             findings: Findings::new(),
             converged_ms: Vec::new(),
             counts: Counts::default(),
@@ -94,7 +120,7 @@ impl Check for Convergence {
         for places in causes::by_key(book).iter() {
             audit.key(places, quiet.ending(book, places));
         }
-        audit.answer(self.settle)
+        audit.report(self.settle)
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
@@ -111,6 +137,7 @@ struct Counts {
     unread: u64,
     undecided: u64,
     unversioned: u64,
+    lost: u64,
     uncovered: BTreeMap<String, u64>,
     unhealed: BTreeMap<u64, u64>,
 }
@@ -118,6 +145,7 @@ struct Counts {
 struct Audit<'b, 'h> {
     book: &'b Book<'h>,
     rules: Rules,
+    peers: Peers,
     findings: Findings,
     converged_ms: Vec<u64>,
     counts: Counts,
@@ -133,7 +161,7 @@ impl Audit<'_, '_> {
                 return;
             }
             Ending::Uncovered(place) => {
-                let node = self.book.operation(place).node().unwrap_or("a node");
+                let node = self.book.operation(place).node().unwrap_or("a replica");
                 *self.counts.uncovered.entry(node.to_owned()).or_insert(0) += 1;
                 return;
             }
@@ -169,20 +197,20 @@ impl Audit<'_, '_> {
 
     fn diverged(&mut self, end: &End, one: Place, other: Place) {
         let book = self.book;
-        let indexes = |places: &[Place]| places.iter().map(|&place| book.operation(place).index).collect();
-        let key = book.operation(one).key();
-        let (ops, context) = (indexes(&[one, other]), indexes(&end.answers));
-        self.findings.anomaly(anomaly::DIVERGED, key, ops, context, || {
-            let say = |place: Place| {
-                let node = book.operation(place).node().unwrap_or("a node");
-                format!("{node} holds {}", Holding::of(book, place).describe(book))
+        self.findings.add_with(DIVERGED, || {
+            let set = |read: Place, against: Place| {
+                let missing = Holding::of(book, read).lacks(&Holding::of(book, against));
+                let listed = missing.iter().take(LISTED).copied().cloned().collect();
+                SetState { read: state(book, read), missing: listed, missing_count: missing.len() }
             };
-            let lacks = |place: Place, whole: Place| {
-                let lacking = Holding::of(book, place).lacks(&Holding::of(book, whole))?;
-                Some(format!("; {} lacks {lacking}", book.operation(place).node().unwrap_or("a node")))
+            let (first, second, final_reads) = (set(one, other), set(other, one), final_reads(book, end));
+            let facts = if first.missing_count + second.missing_count > 0 {
+                EventualFacts::SetsDiverged { first, second, final_reads }
+            } else {
+                EventualFacts::Diverged { first: first.read, second: second.read, final_reads }
             };
-            let lacking: String = [lacks(one, other), lacks(other, one)].into_iter().flatten().collect();
-            format!("At the end of the run {} and {} for {}{lacking}.", say(one), say(other), named(key))
+            let finding = finding(book, DIVERGED, &[one, other], facts);
+            finding.with_context(end.indexes(book)).caused_by(book.operation(end.last()).index)
         });
     }
 
@@ -200,31 +228,65 @@ impl Audit<'_, '_> {
                 return;
             }
         };
-        for place in lost {
-            self.lost(end, place);
+        if lost.is_empty() {
+            return;
+        }
+        let book = self.book;
+        let held = end.answers.iter().flat_map(|&read| elements(Holding::of(book, read).value));
+        let operations = places.iter().map(|&place| book.operation(place));
+        let removes = operations.filter(|op| op.f() == "remove" && op.outcome() != Outcome::Fail);
+        let accounted: FxHashSet<&Value> = held.chain(removes.map(Operation::argument)).collect();
+        for write in lost {
+            let operation = book.operation(write);
+            self.lost(end, write, operation.f() == "add" && !accounted.contains(operation.argument()));
         }
     }
 
-    fn lost(&mut self, end: &End, place: Place) {
-        let book = self.book;
-        let write = book.operation(place);
-        let last = end.answers.last().map(|&last| book.operation(last).index);
-        let ops = last.into_iter().chain([write.index]).collect();
-        let context = end.answers.iter().map(|&answer| book.operation(answer).index).collect();
-        self.findings.anomaly(anomaly::LOST_WRITE, write.key(), ops, context, || {
-            let version =
-                book.own_dot(place).map_or_else(String::new, |dot| format!(" (version {})", book.show(dot)));
-            let held = Holding::of(book, end.answers[0]).describe(book);
-            format!(
-                "{}{version} on {} was acknowledged and lost: the final state is {held}, and no write \
-                 superseded it.",
-                capitalised(&noun(write)),
-                named(write.key())
-            )
+    /// The most specific name of a lost write.
+    fn name_of_loss(&self, end: &End, write: Place, is_element: bool) -> &'static str {
+        let (book, lww) = (self.book, self.rules.lww);
+        let stamp = book.entry_at(write).stamp;
+        let knows = |&read: &Place| {
+            book.clock(read).zip(book.own_dot(write)).is_some_and(|(clock, dot)| covers(clock, dot))
+        };
+        match self.peers {
+            Peers::None => LOST_WRITE,
+            Peers::Sets if is_element => LOST_ELEMENT,
+            _ if lww && end.answers.iter().all(|&read| book.entry_at(read).stamp < stamp) => LOST_AGAINST_LWW,
+            _ if !lww && end.answers.iter().any(knows) => SIBLING_LOST,
+            _ if is_element => LOST_ELEMENT,
+            _ => LOST_WRITE,
+        }
+    }
+
+    /// `is_element`: it added an element that no final read has, and that nobody removed.
+    fn lost(&mut self, end: &End, write: Place, is_element: bool) {
+        let (book, name) = (self.book, self.name_of_loss(end, write, is_element));
+        self.counts.lost += 1;
+        self.findings.add_with(name, || {
+            let (read, final_reads) = (end.last(), final_reads(book, end));
+            let facts = if is_element {
+                let element = book.operation(write).argument().clone();
+                EventualFacts::ElementNotInFinalReads {
+                    element,
+                    add: op(book, write),
+                    read: op(book, read),
+                    final_reads,
+                }
+            } else {
+                EventualFacts::LostWrite {
+                    write: state(book, write),
+                    observed: state(book, read),
+                    final_reads,
+                }
+            };
+            let mut finding = finding(book, LOST_WRITE, &[write, read], facts);
+            finding.specialise(name);
+            finding.with_context(end.indexes(book)).caused_by(book.operation(write).index)
         });
     }
 
-    fn answer(mut self, settle: Duration) -> CheckResult {
+    fn report(mut self, settle: Duration) -> Report {
         let counts = self.counts;
         for (node, keys) in &counts.uncovered {
             let text = format!("{node} did not return its final state for {keys} keys");
@@ -263,6 +325,9 @@ impl Audit<'_, '_> {
             self.findings.stat(name, number);
         }
         self.findings.stat("converged_ms", distribution(self.converged_ms));
-        self.findings.answer()
+        let mut report = self.findings.report();
+        // Losses with a more specific name are lost writes too.
+        report.stats.extend((counts.lost > 0).then(|| (LOST_WRITE.to_owned(), counts.lost.into())));
+        report
     }
 }

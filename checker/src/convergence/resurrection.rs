@@ -37,18 +37,18 @@ use super::faults::faults;
 use super::final_state::causes;
 use super::final_state::ending::{End, Quiet};
 use super::final_state::holding::{Agreement, agreement, shows, written, written_twice};
+use super::proof::{Tally, final_reads, finding, op, state};
 use super::replicas::SETTLE;
 use super::sensitivity::{FaultKind, Scope, measure};
-use super::words::{when, who};
 use crate::anomaly;
+use crate::finding::Finding;
+use crate::finding::facts::eventual::{Basis, EventualFacts};
 use crate::findings::Findings;
 use crate::history::book::{Act, ActorId, Book, Dot, Order, Place, Rules, covers};
 use crate::history::{History, Outcome};
 use crate::lists::counted;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
-use crate::verdict::{Budget, Check, CheckResult};
-use crate::wording::capitalised;
-use crate::wording::{named, shown};
+use crate::verdict::{Budget, Check, CheckResult, Report};
 
 /// The check that deleted items stay deleted. Its name in verdicts is `resurrection`.
 #[derive(Debug, Clone, Copy)]
@@ -82,7 +82,11 @@ impl Check for Resurrection {
         "resurrection"
     }
 
-    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let book = history.book(self.rules);
         let quiet = Quiet::new(history.events(), self.settle);
         let mut audit =
@@ -102,14 +106,18 @@ impl Check for Resurrection {
                 continue;
             }
             audit.counts.deletes += deletes.len() as u64;
-            audit.by_clocks(places, &deletes);
+            let (end, mut back) = (quiet.ending(book, places).seen(), Tally::new());
+            audit.by_clocks(places, &deletes, &mut back);
             audit.tell_apart(places, &deletes);
-            if let Some(end) = quiet.ending(book, places).seen() {
-                audit.in_the_end(places, &deletes, &end);
+            if let Some(end) = &end {
+                audit.in_the_end(places, &deletes, end, &mut back);
+            }
+            for (back, count) in back.into_proofs() {
+                audit.version_is_back(back, count, &deletes, end.as_ref());
             }
         }
         sets.summarize(&mut audit.findings);
-        audit.answer()
+        audit.report()
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
@@ -130,6 +138,14 @@ struct Counts {
 /// The deletes of one actor, by counter, each with all that those up to it replaced for certain.
 #[derive(Default)]
 struct Line(Vec<(u64, Vec<Dot>)>);
+
+/// A read that shows a deleted version.
+#[derive(Clone, Copy)]
+struct Back {
+    read: Place,
+    version: Dot,
+    basis: Basis,
+}
 
 struct Audit<'b, 'h> {
     book: &'b Book<'h>,
@@ -156,7 +172,7 @@ impl Audit<'_, '_> {
     }
 
     /// Looks for answers that know a delete and show what it replaced.
-    fn by_clocks(&mut self, places: &[Place], deletes: &[Place]) {
+    fn by_clocks(&self, places: &[Place], deletes: &[Place], back: &mut Tally<Dot, Back>) {
         let book = self.book;
         let mut lines: FxHashMap<ActorId, Line> = HashMap::default();
         for &delete in deletes {
@@ -187,55 +203,60 @@ impl Audit<'_, '_> {
             let known: Vec<&Vec<Dot>> = known.collect();
             for &dot in dots {
                 if known.iter().any(|replaced| covers(replaced, dot)) && self.is_value(answer, dot) {
-                    self.found(answer, dot, deletes, Some(clock));
+                    back.add(dot, Back { read: answer, version: dot, basis: Basis::Context });
                 }
             }
         }
     }
 
-    /// Names the delete.
-    fn found(&mut self, answer: Place, dot: Dot, deletes: &[Place], clock: Option<&[Dot]>) {
+    /// Finds the delete that had replaced the version.
+    fn version_is_back(&mut self, back: Back, count: u64, deletes: &[Place], end: Option<&End>) {
         let book = self.book;
         if self.findings.only_counts(anomaly::RESURRECTED) {
             return;
         }
         let did_it = |&&delete: &&Place| {
-            let is_known =
-                clock.is_none_or(|clock| book.own_dot(delete).is_some_and(|own| covers(clock, own)));
-            is_known && causes::replaced(book, delete, dot)
+            let must_be_known = match back.basis {
+                Basis::Context => book
+                    .clock(back.read)
+                    .zip(book.own_dot(delete))
+                    .is_some_and(|(clock, own)| covers(clock, own)),
+                Basis::FinalReads => end.is_some_and(|end| book.entry_at(delete).end < end.since),
+            };
+            must_be_known && causes::replaced(book, delete, back.version)
         };
         if let Some(&delete) = deletes.iter().find(did_it) {
-            self.report(answer, delete, book.writer(dot));
+            let finding = self.finding(book.writer(back.version), delete, back.read, back.basis, end);
+            self.findings.add(Finding { count, ..finding });
         }
     }
 
-    fn report(&mut self, answer: Place, delete: Place, writer: Option<Place>) {
+    fn finding(
+        &self,
+        write: Option<Place>,
+        delete: Place,
+        read: Place,
+        basis: Basis,
+        end: Option<&End>,
+    ) -> Finding {
         let book = self.book;
-        let read = book.operation(answer);
-        let writer = writer.map(|writer| book.operation(writer).index).into_iter();
-        let ops = writer.chain([book.operation(delete).index, read.index]).collect();
-        self.findings.anomaly(anomaly::RESURRECTED, read.key(), ops, Vec::new(), || {
-            let node = read.node().map_or_else(String::new, |node| format!(" on {node}"));
-            // Beside a tombstone, a value can be back of which the answer tells the version alone.
-            let value = read.result().filter(|value| !value.is_null());
-            let back = value.map_or_else(|| "a value".to_owned(), |value| shown(Some(value)));
-            capitalised(&format!(
-                "{} deleted {} {}, which replaced {back}, and {} read that again{node} {}.",
-                who(book, delete),
-                named(read.key()),
-                when(book, delete),
-                who(book, answer),
-                when(book, answer)
-            ))
-        });
+        let facts = EventualFacts::Resurrected {
+            write: write.map(|write| op(book, write)),
+            delete: op(book, delete),
+            observed: state(book, read),
+            basis,
+            final_reads: end.map_or_else(Vec::new, |end| final_reads(book, end)),
+        };
+        let proof: Vec<Place> = write.into_iter().chain([delete, read]).collect();
+        finding(book, anomaly::RESURRECTED, &proof, facts)
     }
 
     /// Looks at what all show in the end.
-    fn in_the_end(&mut self, places: &[Place], deletes: &[Place], end: &End) {
+    fn in_the_end(&mut self, places: &[Place], deletes: &[Place], end: &End, back: &mut Tally<Dot, Back>) {
         let book = self.book;
         let deletes: Vec<Place> =
             deletes.iter().copied().filter(|&delete| book.entry_at(delete).end < end.since).collect();
-        let Some(&answer) = end.answers.last() else { return };
+        let answer = end.last();
         let mut shared = book.dots(answer).map(<[Dot]>::to_vec);
         for &other in &end.answers {
             shared = shared.zip(book.dots(other)).map(|(mut shared, dots)| {
@@ -249,17 +270,16 @@ impl Audit<'_, '_> {
                     self.is_value(answer, *dot)
                         && deletes.iter().any(|&delete| causes::replaced(book, delete, *dot))
                 };
-                let back: Vec<Dot> = shared.into_iter().filter(is_back).collect();
-                for dot in back {
-                    self.found(answer, dot, &deletes, None);
+                for version in shared.into_iter().filter(is_back) {
+                    back.add_if_new(version, Back { read: answer, version, basis: Basis::FinalReads });
                 }
             }
-            None => self.by_value(places, &deletes, end, answer),
+            None => self.by_value(places, &deletes, end, back),
         }
     }
 
-    fn by_value(&mut self, places: &[Place], deletes: &[Place], end: &End, answer: Place) {
-        let book = self.book;
+    fn by_value(&mut self, places: &[Place], deletes: &[Place], end: &End, back: &Tally<Dot, Back>) {
+        let (book, answer) = (self.book, end.last());
         let Some(shown) = book.operation(answer).result().filter(|value| !value.is_null()) else { return };
         if !matches!(agreement(book, places, end, self.rules.lww), Agreement::Same(_))
             || written_twice(book, places).contains(shown)
@@ -270,6 +290,9 @@ impl Audit<'_, '_> {
             book.entry_at(place).outcome != Outcome::Fail && written(book.operation(place)) == Some(shown)
         };
         let Some(&writer) = places.iter().find(is_writer) else { return };
+        if book.own_dot(writer).is_some_and(|version| back.has(&version)) {
+            return;
+        }
         let did_it = |&&delete: &&Place| {
             let (wrote, deleted) = (book.entry_at(writer), book.entry_at(delete));
             let came_after = wrote.is_ok() && wrote.end < deleted.call;
@@ -281,7 +304,8 @@ impl Audit<'_, '_> {
             book.operation(delete).observed() == Some(shown) || (came_after && outdid)
         };
         if let Some(&delete) = deletes.iter().find(did_it) {
-            self.report(answer, delete, Some(writer));
+            let finding = self.finding(Some(writer), delete, answer, Basis::FinalReads, Some(end));
+            self.findings.add(finding);
         }
     }
 
@@ -319,7 +343,7 @@ impl Audit<'_, '_> {
         }
     }
 
-    fn answer(mut self) -> CheckResult {
+    fn report(mut self) -> Report {
         let counts = [
             ("deletes", self.counts.deletes),
             ("stale_reads", self.counts.stale),
@@ -331,7 +355,7 @@ impl Audit<'_, '_> {
         for (name, count) in counts {
             self.findings.stat(name, count);
         }
-        self.findings.answer()
+        self.findings.report()
     }
 }
 

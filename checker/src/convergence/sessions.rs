@@ -40,14 +40,14 @@ use super::session_view::lives::Lives;
 use super::session_view::parts::{PartId, Parts};
 use super::session_view::shown::Shown;
 use super::session_view::trails::{Logs, Missing, Trails};
-use super::words;
+use super::stats;
 use crate::anomaly;
 use crate::history::History;
 use crate::history::book::{Act, Book, Dot, Order, Place, Rules};
 use crate::ids::{Id, IdVec, ids};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
-use crate::verdict::{Budget, Check, CheckResult, Validity};
-use report::Report;
+use crate::verdict::{Budget, Check, CheckResult, Report};
+use report::Violations;
 use sight::{Sighting, Sights};
 
 /// The check of the four session guarantees. Its name in verdicts is `sessions`.
@@ -65,7 +65,7 @@ impl SessionGuarantees {
 }
 
 /// What a session may rely on.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum Guarantee {
     ReadYourWrites,
     MonotonicReads,
@@ -102,26 +102,24 @@ impl Check for SessionGuarantees {
     }
 
     fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
         let book = history.book(self.rules);
         let shown = Shown::new(book);
         let mut audit = Audit::new(book, &shown, budget);
         audit.sweep(history.events().len());
-        let Audit { report, sights, .. } = audit;
-        let mut result = report.result();
-        result.stats.extend(words::counts(book));
-        let exhausted = sights.exhausted.map(|place| {
-            format!(
+        let mut findings = audit.violations.into_findings();
+        if let Some(place) = audit.sights.exhausted {
+            findings.undecided(format!(
                 "monotonic writes and writes follow reads were not checked across sessions from event {} \
                  on: the step budget is exhausted",
                 book.operation(place).index
-            )
-        });
-        let incomparable = words::incomparable(book);
-        result.unknown.extend(exhausted.into_iter().chain(incomparable));
-        if !result.unknown.is_empty() {
-            result.valid = result.valid.max(Validity::Unknown);
+            ));
         }
-        result
+        stats::summarize(book, &mut findings);
+        findings.report()
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
@@ -157,7 +155,7 @@ struct Audit<'b, 'h> {
     /// Of each part, the last read that was held against it.
     asked: IdVec<PartId, Option<Place>>,
     sights: Sights<'b, 'h>,
-    report: Report<'b, 'h>,
+    violations: Violations<'b, 'h>,
 }
 
 impl<'b, 'h> Audit<'b, 'h> {
@@ -172,7 +170,7 @@ impl<'b, 'h> Audit<'b, 'h> {
             asked: vec![None; parts.owners.len()].into(),
             parts,
             sights: Sights::new(book, shown, budget.steps),
-            report: Report::new(book),
+            violations: Violations::new(book),
         }
     }
 
@@ -208,17 +206,17 @@ impl<'b, 'h> Audit<'b, 'h> {
                 *missing = missing.or_else(|| self.trails.missing(self.book, trail, u32::MAX, place));
             }
         }
-        let kind = self.report.kind(place);
+        let kind = self.violations.kind(place);
         for (guarantee, (any, missing)) in guarantees.into_iter().zip(found) {
             if any {
-                self.report.judged(guarantee, kind, place, missing.map(|missing| (missing, None)));
+                self.violations.judged(guarantee, kind, place, missing.map(|missing| (missing, None)));
             }
         }
         if reads {
             self.sights.look(place, self.parts.of[place]);
             let [writes, looks] = self.others(place);
-            self.report.judged(Guarantee::MonotonicWrites, kind, place, writes);
-            self.report.judged(Guarantee::WritesFollowReads, kind, place, looks);
+            self.violations.judged(Guarantee::MonotonicWrites, kind, place, writes);
+            self.violations.judged(Guarantee::WritesFollowReads, kind, place, looks);
         }
     }
 

@@ -15,7 +15,8 @@
 //! (`duplicate-element`; Jepsen means that, but its condition for it never holds). It is unknown where no
 //! element was stable: nothing was shown then. A check made with [`SetFull::linearizable`] takes stale elements
 //! for a violation too (`stale-element`). Beyond Jepsen, a read of what nobody had yet tried to add, or of what
-//! was only added by operations that failed for certain, is `unexpected-element`.
+//! was only added by operations that failed for certain, is `unexpected-element`, under the name that the check of provenance
+//! gives it.
 //!
 //! **What is sound.** An indeterminate `add` makes an element known only once a read has it: until then it
 //! may be absent. With lagging reads, that read may have come from the only node that had it, so it is not lost if a fault
@@ -25,27 +26,29 @@
 //! replicas themselves were read (`replica-read`), these decide: an element that one of them holds in the end is not
 //! lost, whatever a read said (whether they agree is for [`super::replicas`] to say), and one that was acknowledged
 //! before the end ([`super::final_state::ending`]), that nobody tried to remove, and that all of them were asked for and none holds
-//! is lost, although an ordinary read may have shown it: that read had merged it from somewhere else.
+//! is lost, although an ordinary read may have shown it: that read had merged it from somewhere else. Without replica reads,
+//! an element that every final read has is not lost, and one that only some have is `diverged`.
 //!
 //! All of it takes time linear in the number of operations and of elements read.
 
 mod missing;
-mod told;
+mod report;
 
 use std::collections::{HashMap, HashSet};
 
-use missing::Missing;
+use report::{Audit, WrongElement};
 use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use super::faults::{Fault, faults};
+use super::final_reads::{Quiet, SETTLE, Timing};
+use super::proof::Tally;
 use super::sensitivity::{FaultKind, Scope, measure};
-use crate::anomaly;
-use crate::findings::{Findings, distribution};
+use crate::findings::Findings;
 use crate::history::{History, Key, Operation, Outcome, REPLICA_READ, ValueKey};
 use crate::ids::{Id, IdVec, ids};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
-use crate::verdict::{Budget, Check, CheckResult};
+use crate::verdict::{Budget, Check, CheckResult, Report};
 
 const NANOSECONDS_PER_MS: u64 = 1_000_000;
 
@@ -74,16 +77,25 @@ impl Check for SetFull {
         "set-full"
     }
 
-    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
-        let mut audit = Audit { findings: Findings::new(), totals: Totals::default() };
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+        let mut audit = Audit::new();
         let (objects, faults) = (history.by_key(), faults(history.events()));
+        let quiet = Quiet::new(history.events(), SETTLE);
         let mut missing = Vec::new();
         for (key, operations) in &objects {
-            let object = Object::new(*key, operations, &mut audit.findings);
+            let mut object = Object::new(*key, operations, &mut audit.findings);
+            if !self.linearizable && !object.replicas {
+                object.find_final_reads(&quiet, operations);
+            }
+            audit.reads(&mut object);
             audit.object(&object, self.linearizable, &faults, &mut missing);
         }
         audit.missing(history, missing);
-        audit.answer()
+        audit.report()
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
@@ -111,15 +123,16 @@ struct Element<'h> {
     /// The last `add`, and where it was invoked.
     add: &'h Operation<'h>,
     call: usize,
-    /// Where the first `add` that did not fail was invoked; none if all failed.
-    attempted: Option<usize>,
+    first_add: &'h Operation<'h>,
+    /// The first `add` that did not fail.
+    attempted: Option<&'h Operation<'h>>,
     /// Somebody tried to remove it.
     removed: bool,
     known: Option<Known>,
     last_present: Option<ReadId>,
     last_absent: Option<ReadId>,
-    /// Where an `add` of it was first acknowledged, and the invocation of that.
-    acknowledged: Option<(usize, u64)>,
+    /// Where an `add` of it was first acknowledged, and that add.
+    acknowledged: Option<(usize, &'h Operation<'h>)>,
 }
 
 impl Element<'_> {
@@ -132,16 +145,16 @@ impl Element<'_> {
 
 /// One read: its elements are a piece of [`Object::members`].
 struct Read<'h> {
-    operation: Operation<'h>,
+    operation: &'h Operation<'h>,
     ret: usize,
     members: std::ops::Range<usize>,
 }
 
-/// What became of an element.
+/// What became of an element. `absent` is the last read without it.
 #[derive(PartialEq, Eq)]
 enum Fate {
-    Stable { latency_ms: u64 },
-    Lost { latency_ms: u64 },
+    Stable { latency_ms: u64, absent: Option<ReadId> },
+    Lost { latency_ms: u64, absent: ReadId },
     NeverRead,
 }
 
@@ -155,8 +168,11 @@ struct Object<'h> {
     held: FxHashSet<&'h Value>,
     /// Whether any of them was.
     replicas: bool,
-    /// Whether the history has times.
-    timed: bool,
+    /// Otherwise, the final reads of clients.
+    final_reads: Vec<ReadId>,
+    /// Elements that reads had although nobody can have added them, and that they had twice.
+    unexpected: Tally<ValueKey<'h>, WrongElement<'h>>,
+    duplicates: Tally<ValueKey<'h>, WrongElement<'h>>,
 }
 
 impl<'h> Object<'h> {
@@ -168,7 +184,9 @@ impl<'h> Object<'h> {
             members: Vec::new(),
             held: HashSet::default(),
             replicas: false,
-            timed: operations.iter().any(|operation| operation.invocation.time > 0),
+            final_reads: Vec::new(),
+            unexpected: Tally::new(),
+            duplicates: Tally::new(),
         };
         let mut replicas: FxHashMap<&'h str, &'h Operation<'h>> = HashMap::default();
         let mut ids: FxHashMap<ValueKey<'h>, ElementId> = HashMap::default();
@@ -182,8 +200,9 @@ impl<'h> Object<'h> {
                     let (Some(id), Some(ret)) = (id, operation.ret) else { continue };
                     let element = &mut object.elements[id];
                     element.is_shown_by(ret, completion.time);
-                    let first = element.acknowledged.get_or_insert((ret, operation.index));
-                    *first = (ret, operation.index).min(*first);
+                    if element.acknowledged.is_none_or(|(first, _)| ret < first) {
+                        element.acknowledged = Some((ret, operation));
+                    }
                 }
                 ("remove", Outcome::Ok | Outcome::Info, _) => {
                     id.into_iter().for_each(|id| object.elements[id].removed = true);
@@ -204,7 +223,7 @@ impl<'h> Object<'h> {
     }
 
     fn add(&mut self, operation: &'h Operation<'h>, ids: &mut FxHashMap<ValueKey<'h>, ElementId>) {
-        let may_be = (operation.outcome() != Outcome::Fail).then_some(operation.call);
+        let may_be = (operation.outcome() != Outcome::Fail).then_some(operation);
         let next = ElementId::new(self.elements.len());
         let id = *ids.entry(operation.argument().into()).or_insert(next);
         if id == next {
@@ -212,6 +231,7 @@ impl<'h> Object<'h> {
                 value: operation.argument(),
                 add: operation,
                 call: operation.call,
+                first_add: operation,
                 attempted: may_be,
                 removed: false,
                 known: None,
@@ -229,7 +249,7 @@ impl<'h> Object<'h> {
     /// Takes in one answered read; reads come in the order of their invocations.
     fn read(
         &mut self,
-        operation: &Operation<'h>,
+        operation: &'h Operation<'h>,
         ids: &FxHashMap<ValueKey<'h>, ElementId>,
         findings: &mut Findings,
     ) {
@@ -243,6 +263,8 @@ impl<'h> Object<'h> {
         };
         let number = ReadId::new(self.reads.len());
         let start = self.members.len();
+        let mut seen = HashSet::with_capacity_and_hasher(values.len(), FxBuildHasher);
+        let mut repeated: FxHashSet<ValueKey<'h>> = HashSet::default();
         for value in values {
             let id = ids.get(&value.into()).copied();
             if let Some(id) = id {
@@ -254,29 +276,40 @@ impl<'h> Object<'h> {
                 }
             }
             let element = id.map(|id| &self.elements[id]);
-            if element.and_then(|element| element.attempted).is_none_or(|call| call > ret) {
-                let add = element.map(|element| element.add);
-                findings.anomaly(
-                    anomaly::UNEXPECTED_ELEMENT,
-                    self.key,
-                    vec![operation.index],
-                    add.map(|add| add.index).into_iter().collect(),
-                    || self.unexpected(operation, value, add.is_some()),
-                );
+            let add =
+                element.and_then(|one| Some(one.first_add).filter(|add| add.call < ret).or(one.attempted));
+            let wrong = WrongElement { value, add, read: operation };
+            if !seen.insert(ValueKey::from(value)) {
+                if repeated.insert(value.into()) {
+                    self.duplicates.add(value.into(), wrong);
+                }
+            } else if element.and_then(|element| element.attempted).is_none_or(|add| add.call > ret) {
+                self.unexpected.add(value.into(), wrong);
             }
         }
-        let members = start..self.members.len();
-        self.judge_duplicates(operation, values, findings);
-        self.reads.push(Read { operation: *operation, ret, members });
+        self.reads.push(Read { operation, ret, members: start..self.members.len() });
     }
 
-    fn judge_duplicates(&self, operation: &Operation<'h>, values: &'h [Value], findings: &mut Findings) {
-        let mut seen = HashSet::with_capacity_and_hasher(values.len(), FxBuildHasher);
-        for value in values.iter().filter(|&value| !seen.insert(ValueKey::from(value))) {
-            findings.anomaly(anomaly::DUPLICATE_ELEMENT, self.key, vec![operation.index], Vec::new(), || {
-                self.twice(operation, value)
-            });
+    fn find_final_reads(&mut self, quiet: &Quiet<'_>, operations: &[Operation<'_>]) {
+        let last = quiet.final_reads(operations);
+        let is_final =
+            |read: &Read<'_>| last.reads.binary_search_by_key(&read.operation.call, |last| last.call).is_ok();
+        if last.timing == Timing::Settled {
+            self.final_reads =
+                self.reads.pairs().filter(|(_, read)| is_final(read)).map(|(id, _)| id).collect();
         }
+    }
+
+    /// Of each element, how many final reads have it, and the last of them.
+    fn in_final_reads(&self) -> IdVec<ElementId, (usize, Option<ReadId>)> {
+        let mut holders = IdVec::from(vec![(0, None); self.elements.len()]);
+        for &read in &self.final_reads {
+            for &id in &self.members[self.reads[read].members.clone()] {
+                let (count, last) = &mut holders[id];
+                *count += usize::from(last.replace(read) != Some(read));
+            }
+        }
+        holders
     }
 
     /// Finds each element's last read without it. The reads are gone through from the last one back, with the
@@ -343,10 +376,10 @@ impl<'h> Object<'h> {
         let Some(known) = element.known else { return Fate::NeverRead };
         match (present, absent) {
             (Some(_), _) if absent < present => {
-                Fate::Stable { latency_ms: self.invoked_ms(absent, known.time) }
+                Fate::Stable { latency_ms: self.invoked_ms(absent, known.time), absent }
             }
             (_, Some(read)) if present < absent && known.position < self.read_at(read).operation.call => {
-                Fate::Lost { latency_ms: self.invoked_ms(present, known.time) }
+                Fate::Lost { latency_ms: self.invoked_ms(present, known.time), absent: read }
             }
             _ => Fate::NeverRead,
         }
@@ -359,120 +392,5 @@ fn elements_of(value: &Value) -> Option<&[Value]> {
         Value::Null => Some(&[]),
         Value::Array(values) => Some(values),
         _ => None,
-    }
-}
-
-/// How many elements there were of each fate.
-#[derive(Default)]
-struct Totals {
-    attempts: u64,
-    never_read: u64,
-    removed: u64,
-    held: u64,
-    lost_in_replicas: u64,
-    destroyed: u64,
-    stale: u64,
-    stable_ms: Vec<u64>,
-    lost_ms: Vec<u64>,
-}
-
-/// The elements of all sets.
-struct Audit {
-    findings: Findings,
-    totals: Totals,
-}
-
-impl Audit {
-    /// Judges the elements of one set. Those that no replica holds in the end, though nothing else is wrong with them,
-    /// are `missing`.
-    fn object<'h>(
-        &mut self,
-        object: &Object<'h>,
-        linearizable: bool,
-        faults: &[Fault<'_>],
-        missing: &mut Vec<Missing<'h>>,
-    ) {
-        self.totals.attempts += object.elements.len() as u64;
-        for element in object.elements.iter() {
-            if element.removed {
-                self.totals.removed += 1;
-                continue;
-            }
-            let fate = object.fate(element);
-            if object.replicas
-                && !object.held.contains(element.value)
-                && !matches!(fate, Fate::Lost { .. })
-                && let Some((acknowledged, add)) = element.acknowledged
-            {
-                missing.push(Missing { key: object.key, value: element.value, acknowledged, add });
-            }
-            match fate {
-                Fate::NeverRead => self.totals.never_read += 1,
-                Fate::Stable { latency_ms } => {
-                    self.totals.stable_ms.push(latency_ms);
-                    self.totals.stale += u64::from(latency_ms > 0);
-                    if latency_ms > 0 && linearizable {
-                        self.stale(object, element, latency_ms);
-                    }
-                }
-                // It was read although it cannot have been added: that has been told.
-                Fate::Lost { .. } if element.attempted.is_none() => self.totals.never_read += 1,
-                Fate::Lost { .. } if object.held.contains(element.value) => self.totals.held += 1,
-                Fate::Lost { .. } if !linearizable && object.may_be_destroyed(element, faults) => {
-                    self.totals.destroyed += 1;
-                }
-                Fate::Lost { latency_ms } => {
-                    self.totals.lost_ms.push(latency_ms);
-                    self.lost(object, element);
-                }
-            }
-        }
-    }
-
-    fn lost(&mut self, object: &Object<'_>, element: &Element<'_>) {
-        let read =
-            |number: Option<ReadId>| number.map(|number| object.read_at(number).operation.index).into_iter();
-        let ops = read(element.last_absent).chain([element.add.index]).collect();
-        let context = read(element.last_present).collect();
-        self.findings.anomaly(anomaly::LOST_ELEMENT, object.key, ops, context, || object.told_lost(element));
-    }
-
-    fn stale(&mut self, object: &Object<'_>, element: &Element<'_>, latency_ms: u64) {
-        let read = element.last_absent.map(|number| object.read_at(number).operation.index);
-        let ops = read.into_iter().chain([element.add.index]).collect();
-        self.findings.anomaly(anomaly::STALE_ELEMENT, object.key, ops, Vec::new(), || {
-            object.told_stale(element, latency_ms)
-        });
-    }
-
-    fn answer(mut self) -> CheckResult {
-        let totals = self.totals;
-        let stable = totals.stable_ms.len() as u64;
-        let counts = [
-            ("attempts", totals.attempts),
-            ("stable", stable),
-            ("lost", totals.lost_ms.len() as u64),
-            ("never_read", totals.never_read),
-            ("stale", totals.stale),
-            ("removed", totals.removed),
-            ("held_by_a_replica", totals.held),
-            ("lost_in_replicas", totals.lost_in_replicas),
-        ];
-        for (name, count) in counts {
-            self.findings.stat(name, count);
-        }
-        self.findings.stat("stable_latency_ms", distribution(totals.stable_ms));
-        self.findings.stat("lost_latency_ms", distribution(totals.lost_ms));
-        if totals.destroyed > 0 {
-            self.findings.warning(format!(
-                "unacknowledged elements that were read, and were gone after a node lost data: {}; eventual consistency allows that",
-                totals.destroyed
-            ));
-        }
-        if stable == 0 {
-            self.findings
-                .undecided("no element has a final read, so lost elements cannot be detected".to_owned());
-        }
-        self.findings.answer()
     }
 }

@@ -35,18 +35,18 @@ use serde_json::Value;
 use super::final_state::causes::{self, Causes};
 use super::final_state::ending::{End, Quiet};
 use super::final_state::holding::shows;
+use super::proof::{Tally, finding, op, state};
 use super::replicas::SETTLE;
 use super::sensitivity::{FaultKind, Scope, measure};
-use super::words::noun;
 use crate::anomaly;
+use crate::finding::Finding;
+use crate::finding::facts::eventual::EventualFacts;
 use crate::findings::Findings;
 use crate::history::book::{Act, ActorId, Book, Dot, Moment, Place, Rules, counter, covers};
 use crate::history::{History, Outcome};
 use crate::lists::counted;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
-use crate::verdict::{Budget, Check, CheckResult};
-use crate::wording::capitalised;
-use crate::wording::named;
+use crate::verdict::{Budget, Check, CheckResult, Report};
 
 /// The check of siblings. Its name in verdicts is `siblings`.
 #[derive(Debug, Clone, Copy)]
@@ -79,30 +79,39 @@ impl Check for Siblings {
         "siblings"
     }
 
-    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let book = history.book(Rules::default());
         let quiet = Quiet::new(history.events(), self.settle);
         let mut audit = Audit { book, findings: Findings::new(), counts: Counts::default() };
         let mut elements = 0;
         for places in causes::by_key(book).iter() {
-            audit.same_dots(places);
-            let versions = Versions::new(book, places);
+            let (mut losses, mut conflicts) = (Tally::new(), Tally::new());
+            audit.same_dots(places, &mut losses);
             for &answer in places.iter().filter(|&&place| shows(book, place)) {
-                audit.answered(answer);
+                audit.answered(answer, &mut conflicts);
             }
-            audit.lost(places, &versions);
+            audit.lost(places, &Versions::new(book, places), &mut losses);
+            audit.cart(places, &mut losses);
+            losses.into_proofs().into_iter().for_each(|(loss, count)| audit.sibling_lost(loss, count));
+            conflicts
+                .into_proofs()
+                .into_iter()
+                .for_each(|(conflict, count)| audit.false_conflict(conflict, count));
             if let Some(end) = quiet.ending(book, places).seen() {
                 audit.in_the_end(places, &end);
                 if self.is_cart {
                     elements += unversioned::check(book, places, &end, &mut audit.findings);
                 }
             }
-            audit.cart(places);
         }
         if elements > 0 {
             audit.findings.stat("unversioned_elements", elements);
         }
-        audit.answer()
+        audit.report()
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
@@ -151,19 +160,34 @@ impl Versions {
     }
 }
 
+/// How a write was lost.
+#[derive(Clone, Copy)]
+enum Loss {
+    /// It was given the version of another.
+    VersionReused { first: Place, write: Place, dot: Dot },
+    /// A read lacks its version.
+    Version { write: Place, read: Place },
+    /// A read of a cart lacks its element.
+    Element { write: Place, read: Place },
+}
+
+/// A read that shows a write beside a version that this write had replaced.
+#[derive(Clone, Copy)]
+struct Conflict {
+    write: Place,
+    replaced: Dot,
+    read: Place,
+}
+
 struct Audit<'b, 'h> {
     book: &'b Book<'h>,
     findings: Findings,
     counts: Counts,
 }
 
-impl<'b> Audit<'b, '_> {
-    fn index(&self, place: Place) -> u64 {
-        self.book.operation(place).index
-    }
-
+impl Audit<'_, '_> {
     /// Counts the siblings of an answer, and looks for false conflicts.
-    fn answered(&mut self, answer: Place) {
+    fn answered(&mut self, answer: Place, conflicts: &mut Tally<Place, Conflict>) {
         self.counts.answers += 1;
         let said = self.book.operation(answer).completion.and_then(|event| event.extra().siblings);
         let dots = self.book.dots(answer).unwrap_or_default();
@@ -175,31 +199,26 @@ impl<'b> Audit<'b, '_> {
         }
         for &newer in dots {
             let Some(writer) = self.book.writer(newer) else { continue };
-            for &older in dots.iter().filter(|&&older| causes::replaced(self.book, writer, older)) {
-                self.false_conflict(answer, writer, older);
+            if let Some(&replaced) = dots.iter().find(|&&older| causes::replaced(self.book, writer, older)) {
+                conflicts.add(writer, Conflict { write: writer, replaced, read: answer });
             }
         }
     }
 
-    fn false_conflict(&mut self, answer: Place, writer: Place, older: Dot) {
+    fn false_conflict(&mut self, Conflict { write, replaced, read }: Conflict, count: u64) {
         let book = self.book;
-        let key = book.operation(answer).key();
-        let ops = vec![self.index(writer), self.index(answer)];
-        let context = book.writer(older).map(|older| self.index(older)).into_iter().collect();
-        self.findings.anomaly(anomaly::FALSE_CONFLICT, key, ops, context, || {
-            let write = book.operation(writer);
-            format!(
-                "A response for {} returned version {} as a sibling of {}, although {} had superseded it.",
-                named(key),
-                book.show(older),
-                book.own_dot(writer).map_or_else(String::new, |dot| book.show(dot)),
-                noun(write)
-            )
+        self.findings.add_with(anomaly::FALSE_CONFLICT, || {
+            let (wrote, observed) = (state(book, write), state(book, read));
+            let facts =
+                EventualFacts::FalseConflict { write: wrote, replaced: book.show(replaced), observed };
+            let context = book.writer(replaced).map(|older| book.operation(older).index);
+            let finding = finding(book, anomaly::FALSE_CONFLICT, &[write, read], facts).with_context(context);
+            Finding { count, ..finding.caused_by(book.operation(write).index) }
         });
     }
 
     /// Looks for two writes that were told the same dot.
-    fn same_dots(&mut self, places: &[Place]) {
+    fn same_dots(&self, places: &[Place], losses: &mut Tally<Place, Loss>) {
         let book = self.book;
         for &place in places {
             let Some(dot) = book.own_dot(place) else { continue };
@@ -210,28 +229,13 @@ impl<'b> Audit<'b, '_> {
             if token(one).is_some() && token(one) == token(other) {
                 continue;
             }
-            self.findings.anomaly(
-                anomaly::SIBLING_LOST,
-                one.key(),
-                vec![one.index, other.index],
-                Vec::new(),
-                || {
-                    format!(
-                        "{} and {} on {} are both version {}.",
-                        capitalised(&noun(one)),
-                        noun(other),
-                        named(one.key()),
-                        book.show(dot)
-                    )
-                },
-            );
+            losses.add(place, Loss::VersionReused { first, write: place, dot });
         }
     }
 
-    /// Looks for answers that know of a write and have dropped it. Each write is reported once.
-    fn lost(&mut self, places: &[Place], versions: &Versions) {
+    /// Looks for answers that know of a write and have dropped it.
+    fn lost(&self, places: &[Place], versions: &Versions, losses: &mut Tally<Place, Loss>) {
         let book = self.book;
-        let mut reported: FxHashSet<Place> = HashSet::default();
         for &answer in places.iter().filter(|&&place| shows(book, place)) {
             let (Some(clock), Some(dots)) = (book.clock(answer), book.dots(answer)) else { continue };
             let Causes::Covered(replaced) = causes::of_versions(book, dots) else { continue };
@@ -242,32 +246,36 @@ impl<'b> Audit<'b, '_> {
                     let dot = Dot { actor: seen.actor, counter: own };
                     let excused =
                         dots.contains(&dot) || versions.may_be_deleted(dot, book.entry_at(answer).end);
-                    if !excused && reported.insert(write) {
-                        self.sibling_lost(answer, write, dot);
+                    if !excused {
+                        losses.add(write, Loss::Version { write, read: answer });
                     }
                 }
             }
         }
     }
 
-    fn sibling_lost(&mut self, answer: Place, write: Place, dot: Dot) {
+    fn sibling_lost(&mut self, loss: Loss, count: u64) {
         let book = self.book;
-        let key = book.operation(answer).key();
-        let ops = vec![self.index(write), self.index(answer)];
-        let shown = book.dots(answer).unwrap_or_default();
-        let writers = shown.iter().filter_map(|&dot| book.writer(dot));
-        let context = writers.map(|writer| self.index(writer)).collect();
-        self.findings.anomaly(anomaly::SIBLING_LOST, key, ops, context, || {
-            let write = book.operation(write);
-            let versions: Vec<String> = shown.iter().map(|&dot| book.show(dot)).collect();
-            format!(
-                "A response for {} covers version {} ({}) in its context, but returned only [{}], none of \
-                 which superseded it.",
-                named(key),
-                book.show(dot),
-                noun(write),
-                versions.join(", ")
-            )
+        self.findings.add_with(anomaly::SIBLING_LOST, || {
+            let (write, other, facts, shown) = match loss {
+                Loss::VersionReused { first, write, dot } => {
+                    let (one, second, version) = (op(book, first), op(book, write), book.show(dot));
+                    (write, first, EventualFacts::VersionReused { first: one, second, version }, None)
+                }
+                Loss::Version { write, read } => {
+                    let facts =
+                        EventualFacts::SiblingLost { write: state(book, write), observed: state(book, read) };
+                    (write, read, facts, book.dots(read))
+                }
+                Loss::Element { write, read } => {
+                    let (element, add) = (book.operation(write).argument().clone(), op(book, write));
+                    (write, read, EventualFacts::ElementDropped { element, add, read: op(book, read) }, None)
+                }
+            };
+            let index = |place: Place| book.operation(place).index;
+            let survivors = shown.unwrap_or_default().iter().filter_map(|&dot| book.writer(dot));
+            let finding = finding(book, anomaly::SIBLING_LOST, &[write, other], facts);
+            Finding { count, ..finding.with_context(survivors.map(index)).caused_by(index(write)) }
         });
     }
 
@@ -294,6 +302,7 @@ impl<'b> Audit<'b, '_> {
             causes::join(&mut replaced, causes::at_least(book, write).unwrap_or_default());
         }
         let mut reported: Vec<Dot> = Vec::new();
+        let mut reconcilers: FxHashSet<Place> = HashSet::default();
         for &answer in &conflicts {
             for &dot in book.dots(answer).unwrap_or_default() {
                 if reported.contains(&dot) || !covers(&replaced, dot) {
@@ -301,7 +310,9 @@ impl<'b> Audit<'b, '_> {
                 }
                 if let Some((write, read)) = self.reconciled(places, &writes, dot) {
                     reported.push(dot);
-                    self.unresolved(answer, write, read, dot);
+                    if reconcilers.insert(write) {
+                        self.unresolved(answer, write, read, dot);
+                    }
                 }
             }
         }
@@ -326,21 +337,19 @@ impl<'b> Audit<'b, '_> {
 
     fn unresolved(&mut self, answer: Place, write: Place, read: Place, dot: Dot) {
         let book = self.book;
-        let key = book.operation(answer).key();
-        let ops = vec![self.index(read), self.index(write), self.index(answer)];
-        self.findings.anomaly(anomaly::UNRESOLVED_SIBLINGS, key, ops, Vec::new(), || {
-            let by = book.operation(write);
-            format!(
-                "At the end of the run {} still has version {} among its siblings, which {} had reconciled.",
-                named(key),
-                book.show(dot),
-                noun(by)
-            )
+        self.findings.add_with(anomaly::UNRESOLVED_SIBLINGS, || {
+            let facts = EventualFacts::UnresolvedSiblings {
+                conflict: state(book, read),
+                write: state(book, write),
+                replaced: book.show(dot),
+                observed: state(book, answer),
+            };
+            finding(book, anomaly::UNRESOLVED_SIBLINGS, &[read, write, answer], facts)
         });
     }
 
     /// What a cart promises of its elements.
-    fn cart(&mut self, places: &[Place]) {
+    fn cart(&mut self, places: &[Place], losses: &mut Tally<Place, Loss>) {
         let book = self.book;
         let cart = Cart::new(book, places);
         if cart.adds.is_empty() {
@@ -369,7 +378,7 @@ impl<'b> Audit<'b, '_> {
                     && add.removed > entry.end
                     && book.entry_at(add.place).call < entry.end;
                 if must_be && !shown.contains(add.element) && reported.insert(add.element) {
-                    self.element_lost(read, add);
+                    losses.add_if_new(add.place, Loss::Element { write: add.place, read });
                 }
             }
             let is_back = |value: &&&Value| cart.removes.get(*value).is_some_and(|&dot| covers(clock, dot));
@@ -378,20 +387,7 @@ impl<'b> Audit<'b, '_> {
         self.counts.returned += returned.len() as u64;
     }
 
-    fn element_lost(&mut self, read: Place, add: &Add<'_>) {
-        let key = self.book.operation(read).key();
-        let ops = vec![self.index(add.place), self.index(read)];
-        let element = add.element;
-        self.findings.anomaly(anomaly::SIBLING_LOST, key, ops, Vec::new(), || {
-            format!(
-                "Element {element} was added to {} and never removed, but a read whose context covers the \
-                 add did not return it.",
-                named(key)
-            )
-        });
-    }
-
-    fn answer(mut self) -> CheckResult {
+    fn report(mut self) -> Report {
         let counts = [
             ("answers", self.counts.answers),
             ("with_siblings", self.counts.with_siblings),
@@ -402,7 +398,7 @@ impl<'b> Audit<'b, '_> {
         for (name, count) in counts {
             self.findings.stat(name, count);
         }
-        self.findings.answer()
+        self.findings.report()
     }
 }
 

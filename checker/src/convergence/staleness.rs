@@ -13,7 +13,7 @@
 //! The stats give, per kind of read (`eventual`, `strong`, `eventual query`, …), the share of stale reads, k and Δ
 //! as percentiles, and the curve of *probabilistically bounded staleness* (Bailis et al. 2012): for reads by the
 //! time since the last answered write of their key, how many lacked that write. A bound on Δ is a gate: a read
-//! that is further behind is `too-stale`, and the worst are shown with the write that they lack.
+//! that is further behind is `too-stale`, and each write that was missed is shown with the worst such read.
 //!
 //! **Soundness.** Only writes that were answered before the read was invoked count, so one of unknown outcome
 //! never does. Of a key that may have been forgotten (collected tombstones) nothing is said: of each actor,
@@ -29,22 +29,22 @@ mod distribution;
 
 use std::time::Duration;
 
+use super::proof::{Tally, finding, state};
 use super::sensitivity::{FaultKind, Scope, measure};
 use super::session_view::lives::Lives;
 use super::session_view::trails::Logs;
-use super::words;
+use super::stats;
 use crate::anomaly;
+use crate::finding::Finding;
+use crate::finding::facts::eventual::EventualFacts;
+use crate::findings::Findings;
 use crate::history::History;
 use crate::history::book::{Act, Book, KeyId, LifeId, Order, Place, Rules, counter};
 use crate::ids::IdVec;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
-use crate::verdict::{Anomaly, Budget, Check, CheckResult, Validity};
-use crate::wording::capitalised;
+use crate::verdict::{Budget, Check, CheckResult, Report};
 use column::{Column, ColumnId};
 use distribution::Distribution;
-
-/// So many reads that are too stale are shown, the worst; all are counted.
-const SHOWN: usize = 10;
 
 /// The check of staleness. Its name in verdicts is `staleness`. Without a bound it measures only.
 #[derive(Debug, Clone, Copy, Default)]
@@ -66,12 +66,16 @@ impl Check for Staleness {
         "staleness"
     }
 
-    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let book = history.book(self.rules);
         let max_ns = self.max.map(|max| u64::try_from(max.as_nanos()).unwrap_or(u64::MAX));
         let mut audit = Audit::new(book, max_ns);
         audit.sweep(history.events().len());
-        audit.result()
+        audit.report()
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
@@ -227,52 +231,32 @@ impl<'b, 'h> Audit<'b, 'h> {
         self.book.operation(read).invocation.time.saturating_sub(answered)
     }
 
-    fn result(mut self) -> CheckResult {
+    fn report(mut self) -> Report {
+        let (book, mut findings) = (self.book, Findings::new());
         let kinds =
             self.distributions.into_iter().enumerate().filter(|(_, distribution)| distribution.reads() > 0);
-        let kinds =
-            kinds.map(|(kind, distribution)| (self.book.kinds.name(kind), distribution.json())).collect();
-        let mut stats: std::collections::BTreeMap<_, _> = words::counts(self.book).into_iter().collect();
-        stats.insert("by".to_owned(), serde_json::Value::Object(kinds));
-        if let Some(max_ns) = self.max_ns {
-            stats.insert("max_ns".to_owned(), max_ns.into());
-            stats.insert("too_stale".to_owned(), self.too_stale.len().into());
-        }
-        let valid = if self.too_stale.is_empty() { Validity::Valid } else { Validity::Invalid };
+        let kinds = kinds.map(|(kind, distribution)| (book.kinds.name(kind), distribution.json()));
+        findings.stat("by", serde_json::Value::Object(kinds.collect()));
+        stats::summarize(book, &mut findings);
+        let Some(bound_ns) = self.max_ns else { return findings.report() };
+        findings.stat("max_ns", bound_ns);
+        findings.stat("too_stale", self.too_stale.len());
         self.too_stale.sort_by_key(|&(behind, place)| (std::cmp::Reverse(behind.time_ns), place));
-        self.too_stale.truncate(SHOWN);
-        let max_ns = self.max_ns.unwrap_or(u64::MAX);
-        let anomalies =
-            self.too_stale.iter().map(|&(behind, place)| too_stale(self.book, behind, place, max_ns));
-        let anomalies = anomalies.collect();
-        let unknown: Vec<_> = words::incomparable(self.book).into_iter().collect();
-        let valid = if unknown.is_empty() { valid } else { valid.max(Validity::Unknown) };
-        CheckResult { valid, anomalies, unknown, stats, ..CheckResult::valid() }
-    }
-}
-
-fn too_stale(book: &Book<'_>, behind: Behind, read: Place, max_ns: u64) -> Anomaly {
-    let (write, look) = (words::deed(book, behind.write), words::deed(book, read));
-    let explanation = capitalised(&format!(
-        "{} {write}; {} later {} began a read and {look}, which lacks it ({} versions behind; the bound \
-         is {}).",
-        words::who(book, behind.write),
-        words::lapse(behind.time_ns),
-        words::who(book, read),
-        behind.versions,
-        words::lapse(max_ns),
-    ));
-    let mut ops = vec![book.operation(behind.write).index, book.operation(read).index];
-    ops.sort_unstable();
-    Anomaly {
-        kind: anomaly::TOO_STALE.to_owned(),
-        key: book.operation(read).key().cloned(),
-        ops,
-        context: Vec::new(),
-        explanation,
-        cycle: Vec::new(),
-        irreducible: true,
-        dropped: Vec::new(),
-        dependencies: Vec::new(),
+        let mut missed = Tally::new();
+        self.too_stale.into_iter().for_each(|(behind, read)| missed.add(behind.write, (behind, read)));
+        for ((Behind { versions, time_ns, write }, read), count) in missed.into_proofs() {
+            findings.add_with(anomaly::TOO_STALE, || {
+                let facts = EventualFacts::TooStale {
+                    write: state(book, write),
+                    observed: state(book, read),
+                    behind_ns: time_ns,
+                    versions_behind: versions,
+                    bound_ns,
+                };
+                let finding = finding(book, anomaly::TOO_STALE, &[write, read], facts);
+                Finding { count, ..finding.caused_by(book.operation(write).index) }
+            });
+        }
+        findings.report()
     }
 }

@@ -136,7 +136,7 @@ fn what_beat_a_write_may_have_been_replaced_by_one_with_a_lesser_timestamp() {
     assert!(kinds(&Lww::default(), nameless).is_empty());
     for (check, lost) in [
         (&Convergence::new(LWW) as &dyn Check, vec!["lost-write"; 2]),
-        (&Lww::default(), vec!["lost-against-lww"; 3]),
+        (&Lww::default(), vec!["lost-against-lww"; 2]),
     ] {
         assert!(kinds(check, end(json!({"n1/1": 1}))).is_empty(), "{}", check.name());
         assert_eq!(kinds(check, end(json!({}))), lost, "{}", check.name());
@@ -193,16 +193,18 @@ fn long_lists_that_differ_are_told_by_what_they_lack() {
     };
     assert_eq!(
         of(list(12), list(9)),
-        "At the end of the run n1 holds 12 elements (n1/1:2) and n2 holds 9 elements (n1/1:1) for key s; \
-         n2 lacks 10, 11, 12."
+        "Two final reads disagree: replica n1 held […, 8, 9, 10, 11, 12] (0.002 s to 0.003 s) at version \
+         n1/1:2, but replica n2 held […, 6, 7, 8, 9] (0.004 s to 0.005 s) at version n1/1:1, which lacks 10, \
+         11, 12. Once writes have stopped and faults are healed, all replicas must agree."
     );
     assert_eq!(
         of(vec![1, 2], vec![1, 3]),
-        "At the end of the run n1 holds [1,2] (n1/1:2) and n2 holds [1,3] (n1/1:1) for key s; n1 lacks 3; \
-         n2 lacks 2."
+        "Two final reads disagree: replica n1 held [1, 2] (0.002 s to 0.003 s) at version n1/1:2, which lacks \
+         3, but replica n2 held [1, 3] (0.004 s to 0.005 s) at version n1/1:1, which lacks 2. Once writes \
+         have stopped and faults are healed, all replicas must agree."
     );
     let many = of(list(30), vec![1]);
-    assert!(many.ends_with("n2 lacks 2, 3, 4, 5, 6, 7, 8, 9 and 21 more."), "{many}");
+    assert!(many.contains("n1/1:1, which lacks 2, 3, 4, 5, 6, 7, 8, 9 and 21 more."), "{many}");
 }
 
 #[test]
@@ -303,8 +305,8 @@ fn where_the_last_writer_wins_the_older_one_is_not_lost() {
     assert_eq!(kinds(&check, older.clone()), ["lost-write"]);
     let result = judge(&Lww::default(), newer);
     assert_eq!((result.valid, &result.stats["lww_losses"]), (Validity::Valid, &json!(1)));
-    // By the clock beside it, and by the end.
-    assert_eq!(kinds(&Lww::default(), older), ["lost-against-lww", "lost-against-lww"]);
+    // The clock beside it and the end show one loss.
+    assert_eq!(kinds(&Lww::default(), older), ["lost-against-lww"]);
 }
 
 #[test]
@@ -403,7 +405,7 @@ fn what_was_reconciled_stays_reconciled() {
     let merged = sent(seen.invoke(2, "write", 3), clock.clone());
     let merged = says(merged.ok(2, 3), "n1/1:2", json!({"n1/1": 2, "n2/1": 1}), 0);
     let end = holds(merged, "n1", 2, "n1/1:1|n2/1:1", clock, 0);
-    assert_eq!(kinds(&Siblings::default(), end), ["unresolved-siblings", "unresolved-siblings"]);
+    assert_eq!(kinds(&Siblings::default(), end), ["unresolved-siblings"]);
 }
 
 #[test]
@@ -435,9 +437,9 @@ fn the_elements_of_a_set_are_stable_lost_or_neither() {
     let held = holds(set.clone(), "n1", json!([1]), "", json!({}), 0).read(1, json!([]));
     assert_eq!(judge(&check, held).valid, Validity::Unknown, "a replica has it, and nothing else is stable");
     assert_eq!(judge(&check, HistoryBuilder::new().read(1, json!([]))).valid, Validity::Unknown);
-    assert_eq!(kinds(&check, set.clone().read(1, json!([1, 2]))), ["unexpected-element"]);
+    assert_eq!(kinds(&check, set.clone().read(1, json!([1, 2]))), ["phantom-value"]);
     let failed = set.clone().invoke(2, "add", 2).fail(2).read(1, json!([1, 2]));
-    assert_eq!(kinds(&check, failed), ["unexpected-element"]);
+    assert_eq!(kinds(&check, failed), ["aborted-read"]);
     assert_eq!(kinds(&check, set.clone().read(1, json!([1, 1]))), ["duplicate-element"]);
     let removed = set.clone().invoke(2, "remove", 1).info(2).read(1, json!([]));
     assert!(kinds(&check, removed).is_empty());

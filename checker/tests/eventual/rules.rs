@@ -241,29 +241,28 @@ fn is_value(ops: &[Op], answer: &Op, dot: &Dot) -> bool {
     }
 }
 
-/// `resurrected`: by clocks, and in the end.
+/// `resurrected`: the versions that are back, by clocks or in the end.
 pub(crate) fn resurrected(ops: &[Op], end: Option<&End<'_>>, told: Rules) -> u64 {
     let deletes: Vec<&Op> = ops.iter().filter(|op| op.is_delete() && op.is_ok()).collect();
-    let mut found = 0;
+    let mut back: BTreeSet<&Dot> = BTreeSet::new();
     for answer in ops.iter().filter(|op| op.shows()) {
         let (Some(clock), Some(dots)) = (&answer.clock, &answer.dots) else { continue };
-        for dot in dots.iter().filter(|dot| is_value(ops, answer, dot)) {
-            found += u64::from(deletes.iter().any(|delete| {
-                delete.own_dot().is_some_and(|own| covers(clock, &own)) && delete.replaced(dot)
-            }));
-        }
+        back.extend(dots.iter().filter(|dot| is_value(ops, answer, dot)).filter(|dot| {
+            deletes
+                .iter()
+                .any(|delete| delete.own_dot().is_some_and(|own| covers(clock, &own)) && delete.replaced(dot))
+        }));
     }
+    let found = back.len() as u64;
     let Some(end) = end else { return found };
     let deletes: Vec<&&Op> = deletes.iter().filter(|delete| delete.end < end.since).collect();
     let last = end.answers[end.answers.len() - 1];
     if end.answers.iter().all(|op| op.dots.is_some()) {
-        for dot in last.dots.as_ref().expect("dots") {
+        back.extend(last.dots.iter().flatten().filter(|dot| {
             let shared = end.answers.iter().all(|op| op.dots.as_ref().expect("dots").contains(dot));
-            let again =
-                shared && is_value(ops, last, dot) && deletes.iter().any(|delete| delete.replaced(dot));
-            found += u64::from(again);
-        }
-        return found;
+            shared && is_value(ops, last, dot) && deletes.iter().any(|delete| delete.replaced(dot))
+        }));
+        return back.len() as u64;
     }
     let shown = &last.result;
     let writers: Vec<&Op> =
@@ -283,7 +282,8 @@ pub(crate) fn resurrected(ops: &[Op], end: Option<&End<'_>>, told: Rules) -> u64
         };
         delete.observed.as_ref() == Some(shown) || (after && outdid)
     });
-    found + u64::from(by_delete)
+    let is_known = wrote.own_dot().is_some_and(|dot| back.contains(&dot));
+    found + u64::from(by_delete && !is_known)
 }
 
 /// Whether a version whose timestamp is not less, or unknown, is covered by a context that a write was sent with before
@@ -307,7 +307,7 @@ fn outdone(ops: &[Op], stamp: Option<&Stamp>, came: usize) -> bool {
     })
 }
 
-/// `lost-against-lww`.
+/// `lost-against-lww`: the writes that were lost. An answer is held to the newest one that it should show.
 pub(crate) fn lost_against_lww(ops: &[Op], end: Option<&End<'_>>) -> u64 {
     let hidden = |stamp: &Stamp, came: usize, answer: &Op| {
         let shown = match answer.dots.as_deref() {
@@ -333,30 +333,30 @@ pub(crate) fn lost_against_lww(ops: &[Op], end: Option<&End<'_>>) -> u64 {
     let tells = |op: &Op| op.stamp.is_some() || is_empty_or_bare(op);
     let victims: Vec<&Op> =
         ops.iter().filter(|op| op.is_write() && op.is_ok() && op.stamp.is_some()).collect();
-    let mut found = 0;
+    let mut found: BTreeSet<usize> = BTreeSet::new();
     for answer in ops.iter().filter(|op| op.shows() && tells(op)) {
         let Some(clock) = &answer.clock else { continue };
-        let lost = victims.iter().any(|write| {
+        let lost = victims.iter().filter(|write| {
             write.own_dot().is_some_and(|dot| covers(clock, &dot))
                 && write.stamp > answer.stamp
                 && !replaced(write, answer.end)
                 && !hidden(write.stamp.as_ref().expect("a stamp"), answer.end, answer)
         });
-        found += u64::from(lost);
+        found.extend(lost.map(|write| (&write.stamp, write.call)).max().map(|(_, call)| call));
     }
-    let Some(end) = end.filter(|end| end.answers.iter().all(|op| tells(op))) else { return found };
+    let Some(end) = end.filter(|end| end.answers.iter().all(|op| tells(op))) else {
+        return found.len() as u64;
+    };
     let newest = end.answers.iter().max_by_key(|op| (op.stamp.clone(), op.call)).expect("an answer");
     let came = end.answers.iter().map(|op| op.end).max().expect("an answer");
-    found
-        + victims
-            .iter()
-            .filter(|op| {
-                op.end < end.since
-                    && op.stamp > newest.stamp
-                    && !replaced(op, came)
-                    && !hidden(op.stamp.as_ref().expect("a stamp"), came, newest)
-            })
-            .count() as u64
+    let is_lost = |op: &&&Op| {
+        op.end < end.since
+            && op.stamp > newest.stamp
+            && !replaced(op, came)
+            && !hidden(op.stamp.as_ref().expect("a stamp"), came, newest)
+    };
+    found.extend(victims.iter().filter(is_lost).map(|op| op.call));
+    found.len() as u64
 }
 
 fn is_empty_or_bare(op: &Op) -> bool {

@@ -9,18 +9,15 @@ pub(crate) type Counts = BTreeMap<&'static str, u64>;
 
 /// What the check of siblings counts.
 pub(crate) fn siblings(ops: &[Op], end: Option<&End<'_>>) -> Counts {
-    let twice = ops
-        .iter()
-        .filter(|op| op.own_dot().is_some_and(|dot| writer(ops, &dot).expect("itself").call != op.call))
-        .count();
-    let dropped = ops
-        .iter()
-        .filter(|op| op.is_write() && op.own_dot().is_some_and(|dot| is_dropped(ops, &dot)))
-        .count();
+    let is_reused =
+        |op: &Op| op.own_dot().is_some_and(|dot| writer(ops, &dot).expect("itself").call != op.call);
+    let was_dropped = |op: &Op| op.is_write() && op.own_dot().is_some_and(|dot| is_dropped(ops, &dot));
+    let mut lost = vanished(ops);
+    lost.extend(ops.iter().filter(|op| is_reused(op) || was_dropped(op)).map(|op| op.call));
     let unresolved = end.map_or(0, |end| unresolved(ops, end));
     Counts::from([
         ("false-conflict", false_conflicts(ops) as u64),
-        ("sibling-lost", (twice + dropped + vanished(ops)) as u64),
+        ("sibling-lost", lost.len() as u64),
         ("unresolved-siblings", unresolved as u64),
     ])
 }
@@ -29,13 +26,15 @@ fn shown(op: &Op) -> &[Dot] {
     op.dots.as_deref().unwrap_or_default()
 }
 
+/// The writes that some answer shows beside a version that they had replaced.
 fn false_conflicts(ops: &[Op]) -> usize {
-    let of = |answer: &Op| {
-        let dots = shown(answer);
-        let pairs = dots.iter().flat_map(|newer| dots.iter().map(move |older| (newer, older)));
-        pairs.filter(|(newer, older)| writer(ops, newer).is_some_and(|write| write.replaced(older))).count()
+    let conflicts = |write: &&Op| {
+        let is_shown =
+            |dots: &[Dot]| dots.iter().any(|dot| writer(ops, dot).is_some_and(|it| it.call == write.call));
+        let mut answers = ops.iter().filter(|op| op.shows()).map(shown);
+        answers.any(|dots| is_shown(dots) && dots.iter().any(|older| write.replaced(older)))
     };
-    ops.iter().filter(|op| op.shows()).map(of).sum()
+    ops.iter().filter(conflicts).count()
 }
 
 /// Whether an answer knows of this version and has dropped it.
@@ -51,8 +50,8 @@ fn is_dropped(ops: &[Op], dot: &Dot) -> bool {
     })
 }
 
-/// The elements that a read knows of and does not show.
-fn vanished(ops: &[Op]) -> usize {
+/// Of each element that a read knows of and does not show, the first add that was missed.
+fn vanished(ops: &[Op]) -> BTreeSet<usize> {
     let misses = |read: &Op, add: &Op| {
         let removed = ops.iter().any(|op| {
             op.f == "remove" && op.out != Out::Fail && op.argument == add.argument && op.call < read.end
@@ -60,12 +59,16 @@ fn vanished(ops: &[Op]) -> usize {
         let knows = add.own_dot().zip(read.clock.as_ref()).is_some_and(|(dot, clock)| covers(clock, &dot));
         knows && add.call < read.end && !removed && !read.elements().contains(&add.argument)
     };
-    let adds = ops.iter().filter(|op| op.f == "add");
-    let missed = |add: &&Op| ops.iter().any(|op| op.is_read() && op.is_ok() && misses(op, add));
-    adds.filter(missed).map(|add| add.argument.to_string()).collect::<BTreeSet<_>>().len()
+    let mut first = BTreeMap::new();
+    for read in ops.iter().filter(|op| op.is_read() && op.is_ok()) {
+        for add in ops.iter().filter(|op| op.f == "add" && misses(read, op)) {
+            first.entry(add.argument.to_string()).or_insert(add.call);
+        }
+    }
+    first.into_values().collect()
 }
 
-/// The versions that are among siblings in the end, although a write had reconciled them.
+/// The writes that were the first to reconcile a version that is among siblings in the end.
 fn unresolved(ops: &[Op], end: &End<'_>) -> usize {
     let reconciled = |dot: &Dot, write: &Op| {
         write.replaced(dot)
@@ -83,5 +86,6 @@ fn unresolved(ops: &[Op], end: &End<'_>) -> usize {
         .collect();
     let conflicts = end.answers.iter().filter(|answer| shown(answer).len() > 1);
     let dots: BTreeSet<&Dot> = conflicts.flat_map(|answer| shown(answer)).collect();
-    dots.into_iter().filter(|dot| writes.iter().any(|write| reconciled(dot, write))).count()
+    let first = |dot| writes.iter().find(|write| reconciled(dot, write)).map(|write| write.call);
+    dots.into_iter().filter_map(first).collect::<BTreeSet<_>>().len()
 }

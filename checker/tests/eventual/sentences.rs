@@ -24,13 +24,13 @@ fn a_lost_element_is_told_by_who_added_it_and_who_missed_it() {
     let set = || added(HistoryBuilder::new().on("k"));
     assert_eq!(
         told(&SetFull::eventual(), set().read(1, json!([1])).read(2, json!([]))),
-        "Process 0 added element 1 to key k (0.000 s to 0.001 s); process 1 (0.002 s to 0.003 s) read it \
-         last, and process 2 (0.004 s to 0.005 s) no longer found it."
+        "Process 0 added 1 (0.000 s to 0.001 s), and nobody removed it. It was last seen when process 1 read \
+         [1] (0.002 s to 0.003 s), and the last read lacks it: process 2 read [] (0.004 s to 0.005 s)."
     );
     assert_eq!(
         told(&SetFull::eventual(), set().read(2, json!([]))),
-        "Process 0 added element 1 to key k (0.000 s to 0.001 s); it was never read, and process 2 (0.002 \
-         s to 0.003 s) did not find it."
+        "Process 0 added 1 (0.000 s to 0.001 s), and nobody removed it. It was never seen, and the last read \
+         lacks it: process 2 read [] (0.002 s to 0.003 s)."
     );
 }
 
@@ -39,16 +39,18 @@ fn other_elements_are_told_by_who_read_them() {
     let set = || added(HistoryBuilder::new().on("k"));
     assert_eq!(
         told(&SetFull::eventual(), set().read(1, json!([1, 2]))),
-        "Process 1 read element 2 from key k (0.002 s to 0.003 s), but it was never added."
+        "Process 1 read [1, 2] (0.002 s to 0.003 s), but nobody added 2."
     );
     assert_eq!(
         told(&SetFull::eventual(), set().read(1, json!([1, 1]))),
-        "Process 1 found element 1 more than once in one read of key k (0.002 s to 0.003 s)."
+        "Process 1 read [1, 1] (0.002 s to 0.003 s), which has 1 more than once. A set holds each element \
+         once."
     );
     assert_eq!(
         told(&SetFull::linearizable(), set().read(1, json!([])).read(1, json!([1]))),
-        "Process 0 added element 1 to key k (0.000 s to 0.001 s); process 1 (0.002 s to 0.003 s) started \
-         a read 1 ms after it was known to be present, and did not find it."
+        "Process 0 added 1 (0.000 s to 0.001 s), but process 1 read [] (0.002 s to 0.003 s), which lacks it. \
+         That read began 1 ms after the element was known to be present. A later read has it, so it is not \
+         lost."
     );
 }
 
@@ -57,8 +59,9 @@ fn what_is_back_is_told_by_who_deleted_it_and_who_read_it() {
     let check = Resurrection::new(Rules::default()).settling(Duration::ZERO);
     assert_eq!(
         told(&check, HistoryBuilder::new().on("k").write(0, 1).write(0, ()).read(1, 1)),
-        "Process 0 deleted key k (0.002 s to 0.003 s), which replaced 1, and process 1 read that again (0.004 s to \
-         0.005 s)."
+        "Process 0 wrote 1 (0.000 s to 0.001 s), and process 0 deleted the item (0.002 s to 0.003 s), which \
+         removed that value. Yet the value is back in every final read: process 1 read 1 (0.004 s to 0.005 \
+         s)."
     );
 }
 

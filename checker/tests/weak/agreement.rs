@@ -6,8 +6,8 @@ use std::time::Duration;
 use growler_checker::convergence::causal::Causal;
 use growler_checker::convergence::sessions::SessionGuarantees;
 use growler_checker::convergence::staleness::Staleness;
-use growler_checker::history::Event;
 use growler_checker::history::Rules;
+use growler_checker::history::{Event, History};
 use growler_checker::verdict::{Anomaly, Budget, Check, CheckResult, Validity};
 use serde_json::Value;
 
@@ -78,6 +78,8 @@ fn sessions_agree_with_their_rules() {
         let statement = Statement::new(events, rules);
         let expected = rules::sessions(&statement);
         let result = check(&SessionGuarantees::new(rules), events);
+        let history = History::new(events).expect("a history");
+        let report = SessionGuarantees::new(rules).examine(&history, &Budget::default());
         for guarantee in ["read-your-writes", "monotonic-reads", "monotonic-writes", "writes-follow-reads"] {
             let expected = expected.violated.get(guarantee).cloned().unwrap_or_default();
             let kind = format!("{guarantee}-violated");
@@ -99,12 +101,17 @@ fn sessions_agree_with_their_rules() {
                 show(events),
                 result.anomalies
             );
+            // Responses that miss the same operation are one finding, and ten findings are listed.
+            let counts = || {
+                report.findings.iter().filter(|finding| finding.name() == kind).map(|finding| finding.count)
+            };
+            let causes = result.stats.get(&kind).and_then(Value::as_u64).unwrap_or(0);
             assert_eq!(
-                reported.len(),
-                expected.len().min(10),
-                "{name}: {guarantee}: {:#?}",
-                result.anomalies
+                (reported.len(), counts().count() as u64),
+                (counts().count(), causes.min(10)),
+                "{name}"
             );
+            assert!(causes > 10 || counts().sum::<u64>() == expected.len() as u64, "{name}: {report:#?}");
         }
         let all = |sets: &rules::Sessions| sets.violated.values().map(BTreeSet::len).sum::<usize>();
         all(&expected) > 0

@@ -13,10 +13,15 @@ fn check(events: &[Event]) -> CheckResult {
 
 /// The certificate of the only anomaly, and its sentence.
 fn only(events: &[Event]) -> (Vec<u64>, String) {
+    only_named("causality-violated", events)
+}
+
+/// The same, where it has a more specific name.
+fn only_named(name: &str, events: &[Event]) -> (Vec<u64>, String) {
     let result = check(events);
     assert_eq!((result.valid, result.anomalies.len()), (Validity::Invalid, 1), "{result:#?}");
     let anomaly = &result.anomalies[0];
-    assert_eq!(anomaly.kind, "causality-violated");
+    assert_eq!((anomaly.kind.as_str(), result.names(0).last()), (name, Some("causality-violated")));
     (anomaly.ops.clone(), anomaly.explanation.clone())
 }
 
@@ -36,12 +41,12 @@ fn an_effect_without_its_cause_through_two_others() {
     assert_eq!(ops, [0, 2, 4, 6, 8, 10]);
     assert_eq!(
         text,
-        "Process 0 wrote 1 to key photo (version n1/1:1, completed at 0.001 s); then the same client \
-         wrote 2 to key note (version n1/2:1, completed at 0.003 s); process 1 read 2 from key note \
-         (version n1/2:1, completed at 0.005 s); then the same client wrote 3 to key reply (version \
-         n2/1:1, completed at 0.007 s); process 2 read 3 from key reply (version n2/1:1, completed at \
-         0.009 s); then the same client found nothing in key photo (no version, completed at 0.011 s), \
-         which does not reflect the first write."
+        "Process 0 wrote 1 (0.000 s to 0.001 s) on key photo as version n1/1:1; then process 0 wrote 2 (0.002 \
+         s to 0.003 s) on key note as version n1/2:1; seeing that, process 1 read 2 (0.004 s to 0.005 s) on \
+         key note at version n1/2:1; then process 1 wrote 3 (0.006 s to 0.007 s) on key reply as version \
+         n2/1:1; seeing that, process 2 read 3 (0.008 s to 0.009 s) on key reply at version n2/1:1; then \
+         process 2 found nothing (0.010 s to 0.011 s) on key photo. Each of these operations causally \
+         precedes the next, but the last does not reflect what the first wrote."
     );
     let seen = clock(album().read(2, 1), "n1/1:1", "n1/1:1").events();
     assert_eq!(check(&seen).valid, Validity::Valid);
@@ -69,17 +74,21 @@ fn a_certificate_names_only_the_shortest_way() {
 
 #[test]
 fn a_value_that_nobody_wrote_or_wrote_later_or_failed_to_write() {
-    let (ops, text) = only(&HistoryBuilder::new().on("k").read(0, 5).events());
+    let (ops, text) = only_named("phantom-value", &HistoryBuilder::new().on("k").read(0, 5).events());
     assert_eq!(ops, [0]);
-    assert!(text.contains("was never written"), "{text}");
+    assert!(text.contains("but nobody wrote 5."), "{text}");
 
-    let (ops, text) = only(&HistoryBuilder::new().on("k").read(0, 5).write(1, 5).events());
+    let (ops, text) =
+        only_named("future-read", &HistoryBuilder::new().on("k").read(0, 5).write(1, 5).events());
     assert_eq!(ops, [0, 2]);
-    assert!(text.contains("only wrote 5"), "{text}");
+    assert!(text.contains("wrote 5 (0.002 s to 0.003 s) only after that read had completed"), "{text}");
 
-    let (ops, text) = only(&HistoryBuilder::new().on("k").invoke(1, "write", 5).fail(1).read(0, 5).events());
+    let (ops, text) = only_named(
+        "aborted-read",
+        &HistoryBuilder::new().on("k").invoke(1, "write", 5).fail(1).read(0, 5).events(),
+    );
     assert_eq!(ops, [2]);
-    assert!(text.contains("definitely failed"), "{text}");
+    assert!(text.contains("but process 1 failed to write 5"), "{text}");
 }
 
 #[test]
@@ -122,7 +131,7 @@ fn a_write_of_unknown_outcome_is_a_cause_once_it_was_read_and_not_before() {
     let events = clock(history.clone().read(2, ()), "", "").events();
     assert_eq!(check(&events).valid, Validity::Valid, "it may never have been, or be still to come");
     history = clock(history.read(2, 1), "n1/1:1", "n1/1:1");
-    let (ops, _) = only(&clock(history.read(2, ()), "", "").events());
+    let (ops, _) = only_named("monotonic-reads-violated", &clock(history.read(2, ()), "", "").events());
     assert_eq!(ops, [6, 8], "who has seen it must not lose it");
 }
 

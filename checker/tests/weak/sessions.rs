@@ -32,8 +32,8 @@ fn a_client_that_misses_its_own_write() {
     let result = check(&events);
     assert_eq!(
         result.anomalies[0].explanation,
-        "Process 1 wrote 5 to key k7 (version n1/1:1, completed at 0.001 s) and then read 6 from key k7 \
-         (version n2/1:1, completed at 0.005 s), which lacks version n1/1:1 of key k7."
+        "Process 1 wrote 5 (0.000 s to 0.001 s) as version n1/1:1, and then process 1 read 6 (0.004 s to \
+         0.005 s) at version n2/1:1, which does not include version n1/1:1. A client must see its own writes."
     );
     let rates = &result.stats["read-your-writes"];
     assert_eq!((rates["judged"].as_u64(), rates["violated"].as_u64()), (Some(1), Some(1)));
@@ -82,10 +82,11 @@ fn a_reader_that_sees_the_later_of_two_writes_only() {
     assert_eq!(result.anomalies.len(), 1);
     assert_eq!(
         anomaly.explanation,
-        "Process 0 wrote 1 to key a (version n1/1:1, completed at 0.001 s) and then wrote 2 to key b \
-         (version n1/2:1, completed at 0.003 s); process 1 read 2 from key b (version n1/2:1, completed \
-         at 0.005 s), which includes the second, and then found nothing in key a (no version, completed \
-         at 0.007 s), which lacks version n1/1:1 of key a."
+        "Process 0 wrote 1 (0.000 s to 0.001 s) on key a as version n1/1:1, and then process 0 wrote 2 (0.002 \
+         s to 0.003 s) on key b as version n1/2:1. Then process 1 read 2 (0.004 s to 0.005 s) on key b at \
+         version n1/2:1, which includes the latter, and then process 1 found nothing (0.006 s to 0.007 s) on \
+         key a, which does not include version n1/1:1. A client that sees a write must also see what the \
+         writer had written before."
     );
 }
 

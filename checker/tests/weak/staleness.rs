@@ -49,9 +49,9 @@ fn a_bound_is_a_gate_with_a_certificate() {
     assert_eq!((anomaly.kind.as_str(), &anomaly.ops[..]), ("too-stale", &[2, 6][..]));
     assert_eq!(
         anomaly.explanation,
-        "Process 0 wrote 2 to key k (version n1/1:2, completed at 0.003 s); 3.000 ms later process 1 \
-         began a read and read 1 from key k (version n1/1:1, completed at 0.007 s), which lacks it (2 \
-         versions behind; the bound is 2.000 ms)."
+        "Process 0 wrote 2 (0.002 s to 0.003 s) as version n1/1:2, but process 1 read 1 (0.006 s to 0.007 s) \
+         at version n1/1:1, which is 2 versions behind. That read began 3.000 ms after the write was \
+         acknowledged, and the bound is 2.000 ms."
     );
 }
 
@@ -72,14 +72,14 @@ fn only_what_was_answered_before_a_read_began_is_missed() {
 }
 
 #[test]
-fn the_worst_reads_are_shown_first_and_all_are_counted() {
+fn the_worst_read_that_missed_a_write_is_shown_and_all_are_counted() {
     let mut history = HistoryBuilder::new().on("k").write(0, 1).write(0, 2);
     for _ in 0..30 {
         history = history.read(1, 1).edit(eventual);
     }
     let result = check(&history.events(), Some(0));
     assert_eq!(result.stats["too_stale"].as_u64(), Some(30));
-    assert_eq!(result.anomalies.len(), 10);
+    assert_eq!(result.anomalies.len(), 1);
     assert_eq!(result.anomalies[0].ops, [2, 62]);
 }
 

@@ -1,11 +1,9 @@
 //! A key whose replicas did not come to hold what they should: what each of them holds, side by side, which
 //! acknowledged writes some of them lack, and how it came about.
 //!
-//! An anomaly of the end of a key names the answers that prove it. To understand it one needs the other
-//! replicas too, the writes before, and the faults in between, so these are looked up in the history: the last
-//! `replica-read` of every node for that key, or, where replicas could not be asked by themselves, the reads that
-//! the anomaly names. The history is quoted and compared, never judged: which of two replicas is right is not
-//! said here, and a write is called missing only where the answers themselves show it ([`missing`]).
+//! The finding's facts name the key's final reads. The writes before them and the faults in between are looked up in the
+//! history, which is quoted and compared, never judged: which of two replicas is right is not said here, and a write is
+//! called missing only where the answers themselves show it ([`missing`]).
 
 mod cells;
 mod missing;
@@ -13,7 +11,9 @@ mod picture;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::anomaly::{DIVERGED, LOST_WRITE, RESURRECTED};
+use growler_checker::anomaly::DIVERGED;
+use growler_checker::finding::Facts;
+use growler_checker::internal::Op;
 use growler_checker::verdict::Anomaly;
 use serde::Serialize;
 
@@ -22,7 +22,7 @@ use crate::plan::{FaultEntry, PlanFile};
 use crate::story::clipped;
 use crate::words::{join_and, seconds};
 use cells::Cells;
-use growler_checker::history::{Event, Operation, Outcome, REPLICA_READ};
+use growler_checker::history::{Event, Operation, Outcome};
 use missing::Missing;
 use picture::{Held, KeyPicture};
 
@@ -81,16 +81,17 @@ struct Answers<'a> {
 pub(super) fn replicas(
     check: &str,
     anomaly: &Anomaly,
+    facts: &Facts,
     operations: &[Operation<'_>],
     plan: Option<&PlanFile>,
     axis: Axis,
 ) -> Option<Replicas> {
-    let kind = anomaly.kind.as_str();
-    if !CHECKS.contains(&check) || ![DIVERGED, LOST_WRITE, RESURRECTED].contains(&kind) {
+    if !CHECKS.contains(&check) {
         return None;
     }
+    let final_reads = if let Facts::Eventual(facts) = facts { facts.final_reads() } else { &[] };
     let of_key: Vec<_> = operations.iter().filter(|op| op.invocation.key == anomaly.key).copied().collect();
-    let answers = answers(anomaly, &of_key)?;
+    let answers = answers(anomaly, final_reads, &of_key)?;
     let missing = missing::missing(anomaly, &of_key, &answers.all, plan, axis.run_ns);
     let told = missing.first_ns().into_iter().chain(named(anomaly, &of_key).map(Operation::start_ns));
     let since = answers.all.iter().map(Operation::start_ns).min()?;
@@ -111,7 +112,7 @@ pub(super) fn replicas(
         },
         rows,
         others: join_and(&answers.others.iter().map(|node| clipped(node)).collect::<Vec<_>>(), "and"),
-        tells_all: kind == DIVERGED,
+        tells_all: anomaly.kind == DIVERGED,
         picture: picture::draw(&of_key, ends, &missing, &faults, (from, to), axis.run_ns),
         missing,
         since_ns: from,
@@ -126,31 +127,37 @@ fn named<'o, 'a>(
     of_key.iter().filter(|op| anomaly.ops.contains(&op.invocation.index))
 }
 
-/// The last answer of every node that was asked for its own; otherwise the reads that the anomaly names.
-fn answers<'a>(anomaly: &Anomaly, of_key: &[Operation<'a>]) -> Option<Answers<'a>> {
-    let mut last: BTreeMap<&str, Operation<'a>> = BTreeMap::new();
-    for op in of_key.iter().filter(|op| op.invocation.f == REPLICA_READ) {
-        last.insert(op.node().unwrap_or("?"), *op);
-    }
-    if last.is_empty() {
-        let named = |op: &&Operation<'_>| {
-            let index = op.invocation.index;
-            anomaly.ops.contains(&index) || anomaly.context.contains(&index)
-        };
-        let reads = of_key.iter().filter(named).filter(|op| op.invocation.f == "read");
-        let all: Vec<_> = reads.filter(|op| op.outcome() == Outcome::Ok).copied().collect();
-        return (!all.is_empty()).then(|| Answers { asked: false, all, others: BTreeSet::new() });
-    }
+/// The final reads. Where the facts name none, as for some findings of earlier releases, the last answer of every node that
+/// was asked for its own, or else the reads that the anomaly names.
+fn answers<'a>(anomaly: &Anomaly, final_reads: &[Op], of_key: &[Operation<'a>]) -> Option<Answers<'a>> {
+    let replica_reads = of_key.iter().filter(|op| op.is_replica_read());
+    let last: BTreeMap<&str, &Operation<'a>> =
+        replica_reads.map(|op| (op.node().unwrap_or("?"), op)).collect();
     let is_other = |op: &Operation<'_>| op.completion.and_then(Event::error_name) == Some(NOT_A_REPLICA);
     let others = last.iter().filter(|(_, op)| is_other(op)).map(|(node, _)| *node).collect();
-    let all: Vec<_> = last.into_values().filter(|op| !is_other(op)).collect();
-    (!all.is_empty()).then_some(Answers { asked: true, all, others })
+    let mut all: Vec<Operation<'a>> = if !final_reads.is_empty() {
+        of_key.iter().filter(|op| final_reads.contains(&Op::from(*op))).copied().collect()
+    } else if last.is_empty() {
+        let is_named =
+            |op: &&Operation<'_>| anomaly.ops.contains(&op.index) || anomaly.context.contains(&op.index);
+        of_key
+            .iter()
+            .filter(is_named)
+            .filter(|op| op.f() == "read" && op.outcome() == Outcome::Ok)
+            .copied()
+            .collect()
+    } else {
+        last.into_values().filter(|op| !is_other(op)).copied().collect()
+    };
+    let asked = all.first()?.is_replica_read();
+    all.sort_by_key(|op| op.node().filter(|_| asked));
+    Some(Answers { asked, all, others })
 }
 
 fn rows(anomaly: &Anomaly, answers: &Answers<'_>) -> Vec<Row> {
     let cells = cells::side_by_side(&answers.all);
     let row = |(op, cells): (&Operation<'_>, Cells)| Row {
-        node: clipped(op.node().unwrap_or("?")),
+        node: clipped(&cells::source(op)),
         cells,
         read: seconds(op.end_ns().unwrap_or(op.start_ns())),
         index: op.invocation.index,

@@ -1,131 +1,115 @@
-//! The findings about causes: counts, and the first violations with their circles.
+//! The findings about causes. Where a session guarantee or the check of provenance has a name for one, it gets that name.
 
-use std::collections::BTreeMap;
-
-use serde_json::{Value, json};
+use rustc_hash::FxHashMap;
+use serde_json::Value;
 
 use super::path::{Hop, Pasts, Step};
-use crate::anomaly::CAUSALITY_VIOLATED;
-use crate::convergence::words::{Rate, deed, who};
+use crate::anomaly::{self, CAUSALITY_VIOLATED};
+use crate::convergence::proof::{Tally, finding, name_of_unwritten, op, state};
+use crate::convergence::session_view::shown::written;
+use crate::convergence::stats::Rate;
+use crate::finding::Finding;
+use crate::finding::facts::eventual::{CausalLink, CausalStep, EventualFacts};
+use crate::findings::Findings;
 use crate::history::Outcome;
-use crate::history::book::{Book, Entry, Place};
-use crate::verdict::{Anomaly, CheckResult, Validity};
-use crate::wording::capitalised;
+use crate::history::book::{Act, Book, Place};
 
-/// So many violations of each sort are shown; all are counted.
-const SHOWN: usize = 10;
-
-pub(super) struct Report<'b, 'h> {
-    book: &'b Book<'h>,
-    anomalies: Vec<Anomaly>,
-    stats: BTreeMap<String, Value>,
+/// A response that lacks an operation of its causal past.
+#[derive(Clone, Copy)]
+pub(super) struct Lack {
+    pub(super) response: Place,
+    pub(super) missed: Place,
 }
 
-impl<'b, 'h> Report<'b, 'h> {
-    pub(super) fn new(book: &'b Book<'h>) -> Self {
-        Self { book, anomalies: Vec::new(), stats: BTreeMap::new() }
+/// Reports reads of what nobody had written by then, each with its write if that came too late.
+pub(super) fn unwritten(book: &Book<'_>, reads: &[(Place, Option<Place>)], findings: &mut Findings) {
+    findings.stat("baseless_reads", reads.len());
+    if reads.is_empty() {
+        return;
     }
+    let failed = book.entries.pairs().filter(|(_, entry)| entry.outcome == Outcome::Fail);
+    let mut first_failed = FxHashMap::default();
+    for (place, entry) in failed {
+        first_failed.entry((entry.key, written(book, place))).or_insert(place);
+    }
+    let mut values = Tally::new();
+    for &(read, late) in reads {
+        let value = (book.entry_at(read).key, book.operation(read).result());
+        let failed = first_failed.get(&value).copied();
+        let failed = failed.filter(|&write| book.entry_at(write).call < book.entry_at(read).end);
+        values.add(value, (read, late, failed));
+    }
+    for ((read, late, failed), count) in values.into_proofs() {
+        let write = failed.or(late);
+        let name = name_of_unwritten(write.map(|write| book.operation(write)));
+        findings.add_with(name, || {
+            let cause = write.map(|write| op(book, write));
+            let facts = EventualFacts::UnwrittenValue { write: cause, observed: state(book, read) };
+            let proof: Vec<Place> = late.into_iter().chain([read]).collect();
+            let mut finding = finding(book, CAUSALITY_VIOLATED, &proof, facts);
+            finding.specialise(name);
+            Finding { count, cause, ..finding.with_context(failed.map(|write| book.operation(write).index)) }
+        });
+    }
+}
 
-    /// Reads of what nobody had written by then.
-    pub(super) fn baseless(&mut self, reads: Vec<(Place, Option<Place>)>) {
-        self.stats.insert("baseless_reads".to_owned(), json!(reads.len()));
-        for (read, write) in reads.into_iter().take(SHOWN) {
-            let look = format!("{} {}", who(self.book, read), deed(self.book, read));
-            let failed = self.failed(read);
-            let text = match (write, failed) {
-                (Some(write), _) => {
-                    let late =
-                        format!("{} only {} after that", who(self.book, write), deed(self.book, write));
-                    format!("{look}, but {late}.")
-                }
-                (None, Some(failed)) => {
-                    format!("{look}, but the write by {} had definitely failed.", who(self.book, failed))
-                }
-                (None, None) => format!("{look}, which was never written."),
+/// Reports operations that lack something of their past.
+pub(super) fn lacking(pasts: &Pasts<'_, '_>, lacking: &[Lack], rates: &[Rate], findings: &mut Findings) {
+    let book = pasts.book;
+    let by_kind = rates.iter().enumerate().filter(|(_, rate)| rate.judged > 0);
+    let by_kind = by_kind.map(|(kind, rate)| (book.kinds.name(kind), rate.json())).collect();
+    findings.stat("by", Value::Object(by_kind));
+    findings.stat("lacking", lacking.len());
+    let mut missed = Tally::new();
+    lacking.iter().for_each(|&lack| missed.add((lack.name(book), lack.missed), lack));
+    for (lack, count) in missed.into_proofs() {
+        let (name, Lack { response, missed }) = (lack.name(book), lack);
+        findings.add_with(name, || {
+            let key = book.entry_at(response).key;
+            let is_lacked = |earlier: Place| {
+                book.entry_at(earlier).key == key && super::lacks(book, pasts.causes, response, earlier)
             };
-            self.add(read, write.into_iter().chain([read]), &text);
-            let failed = failed.filter(|_| write.is_none()).map(|failed| self.book.operation(failed).index);
-            if let Some(anomaly) = self.anomalies.last_mut() {
-                anomaly.context.extend(failed);
-            }
+            let way = (name == CAUSALITY_VIOLATED).then(|| pasts.way(response, |_| [], is_lacked)).flatten();
+            let way = way.unwrap_or_else(|| vec![(Step::Session, missed), (Step::Session, response)]);
+            let mut finding = along(book, &way, |steps| EventualFacts::CauseMissed { steps });
+            finding.specialise(name);
+            Finding { count, ..finding.caused_by(book.operation(missed).index) }
+        });
+    }
+}
+
+impl Lack {
+    fn name(self, book: &Book<'_>) -> &'static str {
+        let (missed, response) = (book.entry_at(self.missed), book.entry_at(self.response));
+        match (missed.act == Act::Read, response.act == Act::Read) {
+            _ if missed.session != response.session => CAUSALITY_VIOLATED,
+            (false, true) => anomaly::READ_YOUR_WRITES_VIOLATED,
+            (true, true) => anomaly::MONOTONIC_READS_VIOLATED,
+            (false, false) => anomaly::MONOTONIC_WRITES_VIOLATED,
+            (true, false) => anomaly::WRITES_FOLLOW_READS_VIOLATED,
         }
     }
+}
 
-    /// A failed write of the value that a read returned.
-    fn failed(&self, read: Place) -> Option<Place> {
-        let value = self.book.operation(read).result();
-        let key = self.book.entry_at(read).key;
-        let wrote = |(place, entry): &(Place, &Entry<'_>)| {
-            entry.key == key
-                && entry.outcome == Outcome::Fail
-                && entry.act.writes()
-                && crate::convergence::session_view::shown::written(self.book, *place) == value
+/// Reports cycles with version order.
+pub(super) fn cycles(book: &Book<'_>, cycles: &[Vec<Hop>], findings: &mut Findings) {
+    findings.stat("circles", cycles.len());
+    for way in cycles {
+        findings
+            .add_with(CAUSALITY_VIOLATED, || along(book, way, |steps| EventualFacts::CausalCycle { steps }));
+    }
+}
+
+/// The finding whose proof is a way from cause to effect.
+fn along(book: &Book<'_>, way: &[Hop], facts: fn(Vec<CausalStep>) -> EventualFacts) -> Finding {
+    let step = |(at, &(step, place)): (usize, &Hop)| {
+        let link = match step {
+            Step::Session => CausalLink::Session,
+            Step::Read => CausalLink::Read,
+            Step::Version => CausalLink::Version,
         };
-        self.book.entries.pairs().find(wrote).map(|(place, _)| place)
-    }
-
-    /// Operations that lack something of their past.
-    pub(super) fn lacking(&mut self, pasts: &Pasts<'_, 'h>, lacking: Vec<Place>, rates: &[Rate]) {
-        let by_kind = rates.iter().enumerate().filter(|(_, rate)| rate.judged > 0);
-        let by_kind = by_kind.map(|(kind, rate)| (self.book.kinds.name(kind), rate.json())).collect();
-        self.stats.insert("by".to_owned(), Value::Object(by_kind));
-        self.stats.insert("lacking".to_owned(), json!(lacking.len()));
-        for place in lacking.into_iter().take(SHOWN) {
-            let key = self.book.entry_at(place).key;
-            let lacked = |earlier: Place| {
-                let entry = self.book.entry_at(earlier);
-                entry.key == key && super::lacks(self.book, pasts.causes, place, earlier)
-            };
-            let Some(way) = pasts.way(place, |_| [], lacked) else { continue };
-            let text = format!("{}, which does not reflect the first write.", self.tell(&way));
-            self.add(place, way.into_iter().map(|(_, hop)| hop), &text);
-        }
-    }
-
-    /// Circles by version order.
-    pub(super) fn circles(&mut self, circles: Vec<Vec<Hop>>) {
-        self.stats.insert("circles".to_owned(), json!(circles.len()));
-        for way in circles.into_iter().take(SHOWN) {
-            let Some(&(_, last)) = way.last() else { continue };
-            let text =
-                format!("{}; but the store orders the last version before the first.", self.tell(&way));
-            self.add(last, way.into_iter().map(|(_, hop)| hop), &text);
-        }
-    }
-
-    /// A way from cause to effect, in words.
-    fn tell(&self, way: &[Hop]) -> String {
-        let told = way.iter().enumerate().map(|(at, &(step, place))| {
-            let step = (at > 0).then_some(step);
-            let (who, deed) = (who(self.book, place), deed(self.book, place));
-            match step {
-                Some(Step::Session) => format!("then the same client {deed}"),
-                Some(Step::Version) => format!("overwriting that, {who} {deed}"),
-                Some(Step::Read) | None => format!("{who} {deed}"),
-            }
-        });
-        told.collect::<Vec<_>>().join("; ")
-    }
-
-    fn add(&mut self, last: Place, places: impl Iterator<Item = Place>, explanation: &str) {
-        let mut ops: Vec<u64> = places.map(|place| self.book.operation(place).index).collect();
-        ops.sort_unstable();
-        ops.dedup();
-        self.anomalies.push(Anomaly {
-            kind: CAUSALITY_VIOLATED.to_owned(),
-            key: self.book.operation(last).key().cloned(),
-            ops,
-            context: Vec::new(),
-            explanation: capitalised(explanation),
-            cycle: Vec::new(),
-            irreducible: true,
-            dropped: Vec::new(),
-            dependencies: Vec::new(),
-        });
-    }
-
-    pub(super) fn result(self) -> CheckResult {
-        let valid = if self.anomalies.is_empty() { Validity::Valid } else { Validity::Invalid };
-        CheckResult { valid, anomalies: self.anomalies, stats: self.stats, ..CheckResult::valid() }
-    }
+        CausalStep { link: (at > 0).then_some(link), state: state(book, place) }
+    };
+    let proof: Vec<Place> = way.iter().map(|&(_, place)| place).collect();
+    finding(book, CAUSALITY_VIOLATED, &proof, facts(way.iter().enumerate().map(step).collect()))
 }

@@ -37,6 +37,18 @@ pub(in crate::convergence) struct End {
     pub(in crate::convergence) quiet_ns: u64,
 }
 
+impl End {
+    /// The last of the final reads.
+    pub(in crate::convergence) fn last(&self) -> Place {
+        self.answers.last().copied().unwrap_or_default()
+    }
+
+    /// The indexes of the final reads.
+    pub(in crate::convergence) fn indexes(&self, book: &Book<'_>) -> Vec<u64> {
+        self.answers.iter().map(|&read| book.operation(read).index).collect()
+    }
+}
+
 /// What can be said of the end of one key.
 #[derive(Debug)]
 pub(in crate::convergence) enum Ending {

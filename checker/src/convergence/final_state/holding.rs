@@ -10,9 +10,6 @@ use super::ending::End;
 use crate::history::book::{Act, Book, Dot, Place};
 use crate::history::{Operation, Outcome};
 
-/// Elements of a list that are named. A longer one is counted.
-const NAMED: usize = 8;
-
 /// Whether this is an answer that shows what somebody holds.
 pub(in crate::convergence) fn shows(book: &Book<'_>, place: Place) -> bool {
     let is_read = book.entry_at(place).act == Act::Read || book.operation(place).is_replica_read();
@@ -71,31 +68,10 @@ impl<'b> Holding<'b> {
         forgotten || (same_dots && same_number)
     }
 
-    pub(in crate::convergence) fn describe(&self, book: &Book<'_>) -> String {
-        let dots = self.dots.unwrap_or_default().iter().map(|&dot| book.show(dot)).collect::<Vec<_>>();
-        let value = match self.value {
-            Value::Array(elements) if elements.len() > NAMED => format!("{} elements", elements.len()),
-            value => value.to_string(),
-        };
-        match (self.value, dots.as_slice()) {
-            (Value::Null, []) => "nothing".to_owned(),
-            (Value::Null, dots) => format!("a tombstone ({})", dots.join(", ")),
-            (_, []) => value,
-            (_, dots) => format!("{value} ({})", dots.join(", ")),
-        }
-    }
-
-    /// Which elements of another list this one lacks, in words; none where it lacks none, or one is no list.
-    pub(in crate::convergence) fn lacks(&self, other: &Self) -> Option<String> {
-        let (own, others) = (self.value.as_array()?, other.value.as_array()?);
-        let own: FxHashSet<&Value> = own.iter().collect();
-        let lacking: Vec<&Value> = others.iter().filter(|element| !own.contains(element)).collect();
-        let named: Vec<String> = lacking.iter().take(NAMED).map(ToString::to_string).collect();
-        let more = match lacking.len().saturating_sub(NAMED) {
-            0 => String::new(),
-            more => format!(" and {more} more"),
-        };
-        (!lacking.is_empty()).then(|| format!("{}{more}", named.join(", ")))
+    /// The elements of another list that this one lacks, each once.
+    pub(in crate::convergence) fn lacks(&self, other: &Self) -> Vec<&'b Value> {
+        let mut seen: FxHashSet<&Value> = elements(self.value).iter().collect();
+        elements(other.value).iter().filter(|element| seen.insert(element)).collect()
     }
 
     /// Whether its value is this one; lists in any order.
@@ -298,7 +274,8 @@ impl<'b, 'h> Unsure<'b, 'h> {
     }
 }
 
-fn elements(value: &Value) -> &[Value] {
+/// The elements of a list. Anything else has none.
+pub(in crate::convergence) fn elements(value: &Value) -> &[Value] {
     value.as_array().map(Vec::as_slice).unwrap_or_default()
 }
 

@@ -10,13 +10,30 @@ use serde_json::Value;
 
 use crate::anomaly::RESURRECTED;
 use crate::convergence::final_state::ending::End;
+use crate::convergence::proof::{final_reads, finding, op};
+use crate::finding::Finding;
+use crate::finding::facts::eventual::EventualFacts;
 use crate::findings::Findings;
 use crate::history::book::{Act, Book, Moment, Place, Rules};
 use crate::history::{Operation, Outcome};
-use crate::wording::{call, named, shown};
+use crate::wording::{named, shown};
 
 fn elements<'h>(read: &Operation<'h>) -> &'h [Value] {
     read.result().and_then(Value::as_array).map_or(&[], Vec::as_slice)
+}
+
+/// `absent` is a read that had seen the element gone.
+fn resurrected(book: &Book<'_>, end: &End, [add, remove]: [Place; 2], absent: Option<Place>) -> Finding {
+    let facts = EventualFacts::ElementResurrected {
+        element: book.operation(add).argument().clone(),
+        add: op(book, add),
+        remove: op(book, remove),
+        absent: absent.map(|read| op(book, read)),
+        read: op(book, end.last()),
+        final_reads: final_reads(book, end),
+    };
+    let proof: Vec<Place> = [add, remove, end.last()].into_iter().chain(absent).collect();
+    finding(book, RESURRECTED, &proof, facts).caused_by(book.operation(remove).index)
 }
 
 /// The check of all sets of a history.
@@ -69,7 +86,7 @@ impl<'b, 'h> Sets<'b, 'h> {
             });
             let mut explanation = None;
             for remove in removes {
-                let (removed, removal) = (book.entry_at(remove), book.operation(remove));
+                let removed = book.entry_at(remove);
                 let after = if removed.is_ok() { removed.end } else { removed.call.max(added) };
                 let gone = self.read_without(element, places, after);
                 let why = match self.excuse(remove, &adds, others) {
@@ -81,14 +98,7 @@ impl<'b, 'h> Sets<'b, 'h> {
                         Some("no read saw it gone, so the remove may have missed the add")
                     }
                     None => {
-                        let ops =
-                            [book.operation(add), removal, last].into_iter().chain(gone).map(|op| op.index);
-                        findings.anomaly(RESURRECTED, last.key(), ops.collect(), Vec::new(), || {
-                            format!(
-                                "Element {} of {} is in every final read, although {} removed it after its last add was acknowledged.",
-                                shown(Some(element)), named(last.key()), call(removal)
-                            )
-                        });
+                        findings.add_with(RESURRECTED, || resurrected(book, end, [add, remove], gone));
                         explanation = None;
                         break;
                     }
@@ -103,15 +113,14 @@ impl<'b, 'h> Sets<'b, 'h> {
     }
 
     /// The first read that began after this moment and lacks the element.
-    fn read_without(&self, element: &Value, places: &[Place], after: Moment) -> Option<&'b Operation<'h>> {
+    fn read_without(&self, element: &Value, places: &[Place], after: Moment) -> Option<Place> {
         let book = self.book;
         let later = &places[places.partition_point(|&place| book.entry_at(place).call <= after)..];
         let reads = later.iter().filter(|&&place| {
             book.entry_at(place).act == Act::Read || book.operation(place).is_replica_read()
         });
-        reads
-            .map(|&place| book.operation(place))
-            .find(|read| read.outcome() == Outcome::Ok && !elements(read).contains(element))
+        let lacks = |read: &Operation<'_>| read.outcome() == Outcome::Ok && !elements(read).contains(element);
+        reads.copied().find(|&place| lacks(book.operation(place)))
     }
 
     /// Why an element may outlive this remove. `others` are the writes that may write it back without naming it.

@@ -1,30 +1,37 @@
-//! The findings about sessions: counts, and the first violations with their certificates.
-
-use std::collections::BTreeMap;
+//! The findings about sessions: counts, and one finding for each operation that was missed.
 
 use serde_json::Value;
 
 use super::Guarantee;
 use super::sight::Sighting;
+use crate::convergence::proof::{Tally, finding, state};
 use crate::convergence::session_view::trails::Missing;
-use crate::convergence::words::{Rate, deed, key, who};
+use crate::convergence::stats::Rate;
+use crate::finding::Finding;
+use crate::finding::facts::eventual::EventualFacts;
+use crate::findings::Findings;
 use crate::history::book::{Book, Place};
-use crate::verdict::{Anomaly, CheckResult, Validity};
-use crate::wording::capitalised;
 
-/// Of each guarantee, so many violations are shown; all are counted.
-const SHOWN: u64 = 10;
+/// A response that lacks an earlier operation: of its own session, or of another that it has sighted.
+#[derive(Clone, Copy)]
+struct Violation {
+    guarantee: Guarantee,
+    response: Place,
+    missing: Missing,
+    sighting: Option<Sighting>,
+}
 
-pub(super) struct Report<'b, 'h> {
+pub(super) struct Violations<'b, 'h> {
     book: &'b Book<'h>,
     /// Of each kind of operation, of each guarantee.
     rates: Vec<[Rate; 4]>,
-    anomalies: Vec<Anomaly>,
+    /// By the operation that was missed.
+    tally: Tally<(Guarantee, Place), Violation>,
 }
 
-impl<'b, 'h> Report<'b, 'h> {
+impl<'b, 'h> Violations<'b, 'h> {
     pub(super) fn new(book: &'b Book<'h>) -> Self {
-        Self { book, rates: vec![[Rate::default(); 4]], anomalies: Vec::new() }
+        Self { book, rates: vec![[Rate::default(); 4]], tally: Tally::new() }
     }
 
     /// The number of an operation's kind.
@@ -47,10 +54,8 @@ impl<'b, 'h> Report<'b, 'h> {
     ) {
         self.rates[kind][guarantee as usize].count(missing.is_some());
         let Some((missing, sighting)) = missing else { return };
-        if self.rate(guarantee).violated <= SHOWN {
-            let anomaly = self.anomaly(guarantee, place, missing, sighting);
-            self.anomalies.push(anomaly);
-        }
+        self.tally
+            .add((guarantee, missing.place), Violation { guarantee, response: place, missing, sighting });
     }
 
     /// Over all kinds.
@@ -61,68 +66,40 @@ impl<'b, 'h> Report<'b, 'h> {
         })
     }
 
-    fn anomaly(
-        &self,
-        guarantee: Guarantee,
-        place: Place,
-        missing: Missing,
-        sighting: Option<Sighting>,
-    ) -> Anomaly {
-        let book = self.book;
-        let mut places = vec![missing.place, place];
-        let (first, last) = (deed(book, missing.place), deed(book, place));
-        let what = self.what(missing);
-        let explanation = match sighting {
-            None => format!("{} {first} and then {last}, which lacks {what}.", who(book, place)),
-            Some(seen) => {
-                places.extend([seen.write, seen.read]);
-                let again = if seen.read == place {
-                    format!("{} {last}, which includes the second and lacks {what}", who(book, place))
-                } else {
-                    let look = deed(book, seen.read);
-                    format!(
-                        "{} {look}, which includes the second, and then {last}, which lacks {what}",
-                        who(book, place)
-                    )
-                };
-                let writer = who(book, seen.write);
-                format!("{writer} {first} and then {}; {again}.", deed(book, seen.write))
-            }
-        };
-        let mut ops: Vec<u64> = places.iter().map(|&place| book.operation(place).index).collect();
-        ops.sort_unstable();
-        ops.dedup();
-        Anomaly {
-            kind: guarantee.anomaly().to_owned(),
-            key: book.operation(place).key().cloned(),
-            ops,
-            context: Vec::new(),
-            explanation: capitalised(&explanation),
-            cycle: Vec::new(),
-            irreducible: true,
-            dropped: Vec::new(),
-            dependencies: Vec::new(),
-        }
-    }
-
-    fn what(&self, missing: Missing) -> String {
-        match missing.dot {
-            Some(dot) => format!("version {} of {}", self.book.show(dot), key(self.book, missing.place)),
-            None => "the former".to_owned(),
-        }
-    }
-
-    pub(super) fn result(self) -> CheckResult {
-        let mut stats = BTreeMap::new();
+    pub(super) fn into_findings(self) -> Findings {
+        let mut findings = Findings::new();
         for guarantee in Guarantee::ALL {
             let mut rate = self.rate(guarantee).json();
             let of_kinds = self.rates.iter().map(|rates| rates[guarantee as usize]).enumerate();
             let judged = of_kinds.filter(|(_, rate)| rate.judged > 0);
             rate["by"] =
                 Value::Object(judged.map(|(kind, rate)| (self.book.kinds.name(kind), rate.json())).collect());
-            stats.insert(guarantee.name().to_owned(), rate);
+            findings.stat(guarantee.name(), rate);
         }
-        let valid = if self.anomalies.is_empty() { Validity::Valid } else { Validity::Invalid };
-        CheckResult { valid, anomalies: self.anomalies, stats, ..CheckResult::valid() }
+        for (violation, count) in self.tally.into_proofs() {
+            findings.add_with(violation.guarantee.anomaly(), || Finding {
+                count,
+                ..violation.finding(self.book)
+            });
+        }
+        findings
+    }
+}
+
+impl Violation {
+    fn finding(self, book: &Book<'_>) -> Finding {
+        let (earlier, observed) = (state(book, self.missing.place), state(book, self.response));
+        let missing = self.missing.dot.map(|dot| book.show(dot));
+        let facts = match self.sighting {
+            None => EventualFacts::OwnOperationMissed { earlier, missing, observed },
+            Some(Sighting { write, read, .. }) => {
+                let (write, sighting) = (state(book, write), state(book, read));
+                EventualFacts::PredecessorMissed { earlier, write, sighting, missing, observed }
+            }
+        };
+        let between = self.sighting.iter().flat_map(|sighting| [sighting.write, sighting.read]);
+        let proof: Vec<Place> = between.chain([self.missing.place, self.response]).collect();
+        finding(book, self.guarantee.anomaly(), &proof, facts)
+            .caused_by(book.operation(self.missing.place).index)
     }
 }

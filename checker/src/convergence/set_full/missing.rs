@@ -2,25 +2,14 @@
 
 use std::collections::HashMap;
 
-use serde_json::Value;
-
-use super::Audit;
+use super::report::{Audit, Missing};
 use crate::anomaly;
 use crate::convergence::final_state::causes;
 use crate::convergence::final_state::ending::{End, Quiet, Source};
+use crate::convergence::proof::not_in_final_reads;
 use crate::convergence::replicas::SETTLE;
 use crate::history::book::{Moment, Place, Rules};
 use crate::history::{History, Key};
-use crate::wording::named;
-
-/// An acknowledged element that no replica was seen to hold when it was last asked.
-pub(super) struct Missing<'h> {
-    pub(super) key: Option<&'h Key>,
-    pub(super) value: &'h Value,
-    /// Where its `add` was acknowledged, and the invocation of that.
-    pub(super) acknowledged: usize,
-    pub(super) add: u64,
-}
 
 impl Audit {
     /// Of elements that no replica was seen to hold in the end, finds those of which that is certain: the last round of
@@ -49,16 +38,7 @@ impl Audit {
                 continue;
             }
             self.totals.lost_in_replicas += 1;
-            let index = |&place: &Place| book.operation(place).index;
-            let ops = end.answers.last().map(index).into_iter().chain([add]).collect();
-            let context = end.answers.iter().map(index).collect();
-            self.findings.anomaly(anomaly::LOST_ELEMENT, key, ops, context, || {
-                format!(
-                    "Element {value} of {} was added, acknowledged and never removed, but no replica \
-                     holds it at the end of the run.",
-                    named(key)
-                )
-            });
+            self.findings.add_with(anomaly::LOST_ELEMENT, || not_in_final_reads(book, end, add));
         }
     }
 }

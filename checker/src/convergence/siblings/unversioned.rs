@@ -5,10 +5,10 @@ use serde_json::Value;
 
 use crate::anomaly::LOST_ELEMENT;
 use crate::convergence::final_state::ending::End;
+use crate::convergence::proof::not_in_final_reads;
 use crate::findings::Findings;
 use crate::history::book::{Book, Place};
 use crate::history::{Operation, Outcome};
-use crate::wording::{call, named, shown};
 
 /// Checks one cart, and returns the number of elements that had to survive.
 pub(super) fn check(book: &Book<'_>, places: &[Place], end: &End, findings: &mut Findings) -> u64 {
@@ -16,7 +16,6 @@ pub(super) fn check(book: &Book<'_>, places: &[Place], end: &End, findings: &mut
     if places.iter().any(|&place| book.dots(place).is_some() || book.entry_at(place).stamp.is_some()) {
         return 0;
     }
-    let Some(last) = end.answers.last().map(|&read| book.operation(read)) else { return 0 };
     let finals = end.answers.iter().filter_map(|&read| book.operation(read).result()?.as_array());
     let kept: FxHashSet<&Value> = finals.flatten().collect();
     let operations = places.iter().map(|&place| book.operation(place));
@@ -32,10 +31,7 @@ pub(super) fn check(book: &Book<'_>, places: &[Place], end: &End, findings: &mut
         }
         count += 1;
         if !kept.contains(add.argument()) {
-            findings.anomaly(LOST_ELEMENT, add.key(), vec![add.index, last.index], Vec::new(), || {
-                let (element, key) = (shown(Some(add.argument())), named(add.key()));
-                format!("Element {element} of {key} is in no final read, although {} added it and nobody removed it.", call(add))
-            });
+            findings.add_with(LOST_ELEMENT, || not_in_final_reads(book, end, add));
         }
     }
     count

@@ -1,17 +1,205 @@
 //! The facts of eventual consistency, sessions, staleness and availability.
 
+mod elements;
+mod items;
+mod phrases;
+mod sessions;
+
+use serde_json::Value;
+
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
-use crate::finding::op::facts;
+use crate::finding::op::{Op, facts};
 
 facts! {
     enum EventualFacts {
-        Placeholder {},
+        /// Two final reads show different values or versions.
+        Diverged { first: State, second: State, final_reads: Vec<Op> },
+        /// Two final reads of a set show different elements.
+        SetsDiverged { first: SetState, second: SetState, final_reads: Vec<Op> },
+        /// No final read shows a write, and nothing can have replaced it.
+        LostWrite { write: State, observed: State, final_reads: Vec<Op> },
+        /// A read shows a write that a delete had replaced. `write` is unknown if no response names its version.
+        Resurrected { write: Option<Op>, delete: Op, observed: State, basis: Basis, final_reads: Vec<Op> },
+        /// A read shows a lower timestamp than that of a write that it must include.
+        LowerTimestampWon {
+            write: State,
+            expected_timestamp: Timestamp,
+            observed: State,
+            observed_timestamp: Option<Timestamp>,
+            basis: Basis,
+        },
+        /// Two writes were given the same version.
+        VersionReused { first: Op, second: Op, version: String },
+        /// A read's context includes a write, and none of its versions can have replaced that.
+        SiblingLost { write: State, observed: State },
+        /// A read shows a write's version beside one that this write had replaced.
+        FalseConflict { write: State, replaced: String, observed: State },
+        /// A final read shows a sibling that a write had reconciled.
+        UnresolvedSiblings { conflict: State, write: State, replaced: String, observed: State },
+        /// The last read of a set lacks an element that was known to be there.
+        LostElement { element: Value, add: Op, last_seen: Option<Op>, read: Op },
+        /// One final read has an element, and a later one lacks it.
+        ElementDiverged { element: Value, add: Op, last_seen: Op, read: Op },
+        /// No final read has an acknowledged element that nobody removed.
+        ElementNotInFinalReads { element: Value, add: Op, read: Op, final_reads: Vec<Op> },
+        /// A read's context includes an add, and the read lacks the element, which nobody had removed.
+        ElementDropped { element: Value, add: Op, read: Op },
+        /// A read lacks an element that was known to be there, and a later one has it.
+        StaleElement { element: Value, add: Op, read: Op, behind_ms: u64 },
+        /// Every final read has a removed element. `absent` is a read that had seen it gone.
+        ElementResurrected { element: Value, add: Op, remove: Op, absent: Option<Op>, read: Op, final_reads: Vec<Op> },
+        /// A read has an element whose `add` failed, began after the read, or does not exist.
+        UnexpectedElement { element: Value, add: Option<Op>, read: Op },
+        DuplicateElement { element: Value, read: Op },
+        /// A response lacks an earlier write or read of its own client. `missing` is the version that it lacks.
+        OwnOperationMissed { earlier: State, missing: Option<String>, observed: State },
+        /// A client saw a write by `sighting`, and then missed what the writer had done `earlier`.
+        PredecessorMissed { earlier: State, write: State, sighting: State, missing: Option<String>, observed: State },
+        /// Each step causally follows the one before it, and the last lacks the first.
+        CauseMissed { steps: Vec<CausalStep> },
+        /// Each step follows the one before it, and the first follows the last in version order.
+        CausalCycle { steps: Vec<CausalStep> },
+        /// A read shows a value whose `write` failed, began after the read, or does not exist.
+        UnwrittenValue { write: Option<Op>, observed: State },
+        /// A read lacks a write that was acknowledged longer ago than the bound allows.
+        TooStale { write: State, observed: State, behind_ns: u64, versions_behind: u64, bound_ns: u64 },
+        /// One side of a partition served less than the `required` fraction of its requests.
+        Unavailable { side: String, partition_ns: u64, requests: u64, served: u64, required: f64, writes_only: bool },
+    }
+
+    /// What an operation wrote or read.
+    struct State {
+        op: Op,
+        /// None for an absent item, and for a list, which the history has.
+        value: Option<Value>,
+        /// The versions that its response names.
+        versions: Vec<String>,
+    }
+
+    /// A read of a set, and what it lacks of another.
+    struct SetState {
+        read: State,
+        /// The first few elements that it lacks.
+        missing: Vec<Value>,
+        missing_count: usize,
+    }
+
+    /// A store's own timestamp. The node breaks ties.
+    struct Timestamp {
+        ns: i64,
+        node: String,
+    }
+
+    /// Why a read had to reflect a write or a delete.
+    choice Basis {
+        /// Its causal context includes it.
+        Context,
+        /// It is a final read, and no other final read reflects it either.
+        FinalReads,
+    }
+
+    /// An operation in a chain of causes.
+    struct CausalStep {
+        /// How it follows the step before it. The first has none.
+        link: Option<CausalLink>,
+        state: State,
+    }
+
+    choice CausalLink {
+        /// The same client went on.
+        Session,
+        /// It read the value.
+        Read,
+        /// It replaced the version.
+        Version,
     }
 }
 
 impl EventualFacts {
-    pub(super) fn explain(&self, _text: &Narrator<'_, '_>, _anomaly: &Anomaly) -> String {
-        String::new()
+    /// The element of a set or cart that the finding is about.
+    #[must_use]
+    pub fn element(&self) -> Option<&Value> {
+        match self {
+            Self::LostElement { element, .. }
+            | Self::ElementDiverged { element, .. }
+            | Self::ElementNotInFinalReads { element, .. }
+            | Self::ElementDropped { element, .. }
+            | Self::StaleElement { element, .. }
+            | Self::ElementResurrected { element, .. }
+            | Self::UnexpectedElement { element, .. }
+            | Self::DuplicateElement { element, .. } => Some(element),
+            _ => None,
+        }
+    }
+
+    /// The final reads of the key, if the finding is about its final state and it has any.
+    #[must_use]
+    pub fn final_reads(&self) -> &[Op] {
+        match self {
+            Self::Diverged { final_reads, .. }
+            | Self::SetsDiverged { final_reads, .. }
+            | Self::LostWrite { final_reads, .. }
+            | Self::Resurrected { final_reads, .. }
+            | Self::ElementNotInFinalReads { final_reads, .. }
+            | Self::ElementResurrected { final_reads, .. } => final_reads,
+            _ => &[],
+        }
+    }
+
+    pub(super) fn explain(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
+        let text = &phrases::Phrases::new(text, anomaly, self.element());
+        let sentence = match self {
+            Self::Diverged { first, second, .. } => items::diverged(text, first, second),
+            Self::SetsDiverged { first, second, .. } => elements::sets_diverged(text, first, second),
+            Self::LostWrite { write, observed, .. } => items::lost_write(text, write, observed),
+            Self::Resurrected { write, delete, observed, basis, .. } => {
+                items::resurrected(text, *write, *delete, observed, *basis)
+            }
+            Self::LowerTimestampWon { write, expected_timestamp, observed, observed_timestamp, basis } => {
+                let observed = (observed, observed_timestamp.as_ref());
+                items::lower_timestamp_won(text, (write, expected_timestamp), observed, *basis)
+            }
+            Self::VersionReused { first, second, version } => {
+                items::version_reused(text, *first, *second, version)
+            }
+            Self::SiblingLost { write, observed } => items::sibling_lost(text, write, observed),
+            Self::FalseConflict { write, replaced, observed } => {
+                items::false_conflict(text, write, replaced, observed)
+            }
+            Self::UnresolvedSiblings { conflict, write, replaced, observed } => {
+                items::unresolved_siblings(text, conflict, write, replaced, observed)
+            }
+            Self::LostElement { add, last_seen, read, .. } => elements::lost(text, *add, *last_seen, *read),
+            Self::ElementDiverged { add, last_seen, read, .. } => {
+                elements::diverged(text, *add, *last_seen, *read)
+            }
+            Self::ElementNotInFinalReads { add, read, .. } => elements::not_in_final_reads(text, *add, *read),
+            Self::ElementDropped { add, read, .. } => elements::dropped(text, *add, *read),
+            Self::StaleElement { add, read, behind_ms, .. } => elements::stale(text, *add, *read, *behind_ms),
+            Self::ElementResurrected { add, remove, absent, read, .. } => {
+                elements::resurrected(text, *add, *remove, *absent, *read)
+            }
+            Self::UnexpectedElement { element, add, read } => {
+                elements::unexpected(text, element, *add, *read)
+            }
+            Self::DuplicateElement { element, read } => elements::duplicate(text, element, *read),
+            Self::OwnOperationMissed { earlier, missing, observed } => {
+                sessions::own_operation_missed(text, earlier, missing.as_deref(), observed)
+            }
+            Self::PredecessorMissed { earlier, write, sighting, missing, observed } => {
+                sessions::predecessor_missed(text, [earlier, write, sighting, observed], missing.as_deref())
+            }
+            Self::CauseMissed { steps } => sessions::cause_missed(text, steps),
+            Self::CausalCycle { steps } => sessions::causal_cycle(text, steps),
+            Self::UnwrittenValue { write, observed } => sessions::unwritten_value(text, *write, observed),
+            Self::TooStale { write, observed, behind_ns, versions_behind, bound_ns } => {
+                sessions::too_stale(text, write, observed, *versions_behind, [*behind_ns, *bound_ns])
+            }
+            Self::Unavailable { side, partition_ns, requests, served, required, writes_only } => {
+                sessions::unavailable(side, *partition_ns, [*served, *requests], *required, *writes_only)
+            }
+        };
+        crate::wording::capitalised(&sentence)
     }
 }

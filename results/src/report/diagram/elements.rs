@@ -9,8 +9,9 @@ mod life;
 use std::collections::{BTreeSet, HashSet};
 
 use growler_checker::anomaly::{
-    DUPLICATE_ELEMENT, LOST_ELEMENT, LOST_WRITE, SIBLING_LOST, UNEXPECTED_ELEMENT,
+    DIVERGED, DUPLICATE_ELEMENT, LOST_ELEMENT, LOST_WRITE, SIBLING_LOST, UNEXPECTED_ELEMENT,
 };
+use growler_checker::finding::Facts;
 use growler_checker::history::{Operation, Outcome};
 use serde::Serialize;
 use serde_json::Value;
@@ -60,7 +61,7 @@ enum Row {
 pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
     let Subject { anomaly, contents, check, .. } = subject;
     // Replicas that disagree are drawn by `replicas`.
-    if check == "convergence" && anomaly.kind != LOST_WRITE || !matches!(model(contents)?, "set" | "cart") {
+    if check == "convergence" && anomaly.kind == DIVERGED || !matches!(model(contents)?, "set" | "cart") {
         return None;
     }
     let of_key: Vec<_> = contents.operations.iter().filter(|op| op.key() == anomaly.key.as_ref()).collect();
@@ -129,19 +130,26 @@ fn choose(subject: Subject<'_>, named: &[&Operation<'_>], elements: &[Element<'_
     let cited: HashSet<&Value> =
         writes.chain(anomaly.dropped.iter().flat_map(|dropped| &dropped.about)).collect();
     let wrong = || elements.iter().enumerate().filter(|(_, element)| element.flaw().is_some());
-    let is_in_words =
-        |element: &Element<'_>| anomaly.explanation.contains(&format!("lement {} ", element.value));
+    if let Some(element) = element_of(subject.facts) {
+        return wrong().find(|(_, one)| one.value == element).map(|(at, _)| at);
+    }
     let found = match anomaly.kind.as_str() {
-        // These name only the read, which may have several such elements.
-        DUPLICATE_ELEMENT => wrong().find(|(_, one)| one.count > 1 && is_in_words(one)),
-        UNEXPECTED_ELEMENT => {
-            wrong().find(|(_, one)| one.flaw() == Some(Flaw::Unexpected) && is_in_words(one))
-        }
+        // These name only the read. Earlier releases listed each such read, and only the first has facts today.
+        DUPLICATE_ELEMENT => wrong().find(|(_, one)| one.count > 1),
+        UNEXPECTED_ELEMENT => wrong().find(|(_, one)| one.flaw() == Some(Flaw::Unexpected)),
         _ if !cited.is_empty() => wrong().find(|(_, one)| cited.contains(one.value)),
         _ if subject.check == "linearizable" => wrong().next(),
         _ => wrong().find(|(_, one)| one.flaw() == Some(Flaw::Unexpected)),
     };
     found.map(|(at, _)| at)
+}
+
+/// The element that the facts name.
+fn element_of(facts: &Facts) -> Option<&Value> {
+    match facts {
+        Facts::Eventual(facts) => facts.element(),
+        _ => None,
+    }
 }
 
 fn shown(element: &Value) -> String {

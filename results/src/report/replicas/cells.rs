@@ -86,6 +86,11 @@ pub(super) fn side_by_side(answers: &[Operation<'_>]) -> Vec<Cells> {
     cells.collect()
 }
 
+/// The node that an operation went through, or else its client.
+pub(super) fn source(op: &Operation<'_>) -> String {
+    op.node().map_or_else(|| format!("client {}", op.session().unwrap_or_default()), str::to_owned)
+}
+
 fn answered<'a>(op: &Operation<'a>) -> Option<&'a Event> {
     op.completion.filter(|_| op.outcome() == Outcome::Ok)
 }

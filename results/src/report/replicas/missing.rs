@@ -14,6 +14,7 @@ use growler_checker::verdict::Anomaly;
 use serde::Serialize;
 use serde_json::Value;
 
+use super::cells::source;
 use crate::plan::PlanFile;
 use crate::story::{Step, clipped};
 use crate::words::{join_and, seconds};
@@ -123,7 +124,7 @@ fn told(
 ) -> Write {
     let nodes = |what: Has| {
         let of = by.iter().filter(|(_, has)| *has == Some(what));
-        let names: Vec<String> = of.map(|(answer, _)| clipped(answer.node().unwrap_or("?"))).collect();
+        let names: Vec<String> = of.map(|(answer, _)| clipped(&source(answer))).collect();
         join_and(&names, "and")
     };
     let end = op.end_ns().unwrap_or(op.start_ns());

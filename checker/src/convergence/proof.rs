@@ -1,0 +1,109 @@
+//! What the checks of this module share to make findings: operations as facts, and counts by cause.
+
+use std::hash::Hash;
+
+use rustc_hash::FxHashMap;
+use serde_json::Value;
+
+use super::final_state::ending::End;
+use super::final_state::holding::written;
+use crate::anomaly::{ABORTED_READ, FUTURE_READ, LOST_ELEMENT, PHANTOM_VALUE};
+use crate::finding::facts::eventual::{EventualFacts, State};
+use crate::finding::{Finding, Op};
+use crate::history::book::{Book, Order, Place};
+use crate::history::{Operation, Outcome};
+
+/// The operation at a place, as facts cite it.
+pub(super) fn op(book: &Book<'_>, place: Place) -> Op {
+    book.operation(place).into()
+}
+
+/// What an operation wrote or read, with the versions by which its key is compared.
+pub(super) fn state(book: &Book<'_>, place: Place) -> State {
+    let (operation, entry) = (book.operation(place), book.entry_at(place));
+    let value = if entry.act.writes() {
+        written(operation).or(Some(operation.argument()))
+    } else {
+        operation.result()
+    };
+    let versions = match (book.order(place), book.dots(place)) {
+        (Order::Timestamp, _) => {
+            entry.stamp.iter().map(|stamp| format!("{},{}", stamp.ns, stamp.node)).collect()
+        }
+        (_, Some(dots)) => dots.iter().map(|&dot| book.show(dot)).collect(),
+        (_, None) => entry.number.iter().map(i64::to_string).collect(),
+    };
+    let value = value.filter(|value| !matches!(value, Value::Null | Value::Array(_))).cloned();
+    State { op: operation.into(), value, versions }
+}
+
+pub(super) fn final_reads(book: &Book<'_>, end: &End) -> Vec<Op> {
+    end.answers.iter().map(|&read| op(book, read)).collect()
+}
+
+/// A finding whose proof is these operations, on the key of the last.
+pub(super) fn finding(book: &Book<'_>, name: &str, proof: &[Place], facts: EventualFacts) -> Finding {
+    let key = proof.last().and_then(|&last| book.operation(last).key());
+    Finding::new(name, key, proof.iter().map(|&place| book.operation(place).index).collect(), facts)
+}
+
+/// The finding that no final read has the element of this acknowledged add, although nobody removed it.
+pub(super) fn not_in_final_reads(book: &Book<'_>, end: &End, add: &Operation<'_>) -> Finding {
+    let (element, read) = (add.argument().clone(), book.operation(end.last()));
+    let final_reads = final_reads(book, end);
+    let facts =
+        EventualFacts::ElementNotInFinalReads { element, add: add.into(), read: read.into(), final_reads };
+    let finding = Finding::new(LOST_ELEMENT, add.key(), vec![add.index, read.index], facts);
+    finding.with_context(end.indexes(book)).caused_by(add.index)
+}
+
+/// The name of a value that a read cannot have returned, as the check of provenance has it. `write` is its write, which
+/// failed or began after the read.
+pub(super) fn name_of_unwritten(write: Option<&Operation<'_>>) -> &'static str {
+    match write.map(Operation::outcome) {
+        None => PHANTOM_VALUE,
+        Some(Outcome::Fail) => ABORTED_READ,
+        Some(_) => FUTURE_READ,
+    }
+}
+
+/// Counts wrong responses by cause, and keeps the first proof of each. A broken store gives millions, and this is cheaper
+/// than a finding for each.
+pub(super) struct Tally<C, P> {
+    places: FxHashMap<C, usize>,
+    proofs: Vec<(P, u64)>,
+}
+
+impl<C: Hash + Eq, P> Tally<C, P> {
+    pub(super) fn new() -> Self {
+        Self { places: FxHashMap::default(), proofs: Vec::new() }
+    }
+
+    /// Counts one response.
+    pub(super) fn add(&mut self, cause: C, proof: P) {
+        let at = self.place(cause, proof);
+        self.proofs[at].1 += 1;
+    }
+
+    /// Counts a response only if its cause is new, because another rule may have counted it.
+    pub(super) fn add_if_new(&mut self, cause: C, proof: P) {
+        let at = self.place(cause, proof);
+        self.proofs[at].1 = self.proofs[at].1.max(1);
+    }
+
+    pub(super) fn has(&self, cause: &C) -> bool {
+        self.places.contains_key(cause)
+    }
+
+    fn place(&mut self, cause: C, proof: P) -> usize {
+        *self.places.entry(cause).or_insert_with(|| {
+            self.proofs.push((proof, 0));
+            self.proofs.len() - 1
+        })
+    }
+
+    /// Each cause's proof and count, in the order in which they were found.
+    pub(super) fn into_proofs(self) -> Vec<(P, u64)> {
+        self.proofs
+    }
+}

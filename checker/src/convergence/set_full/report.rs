@@ -1,0 +1,204 @@
+//! From the fates of a set's elements to findings and counts.
+
+use serde_json::Value;
+
+use super::{Element, Fate, Object, ReadId};
+use crate::anomaly::{DIVERGED, DUPLICATE_ELEMENT, LOST_ELEMENT, STALE_ELEMENT, UNEXPECTED_ELEMENT};
+use crate::convergence::faults::Fault;
+use crate::convergence::proof::{Tally, name_of_unwritten};
+use crate::finding::Finding;
+use crate::finding::facts::eventual::EventualFacts;
+use crate::findings::{Findings, distribution};
+use crate::history::{Key, Operation, Outcome};
+use crate::verdict::Report;
+
+/// An element that a read should not have had, or not twice.
+#[derive(Clone, Copy)]
+pub(super) struct WrongElement<'h> {
+    pub(super) value: &'h Value,
+    pub(super) add: Option<&'h Operation<'h>>,
+    pub(super) read: &'h Operation<'h>,
+}
+
+/// An acknowledged element that no replica was seen to hold when it was last asked.
+pub(super) struct Missing<'h> {
+    pub(super) key: Option<&'h Key>,
+    pub(super) value: &'h Value,
+    /// Where its `add` was acknowledged, and that add.
+    pub(super) acknowledged: usize,
+    pub(super) add: &'h Operation<'h>,
+}
+
+/// How many elements there were of each fate.
+#[derive(Default)]
+pub(super) struct Totals {
+    attempts: u64,
+    never_read: u64,
+    removed: u64,
+    held: u64,
+    pub(super) lost_in_replicas: u64,
+    destroyed: u64,
+    stale: u64,
+    unexpected: u64,
+    stable_ms: Vec<u64>,
+    lost_ms: Vec<u64>,
+}
+
+/// The elements of all sets.
+pub(super) struct Audit {
+    pub(super) findings: Findings,
+    pub(super) totals: Totals,
+}
+
+impl Audit {
+    pub(super) fn new() -> Self {
+        Self { findings: Findings::new(), totals: Totals::default() }
+    }
+
+    /// Reports the elements that reads of one set should not have had, or not twice.
+    pub(super) fn reads(&mut self, object: &mut Object<'_>) {
+        let key = object.key;
+        let take = |tally| std::mem::replace(tally, Tally::new()).into_proofs();
+        for (WrongElement { value, add, read }, count) in take(&mut object.unexpected) {
+            self.totals.unexpected += 1;
+            let name = name_of_unwritten(add);
+            self.findings.add_with(name, || {
+                let (element, cause) = (value.clone(), add.map(Into::into));
+                let facts = EventualFacts::UnexpectedElement { element, add: cause, read: read.into() };
+                let mut finding = Finding::new(UNEXPECTED_ELEMENT, key, vec![read.index], facts);
+                finding.specialise(name);
+                Finding { count, cause, ..finding.with_context(add.map(|add| add.index)) }
+            });
+        }
+        for (WrongElement { value, add, read }, count) in take(&mut object.duplicates) {
+            self.findings.add_with(DUPLICATE_ELEMENT, || {
+                let facts = EventualFacts::DuplicateElement { element: value.clone(), read: read.into() };
+                let finding = Finding::new(DUPLICATE_ELEMENT, key, vec![read.index], facts);
+                Finding { count, cause: add.map(Into::into), ..finding }
+            });
+        }
+    }
+
+    /// Checks the elements of one set. Those that no replica holds in the end, though nothing else is wrong with them,
+    /// are `missing`.
+    pub(super) fn object<'h>(
+        &mut self,
+        object: &Object<'h>,
+        linearizable: bool,
+        faults: &[Fault<'_>],
+        missing: &mut Vec<Missing<'h>>,
+    ) {
+        self.totals.attempts += object.elements.len() as u64;
+        for (element, &(holders, holder)) in object.elements.iter().zip(object.in_final_reads().iter()) {
+            if element.removed {
+                self.totals.removed += 1;
+                continue;
+            }
+            let fate = object.fate(element);
+            if object.replicas
+                && !object.held.contains(element.value)
+                && !matches!(fate, Fate::Lost { .. })
+                && let Some((acknowledged, add)) = element.acknowledged
+            {
+                missing.push(Missing { key: object.key, value: element.value, acknowledged, add });
+            }
+            let is_held = || {
+                object.held.contains(element.value) || (holders > 0 && holders == object.final_reads.len())
+            };
+            match fate {
+                Fate::NeverRead => self.totals.never_read += 1,
+                Fate::Stable { latency_ms, absent } => {
+                    self.totals.stable_ms.push(latency_ms);
+                    self.totals.stale += u64::from(latency_ms > 0);
+                    if let Some(read) = absent.filter(|_| latency_ms > 0 && linearizable) {
+                        self.stale(object, element, read, latency_ms);
+                    }
+                }
+                // It was read although it cannot have been added: that has been reported.
+                Fate::Lost { .. } if element.attempted.is_none() => self.totals.never_read += 1,
+                Fate::Lost { .. } if is_held() => self.totals.held += 1,
+                Fate::Lost { .. } if !linearizable && object.may_be_destroyed(element, faults) => {
+                    self.totals.destroyed += 1;
+                }
+                Fate::Lost { latency_ms, absent } => {
+                    self.totals.lost_ms.push(latency_ms);
+                    self.lost(object, element, absent, holder);
+                }
+            }
+        }
+    }
+
+    /// `holder` is a final read that has the element.
+    fn lost(&mut self, object: &Object<'_>, element: &Element<'_>, absent: ReadId, holder: Option<ReadId>) {
+        let operation = |read: ReadId| object.reads[read].operation;
+        let (add, read, seen) = (cited_add(element), operation(absent), element.last_present.map(operation));
+        let finding = |facts| {
+            let finding = Finding::new(LOST_ELEMENT, object.key, vec![add.index, read.index], facts);
+            finding.with_context(seen.map(|seen| seen.index))
+        };
+        let value = || element.value.clone();
+        let Some(holder) = holder.filter(|_| object.final_reads.contains(&absent)) else {
+            return self.findings.add_with(LOST_ELEMENT, || {
+                let (last_seen, read) = (seen.map(Into::into), read.into());
+                finding(EventualFacts::LostElement { element: value(), add: add.into(), last_seen, read })
+                    .caused_by(add.index)
+            });
+        };
+        let (add, last_seen) = (add.into(), operation(holder).into());
+        let mut diverged =
+            finding(EventualFacts::ElementDiverged { element: value(), add, last_seen, read: read.into() });
+        diverged.specialise(DIVERGED);
+        diverged.also_fits.push(LOST_ELEMENT.to_owned());
+        self.findings.add(diverged.caused_by(read.index));
+    }
+
+    fn stale(&mut self, object: &Object<'_>, element: &Element<'_>, read: ReadId, behind_ms: u64) {
+        let (add, read) = (cited_add(element), object.reads[read].operation);
+        self.findings.add_with(STALE_ELEMENT, || {
+            let element = element.value.clone();
+            let facts =
+                EventualFacts::StaleElement { element, add: add.into(), read: read.into(), behind_ms };
+            Finding::new(STALE_ELEMENT, object.key, vec![add.index, read.index], facts)
+        });
+    }
+
+    pub(super) fn report(mut self) -> Report {
+        let totals = self.totals;
+        let (stable, lost) = (totals.stable_ms.len() as u64, totals.lost_ms.len() as u64);
+        let counts = [
+            ("attempts", totals.attempts),
+            ("stable", stable),
+            ("lost", lost),
+            ("never_read", totals.never_read),
+            ("stale", totals.stale),
+            ("removed", totals.removed),
+            ("held_by_a_replica", totals.held),
+            ("lost_in_replicas", totals.lost_in_replicas),
+        ];
+        for (name, count) in counts {
+            self.findings.stat(name, count);
+        }
+        if totals.unexpected > 0 {
+            self.findings.stat(UNEXPECTED_ELEMENT, totals.unexpected);
+        }
+        self.findings.stat("stable_latency_ms", distribution(totals.stable_ms));
+        self.findings.stat("lost_latency_ms", distribution(totals.lost_ms));
+        if totals.destroyed > 0 {
+            self.findings.warning(format!(
+                "unacknowledged elements that were read, and were gone after a node lost data: {}; eventual consistency allows that",
+                totals.destroyed
+            ));
+        }
+        if stable + lost + totals.lost_in_replicas == 0 {
+            self.findings
+                .undecided("no element has a final read, so lost elements cannot be detected".to_owned());
+        }
+        self.findings.report()
+    }
+}
+
+/// The last add of an element, unless that failed and another was acknowledged.
+fn cited_add<'h>(element: &Element<'h>) -> &'h Operation<'h> {
+    let acknowledged = element.acknowledged.filter(|_| element.add.outcome() == Outcome::Fail);
+    acknowledged.map_or(element.add, |(_, add)| add)
+}

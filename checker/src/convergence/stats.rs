@@ -1,0 +1,65 @@
+//! The rates and counts that the checks of sessions, causality and staleness share.
+
+use serde_json::{Map, Value, json};
+
+use crate::findings::Findings;
+use crate::history::book::{Act, Book, Entry, Order};
+use crate::wording::named;
+
+/// Operations that were judged, and those of them that did not keep the promise.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Rate {
+    pub(super) judged: u64,
+    pub(super) violated: u64,
+}
+
+impl Rate {
+    pub(super) fn count(&mut self, violated: bool) {
+        self.judged += 1;
+        self.violated += u64::from(violated);
+    }
+
+    pub(super) fn json(self) -> Value {
+        json!({
+            "judged": self.judged,
+            "violated": self.violated,
+            "share": self.violated as f64 / self.judged.max(1) as f64,
+        })
+    }
+}
+
+/// Records how many keys compare by which order, what else all these checks count, and which keys they cannot check.
+pub(super) fn summarize(book: &Book<'_>, findings: &mut Findings) {
+    let mut orders = Map::new();
+    for order in [Order::Clock, Order::Timestamp, Order::Integer, Order::RealTime, Order::Nothing] {
+        let keys = book.orders.iter().filter(|&&of_key| of_key == order).count();
+        if keys > 0 {
+            orders.insert(order.name().to_owned(), json!(keys));
+        }
+    }
+    let count =
+        |counted: fn(&Entry<'_>) -> bool| json!(book.entries.iter().filter(|&entry| counted(entry)).count());
+    let reads = count(|entry| entry.act == Act::Read && entry.is_ok());
+    let writes = count(|entry| entry.act.writes() && entry.is_ok());
+    findings.stat("keys", book.keys.len());
+    findings.stat("orders", orders);
+    findings.stat("reads", reads);
+    findings.stat("sessions", book.sessions.len());
+    findings.stat("writes", writes);
+    if let Some(reason) = incomparable(book) {
+        findings.undecided(reason);
+    }
+}
+
+/// Why a check cannot speak of some keys, if there are such.
+fn incomparable(book: &Book<'_>) -> Option<String> {
+    let read = |entry: &&Entry<'_>| entry.act == Act::Read && entry.is_ok();
+    let of = book.entries.iter().filter(read).find(|entry| book.orders[entry.key] == Order::Nothing)?;
+    let keys = book.orders.iter().filter(|&&order| order == Order::Nothing).count();
+    let name = named(book.keys[of.key]);
+    Some(format!(
+        "{keys} of {} keys (such as {name}) cannot be checked: their responses carry no versions, and the \
+         store is not known to order its writes",
+        book.keys.len()
+    ))
+}

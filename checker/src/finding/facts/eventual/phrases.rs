@@ -1,0 +1,89 @@
+//! The phrases that the sentences of eventual consistency share: operations with their replicas, versions and keys.
+
+use serde_json::Value;
+
+use super::State;
+use crate::anomaly::Anomaly;
+use crate::finding::narrator::Narrator;
+use crate::finding::op::Op;
+use crate::history::{Operation, Outcome};
+use crate::wording::{named, shown};
+
+/// Describes the operations of one finding.
+pub(super) struct Phrases<'t, 'a, 'h> {
+    text: &'t Narrator<'a, 'h>,
+    /// The elements that a quoted list must show, if it has them.
+    elements: Vec<Value>,
+    /// Whether the proof has several keys, so that each operation must name its own.
+    names_keys: bool,
+}
+
+impl<'t, 'a, 'h> Phrases<'t, 'a, 'h> {
+    pub(super) fn new(text: &'t Narrator<'a, 'h>, anomaly: &Anomaly, element: Option<&Value>) -> Self {
+        let proof = || anomaly.ops.iter().filter_map(|&index| text.find(Op::Index(index)));
+        let written = proof().filter(|op| matches!(op.f(), "add" | "remove")).map(Operation::argument);
+        let elements = element.into_iter().chain(written).cloned().collect();
+        Self { text, elements, names_keys: proof().any(|op| op.key() != anomaly.key.as_ref()) }
+    }
+
+    /// The same phrases, whose lists show these elements.
+    pub(super) fn about(&self, elements: Vec<Value>) -> Self {
+        Self { elements, ..*self }
+    }
+
+    /// `process 3 wrote 5 (0.951 s to 0.958 s)`, or of a replica that was read by itself, `replica n1 held 5 (…)`.
+    pub(super) fn clause(&self, op: Op) -> String {
+        let Some(found) = self.text.find(op) else {
+            let element = self.elements.first().map(|element| format!("had {}", shown(Some(element))));
+            return self.text.did(op, element.as_deref().unwrap_or("was given"));
+        };
+        let key = if self.names_keys { format!(" on {}", named(found.key())) } else { String::new() };
+        if !self.is_read(op) {
+            return format!("{}{key}", self.text.clause(op));
+        }
+        let list = found.result().and_then(Value::as_array).map(|list| Narrator::list(list, &self.elements));
+        let value = list.unwrap_or_else(|| shown(found.result()));
+        let verb = if found.result().is_none_or(Value::is_null) { "found" } else { "read" };
+        let clause = match found.node() {
+            Some(node) if found.is_replica_read() => {
+                format!("replica {node} held {value} {}", self.text.when(found))
+            }
+            Some(node) => self.text.did(op, &format!("{verb} {value} through {node}")),
+            None => self.text.did(op, &format!("{verb} {value}")),
+        };
+        clause + &key
+    }
+
+    /// The clause with its versions: `process 3 wrote 5 (0.951 s to 0.958 s) as version n1/1:2`.
+    pub(super) fn state(&self, state: &State) -> String {
+        let clause = match (state.op, &state.value) {
+            (Op::Initial, Some(value)) if self.elements.is_empty() => self.text.wrote(state.op, value),
+            _ => self.clause(state.op),
+        };
+        match state.versions.as_slice() {
+            [] => clause,
+            [version] if self.is_read(state.op) => format!("{clause} at version {version}"),
+            [version] => format!("{clause} as version {version}"),
+            versions => format!("{clause} at versions {}", versions.join(" and ")),
+        }
+    }
+
+    pub(super) fn is_read(&self, op: Op) -> bool {
+        self.text.find(op).is_some_and(|found| found.f() == "read" || found.is_replica_read())
+    }
+
+    pub(super) fn has_failed(&self, op: Op) -> bool {
+        self.text.find(op).is_some_and(|found| found.outcome() == Outcome::Fail)
+    }
+
+    /// Why no read can return `what`: its write failed, came too late, or does not exist.
+    pub(super) fn unwritten(&self, what: &str, verb: &str, write: Option<Op>) -> String {
+        match write {
+            None => format!("nobody {verb} {what}"),
+            Some(write) if self.has_failed(write) => {
+                format!("{}, and a failed operation must have no effect", self.clause(write))
+            }
+            Some(write) => format!("{} only after that read had completed", self.clause(write)),
+        }
+    }
+}
