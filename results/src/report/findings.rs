@@ -169,7 +169,8 @@ fn finding(
     let plan = contents.plan.as_ref();
     let stored = contents.finding(check, anomaly);
     let story = tell(anomaly, operations, plan, run_ns);
-    let replicas = replicas(check, anomaly, operations, plan, Axis { run_ns });
+    let replicas =
+        replicas(check, anomaly, contents.facts(check, anomaly), operations, plan, Axis { run_ns });
     let needs_steps = replicas.as_ref().is_none_or(|replicas| !replicas.tells_all);
     let steps = story.iter().filter(|_| needs_steps);
     let steps = steps.flat_map(|story| story.steps.iter().map(move |step| (story, step)));
