@@ -24,14 +24,23 @@ fn a_lost_element_is_told_by_who_added_it_and_who_missed_it() {
     let set = || added(HistoryBuilder::new().on("k"));
     assert_eq!(
         told(&SetFull::eventual(), set().read(1, json!([1])).read(2, json!([]))),
-        "Process 0 added 1 (0.000 s to 0.001 s), and nobody removed it. It was last seen when process 1 read \
-         [1] (0.002 s to 0.003 s), and the last read lacks it: process 2 read [] (0.004 s to 0.005 s)."
+        "Process 0 added 1 (0.000 s to 0.001 s), and nobody removed it. It was there when process 1 read \
+         [1] (0.002 s to 0.003 s), but the last read lacks it: process 2 read [] (0.004 s to 0.005 s)."
     );
     assert_eq!(
         told(&SetFull::eventual(), set().read(2, json!([]))),
-        "Process 0 added 1 (0.000 s to 0.001 s), and nobody removed it. It was never seen, and the last read \
+        "Process 0 added 1 (0.000 s to 0.001 s), and nobody removed it, but the last read \
          lacks it: process 2 read [] (0.002 s to 0.003 s)."
     );
+}
+
+#[test]
+fn a_long_read_is_quoted_where_the_element_is_missing() {
+    let set = (1..=20)
+        .fold(HistoryBuilder::new().on("k"), |set, element| set.invoke(0, "add", element).ok(0, element));
+    let left: Vec<u64> = (1..=20).filter(|&element| element != 7).collect();
+    let sentence = told(&SetFull::eventual(), set.read(1, left));
+    assert!(sentence.contains("process 1 read […, 5, 6, 8, 9, 10, …]"), "{sentence}");
 }
 
 #[test]

@@ -45,11 +45,11 @@ pub(super) fn shorten(report: &mut Report) {
 /// The findings without those that another check has too: a value that was never written also breaks linearizability.
 pub(super) fn distinct<'f>(findings: impl Iterator<Item = &'f Finding>) -> Vec<&'f Finding> {
     let mut all: Vec<_> = findings.enumerate().collect();
-    // Of two that are the same, the one that explains more is kept.
-    all.sort_by_key(|(_, finding)| Reverse((finding.count, finding.anomaly.ops.len())));
+    // Of two that are the same, the one with more names is kept, and then the one that explains more.
+    all.sort_by_key(|(_, one)| Reverse((one.general_names.len(), one.count, one.anomaly.ops.len())));
     let mut kept: BTreeMap<_, Vec<(usize, &Finding)>> = BTreeMap::new();
     for (at, finding) in all {
-        let alike = kept.entry((finding.name(), &finding.general_names, &finding.anomaly.key)).or_default();
+        let alike = kept.entry((finding.name(), &finding.anomaly.key)).or_default();
         if !alike.iter().any(|(_, other)| is_repeat(finding, other)) {
             alike.push((at, finding));
         }
@@ -62,6 +62,7 @@ pub(super) fn distinct<'f>(findings: impl Iterator<Item = &'f Finding>) -> Vec<&
 fn is_repeat(finding: &Finding, other: &Finding) -> bool {
     let ops = &finding.anomaly.ops;
     finding.check != other.check
+        && finding.general_names.iter().all(|name| other.general_names.contains(name))
         && match (finding.cause, other.cause) {
             (Some(cause), Some(other)) => cause == other,
             _ => !ops.is_empty() && ops.iter().all(|op| other.anomaly.ops.contains(op)),

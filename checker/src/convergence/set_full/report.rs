@@ -6,8 +6,8 @@ use super::{Element, Fate, Object, ReadId};
 use crate::anomaly::{DIVERGED, DUPLICATE_ELEMENT, LOST_ELEMENT, STALE_ELEMENT, UNEXPECTED_ELEMENT};
 use crate::convergence::faults::Fault;
 use crate::convergence::proof::{Tally, name_of_unwritten};
-use crate::finding::Finding;
 use crate::finding::facts::eventual::EventualFacts;
+use crate::finding::{Finding, Op};
 use crate::findings::{Findings, distribution};
 use crate::history::{Key, Operation, Outcome};
 use crate::verdict::Report;
@@ -48,11 +48,13 @@ pub(super) struct Totals {
 pub(super) struct Audit {
     pub(super) findings: Findings,
     pub(super) totals: Totals,
+    /// The last read that was reported as diverged.
+    diverged: Option<u64>,
 }
 
 impl Audit {
     pub(super) fn new() -> Self {
-        Self { findings: Findings::new(), totals: Totals::default() }
+        Self { findings: Findings::new(), totals: Totals::default(), diverged: None }
     }
 
     /// Reports the elements that reads of one set should not have had, or not twice.
@@ -132,24 +134,31 @@ impl Audit {
     fn lost(&mut self, object: &Object<'_>, element: &Element<'_>, absent: ReadId, holder: Option<ReadId>) {
         let operation = |read: ReadId| object.reads[read].operation;
         let (add, read, seen) = (cited_add(element), operation(absent), element.last_present.map(operation));
-        let finding = |facts| {
-            let finding = Finding::new(LOST_ELEMENT, object.key, vec![add.index, read.index], facts);
+        let finding = |name, facts| {
+            let finding = Finding::new(name, object.key, vec![add.index, read.index], facts);
             finding.with_context(seen.map(|seen| seen.index))
         };
-        let value = || element.value.clone();
-        let Some(holder) = holder.filter(|_| object.final_reads.contains(&absent)) else {
-            return self.findings.add_with(LOST_ELEMENT, || {
+        let (element, cited) = (|| element.value.clone(), Op::from(add));
+        match holder.filter(|_| object.final_reads.contains(&absent)) {
+            None => self.findings.add_with(LOST_ELEMENT, || {
                 let (last_seen, read) = (seen.map(Into::into), read.into());
-                finding(EventualFacts::LostElement { element: value(), add: add.into(), last_seen, read })
-                    .caused_by(add.index)
-            });
-        };
-        let (add, last_seen) = (add.into(), operation(holder).into());
-        let mut diverged =
-            finding(EventualFacts::ElementDiverged { element: value(), add, last_seen, read: read.into() });
-        diverged.specialise(DIVERGED);
-        diverged.also_fits.push(LOST_ELEMENT.to_owned());
-        self.findings.add(diverged.caused_by(read.index));
+                let facts = EventualFacts::LostElement { element: element(), add: cited, last_seen, read };
+                finding(LOST_ELEMENT, facts).caused_by(add.index)
+            }),
+            // One read is behind, however many elements it lacks.
+            Some(_) if self.diverged.replace(read.index) == Some(read.index) => {}
+            Some(holder) => {
+                let last_seen = operation(holder).into();
+                let facts = EventualFacts::ElementDiverged {
+                    element: element(),
+                    add: cited,
+                    last_seen,
+                    read: read.into(),
+                };
+                let diverged = finding(DIVERGED, facts).named_after_mildest(&[DIVERGED, LOST_ELEMENT]);
+                self.findings.add(diverged.caused_by(read.index));
+            }
+        }
     }
 
     fn stale(&mut self, object: &Object<'_>, element: &Element<'_>, read: ReadId, behind_ms: u64) {

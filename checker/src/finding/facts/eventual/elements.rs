@@ -23,12 +23,10 @@ pub(super) fn sets_diverged(text: &Phrases<'_, '_, '_>, first: &SetState, second
 }
 
 pub(super) fn lost(text: &Phrases<'_, '_, '_>, add: Op, last_seen: Option<Op>, read: Op) -> String {
-    let seen = match last_seen {
-        Some(seen) => format!("It was last seen when {}", text.clause(seen)),
-        None => "It was never seen".to_owned(),
-    };
+    let seen =
+        last_seen.map_or_else(String::new, |seen| format!(". It was there when {}", text.clause(seen)));
     format!(
-        "{}, and nobody removed it. {seen}, and the last read lacks it: {}.",
+        "{}, and nobody removed it{seen}, but the last read lacks it: {}.",
         text.clause(add),
         text.clause(read)
     )

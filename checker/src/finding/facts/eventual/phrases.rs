@@ -41,7 +41,7 @@ impl<'t, 'a, 'h> Phrases<'t, 'a, 'h> {
         if !self.is_read(op) {
             return format!("{}{key}", self.text.clause(op));
         }
-        let list = found.result().and_then(Value::as_array).map(|list| Narrator::list(list, &self.elements));
+        let list = found.result().and_then(Value::as_array).map(|list| self.list(list));
         let value = list.unwrap_or_else(|| shown(found.result()));
         let verb = if found.result().is_none_or(Value::is_null) { "found" } else { "read" };
         let clause = match found.node() {
@@ -54,6 +54,15 @@ impl<'t, 'a, 'h> Phrases<'t, 'a, 'h> {
         clause + &key
     }
 
+    /// A list around the elements concerned, or around the gap where a number is missing.
+    fn list(&self, list: &[Value]) -> String {
+        let anchor = |element: &Value| {
+            let next = || list.iter().find(|other| other.as_i64() > element.as_i64().or(Some(i64::MAX)));
+            list.iter().find(|other| *other == element).or_else(next).cloned()
+        };
+        Narrator::list(list, &self.elements.iter().filter_map(anchor).collect::<Vec<_>>())
+    }
+
     /// The clause with its versions: `process 3 wrote 5 (0.951 s to 0.958 s) as version n1/1:2`.
     pub(super) fn state(&self, state: &State) -> String {
         let clause = match (state.op, &state.value) {
@@ -64,7 +73,7 @@ impl<'t, 'a, 'h> Phrases<'t, 'a, 'h> {
             [] => clause,
             [version] if self.is_read(state.op) => format!("{clause} at version {version}"),
             [version] => format!("{clause} as version {version}"),
-            versions => format!("{clause} at versions {}", versions.join(" and ")),
+            versions => format!("{clause} at versions {}", versions.join(", ")),
         }
     }
 
