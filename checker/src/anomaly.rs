@@ -191,14 +191,14 @@ const CATALOGUE: &[AnomalyKind] = &[
         STALE_READ,
         Some(NONLINEARIZABLE),
         "a read returned an overwritten value; the newer write is not known to be lost, because it was \
-         observed then or later, or because only this read missed it",
+         observed then or later, was overwritten, or was missed by only this read",
     ),
     kind(
         LOST_WRITE,
         Some(NONLINEARIZABLE),
         "an acknowledged or observed write disappeared permanently: its value was never observed again, \
-         and the previous value was observed by at least two later operations or replaced by a later \
-         write; or the replicas converged without an acknowledged write that nothing had superseded",
+         and the previous value was observed by at least two later operations and never overwritten, or a later \
+         write acted on it; or the replicas converged without an acknowledged write that nothing had superseded",
     ),
     kind(
         LOST_UPDATE,

@@ -9,8 +9,8 @@
 //! 3. Where every written value is unique, [`item`] decides in O(n log n). Elsewhere `unexplained` refutes in linear
 //!    time what shows a value that nobody can have written, and then [`general`] searches, after `reduce` has left out what cannot matter and `lifetimes` has found what is known of each value.
 //! 4. If there is no order, `judge` goes on until the rest has one: each time, `certificate` finds the few operations that prove it (by what is left when others
-//!    are weakened: `weaken`), `classify` names the anomaly and the observation that it denies, `explain` says it in a
-//!    sentence, and `aside` sets that observation aside.
+//!    are weakened: `weaken`), `classify` names the anomaly and the observation that it denies, and `remainder` excludes
+//!    what its cause explains.
 //!
 //! Models other than registers have a check of the same name in [`modelled`], straight on the general engine.
 //!
@@ -34,6 +34,7 @@ mod object;
 pub mod online;
 mod problem;
 mod reduce;
+mod remainder;
 mod sensitivity;
 mod solve;
 mod unexplained;

@@ -4,6 +4,8 @@
 //! denies is set aside, and the item is judged again ([`super::judge`]). The table is that of
 //! [`Dropped`]; `evidence/aside.rs` applies it a second time, to the events.
 
+use rustc_hash::FxHashSet;
+
 use super::object::{Action, Entry, Object};
 use crate::verdict::{Dropped, Facet};
 
@@ -28,30 +30,43 @@ impl Entry {
 }
 
 impl Object<'_> {
-    /// Sets one observation of an operation, which is given by its place in [`Object::ops`], aside.
-    pub(super) fn set_aside(&mut self, op: usize, facet: Facet) {
-        let failed = self.failed.iter().position(|failed| failed.op == op);
-        let failed = failed.filter(|_| facet == Facet::Acknowledgements).map(|at| self.failed.remove(at));
-        let place = self.entries.binary_search_by_key(&op, |entry| entry.op);
-        match (place, failed) {
-            (Err(at), Some(failed)) => self.entries.insert(at, failed),
-            (Err(_), None) => {}
-            (Ok(at), failed) => match failed.or_else(|| without(self.entries[at], facet)) {
-                Some(left) => self.entries[at] = left,
-                None => drop(self.entries.remove(at)),
-            },
+    /// Sets observations aside. Each operation is given by its place in [`Object::ops`].
+    pub(super) fn set_aside(&mut self, observations: impl Iterator<Item = (usize, Facet)>) {
+        // Entries are removed in one pass at the end, since there may be many.
+        let mut gone = FxHashSet::default();
+        for (op, facet) in observations {
+            let failed = self.failed.binary_search_by_key(&op, |failed| failed.op).ok();
+            let failed = failed.filter(|_| facet == Facet::Acknowledgements).map(|at| self.failed.remove(at));
+            match (self.entries.binary_search_by_key(&op, |entry| entry.op), failed) {
+                (Err(at), Some(failed)) => self.entries.insert(at, failed),
+                (Err(_), None) => {}
+                (Ok(at), Some(failed)) => {
+                    self.entries[at] = failed;
+                    gone.remove(&op);
+                }
+                (Ok(at), None) => match without(self.entries[at], facet) {
+                    Some(left) => self.entries[at] = left,
+                    None => gone.extend([op]),
+                },
+            }
+        }
+        if !gone.is_empty() {
+            self.entries.retain(|entry| !gone.contains(&entry.op));
         }
     }
 
     /// Sets aside what findings of this object did.
     pub(super) fn set_all_aside<'d>(&mut self, dropped: impl Iterator<Item = &'d Dropped>) {
+        let mut each = Vec::new();
         for &Dropped { op, facet, .. } in dropped {
-            match op.map(|index| self.ops.binary_search_by_key(&index, |op| op.index)) {
-                Some(Ok(place)) => self.set_aside(place, facet),
-                Some(Err(_)) => {}
-                None => *self = self.without_all(&[facet]),
+            if let Some(index) = op {
+                each.extend(self.ops.binary_search_by_key(&index, |op| op.index).map(|place| (place, facet)));
+            } else {
+                self.set_aside(each.drain(..));
+                *self = self.without_all(&[facet]);
             }
         }
+        self.set_aside(each.into_iter());
     }
 
     /// What is left without all observations of these sorts.

@@ -1,7 +1,7 @@
 //! From a certificate to a name: which anomaly do these operations show?
 //!
 //! A certificate is a proof, and says nothing of causes. The name is the first that fits. Each is a statement
-//! about the history that anyone can look up in it, and `tests/names.rs` states each of them a second time:
+//! about the history that anyone can look up in it, and `tests/items/names.rs` states each of them a second time:
 //!
 //! 1. An answer contradicts itself: a refused condition met the very value it asked for
 //!    (`condition-failed-though-it-held`), or an applied one replaced another
@@ -17,33 +17,30 @@
 //!    them is not in the certificate, but wrote on that condition what a member saw: `lost-update`; but
 //!    `double-apply` if that value's own write never got an answer (or was sent again), and what first replaced
 //!    it was seen in between. Where only a read of what another rival brought can be denied, it is 6 that names it.
-//! 6. A value came back although it was over ([`returned`]). Then, in this order:
-//!    - a conditional write was applied on it: `lost-update`, but `stale-read` if the newer value is an absence that
-//!      one read saw, and that read is denied;
-//!    - something as new as the newer value was seen at that time or later: `stale-read`;
-//!    - only one look or image saw the old value: `stale-read` too, since one old answer shows no loss;
-//!    - the newer value was absence: `resurrected`;
-//!    - the write of the old value never got an answer (or was sent again), and the value was seen before the
-//!      newer one: `double-apply`;
-//!    - else `lost-write`: the newer value is gone for good.
+//! 6. A value came back although it was over ([`returned`]): `lost-update` if a conditional write was applied on it. Else
+//!    the later operations decide ([`aftermath`]) between `stale-read`, `resurrected`, `double-apply` and `lost-write`.
 //! 7. Otherwise `nonlinearizable`.
 //!
 //! Which observation is denied ([`denied`]) decides one name more: where that is an image, 5 and the first sort of
 //! `stale-read` are a `stale-image`. Either it was looked at apart from the write, or a write was lost.
+//!
+//! [`cause`] adds the other causes that fit, and all responses that the same fault explains.
 
+mod aftermath;
+mod cause;
 mod denied;
-mod explain;
+mod facts;
 mod origin;
 mod returned;
 mod rivals;
 
 use std::collections::HashSet;
 
+use aftermath::{Stale, Undone, losses};
 pub(super) use denied::Denied;
-use explain::Narrator;
 pub(super) use origin::{Origin, Unwritten};
 pub(super) use returned::{Past, Return};
-pub(super) use rivals::{Rivals, Spell};
+pub(super) use rivals::Rivals;
 
 use super::buckets::Buckets;
 use super::cycle;
@@ -52,9 +49,10 @@ use super::minimise::Core;
 use super::object::{Action, Entry, Object};
 use super::weaken::Weakening;
 use crate::anomaly;
+use crate::finding::Finding;
 use crate::history::Outcome;
 use crate::model::register::{ABSENT, Symbol};
-use crate::verdict::{Anomaly, Dropped, Facet};
+use crate::verdict::{Dropped, Facet};
 
 /// What a certificate shows, with the parts that the operations (by entry) play in it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -71,16 +69,12 @@ pub(super) enum Shape {
     RefusedOpaquely { refused: usize },
     /// Operations replaced the same value.
     Rivals(Rivals),
-    /// A condition held on a value that had been replaced.
-    HeldOnOld { back: Return },
-    /// An old value, though a newer one was in force; who saw that later, if anybody did.
-    Stale { back: Return, later: Option<usize> },
-    /// A deleted item came back; `again` saw it too, here and below.
-    Resurrected { back: Return, again: Option<usize> },
-    /// A write came back, whose value had been seen `before`.
-    Twice { back: Return, before: usize, again: Option<usize> },
-    /// A write is gone.
-    Lost { back: Return, again: Option<usize> },
+    /// A condition held on a value that had been replaced; `also` are the other causes that fit.
+    HeldOnOld { back: Return, also: Vec<&'static str> },
+    /// An old value, and no proof that the newer one was lost.
+    Stale(Stale),
+    /// An old value came back for good.
+    Undone(Undone),
     /// None of these.
     Other,
 }
@@ -94,7 +88,7 @@ impl Shape {
             {
                 anomaly::CONDITION_ACCEPTED
             }
-            Self::Rivals(Rivals { between: None, .. }) | Self::Stale { .. } | Self::Other
+            Self::Rivals(Rivals { between: None, .. }) | Self::Stale(_) | Self::Other
                 if denied == Facet::Images =>
             {
                 anomaly::STALE_IMAGE
@@ -107,20 +101,33 @@ impl Shape {
                 Origin::Future { .. } => anomaly::FUTURE_READ,
             },
             Self::Rivals(Rivals { between: None, .. }) | Self::HeldOnOld { .. } => anomaly::LOST_UPDATE,
-            Self::MetItself { .. } | Self::Rivals(_) | Self::Twice { .. } => anomaly::DOUBLE_APPLY,
-            Self::Stale { .. } => anomaly::STALE_READ,
-            Self::Resurrected { .. } => anomaly::RESURRECTED,
-            Self::Lost { .. } => anomaly::LOST_WRITE,
+            Self::MetItself { .. } | Self::Rivals(_) => anomaly::DOUBLE_APPLY,
+            Self::Stale(_) => anomaly::STALE_READ,
+            Self::Undone(undone) => losses(undone.back.new, undone.before.is_some())[0],
             Self::Other => anomaly::NONLINEARIZABLE,
+        }
+    }
+
+    /// The old value that came back, if that is what it shows.
+    fn back(&self) -> Option<&Return> {
+        match self {
+            Self::HeldOnOld { back, .. }
+            | Self::Stale(Stale { back, .. })
+            | Self::Undone(Undone { back, .. }) => Some(back),
+            _ => None,
         }
     }
 
     /// The operations that the sentence speaks of, as far as they need not be in the certificate.
     fn witnesses(&self) -> Vec<usize> {
         match self {
-            Self::Stale { back, later } => [back.newer].into_iter().chain(*later).collect(),
-            Self::Resurrected { again, .. } | Self::Lost { again, .. } => again.iter().copied().collect(),
-            Self::Twice { before, again, .. } => [*before].into_iter().chain(*again).collect(),
+            Self::Stale(Stale { back, overwritten, .. }) => {
+                [back.newer].into_iter().chain(*overwritten).collect()
+            }
+            Self::Undone(Undone { back, again, before, .. }) => {
+                [back.newer, *again].into_iter().chain(*before).collect()
+            }
+            Self::HeldOnOld { back, .. } => vec![back.newer],
             Self::Rivals(Rivals { heirs, spells, between, .. }) => {
                 let spells = spells.iter().flatten();
                 heirs.iter().chain(spells).chain(between).copied().collect()
@@ -130,34 +137,55 @@ impl Shape {
     }
 }
 
-/// The anomaly that a certificate shows, named and explained, and the observation that it denies: one of the `cures`, by
-/// entry, if there are any.
-pub(super) fn anomaly(
+/// A finding, with what it excludes from the rest of the check.
+pub(super) struct Classified {
+    pub(super) finding: Finding,
+    /// The observation that it denies.
+    pub(super) denied: Denied,
+    /// That one first, then the others that its cause explains.
+    pub(super) excluded: Vec<Denied>,
+    /// If an old value came back for good, the last operation that saw it. It is the same for all writes that were undone.
+    pub(super) rollback: Option<usize>,
+    /// Whether its exclusions can affect only proofs of which the excluded operations are members.
+    pub(super) is_local: bool,
+}
+
+/// The finding that a certificate shows. It denies one of the `cures`, by entry, if there are any. `recorded` is the
+/// object before anything was excluded.
+pub(super) fn finding(
+    recorded: &Object<'_>,
     history: &Weakening<'_, '_>,
     certificate: &Core,
     cures: &[(usize, Facet)],
-) -> (Anomaly, Denied) {
-    let object = history.object;
-    let case = Case { object, writers: &history.writers, members: &certificate.members };
+) -> Classified {
+    let (object, members) = (history.object, &certificate.members);
+    let case = Case { recorded, object, writers: &history.writers, members };
     let shape = case.shape_with(cures);
     let denied = case.denied(&shape, cures);
-    let index = |entry: usize| object.operation(entry).index;
-    let ops: Vec<u64> = certificate.members.iter().map(|&entry| index(entry)).collect();
-    let mut context = case.helpful(&shape);
-    context.retain(|index| !ops.contains(index));
-    let (kind, mut explanation) = case.told(&shape, denied);
-    let irreducible = certificate.irreducible;
-    if !irreducible {
-        explanation.push_str(NOT_SHOWN_NECESSARY);
+    let context = case.helpful(&shape);
+    let (others, count) = if denied == case.named(&shape) { case.explained(&shape) } else { (Vec::new(), 1) };
+    let (name, shape) = case.name(shape, denied);
+    let ops = members.iter().map(|&entry| object.operation(entry).index).collect();
+    let causes: Vec<&str> = std::iter::once(name).chain(case.also_fits(&shape, denied)).collect();
+    let mut finding = Finding::new(name, object.key, ops, case.facts(&shape, denied))
+        .with_context(context)
+        .named_after_mildest(&causes);
+    finding.cause = case.cause(&shape, denied).map(|op| (&object.ops[op]).into());
+    finding.count = count.max(1) as u64;
+    finding.anomaly.irreducible = certificate.irreducible;
+    if members.len() <= COMPARED {
+        finding.anomaly.cycle = cycle::find(object, &history.writers, members);
     }
-    let cycle = match certificate.members.len() {
-        ..=COMPARED => cycle::find(object, &history.writers, &certificate.members),
-        _ => Vec::new(),
+    let excluded: Vec<Denied> =
+        [denied].into_iter().chain(others.into_iter().filter(|&other| other != denied)).collect();
+    let dropped = |one: &Denied| Dropped::whole(Some(object.ops[one.op].index), one.facet);
+    finding.anomaly.dropped = excluded.iter().map(dropped).collect();
+    let rollback = match &shape {
+        Shape::Undone(undone) => undone.missed.last().map(|&at| case.entry(at).op),
+        _ => None,
     };
-    let (kind, key) = (kind.to_owned(), object.key.cloned());
-    let dropped = vec![Dropped::whole(Some(object.ops[denied.op].index), denied.facet)];
-    let dependencies = Vec::new();
-    (Anomaly { kind, key, ops, context, explanation, cycle, irreducible, dropped, dependencies }, denied)
+    let is_local = excluded.iter().all(|&one| case.is_local(one));
+    Classified { finding, denied, excluded, rollback, is_local }
 }
 
 /// What is said of a certificate that is not known to be irreducible.
@@ -171,6 +199,9 @@ const COMPARED: usize = 24;
 const LONGEST_CHAIN: usize = 10_000;
 
 struct Case<'c, 'h> {
+    /// The object with all its observations.
+    recorded: &'c Object<'h>,
+    /// What earlier findings left of it.
     object: &'c Object<'h>,
     /// The entries that write each value.
     writers: &'c Buckets,
@@ -183,20 +214,39 @@ impl Case<'_, '_> {
         &self.object.entries[at]
     }
 
-    /// The shape of the certificate, which is linearizable without any one of the `cures`. If the shape blames a conditional
-    /// or rival write but a read is denied, the result describes that read where it can.
+    /// Whether weakening leaves the same of an operation with this observation and without.
+    fn is_local(&self, denied: Denied) -> bool {
+        let is_unique = |at: usize| {
+            let new = self.entry(at).action.wrote();
+            new.is_some_and(|new| new != ABSENT && self.writers.of(new).len() == 1)
+        };
+        match denied.facet {
+            Facet::Reads | Facet::Images => true,
+            Facet::Conditions => false,
+            Facet::Acknowledgements => {
+                self.object.entries.binary_search_by_key(&denied.op, |entry| entry.op).is_ok_and(is_unique)
+            }
+        }
+    }
+
+    /// The shape of the certificate, which is linearizable without any one of the `cures`. If a read is among them, and a
+    /// stale read explains what the shape blames on a write or on later reads, the result describes that read.
     fn shape_with(&self, cures: &[(usize, Facet)]) -> Shape {
         let shape = self.shape();
         let denied = self.denied(&shape, cures);
-        if denied.facet != Facet::Reads || denied == self.named(&shape) {
-            return shape;
-        }
-        let read = cures.iter().map(|&(at, _)| at).find(|&at| self.entry(at).op == denied.op);
-        let of_the_read = read.and_then(|read| match &shape {
-            Shape::Rivals(rivals) => Some(self.shape_of_return(self.return_after_rival(rivals, read)?)),
-            Shape::HeldOnOld { back } => self.missed_write(back, read),
-            _ => None,
-        });
+        let read = cures.iter().find(|&&(at, facet)| facet == Facet::Reads && self.entry(at).op == denied.op);
+        let Some(&(read, _)) = read else { return shape };
+        let of_the_read = match &shape {
+            Shape::Rivals(rivals) => {
+                self.return_after_rival(rivals, read).map(|back| self.shape_of_return(back))
+            }
+            // The newer value was seen again, so the response in between is the stale one.
+            Shape::Stale(Stale { later: Some(_), back, .. }) if back.seer == read => None,
+            _ => shape
+                .back()
+                .filter(|back| cures.contains(&(back.newer, Facet::Reads)))
+                .and_then(|back| self.missed_write(back, self.also_fits(&shape, denied))),
+        };
         of_the_read.unwrap_or(shape)
     }
 
@@ -210,17 +260,16 @@ impl Case<'_, '_> {
             .unwrap_or(Shape::Other)
     }
 
-    /// The name and the sentence. Where the shape is about another operation than the one that is denied, these are about
-    /// the latter.
-    fn told(&self, shape: &Shape, denied: Denied) -> (&'static str, String) {
-        let narrator = Narrator { object: self.object };
+    /// The name, and the shape that the facts describe. If the given shape is about another operation than the denied one,
+    /// the name is about the latter, and no shape describes it.
+    fn name(&self, shape: Shape, denied: Denied) -> (&'static str, Shape) {
         let was_refused = self.object.ops[denied.op].outcome() == Outcome::Fail;
-        let is_about_it = match shape {
+        let is_about_it = match &shape {
             // A refusal may be wrong by itself, whatever it met.
             Shape::Unwritten(_) if denied.facet == Facet::Conditions && was_refused => false,
             Shape::Unwritten(Unwritten { seer, .. }) if self.entry(*seer).op == denied.op => true,
             _ => {
-                let named = self.named(shape);
+                let named = self.named(&shape);
                 // Who read it shows what is wrong with a write, and only that can be set aside.
                 let is_of_a_write = [Facet::Conditions, Facet::Acknowledgements].contains(&named.facet);
                 let shows_it = is_of_a_write && denied.facet == Facet::Reads;
@@ -228,7 +277,7 @@ impl Case<'_, '_> {
             }
         };
         if is_about_it {
-            return (shape.name(denied.facet), narrator.explain(shape, self.members, denied.facet));
+            return (shape.name(denied.facet), shape);
         }
         let name = match denied.facet {
             Facet::Reads => anomaly::STALE_READ,
@@ -237,7 +286,7 @@ impl Case<'_, '_> {
             Facet::Conditions => anomaly::CONDITION_ACCEPTED,
             Facet::Acknowledgements => anomaly::LOST_WRITE,
         };
-        (name, narrator.deny(denied, self.members))
+        (name, Shape::Other)
     }
 
     fn contradiction(&self) -> Option<Shape> {
@@ -324,6 +373,9 @@ impl Case<'_, '_> {
     /// members saw, failed writes of them, and the witnesses of the sentence.
     fn helpful(&self, shape: &Shape) -> Vec<u64> {
         let mut helpful = shape.witnesses();
+        if let Some(Return { past: Past::Written { last }, .. }) = shape.back() {
+            helpful.push(*last);
+        }
         for &member in self.members {
             let seen = self.entry(member).saw().filter(|&value| value != ABSENT);
             for value in seen.map(|value| self.chain(value)).into_iter().flatten().take(4) {
@@ -338,8 +390,9 @@ impl Case<'_, '_> {
         if let Shape::Unwritten(Unwritten { origin: Origin::Aborted { failed }, .. }) = shape {
             context.push(self.object.ops[*failed].index);
         }
-        context.sort_unstable();
-        context.dedup();
+        if let Shape::Stale(Stale { later: Some(later), .. }) = shape {
+            context.push(self.object.ops[*later].index);
+        }
         context
     }
 }

@@ -11,28 +11,22 @@
 //! of the sort that came with it: without that, all could be explained. Where each sort by itself is right and only
 //! together they are not, this key does not tell which is wrong. Others may ([`judge_all`]).
 //!
-//! A server may be wrong in every answer of a sort. After [`MOST`] findings that deny the same sort of observation,
-//! all that are left of it are set aside at once, and the rest is judged without them. What comes after the first finding
-//! has a small budget of its own ([`GOING_ON`]).
-
-use std::borrow::Cow;
+//! A server may be wrong in every answer of a sort. Then [`Remainder`] excludes many at once. What comes after the first
+//! finding has a small budget of its own ([`GOING_ON`]).
 
 use super::certificate;
-use super::classify::{self, Denied};
+use super::classify::{self, Classified, Denied};
 use super::general::{Answer, END, Exhausted, Limits};
 use super::merge::{Apart, ObjectReport, Observed};
 use super::minimise::Core;
 use super::object::Object;
 use super::problem::Problem;
+use super::remainder::{MOST, Remainder};
 use super::solve::{Engine, Solution};
 use super::weaken::Weakening;
-use crate::finding::{Facts, Finding};
 use crate::history::{Moment, Operation};
 use crate::parallel::in_parallel;
-use crate::verdict::{Anomaly, Dropped, Facet, Validity};
-
-/// Findings of one item that deny the same sort of observation and are told one by one.
-const MOST: usize = 64;
+use crate::verdict::{Facet, Validity};
 
 /// Steps for each operation of an item that all searches after the first one may take together. Where that is not
 /// enough, what is left beside the findings is undecided; but nobody waits for a violation that was found.
@@ -86,9 +80,8 @@ pub(super) fn judge_all(
 /// Judges one item. One sort of observation may be suspected.
 fn judge(object: &Object<'_>, engine: Engine, limits: Limits, suspected: Option<Facet>) -> ObjectReport {
     let mut course = Course::new(limits, object.entries.len());
-    let mut anomalies = Vec::new();
-    let mut left = Cow::Borrowed(object);
-    let whole = course.solve(&left, &[], engine);
+    let mut remainder = Remainder::new(object);
+    let whole = course.solve(object, &[], engine);
     let mut rest = whole.answer;
     let mut whole = Some(whole);
     let mut alone = [validity(rest); 3];
@@ -106,38 +99,37 @@ fn judge(object: &Object<'_>, engine: Engine, limits: Limits, suspected: Option<
         let untold = &sorts[stage + 1..];
         loop {
             // So it is of the last one, before anything was set aside.
-            let known = whole.take_if(|_| untold.is_empty() && anomalies.is_empty());
-            let solution = known.unwrap_or_else(|| course.solve(&left, untold, engine));
+            let known = whole.take_if(|_| untold.is_empty() && remainder.is_whole());
+            let solution = known.unwrap_or_else(|| course.solve(&remainder.left, untold, engine));
             rest = solution.answer;
             let Answer::Not { at } = rest else { break };
-            let Some((mut anomaly, denied)) = course.finding(&left, at, &solution, engine, sorts[stage])
+            let Some(found) = course.finding((object, &remainder.left), at, &solution, engine, sorts[stage])
             else {
                 rest = undecided(at);
                 break 'stages;
             };
-            let Denied { op, facet } = denied;
-            // An operation that is still open has observed nothing; but only a condition says what it does.
-            let Operation { call, ret, .. } = object.ops[op];
-            course.same_until(if facet == Facet::Conditions { Some(call) } else { ret });
-            left.to_mut().set_aside(op, facet);
-            if course.denies(facet) {
-                anomaly.dropped.push(Dropped::whole(None, facet));
-                left = Cow::Owned(left.without_all(&[facet]));
+            for &Denied { op, facet } in &found.excluded {
+                // An operation that is still open has observed nothing; but only a condition says what it does.
+                let Operation { call, ret, .. } = object.ops[op];
+                course.same_until(if facet == Facet::Conditions { Some(call) } else { ret });
             }
-            anomalies.push(anomaly);
+            course.denies(found.denied.facet);
+            remainder.add(found);
         }
     }
+    let unchecked = remainder.unchecked;
+    let (findings, left) = remainder.finish();
     let apart = Apart {
         alone,
-        facets: match anomalies.is_empty() {
+        facets: match findings.is_empty() {
             true => alone,
             false => blamed(course.facets(object, alone, engine), suspected),
         },
         observed: Observed::of(object),
         left: Observed::of(&left),
+        unchecked,
     };
     let Course { same_until, steps, certificate_steps, .. } = course;
-    let findings = anomalies.into_iter().map(|anomaly| Finding::of(anomaly, Facts::Unstated)).collect();
     ObjectReport { rest, findings, same_until, apart: Some(apart), steps, certificate_steps }
 }
 
@@ -269,12 +261,12 @@ impl Course {
     /// this sort, if it proves nothing without one.
     fn finding(
         &mut self,
-        object: &Object<'_>,
+        (recorded, object): (&Object<'_>, &Object<'_>),
         at: Moment,
         solution: &Solution,
         engine: Engine,
         sort: Facet,
-    ) -> Option<(Anomaly, Denied)> {
+    ) -> Option<Classified> {
         let mut history = Weakening::new(object);
         let (certificate, steps) = certificate::find(&mut history, at, solution, engine, self.to_prove());
         self.proved(steps);
@@ -293,7 +285,7 @@ impl Course {
         if cures.iter().any(|&(_, facet)| facet == sort) {
             cures.retain(|&(_, facet)| facet == sort);
         }
-        Some(classify::anomaly(&history, &certificate, &cures))
+        Some(classify::finding(recorded, &history, &certificate, &cures))
     }
 
     /// Which sorts of observation are wrong: those that are refuted `alone`; where there is none, those that two

@@ -10,7 +10,8 @@ use super::general::{Answer, END, Exhausted};
 use super::object::{Action, Entry, Object};
 use crate::finding::Finding;
 use crate::history::{Key, Moment};
-use crate::verdict::{Facets, Reach, Report, Validity};
+use crate::verdict::{Facet, Facets, Reach, Report, Validity};
+use crate::wording::named;
 
 /// The result for one object.
 #[derive(Debug)]
@@ -40,6 +41,8 @@ pub(super) struct Apart {
     pub(super) observed: Observed,
     /// What is left of that beside the anomalies. Of the rest nobody knows whether it is right.
     pub(super) left: Observed,
+    /// Observations that were excluded unchecked, because too many of them were wrong.
+    pub(super) unchecked: Option<Facet>,
 }
 
 /// How much was observed of an object.
@@ -122,6 +125,10 @@ fn merge_all(objects: &[&dyn Judged], reports: Vec<ObjectReport>) -> Report {
             result.facets.get_or_insert(Facets::RIGHT).add(apart.facets);
             observed.add(apart.observed);
             left.add(apart.left);
+            let is_decided = !matches!(report.rest, Answer::Unknown { .. });
+            result
+                .unknown
+                .extend(apart.unchecked.filter(|_| is_decided).map(|facet| unchecked(*object, facet)));
         }
     }
     let spans = || objects.iter().flat_map(|object| object.spans());
@@ -164,6 +171,16 @@ fn reach(object: &dyn Judged, report: &ObjectReport) -> Option<Reach> {
     Some(Reach { key: object.key().cloned(), operations: spans.len() as u64, ordered, ends_at })
 }
 
+fn unchecked(object: &dyn Judged, facet: Facet) -> String {
+    let what = match facet {
+        Facet::Reads => "reads",
+        Facet::Conditions => "conditions",
+        Facet::Images => "old images",
+        Facet::Acknowledgements => "outcomes of writes",
+    };
+    format!("{}: too many {what} are wrong to check the rest for other anomalies", named(object.key()))
+}
+
 /// Says which object and which window could not be decided, and why.
 fn undecided(object: &dyn Judged, from: Moment, to: Moment, why: Exhausted) -> String {
     let mut window = object.spans().filter(|span| span.call <= to && span.ret > from);
@@ -173,7 +190,7 @@ fn undecided(object: &dyn Judged, from: Moment, to: Moment, why: Exhausted) -> S
         Exhausted::Steps => "its step budget is exhausted",
         Exhausted::Bytes => "the search exceeds its memory budget",
     };
-    let key = object.key().map_or_else(|| "the object".to_owned(), |key| format!("key {key}"));
+    let key = named(object.key());
     format!(
         "{key}: undecided in the window of the operations invoked at events {first} to {last}, because {reason}"
     )

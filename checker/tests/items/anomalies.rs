@@ -38,9 +38,9 @@ fn stale_read_an_old_value_while_the_newer_one_is_still_seen() {
     assert_eq!(found.context, [6], "who still saw the newer value");
     assert_eq!(
         found.explanation,
-        "Process 1 read 1 (0.004 s to 0.005 s), although before that process 0 wrote 2 (0.002 s to 0.003 s), and \
-         still earlier process 0 wrote 1 (0.000 s to 0.001 s); at that time or later, process 2 read 2 (0.006 s to \
-         0.007 s)."
+        "Process 0 wrote 1 (0.000 s to 0.001 s), and then process 0 wrote 2 (0.002 s to 0.003 s). After that, \
+         process 1 read 1 (0.004 s to 0.005 s), although 1 had been overwritten. That response was stale, because \
+         later process 2 read 2 (0.006 s to 0.007 s)."
     );
 }
 
@@ -56,11 +56,29 @@ fn a_circle_of_before_and_after_is_told_where_there_is_one() {
 }
 
 #[test]
+fn each_operation_of_the_proof_has_its_own_verb() {
+    let writes = new().invoke(0, "write", 5).write(1, 6).invoke(1, "cas", json!([6, 7])).ok(0, 5);
+    let found = anomaly(writes.invoke(2, "read", ()).ok(1, json!([6, 7])).ok(2, 5).read(3, 7).read(4, 7));
+    let clauses = [
+        (0, "0 wrote 5"),
+        (1, "1 wrote 6"),
+        (3, "1 changed 6 to 7"),
+        (5, "2 read 5"),
+        (8, "3 read 7"),
+        (10, "4 read 7"),
+    ];
+    for (index, clause) in clauses.into_iter().filter(|(index, _)| found.ops.contains(index)) {
+        assert!(found.explanation.contains(&format!("rocess {clause} (")), "{index}: {}", found.explanation);
+    }
+    assert!(found.ops.len() >= 3, "{found:?}");
+}
+
+#[test]
 fn stale_read_of_absence() {
     let found = anomaly(new().write(0, 1).read(1, ()).read(1, 1));
     assert_eq!(found.kind, "stale-read");
     assert_eq!(found.ops, [0, 2]);
-    assert!(found.explanation.starts_with("Process 1 found nothing"), "{found:?}");
+    assert!(found.explanation.contains("After that, process 1 found nothing"), "{found:?}");
 }
 
 #[test]
@@ -97,9 +115,9 @@ fn lost_write_the_newer_value_is_gone_for_good() {
     assert_eq!((found.kind.as_str(), found.ops.len()), ("lost-write", 3));
     assert_eq!(
         found.explanation,
-        "Process 2 read 1 (0.006 s to 0.007 s), although before that process 0 wrote 2 (0.002 s to 0.003 \
-         s), and still earlier process 0 wrote 1 (0.000 s to 0.001 s); so did process 1 (0.004 s to 0.005 \
-         s); nothing shows that 2 was still present after that."
+        "Process 0 wrote 1 (0.000 s to 0.001 s), and then process 0 wrote 2 (0.002 s to 0.003 s). After that, \
+         process 2 read 1 (0.006 s to 0.007 s), although 1 had been overwritten. In addition, process 1 read 1 \
+         (0.004 s to 0.005 s). Nothing shows that 2 was still stored afterwards, so that write was lost."
     );
     let image = new().write(0, 1).write(0, 2).invoke(1, "write", 3).ok_observed(1, 1).read(0, 3);
     assert_eq!(anomaly(image).kind, "stale-image", "one image by itself shows no loss");
@@ -136,7 +154,11 @@ fn resurrected_a_deleted_item_comes_back() {
     let conditional = new().write(0, 1).cas(0, 1, ()).read(1, 1).read(1, 1);
     assert_eq!(anomaly(conditional).kind, "resurrected");
     let deleted_again = new().write(0, 1).write(0, ()).read(1, 1).read(1, 1).write(0, ()).read(1, ());
-    assert_eq!(anomaly(deleted_again).kind, "resurrected", "the later absence is that of another delete");
+    assert_eq!(
+        anomaly(deleted_again).kind,
+        "stale-read",
+        "the second delete hides whether the first was undone"
+    );
 }
 
 #[test]
@@ -163,22 +185,27 @@ fn stale_image_two_writes_replaced_one_absence() {
     assert_eq!(found.kind, "stale-image");
     assert_eq!(
         found.explanation,
-        "Only one operation can have replaced the absence that the delete by process 2 (0.002 s to 0.005 \
-         s) left, but two did: process 3 wrote 3, replacing nothing, (0.003 s to 0.006 s), and process 1 \
-         wrote 4, replacing nothing, (0.004 s to 0.007 s). Either the old image is stale, or a write was \
-         lost before it was observed."
+        "Process 2 deleted the item, replacing 1 (0.002 s to 0.005 s). Only one write can have created the item \
+         again, but two did: process 3 wrote 3, replacing nothing (0.003 s to 0.006 s), and process 1 wrote 4, \
+         replacing nothing (0.004 s to 0.007 s). Either an old image is stale, or a write was lost. The proof also \
+         relies on this: process 0 wrote 1, replacing nothing (0.000 s to 0.001 s)."
     );
     let beginning = new().invoke(0, "write", 1).ok_observed(0, ()).invoke(1, "write", 2).ok_observed(1, ());
     let found = anomaly(beginning);
     assert_eq!(found.kind, "stale-image");
-    assert!(found.explanation.contains("the initial absence"), "{}", found.explanation);
+    assert!(
+        found.explanation.contains("only one can have found it initially absent"),
+        "{}",
+        found.explanation
+    );
     let twice =
         new().invoke(8, "write", ()).invoke(9, "write", ()).invoke(0, "write", 1).invoke(1, "write", 2);
     let twice = twice.invoke(2, "write", 3).invoke(3, "write", 4).ok(8, ()).ok(9, ());
     let found = anomaly((0..4).fold(twice, |history, process| history.ok_observed(process, ())));
     assert_eq!(found.kind, "stale-image");
     assert!(
-        found.explanation.starts_with("4 operations replaced nothing, but the item was absent only 3 times"),
+        found.explanation.starts_with("4 writes each found that the item was absent")
+            && found.explanation.contains("only 3 times: initially; process 8 deleted the item"),
         "{}",
         found.explanation
     );
@@ -194,7 +221,7 @@ fn stale_read_one_read_misses_a_value_on_which_a_condition_then_holds() {
     let after = |history: HistoryBuilder| anomaly(history.invoke(3, "cas", json!([1, 3])).ok_observed(3, 1));
     let found = after(new().write(0, 1).invoke(1, "write", ()).info(1).read(2, ()));
     assert_eq!((found.kind.as_str(), found.dropped[0].op), ("stale-read", Some(4)));
-    assert!(found.explanation.starts_with("Process 2 found nothing"), "{}", found.explanation);
+    assert!(found.explanation.contains("After that, process 2 found nothing"), "{}", found.explanation);
     let overwritten = after(new().write(0, 1).invoke(1, "write", 2).info(1).read(2, 2));
     assert_eq!(overwritten.kind, "lost-update", "2 is newer than 1, so its read is not stale");
     assert_eq!(after(new().write(0, 1).write(1, ())).kind, "lost-update", "the delete was acknowledged");
@@ -216,8 +243,8 @@ fn phantom_value_written_elsewhere() {
     };
     assert_eq!(
         told(8),
-        "Process 1 read 7 (0.002 s to 0.003 s), which was never written to this key. Process 2 wrote 7 to \
-         key b (0.004 s to 0.005 s): the response may belong to another request."
+        "Process 1 read 7 (0.002 s to 0.003 s), but 7 was never written to this key. On key b, process 2 wrote 7 \
+         (0.004 s to 0.005 s), so the response may belong to another request."
     );
     assert!(told(7).ends_with("was never written to this key."), "{}", told(7));
 }
@@ -235,7 +262,7 @@ fn phantom_value_its_write_failed_and_came_too_late() {
     let found = anomaly(new().read(0, 1).invoke(1, "write", 1).fail(1));
     assert_eq!(found.kind, "phantom-value");
     assert!(
-        found.explanation.contains("process 1 (0.002 s to 0.003 s) tried only later"),
+        found.explanation.contains("Only afterwards, process 1 failed to write 1 (0.002 s to 0.003 s)"),
         "{}",
         found.explanation
     );
@@ -296,7 +323,7 @@ fn nonlinearizable_where_no_other_name_fits() {
         |history: HistoryBuilder| history.invoke(0, "cas", json!([2, 1])).cas(1, 1, 2).ok(0, json!([2, 1]));
     let found = anomaly(each_over_the_other(new().write(0, 3)));
     assert_eq!((found.kind.as_str(), found.ops.as_slice()), ("nonlinearizable", [2].as_slice()));
-    assert!(found.explanation.contains("process 0 wrote 1 on the condition"), "{}", found.explanation);
+    assert!(found.explanation.contains("process 0 changed 2 to 1"), "{}", found.explanation);
 }
 
 /// Of weakened operations, a write and then a delete of what it wrote may have made the item absent.
@@ -341,7 +368,7 @@ fn sentences_name_clients_where_there_are_any() {
     let mut events = history.events();
     events[2].client = Number::new(4);
     let result = Linearizable::register().check(&events, &Budget::default());
-    assert!(result.anomalies[0].explanation.starts_with("Client 4 found nothing"), "{:?}", result.anomalies);
+    assert!(result.anomalies[0].explanation.contains("client 4 found nothing"), "{:?}", result.anomalies);
     for event in &mut events {
         event.time = 0;
     }

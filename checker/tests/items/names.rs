@@ -21,6 +21,8 @@ use rand::{RngExt, SeedableRng};
 
 /// A history with a finding, and the certificate as bits.
 struct Found<'h> {
+    /// The history before earlier findings excluded anything.
+    recorded: &'h [Op],
     ops: &'h [Op],
     members: u32,
     /// The certificate alone in full, the rest weakened.
@@ -72,10 +74,10 @@ fn a_look(value: Value, start: usize, end: usize) -> Meaning {
 }
 
 impl<'h> Found<'h> {
-    fn new(ops: &'h [Op], anomaly: &Anomaly) -> Self {
+    fn new(recorded: &'h [Op], ops: &'h [Op], anomaly: &Anomaly) -> Self {
         let place = |index: &u64| ops.iter().position(|op| op.index == *index).expect("an invocation");
         let members = anomaly.ops.iter().map(place).fold(0, |set, at| set | 1 << at);
-        Self { ops, members, meanings: meanings(ops, members) }
+        Self { recorded, ops, members, meanings: meanings(ops, members) }
     }
 
     fn members(&self) -> impl Iterator<Item = &'h Op> {
@@ -165,7 +167,7 @@ impl<'h> Found<'h> {
         found
     }
 
-    /// Who saw the value of `newer` at the time of the seer or later, unless it may have been written once more.
+    /// Whether the value of `newer` was seen after the seer, unless it may have been written once more.
     fn is_seen_later(&self, seer: &Op, newer: &Op) -> bool {
         let value = leaves(newer);
         let keeps = |op: &Op| matches!(op.call, Call::Cas(old, new) if old == new);
@@ -175,7 +177,7 @@ impl<'h> Found<'h> {
                 && writers().any(|op| end(op).is_none_or(|end| end > seer.called) && op.called < until)
         };
         self.ops.iter().any(|op| {
-            let later = end(op).filter(|&end| end > seer.called && op.index != seer.index);
+            let later = end(op).filter(|_| precedes(seer, op));
             saw(op) == value && later.is_some_and(|end| !rewritten(end))
         })
     }
@@ -193,7 +195,7 @@ impl<'h> Found<'h> {
                     .filter(shows)
                     .any(|op| op.index == newer.index || !self.is_back(seer, seer, op))
         };
-        let looks = self.ops.iter().filter(|op| op.index != seer.index && end(op) > Some(after));
+        let looks = self.recorded.iter().filter(|op| op.index != seer.index && end(op) > Some(after));
         looks.filter_map(saw).any(is_newer)
     }
 
@@ -227,9 +229,58 @@ impl<'h> Found<'h> {
             let is_other = op.index != seer.index && saw(op) == saw(seer) && precedes(newer, op);
             is_other && !self.is_back(op, seer, newer)
         };
+        // A rejected condition on the newer value, or a write on the old one whose value was seen.
+        let acted = |op: &Op| match (op.call, op.answer()) {
+            (Call::Cas(old, _), Answer::Refused(None)) => Some(old) == leaves(newer),
+            (Call::Cas(old, new), Answer::Info) => {
+                Some(old) == saw(seer) && self.ops.iter().any(|other| saw(other) == Some(new))
+            }
+            _ => false,
+        };
         leaves(seer) != saw(seer)
+            || self.ops.iter().any(|op| precedes(newer, op) && acted(op))
             || self.witnesses(seer, newer).next().is_some()
             || self.ops.iter().any(again)
+    }
+
+    /// Whether only reads saw the old value again, and at most one of them began after another write had been
+    /// acknowledged or seen.
+    fn is_overwritten(&self, seer: &Op, newer: &Op) -> bool {
+        let missed: Vec<&Op> = self.witnesses(seer, newer).chain([seer]).collect();
+        let overwrites = |write: &Op| {
+            let is_seen = |op: &&Op| write.answer() == Answer::Info && saw(op) == wrote(write);
+            let mut signs = self.ops.iter().filter(|op| op.index == write.index || is_seen(op));
+            signs.any(|sign| {
+                end(sign).is_some() && missed.iter().filter(|read| precedes(sign, read)).count() < 2
+            })
+        };
+        let mut writes = self
+            .ops
+            .iter()
+            .filter(|op| wrote(op).is_some() && op.index != newer.index && !precedes(op, newer));
+        missed.iter().all(|op| op.call == Call::Read) && writes.any(overwrites)
+    }
+
+    /// Whether a blind write of a third value began after all other operations had ended but reads of that value, and only
+    /// reads saw the old value again. Then a lagging replica explains everything.
+    fn ends_overwritten(&self, seer: &Op, newer: &Op) -> bool {
+        let is_last = |write: &&Op| {
+            let is_before = |op: &Op| {
+                op.index == write.index
+                    || precedes(op, write)
+                    || (op.call == Call::Read && saw(op) == wrote(write))
+            };
+            matches!((write.call, write.answer()), (Call::Write(_), Answer::Ok(None)))
+                && self.ops.iter().all(is_before)
+        };
+        let is_plain = |op: &Op| {
+            !precedes(newer, op)
+                || op.call == Call::Read
+                || (matches!(op.call, Call::Write(_)) && saw(op).is_none())
+        };
+        seer.call == Call::Read
+            && self.ops.iter().all(is_plain)
+            && self.ops.iter().any(|op| is_last(&op) && precedes(seer, op))
     }
 
     /// Whether the looks at the old value are right if writes may be lost that were acknowledged.
@@ -341,7 +392,9 @@ impl<'h> Found<'h> {
             "stale-read" => {
                 let is_old = |seer: &Op, newer: &Op| {
                     !is_cas(seer)
-                        && (self.newer_is_seen(seer, newer, seer.called) || self.is_alone(seer, newer))
+                        && (self.newer_is_seen(seer, newer, seer.called)
+                            || self.is_alone(seer, newer)
+                            || self.is_overwritten(seer, newer))
                 };
                 // Or a read against an image, and elsewhere it is reads that are wrong.
                 let is_read = |op: &Op| op.call == Call::Read;
@@ -351,6 +404,7 @@ impl<'h> Found<'h> {
             "lost-write" | "resurrected" => self.came_back(|seer, newer| {
                 (leaves(newer) == Some(ABSENT)) == (name == "resurrected")
                     && !self.is_seen_later(seer, newer)
+                    && !self.ends_overwritten(seer, newer)
                     && self.is_for_good(seer, newer)
                     && self.loss_explains(seer, newer)
             }),
@@ -414,7 +468,7 @@ fn every_name_is_true_of_the_history_that_bears_it() {
             let events = crate::oracle::history::events(&left);
             let lines: Vec<String> =
                 events.iter().filter_map(|event| serde_json::to_string(event).ok()).collect();
-            let holds = Found::new(&left, anomaly).is(&anomaly.kind);
+            let holds = Found::new(&ops, &left, anomaly).is(&anomaly.kind);
             left = after(&ops, &left, &anomaly.dropped);
             if !holds {
                 let Anomaly { kind, ops, explanation, .. } = anomaly;

@@ -5,7 +5,7 @@
 //! left, and what the last one leaves must be linearizable. What is set aside is only of the sort that the finding
 //! denies, so who knows of one fault can't be kept from seeing another one. And each sort is judged by itself.
 
-use growler_checker::verdict::{CheckResult, Dropped, Facet, Validity};
+use growler_checker::verdict::{Anomaly, CheckResult, Dropped, Facet, Validity};
 
 use super::history::{Answer, Call, Op, Value};
 use super::orders::{fault_of_certificate, linearizable};
@@ -63,16 +63,26 @@ pub(crate) fn fault_of_findings(ops: &[Op], result: &CheckResult) -> Option<Stri
         if let Some(fault) = fault_of_certificate(&left, &found.ops) {
             return Some(format!("finding {at}, {:?}: {fault}", found.ops));
         }
-        let [Dropped { op: Some(_), facet, .. }] = found.dropped[..] else {
+        let [Dropped { op: Some(_), facet, .. }, ..] = found.dropped[..] else {
             return Some(format!("finding {at} sets aside {:?}", found.dropped));
         };
-        let before = std::mem::take(&mut left);
-        left = after(ops, &before, &found.dropped);
-        if left == before {
-            return Some(format!("finding {at} sets aside what is not there: {:?}", found.dropped));
+        for dropped in &found.dropped {
+            let before = std::mem::take(&mut left);
+            left = after(ops, &before, std::slice::from_ref(dropped));
+            if left == before || dropped.op.is_none() {
+                return Some(format!("finding {at} sets aside what is not there: {:?}", found.dropped));
+            }
+        }
+        // Only a write that was undone explains more than one sort: its acknowledgement, and the reads that saw it.
+        let is_undone = ["lost-write", "resurrected", "double-apply"].contains(&found.kind.as_str());
+        if found.dropped.iter().any(|dropped| dropped.facet != facet) {
+            if !is_undone {
+                return Some(format!("finding {at} sets aside several sorts: {:?}", found.dropped));
+            }
+            continue;
         }
         // Who knows of this sort of fault, and of no other, must be shown one if there is one.
-        let is_known = |other: &growler_checker::verdict::Anomaly| other.dropped[0].facet == facet;
+        let is_known = |other: &Anomaly| other.dropped.iter().all(|dropped| dropped.facet == facet);
         if result.anomalies.iter().all(is_known) && !linearizable(&without_all(ops, &[facet]), u32::MAX) {
             return Some(format!("without all {facet:?} it is refuted, and all findings deny these"));
         }

@@ -194,9 +194,12 @@ fn finding(
         circle: anomaly.cycle.iter().map(precedence).collect(),
         steps: steps.map(|(story, step)| step_row(story, step, seen)).collect(),
         untold: story.as_ref().map_or(0, |story| story.untold),
-        dropped: join_and(&anomaly.dropped.iter().map(set_aside).collect::<Vec<_>>(), "and"),
+        dropped: all_set_aside(&anomaly.dropped),
         cause: cause(contents, anomaly, replicas.as_ref().map(|replicas| replicas.since_ns)),
-        picture: story.as_ref().filter(is_drawable).map(|story| draw(story, anomaly, run_ns)),
+        picture: story
+            .as_ref()
+            .filter(is_drawable)
+            .map(|story| draw(story, anomaly, contents.facts(check, anomaly), run_ns)),
         replicas,
     }
 }
@@ -217,6 +220,14 @@ fn step_row(story: &Story<'_>, step: &Step<'_>, seen: &mut BTreeSet<u64>) -> Ste
 fn precedence(two: &Precedence) -> String {
     let Precedence { before, after, ended, began } = two;
     format!("{before} preceded {after}: operation {ended} completed before {began} started")
+}
+
+/// The first few excluded observations, and the number of the others.
+fn all_set_aside(dropped: &[Dropped]) -> String {
+    const LISTED: usize = 8;
+    let mut parts: Vec<String> = dropped.iter().take(LISTED).map(set_aside).collect();
+    parts.extend((dropped.len() > LISTED).then(|| format!("{} more", dropped.len() - LISTED)));
+    join_and(&parts, "and")
 }
 
 /// An observation that the rest of the object was judged without.

@@ -16,6 +16,7 @@ use super::axis::rounded;
 use crate::story::{Step, Story};
 use crate::visible::visible;
 use contradiction::Contradiction;
+use growler_checker::finding::Facts;
 use growler_checker::verdict::Anomaly;
 
 const GUTTER: f64 = 92.0;
@@ -128,8 +129,8 @@ enum Mark {
 }
 
 /// Draws a story, with the contradiction of its anomaly.
-pub(super) fn draw(story: &Story<'_>, anomaly: &Anomaly, run_end_ns: u64) -> Picture {
-    let contradiction = contradiction::find(anomaly, story);
+pub(super) fn draw(story: &Story<'_>, anomaly: &Anomaly, facts: &Facts, run_end_ns: u64) -> Picture {
+    let contradiction = contradiction::find(anomaly, facts, story);
     let is_needed = |step: &Step<'_>| {
         let index = step.op.index;
         step.proof || contradiction.iter().any(|found| found.culprit == index || found.cited.contains(&index))
@@ -384,7 +385,8 @@ mod tests {
         let steps = operations.iter().map(|op| Step { op: *op, proof: true }).collect();
         let story =
             Story { steps, untold: 0, faults: plan.faults.iter().collect(), span: (5, 9_000_000_001) };
-        let picture = draw(&story, &Anomaly::claim("nonlinearizable", &[0, 1, 3]), 10_000_000_000);
+        let picture =
+            draw(&story, &Anomaly::claim("nonlinearizable", &[0, 1, 3]), &Facts::Unstated, 10_000_000_000);
         let bar = |i: usize| (picture.bars[i].x, picture.bars[i].x + picture.bars[i].width);
         assert!(bar(0).0 < bar(1).0 && bar(1).0 < bar(0).1, "they overlap");
         assert!(bar(0).1 < bar(2).0, "one after the other");

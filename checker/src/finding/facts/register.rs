@@ -1,17 +1,371 @@
-//! The facts of registers that are not linearizable.
+//! The facts of registers that are not linearizable, and their sentences. A null value is an absent item.
+
+use std::cell::RefCell;
+
+use serde_json::Value;
 
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
-use crate::finding::op::facts;
+use crate::finding::op::{Op, facts};
+use crate::wording::{capitalised, listed, named, shown};
 
 facts! {
+    /// `read` is the operation that observed a value: by reading it, as an old image, or through a condition that held.
     enum RegisterFacts {
-        Placeholder {},
+        /// A write was rejected, and reported the value that its condition required.
+        RejectedOnExpectedValue { write: Op, expected: Value },
+        /// A write was rejected, and the rest of the proof shows that its condition was true throughout.
+        RejectedWhileTrue { write: Op, expected: Value },
+        /// A write was applied, and reported another value than its condition required.
+        AppliedOnOtherValue { write: Op, value: Value, expected: Value, observed: Value },
+        /// A write reported that it replaced the value that only it wrote.
+        ReplacedItself { write: Op, value: Value },
+        /// A value was observed that had not been written.
+        Unwritten {
+            read: Op,
+            response: Response,
+            observed: Value,
+            /// The value that had not been written: `observed`, or one that conditional writes lead from.
+            missing: Value,
+            source: Source,
+        },
+        /// More writes replaced a value than it was stored.
+        ReplacedTwice {
+            value: Value,
+            writes: Vec<Op>,
+            /// The writes that stored it. With the initial absence, if that counts, they are one fewer than `writes`.
+            stored_by: Vec<Op>,
+            /// An operation that observed the first write's value before the second began.
+            between: Option<Op>,
+            /// The response that was excluded.
+            response: Response,
+        },
+        /// A condition held on a value that had been replaced.
+        AppliedOnOldValue { #[serde(flatten)] missed: Missed },
+        /// A response missed a write, and nothing proves that the write was lost.
+        StaleValue {
+            #[serde(flatten)]
+            missed: Missed,
+            /// An operation that observed a newer value at that time or later.
+            seen_later: Option<Op>,
+            /// An operation that shows that the missed write was overwritten.
+            overwritten: Option<Op>,
+        },
+        /// An old value came back and stayed.
+        RolledBack {
+            #[serde(flatten)]
+            missed: Missed,
+            /// Another operation that missed the write.
+            again: Op,
+            /// An operation that observed the old value earlier, if its write was indeterminate or retried.
+            seen_before: Option<Op>,
+            /// The number of acknowledged writes that are known to be undone.
+            writes: u64,
+        },
+        /// No order explains the proof. One would without this response of `op`.
+        NoOrder { op: Op, response: Response },
+    }
+
+    /// A part of a response.
+    choice Response { Read, Condition, OldImage, Acknowledgement }
+
+    /// What is known of the write of a value that was observed too early.
+    enum Source {
+        /// There is none on this key. `elsewhere` wrote the value to another.
+        Nobody { elsewhere: Option<Op> },
+        /// It failed.
+        Failed { write: Op },
+        /// It failed, and began after the response.
+        FailedLater { write: Op },
+        /// It began after the response.
+        Later { write: Op },
+    }
+
+    /// `newer` wrote or observed `expected`, and completed before `read` began, which observed an older value.
+    struct Missed { read: Op, observed: Value, newer: Op, expected: Value, order: Order }
+
+    /// Why the observed value is the older one.
+    enum Order {
+        /// Conditions or old images lead from it to the newer value.
+        Replaced {},
+        /// `first` completed before `second` began. Conditions or old images link their values to the two.
+        RealTime { first: Op, first_value: Value, second: Op, second_value: Value },
+        /// Its last write completed before the newer operation began.
+        LastWrite { write: Op },
+        /// It is the initial absence.
+        NeverDeleted {},
+        /// No write can have brought it back in between.
+        NotRestored {},
     }
 }
 
 impl RegisterFacts {
-    pub(super) fn explain(&self, _text: &Narrator<'_, '_>, _anomaly: &Anomaly) -> String {
-        String::new()
+    pub(super) fn explain(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
+        let account = Account { text, proof: &anomaly.ops, mentioned: RefCell::default() };
+        let sentence = capitalised(&account.sentence(self));
+        match account.rest().as_slice() {
+            [] => sentence,
+            rest => format!("{sentence} The proof also relies on this: {}.", listed(rest)),
+        }
     }
+}
+
+/// Writes one explanation, and keeps track of the operations that it has mentioned.
+struct Account<'a, 'n, 'h> {
+    text: &'a Narrator<'n, 'h>,
+    proof: &'a [u64],
+    mentioned: RefCell<Vec<Op>>,
+}
+
+impl Account<'_, '_, '_> {
+    fn mention(&self, op: Op) -> Op {
+        self.mentioned.borrow_mut().push(op);
+        op
+    }
+
+    fn clause(&self, op: Op) -> String {
+        self.text.clause(self.mention(op))
+    }
+
+    /// The clause of an operation that wrote or observed this value.
+    fn showed(&self, op: Op, value: &Value) -> String {
+        self.text.wrote(self.mention(op), value)
+    }
+
+    /// The clauses of the proof's operations that have not been mentioned yet.
+    fn rest(&self) -> Vec<String> {
+        let mentioned = self.mentioned.replace(self.proof.iter().copied().map(Op::Index).collect());
+        let rest = self.proof.iter().copied().map(Op::Index).filter(|op| !mentioned.contains(op));
+        rest.map(|op| self.text.clause(op)).collect()
+    }
+
+    fn sentence(&self, facts: &RegisterFacts) -> String {
+        match facts {
+            RegisterFacts::RejectedOnExpectedValue { write, .. } => format!(
+                "{}. That is what its condition required, so it should have been applied.",
+                self.clause(*write)
+            ),
+            RegisterFacts::RejectedWhileTrue { write, expected } => {
+                let (write, condition, rest) = (self.clause(*write), state(expected), self.rest());
+                let why = if rest.is_empty() { String::new() } else { format!(": {}", listed(&rest)) };
+                format!("{write}. Its condition was reported false, but {condition} throughout{why}.")
+            }
+            RegisterFacts::AppliedOnOtherValue { write, value, expected, observed } => {
+                let verb = match value {
+                    Value::Null => "deleted the item".to_owned(),
+                    value => format!("wrote {}", shown(Some(value))),
+                };
+                let predicate = format!("{verb} on the condition that {}", state(expected));
+                format!(
+                    "{}. Its response shows that {}, so the write should have been rejected.",
+                    self.text.did(self.mention(*write), &predicate),
+                    state(observed)
+                )
+            }
+            RegisterFacts::ReplacedItself { write, value } => format!(
+                "{}, but no other operation wrote {}. Either the write was applied twice, or it returned \
+                 the new item instead of the old one.",
+                self.clause(*write),
+                shown(Some(value))
+            ),
+            RegisterFacts::Unwritten { read, response, observed, missing, source } => {
+                self.unwritten(*read, *response, (observed, missing), source)
+            }
+            RegisterFacts::ReplacedTwice { value, writes, stored_by, between, response } => {
+                let sentence = self.replaced_twice(value, writes, stored_by);
+                match (between, response) {
+                    (Some(between), _) => {
+                        format!("{sentence} In between, {}. {}", self.clause(*between), applied_twice(value))
+                    }
+                    (None, Response::OldImage) => {
+                        format!("{sentence} Either an old image is stale, or a write was lost.")
+                    }
+                    (None, _) => sentence,
+                }
+            }
+            RegisterFacts::AppliedOnOldValue { missed } => {
+                format!("{} That write should have been rejected.", self.missed(missed))
+            }
+            RegisterFacts::StaleValue { missed, seen_later, overwritten } => {
+                format!("{} {}", self.missed(missed), self.stale(missed.read, *seen_later, *overwritten))
+            }
+            RegisterFacts::RolledBack { missed, again, seen_before, writes } => {
+                self.rolled_back(missed, *again, *seen_before, *writes)
+            }
+            RegisterFacts::NoOrder { op, response } => {
+                let change = match response {
+                    Response::Read => "had returned another value",
+                    Response::Condition => "had evaluated its condition differently",
+                    Response::OldImage => "had returned another old image",
+                    Response::Acknowledgement => "had an unknown outcome",
+                };
+                let (all, culprit) = (listed(&self.rest()), self.text.noun(*op));
+                format!("No order of the operations explains this: {all}. One would if {culprit} {change}.")
+            }
+        }
+    }
+
+    fn unwritten(&self, read: Op, response: Response, values: (&Value, &Value), source: &Source) -> String {
+        let (read, observed, missing) = (self.clause(read), shown(Some(values.0)), shown(Some(values.1)));
+        let lead = if values.0 == values.1 {
+            format!("{read}, but {missing}")
+        } else {
+            format!(
+                "{read}. Only conditional writes that start from {missing} lead to {observed}, but {missing}"
+            )
+        };
+        let why = match *source {
+            Source::Nobody { .. } => "was never written to this key".to_owned(),
+            Source::Failed { write } => format!("had not been written: {}", self.clause(write)),
+            Source::FailedLater { write } | Source::Later { write } => {
+                format!("had not been written yet. Only afterwards, {}", self.clause(write))
+            }
+        };
+        let end = match *source {
+            Source::Failed { .. } => " A failed write must have no effect.".to_owned(),
+            _ if response == Response::Condition => " So the condition cannot have been true.".to_owned(),
+            Source::Nobody { elsewhere: Some(write) } => {
+                self.text.find(write).map_or_else(String::new, |found| {
+                    let (key, write) = (named(found.key()), self.text.clause(write));
+                    format!(" On {key}, {write}, so the response may belong to another request.")
+                })
+            }
+            _ => String::new(),
+        };
+        format!("{lead} {why}.{end}")
+    }
+
+    fn replaced_twice(&self, value: &Value, writes: &[Op], stored_by: &[Op]) -> String {
+        let clauses: Vec<String> = writes.iter().map(|&write| self.clause(write)).collect();
+        let (all, times) = (listed(&clauses), writes.len().saturating_sub(1));
+        let stored = || listed(&stored_by.iter().map(|&write| self.showed(write, value)).collect::<Vec<_>>());
+        let is_initial = stored_by.len() < times;
+        match (clauses.as_slice(), value) {
+            ([one, other], Value::Null) if is_initial => format!(
+                "{one}, and {other}. Both created the item, but only one can have found it initially absent."
+            ),
+            ([one, other], Value::Null) => format!(
+                "{}. Only one write can have created the item again, but two did: {one}, and {other}.",
+                stored()
+            ),
+            ([one, other], value) => format!(
+                "{}. Only one write can have replaced that {}, but two did: {one}, and {other}.",
+                stored(),
+                shown(Some(value))
+            ),
+            (_, value) => format!(
+                "{} writes each found that {}: {all}. But that was so only {times} times: {}{}.",
+                writes.len(),
+                state(value),
+                if is_initial { "initially; " } else { "" },
+                stored()
+            ),
+        }
+    }
+
+    /// The newer value, the response that missed it, and why the observed value is the older one.
+    fn missed(&self, missed: &Missed) -> String {
+        let Missed { read, observed, newer, expected, order } = missed;
+        let (read, newest) = (self.clause(*read), self.showed(*newer, expected));
+        let (old, new) = (shown(Some(observed)), shown(Some(expected)));
+        let gone = if expected.is_null() { "deleted" } else { "overwritten" };
+        match order {
+            Order::Replaced {} => {
+                format!("{newest}. After that, {read}, although {new} had superseded {old}.")
+            }
+            Order::RealTime { first, first_value, second, second_value } => {
+                let earlier = self.showed(*first, first_value);
+                let links = [(first_value, observed), (second_value, expected)].map(|(one, other)| {
+                    let (a, b) = (shown(Some(one)), shown(Some(other)));
+                    (one != other).then(|| format!(" One unbroken chain of writes links {a} and {b}."))
+                });
+                let links: String = links.into_iter().flatten().collect();
+                if second == newer {
+                    format!(
+                        "{earlier}, and then {newest}. After that, {read}, although {old} had been {gone}.{links}"
+                    )
+                } else {
+                    let later = self.showed(*second, second_value);
+                    format!(
+                        "{newest}. After that, {read}. But {old} is older than {new}: {earlier} before {later}.{links}"
+                    )
+                }
+            }
+            Order::LastWrite { write } => {
+                let why = match observed {
+                    Value::Null => "nothing had deleted the item again".to_owned(),
+                    _ => format!("nothing had written {old} again"),
+                };
+                format!(
+                    "{}, and then {newest}. After that, {read}, although {why}.",
+                    self.showed(*write, observed)
+                )
+            }
+            Order::NeverDeleted {} => {
+                format!("{newest}. After that, {read}, although nothing had deleted the item.")
+            }
+            Order::NotRestored {} if observed.is_null() => {
+                format!("{newest}. After that, {read}, although no delete can have been applied in between.")
+            }
+            Order::NotRestored {} => {
+                format!("{newest}. After that, {read}, although no write can have stored {old} in between.")
+            }
+        }
+    }
+
+    /// Why a response that missed a write does not prove a loss.
+    fn stale(&self, read: Op, seen_later: Option<Op>, overwritten: Option<Op>) -> String {
+        let follows = |later: Op| {
+            let both = self.text.find(read).zip(self.text.find(later));
+            both.is_some_and(|(read, later)| read.ret < Some(later.call))
+        };
+        match (seen_later, overwritten) {
+            (Some(later), _) if follows(later) => {
+                format!("That response was stale, because later {}.", self.clause(later))
+            }
+            (Some(later), _) => {
+                format!("That response may only be stale, because meanwhile {}.", self.clause(later))
+            }
+            (None, Some(write)) => format!(
+                "That response may only be stale, because the item changed again: {}.",
+                self.clause(write)
+            ),
+            (None, None) => "One such response may only be stale, and does not prove a loss.".to_owned(),
+        }
+    }
+
+    fn rolled_back(&self, missed: &Missed, again: Op, seen_before: Option<Op>, writes: u64) -> String {
+        let (lead, again) = (self.missed(missed), self.clause(again));
+        let (kept, undone) = match &missed.expected {
+            Value::Null => ("the item was still absent".to_owned(), "the delete was undone"),
+            new => (format!("{} was still stored", shown(Some(new))), "that write was lost"),
+        };
+        let lead = format!("{lead} In addition, {again}. Nothing shows that {kept} afterwards");
+        let all = if writes > 1 {
+            format!(" At least {writes} acknowledged writes were undone.")
+        } else {
+            String::new()
+        };
+        match seen_before {
+            Some(before) => {
+                format!("{lead}. Earlier, {}. {}{all}", self.clause(before), applied_twice(&missed.observed))
+            }
+            None => format!("{lead}, so {undone}.{all}"),
+        }
+    }
+}
+
+/// `the value was 5`, or `the item was absent`.
+fn state(value: &Value) -> String {
+    match value {
+        Value::Null => "the item was absent".to_owned(),
+        value => format!("the value was {}", shown(Some(value))),
+    }
+}
+
+fn applied_twice(value: &Value) -> String {
+    format!(
+        "The write of {} was indeterminate or retried, and appears to have been applied twice.",
+        shown(Some(value))
+    )
 }

@@ -11,7 +11,7 @@
 //! of before. Nothing in this history says which is wrong; but other keys may, and then it is the sort that is wrong
 //! there ([`super::super::judge`]).
 
-use super::{Case, Origin, Rivals, Shape, Unwritten};
+use super::{Case, Origin, Rivals, Shape, Stale, Undone, Unwritten};
 use crate::linearizability::object::{Action, Entry};
 use crate::model::register::ABSENT;
 use crate::verdict::Facet;
@@ -39,16 +39,14 @@ fn sight(entry: &Entry) -> Option<Facet> {
 
 impl Case<'_, '_> {
     /// The observation that is denied: what the shape is about, if that is one of the `cures`, which are the observations
-    /// without which all could be ordered. Else it is the cure that ended last. Who only reads may find that a write is
-    /// gone, or was there although it had failed: then there is nothing wrong with what was read, unless another write
-    /// says that it replaced that one.
+    /// without which all could be ordered. Else it is the cure that ended last. Reads may show that a write is
+    /// gone, or was applied although it had failed: then there is nothing wrong with what was read.
     pub(super) fn denied(&self, shape: &Shape, cures: &[(usize, Facet)]) -> Denied {
         let named = self.named(shape);
         let cures = || cures.iter().map(|&(at, facet)| (self.entry(at), facet));
         let is_cure = cures().any(|(entry, facet)| named == Denied { op: entry.op, facet });
-        let is_of_a_write = named.facet == Facet::Acknowledgements
-            && cures().all(|(_, facet)| facet == Facet::Reads)
-            && !self.was_replaced(named.op);
+        let is_of_a_write =
+            named.facet == Facet::Acknowledgements && cures().all(|(_, facet)| facet == Facet::Reads);
         let last = cures().max_by_key(|(entry, _)| entry.ret).filter(|_| !is_cure && !is_of_a_write);
         last.map_or(named, |(entry, facet)| Denied { op: entry.op, facet })
     }
@@ -75,9 +73,9 @@ impl Case<'_, '_> {
                     of(heir, if is_conditional(&heir) { Facet::Conditions } else { Facet::Images })
                 })
             }
-            Shape::HeldOnOld { back } => of(back.seer, Facet::Conditions),
-            Shape::Stale { back, .. } => seen_by(back.seer),
-            Shape::Resurrected { back, .. } | Shape::Twice { back, .. } | Shape::Lost { back, .. } => {
+            Shape::HeldOnOld { back, .. } => of(back.seer, Facet::Conditions),
+            Shape::Stale(Stale { back, .. }) => seen_by(back.seer),
+            Shape::Undone(Undone { back, .. }) => {
                 let newer = self.entry(back.newer);
                 let is_acknowledged = newer.ret.is_some() && newer.action.wrote().is_some();
                 if is_acknowledged { of(back.newer, Facet::Acknowledgements) } else { seen_by(back.newer) }
@@ -85,15 +83,6 @@ impl Case<'_, '_> {
             Shape::Other => None,
         };
         named.or_else(|| self.last_seen()).expect("where nobody saw anything, nothing is refuted")
-    }
-
-    /// Whether a write says that it replaced what this operation, and no other one, wrote.
-    fn was_replaced(&self, op: usize) -> bool {
-        let entries = &self.object.entries;
-        let Ok(at) = entries.binary_search_by_key(&op, |entry| entry.op) else { return false };
-        let wrote = entries[at].action.wrote().filter(|&value| self.only_writer(value) == Some(at));
-        let replaces = |entry: &Entry| entry.action.wrote().is_some() && entry.saw() == wrote;
-        wrote.is_some() && entries.iter().any(|entry| entry.op != op && replaces(entry))
     }
 
     /// Whether a write that certainly failed can have happened all the same, by what it asked for.

@@ -14,19 +14,12 @@
 //! Of several such pairs, it is the one whose seer ended last: a certificate is about the first answer that was
 //! wrong, so all before that one may be believed.
 //!
-//! Whether it came back *for good* is another question. If something as new as the newer value was seen when the
-//! seer was, or later, only this one answer is old. If nothing was, the old value is back where a second operation saw
-//! it that began after all that saw something newer. A single look, or image, is no more than a stale one.
-
-use std::collections::HashSet;
+//! Whether it came back for good is another question: see [`super::aftermath`].
 
 use rustc_hash::FxHashSet;
 
 use super::super::cycle::Blocks;
-use super::super::general::END;
-use super::super::object::{Action, Entry};
 use super::{Case, Rivals, Shape};
-use crate::history::Moment;
 use crate::model::register::{ABSENT, Symbol};
 
 /// Why the old value was over when the newer one was in force.
@@ -68,47 +61,6 @@ impl Case<'_, '_> {
         let newer = rivals.heirs.iter().copied().filter(is_newer).max_by_key(|&at| self.entry(at).ret)?;
         let new = self.entry(newer).action.wrote().filter(|&new| new != old)?;
         Some(Return { seer, newer, old, new, past: Past::NoWay })
-    }
-
-    /// A stale read, if `read` found nothing between a value's only write and the operation that found the value still there.
-    /// The item was absent before that write too, so the read does not prove that a concurrent delete had been applied.
-    pub(super) fn missed_write(&self, back: &Return, read: usize) -> Option<Shape> {
-        let writer = self.only_writer(back.old).filter(|_| back.newer == read && back.new == ABSENT)?;
-        let missed = Return { seer: read, newer: writer, old: ABSENT, new: back.old, past: Past::NoWay };
-        let is_late = self.entry(writer).precedes(self.entry(read));
-        is_late.then_some(Shape::Stale { back: missed, later: Some(back.seer) })
-    }
-
-    /// What it means that an old value came back.
-    pub(super) fn shape_of_return(&self, back: Return) -> Shape {
-        let Return { seer, newer, old, new, .. } = back;
-        if let Some(stale) = self.deleted_before(&back) {
-            return Shape::Stale { back: stale, later: Some(seer) };
-        }
-        // What was written over itself is as if it had only been seen.
-        let is_replaced = self.entry(seer).action.wrote().is_some_and(|wrote| wrote != old);
-        if is_replaced && matches!(self.entry(seer).action, Action::Cas { .. }) {
-            return Shape::HeldOnOld { back };
-        }
-        if let Some(later) = self.seen_later(&back) {
-            return Shape::Stale { back, later: Some(later) };
-        }
-        let again = self.seen_again(&back);
-        // One image may be old as well as one read.
-        if again.is_none() {
-            return Shape::Stale { back, later: None };
-        }
-        if new == ABSENT {
-            return Shape::Resurrected { back, again };
-        }
-        let seen_before = |&at: &usize| {
-            self.entry(at).saw() == Some(old) && at != seer && self.entry(at).ret <= self.entry(newer).ret
-        };
-        let before = (0..self.object.entries.len()).find(seen_before).filter(|_| self.was_unanswered(old));
-        match before {
-            Some(before) => Shape::Twice { back, before, again },
-            None => Shape::Lost { back, again },
-        }
     }
 
     /// A member that saw an old value, and one before it that wrote or saw a newer one; or, where there is none, the
@@ -159,7 +111,7 @@ impl Case<'_, '_> {
         (new, newer): (Symbol, usize),
     ) -> Option<Past> {
         if let Some(own) = blocks.of_value(old) {
-            if self.is_over(old, new, seer) {
+            if self.replaced_for(new, seer).contains(&old) {
                 return Some(Past::Replaced);
             }
             let other = blocks.of_value(new);
@@ -188,25 +140,26 @@ impl Case<'_, '_> {
         self.members.iter().copied().filter(shows).min_by_key(|&at| self.entry(at).ret)
     }
 
-    /// Whether the members that replaced something, and the conditional writes, lead from the old value to the
-    /// new one, but for this one's own write.
-    fn is_over(&self, old: Symbol, new: Symbol, seer: usize) -> bool {
-        let mut passed: FxHashSet<Symbol> = HashSet::default();
-        let mut at = new;
-        while passed.insert(at) {
-            let Some(writer) = self.only_writer(at).filter(|&writer| writer != seer) else { return false };
-            match self.below(writer) {
-                Some(below) if below == old => return true,
-                Some(below) if below != ABSENT => at = below,
-                _ => return false,
-            }
+    /// The values from which conditional writes, and members that replaced something, lead to this one. The seer's own
+    /// write does not count.
+    pub(super) fn replaced_for(&self, value: Symbol, seer: usize) -> FxHashSet<Symbol> {
+        let mut passed = FxHashSet::default();
+        let mut at = value;
+        while let Some(writer) = self.only_writer(at).filter(|&writer| writer != seer)
+            && let Some(below) = self.below(writer).filter(|&below| passed.insert(below))
+        {
+            at = below;
         }
-        false
+        passed
     }
 
     /// Why a value that had been there before `newer` ended was not brought back between that and the
     /// operation that saw it; nothing if it may have been.
-    fn not_brought_back(&self, (old, seer): (Symbol, usize), (new, newer): (Symbol, usize)) -> Option<Past> {
+    pub(super) fn not_brought_back(
+        &self,
+        (old, seer): (Symbol, usize),
+        (new, newer): (Symbol, usize),
+    ) -> Option<Past> {
         let (ended, ret) = (self.entry(newer).ret?, self.entry(seer).ret?);
         let begun = self.entry(newer).call;
         // What the seer wrote came after what it saw.
@@ -245,7 +198,7 @@ impl Case<'_, '_> {
 
     /// Where an item was seen and then, rightly, was not there: it is the first of the two that was stale, if a
     /// delete had ended before it began, and the item's only write before that.
-    fn deleted_before(&self, back: &Return) -> Option<Return> {
+    pub(super) fn deleted_before(&self, back: &Return) -> Option<Return> {
         let Return { newer, old, new, .. } = *back;
         let is_read = self.entry(newer).action.wrote().is_none();
         let writer = self.only_writer(new).filter(|_| old == ABSENT && is_read)?;
@@ -255,75 +208,5 @@ impl Case<'_, '_> {
         })?;
         let past = Past::Shown { shown: writer, then: delete };
         Some(Return { seer: newer, newer: delete, old: new, new: ABSENT, past })
-    }
-
-    /// Values that are certainly newer than the old one and were in force before it was seen again.
-    fn newer_values(&self, back: &Return) -> FxHashSet<Symbol> {
-        let over_by = match back.past {
-            Past::Replaced | Past::NoWay => self.entry(back.newer).ret,
-            Past::Shown { shown, .. } => self.entry(shown).ret,
-            Past::Written { last } => self.entry(last).ret,
-            Past::Initial => Some(Moment::START),
-        };
-        let seer = self.entry(back.seer);
-        let evident = |entry: &Entry| entry.call > over_by.unwrap_or(END) && entry.precedes(seer);
-        let all = (0..self.object.entries.len()).filter(|&at| evident(self.entry(at)));
-        // What was seen before anybody wrote it proves nothing.
-        let was_written = |at: usize, value| {
-            self.writers(value).any(|writer| Some(self.entry(writer).call) < self.entry(at).ret)
-        };
-        let values = all.filter_map(|at| self.in_force_after(at).filter(|&value| was_written(at, value)));
-        let is_below = |value| self.only_writer(value).is_some() && self.is_over(value, back.old, back.seer);
-        let is_newer = |&value: &Symbol| value != back.old && !is_below(value);
-        values.filter(is_newer).chain([back.new]).collect()
-    }
-
-    /// Who saw, when the seer was open or later, something that is newer than the old value.
-    fn seen_later(&self, back: &Return) -> Option<usize> {
-        let seer = self.entry(back.seer);
-        let newer = self.newer_values(back);
-        (0..self.object.entries.len()).find(|&at| {
-            let entry = self.entry(at);
-            let later = at != back.seer && entry.ret > Some(seer.call);
-            let seen = entry.saw().filter(|value| later && newer.contains(value));
-            seen.is_some_and(|value| !self.may_be_rewritten(value, seer, entry))
-        })
-    }
-
-    /// Whether the value may have been written again between two operations.
-    fn may_be_rewritten(&self, value: Symbol, start: &Entry, end: &Entry) -> bool {
-        let in_time = |at: usize| {
-            let writer = self.entry(at);
-            writer.ret.is_none_or(|ret| ret > start.call) && writer.call < end.ret.unwrap_or(END)
-        };
-        self.only_writer(value).is_none()
-            && self.writers(value).any(|at| in_time(at) && self.below(at) != Some(value))
-    }
-
-    /// Who else saw the old value, after all that saw something newer.
-    fn seen_again(&self, back: &Return) -> Option<usize> {
-        let newer = self.newer_values(back);
-        // Who saw one of them when the seer was open, or later, saw it written again.
-        let saw_newer = |entry: &&Entry| {
-            let in_time = entry.ret <= Some(self.entry(back.seer).call);
-            entry.saw().is_some_and(|value| in_time && newer.contains(&value))
-        };
-        let last = self.object.entries.iter().filter(saw_newer).filter_map(|entry| entry.ret).max();
-        let from = self.entry(back.newer);
-        // A delete that found nothing, though it should have, may be why there is nothing after it.
-        let rewrites = self.entry(back.seer).action.wrote() == Some(back.old);
-        (0..self.object.entries.len()).find(|&at| {
-            let entry = self.entry(at);
-            let is_past = || {
-                self.only_writer(back.old).is_some()
-                    || self.not_brought_back((back.old, at), (back.new, back.newer)).is_some()
-            };
-            at != back.seer
-                && entry.saw() == Some(back.old)
-                && from.precedes(entry)
-                && last.is_none_or(|last| last < entry.call)
-                && (!rewrites || entry.precedes(self.entry(back.seer)))
-                && is_past()
-        })
     }
 }

@@ -1,11 +1,14 @@
 //! Which operation of a finding is the impossible one, and why, in a headline and a callout.
 //!
-//! The finding's kind says what to look for, and the words quote only operations that bear it out. Where none do, the
-//! response that the check excluded is marked without a reason.
+//! A register's facts name the operations. For other findings the kind says what to look for, and the words quote only
+//! operations that bear it out. Where none do, the response that the check excluded is marked without a reason.
 
 use growler_checker::anomaly::{self, admits, dynamodb};
 use growler_checker::dynamodb::global_table::FINAL_READ;
+use growler_checker::finding::Facts;
 use growler_checker::history::{Operation, Outcome};
+use growler_checker::internal::Op;
+use growler_checker::internal::facts::register::{Missed, Order, RegisterFacts, Source};
 use growler_checker::verdict::{Anomaly, Facet};
 use serde_json::Value;
 
@@ -52,7 +55,7 @@ struct Case<'a, 'h> {
     all: Vec<Operation<'h>>,
 }
 
-pub(super) fn find(anomaly: &Anomaly, story: &Story<'_>) -> Option<Contradiction> {
+pub(super) fn find(anomaly: &Anomaly, facts: &Facts, story: &Story<'_>) -> Option<Contradiction> {
     let ops = |proof: bool| story.steps.iter().filter(move |step| step.proof == proof).map(|step| step.op);
     let case = Case {
         anomaly,
@@ -61,6 +64,9 @@ pub(super) fn find(anomaly: &Anomaly, story: &Story<'_>) -> Option<Contradiction
         proof: ops(true).collect(),
         all: ops(true).chain(ops(false)).collect(),
     };
+    if let Facts::Register(facts) = facts {
+        return case.alone().or_else(|| case.of_register(facts)).or_else(|| case.excluded());
+    }
     let rules =
         [Case::alone, Case::unwritten, Case::rivals, Case::outdated, Case::lock, Case::queue, Case::excluded];
     rules.into_iter().find_map(|rule| rule(&case))
@@ -131,6 +137,45 @@ impl<'h> Case<'_, 'h> {
         steps.fold(found, |found, (one, other)| found.citing(one, other))
     }
 
+    /// The contradiction between the operations that a register's facts name.
+    fn of_register(&self, facts: &RegisterFacts) -> Option<Contradiction> {
+        let get = |op: &Op| self.get(op.index()?);
+        match facts {
+            RegisterFacts::Unwritten { read, observed, missing, source, .. } if observed == missing => {
+                match source {
+                    Source::Nobody { .. } => self.too_early(get(read)?, None),
+                    Source::Failed { write } | Source::Later { write } => {
+                        self.too_early(get(read)?, Some(get(write)?))
+                    }
+                    Source::FailedLater { .. } => None,
+                }
+            }
+            RegisterFacts::ReplacedTwice { value, writes, .. } => {
+                let [one, other] = writes.as_slice() else { return None };
+                let (one, other) = (get(one)?, get(other)?);
+                let new = applied(one).filter(|_| applied(other).is_some())?;
+                let blames_first = !admits(anomaly::LOST_UPDATE, self.kind) && precedes(one, other);
+                Some(if blames_first {
+                    self.missed((other, value), (one, new), None)
+                } else {
+                    self.both(one, other, value)
+                })
+            }
+            RegisterFacts::AppliedOnOldValue { missed }
+            | RegisterFacts::StaleValue { missed, .. }
+            | RegisterFacts::RolledBack { missed, .. } => {
+                let Missed { read, observed, newer, expected, order } = missed;
+                let older = match order {
+                    Order::RealTime { first, second, .. } if second == newer => get(first),
+                    Order::LastWrite { write } => get(write),
+                    _ => None,
+                };
+                Some(self.missed((get(read)?, observed), (get(newer)?, expected), older))
+            }
+            _ => None,
+        }
+    }
+
     /// A response that contradicts itself.
     fn alone(&self) -> Option<Contradiction> {
         self.proof.iter().find_map(|op| {
@@ -167,27 +212,30 @@ impl<'h> Case<'_, 'h> {
     /// A value that no write had set by then.
     fn unwritten(&self) -> Option<Contradiction> {
         self.proof.iter().find_map(|op| {
-            let value = seen(op).filter(|value| value.is_number() || value.is_string())?;
-            let write = self.all.iter().find(|write| written(write) == Some(value));
-            let said = |why: &str| {
-                let headline = format!("{} {}, {why}", self.call(op), showed(op, value));
-                Contradiction::new(op, headline, format!("{}, {why}", showed(op, value)))
-            };
-            match write {
-                None if self.kind == anomaly::PHANTOM_VALUE && self.proof.len() == 1 => {
-                    Some(said("a value that was never written"))
-                }
-                Some(write)
-                    if admits(anomaly::ABORTED_READ, self.kind) && write.outcome() == Outcome::Fail =>
-                {
-                    Some(said(&format!("but {} failed", request(write))).citing(write, op))
-                }
-                Some(write) if self.kind == anomaly::FUTURE_READ && precedes(op, write) => {
-                    Some(said(&format!("before {} was sent", request(write))).citing(op, write))
-                }
-                _ => None,
-            }
+            let value = seen(op)?;
+            self.too_early(op, self.all.iter().find(|write| written(write) == Some(value)))
         })
+    }
+
+    /// An operation that saw a value before its write, if it has one, could have set it.
+    fn too_early(&self, op: &Operation<'h>, write: Option<&Operation<'h>>) -> Option<Contradiction> {
+        let value = seen(op).filter(|value| value.is_number() || value.is_string())?;
+        let said = |why: &str| {
+            let headline = format!("{} {}, {why}", self.call(op), showed(op, value));
+            Contradiction::new(op, headline, format!("{}, {why}", showed(op, value)))
+        };
+        match write {
+            None if self.kind == anomaly::PHANTOM_VALUE && self.proof.len() == 1 => {
+                Some(said("a value that was never written"))
+            }
+            Some(write) if admits(anomaly::ABORTED_READ, self.kind) && write.outcome() == Outcome::Fail => {
+                Some(said(&format!("but {} failed", request(write))).citing(write, op))
+            }
+            Some(write) if self.kind == anomaly::FUTURE_READ && precedes(op, write) => {
+                Some(said(&format!("before {} was sent", request(write))).citing(op, write))
+            }
+            _ => None,
+        }
     }
 
     /// Two writes that replaced the same value.
@@ -202,6 +250,10 @@ impl<'h> Case<'_, 'h> {
         if old.is_null() && [one, other].into_iter().any(|op| written(op) == Some(old)) {
             return None;
         }
+        Some(self.both(one, other, old))
+    }
+
+    fn both(&self, one: &Operation<'h>, other: &Operation<'h>, old: &Value) -> Contradiction {
         let (rival, op) = if self.is_excluded(one) { (other, one) } else { (one, other) };
         let (both, key) = (format!("{} and {}", request(one), request(other)), &self.key);
         let headline = match old {
@@ -213,7 +265,7 @@ impl<'h> Case<'_, 'h> {
         } else {
             format!("{}, but so did {}", showed(op, old), request(rival))
         };
-        Some(Contradiction::new(op, headline, callout).citing(one, other))
+        Contradiction::new(op, headline, callout).citing(one, other)
     }
 
     /// A response that shows a value after another response had shown a newer one.
@@ -243,6 +295,16 @@ impl<'h> Case<'_, 'h> {
                 .then_some((op, newer, older, old, new))
         });
         let (op, newer, older, old, new) = found.max_by_key(|(op, newer, ..)| (op.call, newer.ret))?;
+        Some(self.missed((op, old), (newer, new), older))
+    }
+
+    /// `op` showed the old value after `newer` had shown the new one. `older` shows which came first.
+    fn missed(
+        &self,
+        (op, old): (&Operation<'h>, &Value),
+        (newer, new): (&Operation<'h>, &Value),
+        older: Option<&Operation<'h>>,
+    ) -> Contradiction {
         let (call, key, showed) = (name(op), &self.key, showed(op, old));
         let fact = match applied(newer) {
             Some(_) if newer.via() == Some("renewed") => format!("{} had extended the TTL", request(newer)),
@@ -266,10 +328,10 @@ impl<'h> Case<'_, 'h> {
         };
         let callout = format!("{showed}, but {fact} {}", earlier(newer, op));
         let found = Contradiction::new(op, headline, callout).citing(newer, op);
-        Some(match older {
+        match older {
             Some(older) => found.citing(older, newer),
             None => self.with_cycle(found),
-        })
+        }
     }
 
     fn lock(&self) -> Option<Contradiction> {
