@@ -245,7 +245,10 @@ impl Case<'_, '_> {
             _ => shape
                 .back()
                 .filter(|back| cures.contains(&(back.newer, Facet::Reads)))
-                .and_then(|back| self.missed_write(back, self.also_fits(&shape, denied))),
+                .and_then(|back| self.missed_write(back, self.also_fits(&shape, denied)))
+                // Of two readings with stale reads, the one that needs fewer is the likelier.
+                .filter(|other| !matches!(&shape, Shape::Stale(own) if own.reads.len().max(1) < other.reads.len()))
+                .map(Shape::Stale),
         };
         of_the_read.unwrap_or(shape)
     }

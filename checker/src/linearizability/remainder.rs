@@ -13,6 +13,7 @@ use super::aside::without;
 use super::classify::{Classified, Denied};
 use super::general::END;
 use super::object::{Action, Entry, Object};
+use crate::anomaly::STALE_READ;
 use crate::finding::Finding;
 use crate::history::Moment;
 use crate::model::register::ABSENT;
@@ -144,7 +145,10 @@ impl<'o, 'h> Remainder<'o, 'h> {
                 if rollback.is_some() && its.is_some() {
                     finding.count = finding.count.saturating_sub(earlier.count);
                 }
-                earlier.also_fits.retain(|name| name == finding.name() || finding.also_fits.contains(name));
+                // A read that was certainly stale rules out the loss that fitted the others.
+                if finding.name() == STALE_READ && earlier.name() == STALE_READ {
+                    earlier.also_fits.retain(|name| finding.also_fits.contains(name));
+                }
                 earlier.absorb(finding);
             }
             None => self.findings.push((finding, rollback)),

@@ -290,6 +290,14 @@ fn a_read_that_found_nothing_is_stale_unless_a_delete_was_acknowledged() {
 }
 
 #[test]
+fn of_concurrent_writes_the_one_that_stays_is_the_newer() {
+    let both = || new().invoke(0, "write", 5).write(1, 6).ok(0, 5);
+    assert_eq!(summary(both().read(2, 5).read(3, 6).read(4, 6)), ["stale-read × 1 (lost-write)"]);
+    let chained = both().invoke(1, "cas", json!([6, 7])).read(2, 5).ok(1, json!([6, 7]));
+    assert_eq!(summary(chained.read(3, 7).read(4, 7)), ["stale-read × 1 (lost-write)"]);
+}
+
+#[test]
 fn a_write_on_the_losing_side_of_a_split_brain_is_one_finding() {
     let over = |history: HistoryBuilder, new, old: i64| history.invoke(0, "write", new).ok_observed(0, old);
     let majority = over(over(new().write(0, 1), 2, 1), 3, 2);

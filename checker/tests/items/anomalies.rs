@@ -39,7 +39,7 @@ fn stale_read_an_old_value_while_the_newer_one_is_still_seen() {
     assert_eq!(
         found.explanation,
         "Process 0 wrote 1 (0.000 s to 0.001 s), and then process 0 wrote 2 (0.002 s to 0.003 s). After that, \
-         process 1 read 1 (0.004 s to 0.005 s), although 1 had been overwritten. That response was stale, because \
+         process 1 read 1 (0.004 s to 0.005 s), although 1 had been overwritten. That response appears to be stale, because \
          later process 2 read 2 (0.006 s to 0.007 s)."
     );
 }

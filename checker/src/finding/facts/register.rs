@@ -321,7 +321,7 @@ impl Account<'_, '_, '_> {
         };
         match (seen_later, overwritten) {
             (Some(later), _) if follows(later) => {
-                format!("That response was stale, because later {}.", self.clause(later))
+                format!("That response appears to be stale, because later {}.", self.clause(later))
             }
             (Some(later), _) => {
                 format!("That response may only be stale, because meanwhile {}.", self.clause(later))

@@ -118,33 +118,48 @@ impl<'c> Case<'c, '_> {
     }
 
     /// The other reading of a return whose newer value only reads saw: they were stale, and the old value never went away.
-    /// This needs a value that had been there before the old one too, as absence always has.
-    pub(super) fn missed_write(&self, back: &Return, also: Vec<&'static str>) -> Option<Shape> {
-        let read = self.entry(back.newer);
-        let shows = |&at: &usize| self.in_force_after(at) == Some(back.old) && self.entry(at).precedes(read);
-        let shown = match self.only_writer(back.old) {
-            Some(writer) if shows(&writer) => writer,
-            Some(_) => self.places().filter(shows).min_by_key(|&at| self.entry(at).ret)?,
-            None => self.writers(back.old).filter(shows).last()?,
+    /// This needs a value that may have been there before the old one too, as absence always has.
+    pub(super) fn missed_write(&self, back: &Return, also: Vec<&'static str>) -> Option<Stale> {
+        let chain = self.unbroken(back);
+        let is_of_chain = |value: Option<Symbol>| value.is_some_and(|value| chain.contains(&value));
+        let shows = |&at: &usize| {
+            is_of_chain(self.in_force_after(at)) && self.entry(at).precedes(self.entry(back.newer))
         };
-        let (first, last) = (self.entry(shown), self.entry(*self.missed_by(back).last()?));
-        let existed = back.new == ABSENT || self.writers(back.new).any(|at| self.entry(at).precedes(first));
+        let (earliest, shown) = match self.only_writer(back.old) {
+            Some(writer) => {
+                let earliest = self.places().filter(shows).min_by_key(|&at| self.entry(at).ret)?;
+                (earliest, Some(writer).filter(shows).unwrap_or(earliest))
+            }
+            None => self.writers(back.old).filter(shows).last().map(|at| (at, at))?,
+        };
+        let (first, last) = (self.entry(earliest), self.entry(*self.missed_by(back).last()?));
+        let may_precede =
+            |at: usize| !first.precedes(self.entry(at)) && !is_of_chain(self.entry(at).action.saw());
+        let existed = back.new == ABSENT || self.writers(back.new).any(may_precede);
         let between =
             self.places().filter(|&at| first.precedes(self.entry(at)) && self.entry(at).precedes(last));
-        let (reads, mut others): (Vec<usize>, Vec<usize>) = between.partition(|&at| self.is_read(at));
-        others.retain(|&at| self.in_force_after(at).is_some_and(|value| value != back.old));
-        (existed && others.is_empty()).then(|| {
-            let reads = reads.into_iter().filter(|&at| self.entry(at).saw() == Some(back.new)).collect();
-            let missed =
-                Return { seer: back.newer, newer: shown, old: back.new, new: back.old, past: Past::NoWay };
-            Shape::Stale(Stale {
-                back: missed,
-                later: Some(self.entry(back.seer).op),
-                overwritten: None,
-                reads,
-                also,
-            })
-        })
+        let (mut reads, others): (Vec<usize>, Vec<usize>) = between.partition(|&at| self.is_read(at));
+        let is_unbroken =
+            others.into_iter().filter_map(|at| self.in_force_after(at)).all(|value| chain.contains(&value));
+        reads.retain(|&at| self.entry(at).saw() == Some(back.new));
+        let new = self.in_force_after(shown)?;
+        let missed = Return { seer: back.newer, newer: shown, old: back.new, new, past: Past::NoWay };
+        let later = Some(self.entry(back.seer).op);
+        (existed && is_unbroken).then_some(Stale { back: missed, later, overwritten: None, reads, also })
+    }
+
+    /// The old value, and those from which conditions and old images lead to it without passing the newer value.
+    fn unbroken(&self, back: &Return) -> FxHashSet<Symbol> {
+        let mut chain: FxHashSet<Symbol> = [back.old].into_iter().collect();
+        let mut at = back.old;
+        while let Some(below) = self.only_writer(at).and_then(|writer| self.entry(writer).action.saw())
+            && below != back.new
+            && self.only_writer(below).is_some()
+            && chain.insert(below)
+        {
+            at = below;
+        }
+        chain
     }
 
     /// The seer, and the other entries that saw the old value after a newer one although it was not written again, until a
@@ -204,7 +219,8 @@ impl<'c> Case<'c, '_> {
         }
     }
 
-    /// Values that are certainly newer than the old one, and were stored before `last` saw that again.
+    /// Values that are certainly newer than the old one, and were stored before `last` saw that again, or over
+    /// such a value.
     fn newer_values(&self, back: &Return, last: usize) -> FxHashSet<Symbol> {
         let (old_by, older) = (self.old_by(back), self.replaced_for(back.old, back.seer));
         let evident = |&at: &usize| self.entry(at).call > old_by && self.entry(at).precedes(self.entry(last));
@@ -218,7 +234,26 @@ impl<'c> Case<'c, '_> {
         let values: FxHashSet<Symbol> =
             all.filter_map(|at| self.in_force_after(at).filter(|&value| was_written(at, value))).collect();
         let is_below = |value| older.contains(&value) && self.only_writer(value).is_some();
-        values.into_iter().filter(|&value| value != back.old && !is_below(value)).chain([back.new]).collect()
+        let mut newer: FxHashSet<Symbol> = values
+            .into_iter()
+            .filter(|&value| value != back.old && !is_below(value))
+            .chain([back.new])
+            .collect();
+        // Whatever replaced one of them is newer still.
+        let once = |value: Option<Symbol>| {
+            value.filter(|&value| value != back.old && self.writers.of(value).len() == 1 && value != ABSENT)
+        };
+        let steps =
+            self.object.entries.iter().filter_map(|entry| once(entry.saw()).zip(once(entry.action.wrote())));
+        let heirs: FxHashMap<Symbol, Symbol> = steps.collect();
+        for mut value in newer.iter().copied().collect::<Vec<_>>() {
+            while let Some(&heir) =
+                heirs.get(&value).filter(|&&heir| !older.contains(&heir) && newer.insert(heir))
+            {
+                value = heir;
+            }
+        }
+        newer
     }
 
     /// The responses that saw a newer value, in order of invocation, unless it may have been written again since `last`
