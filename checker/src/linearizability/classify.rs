@@ -250,7 +250,13 @@ impl Case<'_, '_> {
                 .filter(|other| !matches!(&shape, Shape::Stale(own) if own.reads.len().max(1) < other.reads.len()))
                 .map(Shape::Stale),
         };
-        of_the_read.unwrap_or(shape)
+        // The condition may be right, and the read the one that saw an old value.
+        let instead = || {
+            let back = matches!(shape, Shape::HeldOnOld { .. })
+                .then(|| self.return_after(&[read], self.members))??;
+            Some(self.shape_of_return(back)).filter(|shape| matches!(shape, Shape::Stale(_)))
+        };
+        of_the_read.or_else(instead).unwrap_or(shape)
     }
 
     fn shape(&self) -> Shape {

@@ -293,8 +293,14 @@ fn a_read_that_found_nothing_is_stale_unless_a_delete_was_acknowledged() {
 fn of_concurrent_writes_the_one_that_stays_is_the_newer() {
     let both = || new().invoke(0, "write", 5).write(1, 6).ok(0, 5);
     assert_eq!(summary(both().read(2, 5).read(3, 6).read(4, 6)), ["stale-read × 1 (lost-write)"]);
-    let chained = both().invoke(1, "cas", json!([6, 7])).read(2, 5).ok(1, json!([6, 7]));
-    assert_eq!(summary(chained.read(3, 7).read(4, 7)), ["stale-read × 1 (lost-write)"]);
+    let cas = |history: HistoryBuilder| history.invoke(1, "cas", json!([6, 7]));
+    let reads = |history: HistoryBuilder| history.ok(1, json!([6, 7])).ok(2, 5).read(3, 7).read(4, 7);
+    let chained = cas(new().invoke(0, "write", 5).write(1, 6)).ok(0, 5).invoke(2, "read", ());
+    assert_eq!(summary(reads(chained)), ["stale-read × 1 (lost-write)"]);
+    // Here a condition could be wrong instead, but reads are wrong elsewhere too.
+    let disputed = cas(both()).read(2, 5).ok(1, json!([6, 7])).read(3, 7);
+    let found = summary(disputed.write(0, 8).read(1, 7).read(1, 8));
+    assert!(found.len() == 2 && found.iter().all(|found| found.starts_with("stale-read × 1")), "{found:?}");
 }
 
 #[test]

@@ -66,9 +66,9 @@ impl Case<'_, '_> {
     /// A member that saw an old value, and one before it that wrote or saw a newer one; or, where there is none, the
     /// write of what a member saw.
     fn return_of_the_old(&self) -> Option<Return> {
-        self.return_after(self.members).or_else(|| {
+        self.return_after(self.members, self.members).or_else(|| {
             let written: Vec<usize> = self.members.iter().filter_map(|&seer| self.shown_by(seer)).collect();
-            self.return_after(&written)
+            self.return_after(self.members, &written)
         })
     }
 
@@ -79,11 +79,11 @@ impl Case<'_, '_> {
         self.writers(seer.saw().filter(|&value| value != ABSENT)?).filter(in_time).last()
     }
 
-    /// A member that saw an old value after one of these had written or seen a newer one.
-    fn return_after(&self, newer: &[usize]) -> Option<Return> {
+    /// One of the `seers` that saw an old value after one of `newer` had written or seen a newer one.
+    pub(super) fn return_after(&self, seers: &[usize], newer: &[usize]) -> Option<Return> {
         let blocks = Blocks::new(self.object, self.writers, self.members);
         let mut found: Option<Return> = None;
-        for &seer in self.members {
+        for &seer in seers {
             let Some(old) = self.entry(seer).saw() else { continue };
             for &newer in newer {
                 let Some(new) = self.in_force_after(newer).filter(|&new| new != old) else { continue };
