@@ -1,8 +1,12 @@
 //! Names from earlier releases, re-exported at their old paths. See docs/upgrading.md.
 
-use crate::anomaly::AnomalyKind;
+use serde_json::Value;
+
+use crate::anomaly::{Anomaly, AnomalyKind};
 use crate::history::Operation;
+use crate::initial::{Begun, registers};
 use crate::model::set::Elements;
+use crate::wording::clipped;
 
 /// An entry of the anomaly catalogue.
 #[deprecated(note = "use `AnomalyKind`")]
@@ -30,4 +34,64 @@ impl Elements {
     pub fn is_without(&self, others: &Self, set: &Self) -> bool {
         self.is_but_for(&[others], set) && set.iter().all(|element| !others.has(element))
     }
+}
+
+impl Begun {
+    /// Makes findings of the history as it was: its own indexes, and nothing that stands in front of them.
+    ///
+    /// This edits finished sentences, so it may alter a value that looks like part of one. Prefer
+    /// [`Options::initial`](crate::Options::initial).
+    pub fn restore(&self, findings: &mut [Anomaly]) {
+        for found in findings {
+            found.explanation = self.with_own_events(&found.explanation);
+            if let Some(initial) = &self.swapped {
+                registers::swap_dependencies(found, initial);
+                let reasons = found.dependencies.iter_mut().map(|step| &mut step.because);
+                reasons
+                    .chain([&mut found.explanation])
+                    .for_each(|text| *text = with_own_values(text, initial));
+            }
+            self.renumber(found);
+        }
+    }
+
+    /// A sentence of a history without times, which names events by their indexes: `(events 2 to 3)`.
+    fn with_own_events(&self, sentence: &str) -> String {
+        let (mut edited, mut rest) = (String::new(), sentence);
+        while let Some((before, after)) = rest.split_once("(event") {
+            let Some((span, behind)) = after.split_once(')') else { break };
+            let numbers = span.split(' ').filter_map(|word| word.parse().ok());
+            let own: Option<Vec<String>> = numbers.map(|at| Some(self.own(at)?.to_string())).collect();
+            edited += before;
+            edited += &match own.as_deref() {
+                None => "(initial state)".to_owned(),
+                Some([one]) => format!("(event {one})"),
+                Some([from, to]) => format!("(events {from} to {to})"),
+                Some(_) => format!("(event{span})"),
+            };
+            rest = behind;
+        }
+        edited + rest
+    }
+}
+
+/// Swaps null and a register's initial value in phrases such as `read null from key "x"` and `wrote 0 to key "x"`.
+fn with_own_values(sentence: &str, initial: &Value) -> String {
+    let parts: Vec<&str> = sentence.split(" key ").collect();
+    let edit = |(part, next): (&&str, Option<&&str>)| {
+        let swapped = next.and_then(|next| {
+            let key = match next.strip_prefix('"') {
+                Some(_) => serde_json::Deserializer::from_str(next).into_iter().next()?.ok()?,
+                None => next.split([' ', ',', '.']).next()?.into(),
+            };
+            let value = format!(" {}", clipped(&registers::value_of(&key, initial)?.to_string()));
+            let (start, preposition) = part.rsplit_once(' ')?;
+            let swap =
+                |old: &str, new: &str| Some(format!("{}{new} {preposition}", start.strip_suffix(old)?));
+            swap(" null", &value).or_else(|| swap(&value, " null"))
+        });
+        swapped.unwrap_or_else(|| (*part).to_owned())
+    };
+    let next = parts.iter().skip(1).map(Some).chain([None]);
+    parts.iter().zip(next).map(edit).collect::<Vec<_>>().join(" key ")
 }

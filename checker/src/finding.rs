@@ -173,6 +173,9 @@ impl Finding {
                 self.anomaly.explanation = sentence;
             }
         }
+        if let Facts::Isolation(facts) = &self.facts {
+            facts.explain_dependencies(text, &mut self.anomaly.dependencies);
+        }
         let sentence = &mut self.anomaly.explanation;
         if !self.anomaly.irreducible && !self.facts.is_unstated() {
             sentence.push_str(NOT_MINIMAL);

@@ -3,10 +3,10 @@
 //! Most histories begin with objects that hold nothing; those of other tools may not. To every check that is as if a client
 //! whom the history does not have had put it there before anything else. So the history is given these operations in
 //! front, and judged like any other: no model, no check and no verifier has to know of it ([`Begun`]). Findings name the
-//! operations of the history as it was, so what stands in front is taken out of them again ([`Begun::restore`]).
+//! operations of the history as it was, so what stands in front is taken out of them again.
 
 mod bank;
-mod registers;
+pub(crate) mod registers;
 mod shown;
 
 use serde_json::{Value, json};
@@ -39,8 +39,8 @@ pub struct Begun {
     shift: u64,
     /// The key of each initial operation.
     keys: Vec<Option<Key>>,
-    /// Whether values were renamed instead: see [`mod@registers`].
-    is_renamed: bool,
+    /// The initial values, if they were swapped with null instead: see [`mod@registers`].
+    pub(crate) swapped: Option<Value>,
 }
 
 /// Why a history cannot begin so.
@@ -104,7 +104,7 @@ impl Begun {
             first,
             shift: 2 * calls.len() as u64,
             keys: calls.iter().map(|(key, ..)| key.clone()).collect(),
-            is_renamed: model == "rw-register",
+            swapped: (model == "rw-register").then(|| initial.clone()),
         };
         for (key, f, value) in calls {
             for kind in [EventType::Invoke, EventType::Ok] {
@@ -116,8 +116,8 @@ impl Begun {
         }
         let shifted = events.iter().map(|event| Event { index: event.index + begun.shift, ..event.clone() });
         begun.events.extend(shifted);
-        if begun.is_renamed {
-            begun.events.iter_mut().for_each(|event| registers::rename(event, initial));
+        if begun.swapped.is_some() {
+            begun.events.iter_mut().for_each(|event| registers::swap_event(event, initial));
         }
         Ok(begun)
     }
@@ -129,7 +129,7 @@ impl Begun {
     }
 
     /// The index of an event of the history as it was; none of what stands in front of it.
-    fn own(&self, index: u64) -> Option<u64> {
+    pub(crate) fn own(&self, index: u64) -> Option<u64> {
         index.checked_sub(self.shift).filter(|&index| index >= self.first)
     }
 
@@ -137,6 +137,7 @@ impl Begun {
     pub(crate) fn restore_report(&self, report: &mut Report) {
         for finding in &mut report.findings {
             self.renumber(&mut finding.anomaly);
+            self.swapped.iter().for_each(|initial| registers::swap_finding(finding, initial));
             finding.each_cited(&mut |op| {
                 *op = op.index().and_then(|at| self.own(at)).map_or(Op::Initial, Op::Index)
             });
@@ -149,22 +150,8 @@ impl Begun {
         }
     }
 
-    /// Makes findings of the history as it was: its own indexes, and nothing that stands in front of them.
-    ///
-    /// This edits finished sentences, so it may alter a value that looks like part of one. Prefer
-    /// [`Options::initial`](crate::Options::initial).
-    pub fn restore(&self, findings: &mut [Anomaly]) {
-        for found in findings {
-            found.explanation = self.retold(&found.explanation);
-            if self.is_renamed {
-                let reasons = found.dependencies.iter_mut().map(|step| &mut step.because);
-                reasons.chain([&mut found.explanation]).for_each(|text| *text = registers::restore(text));
-            }
-            self.renumber(found);
-        }
-    }
-
-    fn renumber(&self, found: &mut Anomaly) {
+    /// `dependencies` need no change: the models that have them get no initial operations.
+    pub(crate) fn renumber(&self, found: &mut Anomaly) {
         let own = |index| self.own(index);
         let only_own = |indexes: &mut Vec<u64>| *indexes = indexes.iter().filter_map(|&at| own(at)).collect();
         only_own(&mut found.ops);
@@ -179,25 +166,6 @@ impl Begun {
         for step in &mut found.cycle {
             (step.ended, step.began) = (step.ended - self.shift, step.began - self.shift);
         }
-    }
-
-    /// A sentence of a history without times, which names events by their indexes: `(events 2 to 3)`.
-    fn retold(&self, sentence: &str) -> String {
-        let (mut told, mut rest) = (String::new(), sentence);
-        while let Some((before, after)) = rest.split_once("(event") {
-            let Some((span, behind)) = after.split_once(')') else { break };
-            let numbers = span.split(' ').filter_map(|word| word.parse().ok());
-            let own: Option<Vec<String>> = numbers.map(|at| Some(self.own(at)?.to_string())).collect();
-            told += before;
-            told += &match own.as_deref() {
-                None => "(initial state)".to_owned(),
-                Some([one]) => format!("(event {one})"),
-                Some([from, to]) => format!("(events {from} to {to})"),
-                Some(_) => format!("(event{span})"),
-            };
-            rest = behind;
-        }
-        told + rest
     }
 }
 

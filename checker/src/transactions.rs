@@ -10,8 +10,9 @@
 //! 3. [`graph`] holds who came before whom, and [`time`] adds real time. Strongly connected components have circles.
 //! 4. Each [`component`] is judged by itself: [`search`] finds the shortest circle of each of the [`phenomena`].
 //! 5. Where reads leave the order of some writes open, [`inference`] decides whether any order is free of cycles.
-//! 6. [`proof`] says why each step of a circle holds, so that [`evidence::dependencies`](crate::evidence::dependencies) can
-//!    verify it from the history alone.
+//! 6. The [`analysis`] continues without the culprits of each cycle ([`exclusion`]), so that none hides another.
+//! 7. [`examination`] names the violations after their [`causes`], such as [`losses`]. [`proof`] gives their facts, which
+//!    [`evidence::dependencies`](crate::evidence::dependencies) verifies from the history alone.
 //!
 //! **What is certain.** An operation that was never answered counts as soon as somebody read an effect of it, and before
 //! that not at all; its end is unknown for ever, so it comes before nobody in time. Elements that no read shows come after
@@ -29,12 +30,16 @@
 
 mod analysis;
 mod atom;
+mod causes;
 mod clauses;
 mod component;
 mod dag;
+mod examination;
+mod exclusion;
 mod graph;
 mod inference;
 mod lists;
+mod losses;
 mod oddity;
 pub mod online;
 mod phenomena;
@@ -62,7 +67,7 @@ pub use step::Objects;
 use crate::history::History;
 use crate::linearizability::HistoryError;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
-use crate::verdict::{Budget, Check, CheckResult};
+use crate::verdict::{Budget, Check, CheckResult, Report};
 
 /// The check that transactions are as isolated as a level asks. Its name in verdicts is `isolation`.
 #[derive(Debug, Clone, Copy)]
@@ -102,11 +107,14 @@ impl Check for Isolation {
     }
 
     fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        let reading = match Reading::new(self.objects, history.operations()) {
-            Ok(reading) => reading,
-            Err(error) => return CheckResult::undecided(error.to_string()),
-        };
-        analysis::analyze(self.level, &reading, budget).0
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
+        match Reading::new(self.objects, history.operations()) {
+            Ok(reading) => examination::examine(self.level, reading, budget),
+            Err(error) => Report::undecided(error.to_string()),
+        }
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {

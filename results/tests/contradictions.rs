@@ -166,7 +166,7 @@ fn an_assumed_order_of_writes_is_not_stated_as_a_fact() {
 #[test]
 fn of_several_repeated_elements_that_of_the_named_writer_is_marked() {
     let history = serial(&json!([[["append", "a", 1]], [["append", "a", 2]], [["r", "a", [1, 1, 2, 2]]]]));
-    let page = page(history.events(), LISTS, "duplicate-element", |found| {
+    let page = page(history.events(), LISTS, "double-apply", |found| {
         (found.kind, found.context) = ("token-applied-twice".to_owned(), vec![2]);
     });
     assert_says(&figure(&page, "cycle").unwrap(), &["was applied twice", "a has 2 at positions 3 and 4"]);
@@ -179,7 +179,7 @@ fn findings_without_a_cycle_have_their_steps_marked() {
         ("future-read", json!([[["r", "a", [1]], ["append", "a", 1]]]), "T1 read 1 in a before it wrote"),
         ("phantom-value", json!([[["append", "a", 1]], [["r", "a", [1, 8]]]]), "T1 read 8 in a, which no"),
         (
-            "duplicate-element",
+            "double-apply",
             json!([[["append", "a", 1]], [["r", "a", [1, 1]]]]),
             "1 is in a twice, at positions 1 and 2",
         ),
@@ -225,6 +225,38 @@ fn a_partial_transaction_has_its_missing_write_marked() {
     let page = page(events.collect(), LISTS, "partial-transaction", |_| ());
     let headline = "TransactWriteItems T1 committed only in part: no response shows its write of 2 to b";
     assert_says(&figure(&page, "cycle").unwrap(), &[headline, "✕ never seen", "append 1 to a"]);
+}
+
+#[test]
+fn a_lost_write_is_marked_with_the_read_that_missed_it() {
+    let terms = ["list-append", "dynamodb-region"];
+    let (write, has, lacks) =
+        (json!([["append", "a", 1]]), json!([["r", "a", [1]]]), json!([["r", "a", []]]));
+    let unseen = graph(serial(&json!([write, lacks, lacks])), terms, "lost-write");
+    assert_says(
+        &unseen,
+        &["T1 was acknowledged, then lost: no response shows its write of 1 to a", "✕ no 1"],
+    );
+    let undone = graph(serial(&json!([write, has, lacks, lacks])), terms, "lost-write");
+    assert_says(&undone, &["T1’s write of 1 to a was read, then lost", "✕ lost", "✕ no 1"]);
+    assert_eq!(attributes(&undone, "href=\""), ["#op-0", "#op-2", "#op-4"]);
+}
+
+#[test]
+fn a_graph_does_not_depend_on_sentences() {
+    let phantom = serial(&json!([[["r", "a", 8]]]));
+    let assumed = serial(&json!([
+        [["w", "x", 1], ["w", "y", 1]],
+        [["w", "x", 2], ["w", "y", 2]],
+        [["r", "x", 1], ["r", "y", 2]]
+    ]));
+    for (history, kind) in [(phantom, "phantom-value"), (assumed, "fractured-read")] {
+        let blank = page(history.clone().events(), REGISTERS, kind, |found| {
+            found.explanation = "x".to_owned();
+            found.dependencies.iter_mut().for_each(|edge| edge.because = "x".to_owned());
+        });
+        assert_eq!(figure(&blank, "cycle"), Some(graph(history, REGISTERS, kind)));
+    }
 }
 
 #[test]

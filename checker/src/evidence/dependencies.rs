@@ -5,11 +5,12 @@
 //! after who wrote it; who read a list without an element comes before who appended that; of two elements the one that
 //! stands first was appended first. What is no circle claims something of one or two transactions, which is looked up too.
 //!
-//! Where reads show only the end of a list, an element stands where some read has it; one that none has was appended after all
-//! others, but only if the reads together show the whole list.
+//! Where reads show only the end of a list, an element stands where some read has it; one that none has was appended after
+//! those up to which the reads together show the whole list.
 
 mod constraints;
 mod levels;
+mod loss;
 mod transactions;
 
 use std::collections::{BTreeMap, HashMap};
@@ -35,13 +36,15 @@ pub fn verify_all(events: &[Event], _: &str, anomalies: &[Anomaly]) -> Vec<Resul
             [] => return Err(CertificateFault::Empty),
             // What did not take place contradicts nobody.
             members if members.iter().any(|op| op.outcome() == Outcome::Info && !told.happened(op)) => false,
+            members if found.kind == anomaly::LOST_WRITE => {
+                loss::is_shown(&told, members)
+                    && (found.dependencies.is_empty()
+                        || told.is_circle(found, false)?
+                        || told.is_cyclic_in_every_order(found, anomaly::G2_ITEM[3], members)?)
+            }
             members if found.dependencies.is_empty() => told.shows(&found.kind, members),
             _ if told.is_circle(found, false)? && is_called(&found.kind, &found.dependencies) => true,
-            members => {
-                members.iter().all(|member| told.happened(member))
-                    && told.is_circle(found, true)?
-                    && levels::is_violated(&told, &found.kind, members)?
-            }
+            members => told.is_cyclic_in_every_order(found, &found.kind, members)?,
         };
         proven.then_some(()).ok_or(CertificateFault::ProvesNothing)
     };
@@ -49,6 +52,18 @@ pub fn verify_all(events: &[Event], _: &str, anomalies: &[Anomaly]) -> Vec<Resul
 }
 
 impl<'h> Told<'_, 'h> {
+    /// Whether the cycle is possible, and its transactions violate the level that the anomaly `kind` rules out.
+    fn is_cyclic_in_every_order(
+        &self,
+        found: &Anomaly,
+        kind: &str,
+        members: &[&Operation<'h>],
+    ) -> Result<bool, CertificateFault> {
+        Ok(members.iter().all(|member| self.happened(member))
+            && self.is_circle(found, true)?
+            && levels::is_violated(self, kind, members)?)
+    }
+
     /// With `assumes`, a step may rely on a version order that no read shows.
     fn is_circle(&self, found: &Anomaly, assumes: bool) -> Result<bool, CertificateFault> {
         let steps = &found.dependencies;
@@ -115,12 +130,16 @@ impl<'h> Told<'_, 'h> {
                     shown.iter().any(|value| !value.is_null() && self.writers(key, value).is_empty())
                 })
             }),
-            (anomaly::DUPLICATE_ELEMENT, [reader]) if !self.is_partial(reader) => any_key(&|key| {
-                let is_twice = |list: &[Value]| (1..list.len()).any(|at| list[..at].contains(&list[at]));
-                reads(reader, key).into_iter().filter_map(part).any(|(_, shown)| is_twice(shown))
-            }),
+            (anomaly::DUPLICATE_ELEMENT | anomaly::DOUBLE_APPLY, [reader]) if !self.is_partial(reader) => {
+                any_key(&|key| {
+                    let is_twice = |list: &[Value]| (1..list.len()).any(|at| list[..at].contains(&list[at]));
+                    reads(reader, key).into_iter().filter_map(part).any(|(_, shown)| is_twice(shown))
+                })
+            }
             // Each read shows only a part of the list.
-            (anomaly::DUPLICATE_ELEMENT, [_] | [_, _]) => any_key(&|key| stand_twice(members, key)),
+            (anomaly::DUPLICATE_ELEMENT | anomaly::DOUBLE_APPLY, [_] | [_, _]) => {
+                any_key(&|key| stand_twice(members, key))
+            }
             (anomaly::INTERNAL, [member]) => any_key(&|key| misses_its_own(member, key)),
             (anomaly::FUTURE_READ, [member]) => any_key(&|key| {
                 let steps: Vec<_> = steps(member).into_iter().filter(|(_, of, _)| *of == key).collect();

@@ -1,41 +1,90 @@
-//! Runs the stages of the isolation check, and collects their findings and the state of each level.
+//! Runs the stages of the isolation check, and collects their violations and the state of each level.
 
-use serde_json::json;
+use serde_json::Value;
 
-use super::component::Component;
+use super::component::{Component, Searched};
+use super::exclusion::Exclusions;
 use super::graph::{Edge, Edges, Graph, Relation, components};
+use super::inference::{Inferred, Refutation};
+use super::losses::stale_reads;
 use super::oddity::Oddity;
 use super::phenomena::{LEVELS, Level, Phenomenon, Strength, Within};
-use super::proof::{self, Prover};
 use super::reading::{self, Reading};
 use super::registers::Registers;
+use super::search::Step;
+use super::subhistory::Case;
 use super::time::{Span, in_time};
 use super::versions::Versions;
 use super::{inference, witness};
-use crate::findings::Findings;
 use crate::history::Outcome;
-use crate::verdict::{Anomaly, Budget, CheckResult};
+use crate::verdict::Budget;
 
-/// What the steps say, and the versions of which that speaks.
-pub(super) fn analyze(
-    level: &'static Level,
-    reading: &Reading<'_, '_>,
-    budget: &Budget,
-) -> (CheckResult, Versions) {
-    let mut odd = Vec::new();
-    let versions = Versions::new(reading, &mut odd);
-    let timed = reading.operations.iter().any(|operation| operation.invocation.time > 0);
-    let prover = Prover { reading, versions: &versions, timed };
-    let (findings, refuted) = (Findings::new(), vec![false; LEVELS.len()]);
-    let answer = Judgement { level, prover, findings, undecided: refuted.clone(), refuted }.all(&odd, budget);
-    (answer, versions)
+/// The most searches for a version order that follow a violation, and the budget's steps per transaction for each.
+const ROUNDS: (u64, u64) = (12, 2_000);
+
+/// The cycles of one kind among some transactions.
+#[derive(Debug)]
+pub(super) struct Cycles {
+    pub(super) name: &'static str,
+    /// A cycle for each version order.
+    pub(super) cases: Vec<Case>,
+    /// Whether each of their transactions was shown to be necessary.
+    pub(super) is_minimal: bool,
+    /// More cycles of this kind, which exist in every version order.
+    pub(super) others: Vec<Vec<Step>>,
+    /// The number of all, or of the reads to blame where the cycles were not traced.
+    pub(super) count: u64,
 }
 
-/// An answer in the making.
+/// The violations of one level.
+pub(super) struct Analysis {
+    pub(super) versions: Versions,
+    pub(super) oddities: Vec<Oddity>,
+    pub(super) cycles: Vec<Cycles>,
+    pub(super) unknown: Vec<String>,
+    pub(super) stats: Vec<(&'static str, Value)>,
+}
+
+impl Analysis {
+    /// Analyzes a history without what is already in `exclusions`.
+    pub(super) fn new(
+        level: &'static Level,
+        reading: &Reading<'_, '_>,
+        exclusions: Exclusions,
+        budget: &Budget,
+    ) -> Self {
+        let mut oddities = Vec::new();
+        let versions = Versions::new(reading, &mut oddities);
+        let mut judgement = Judgement {
+            level,
+            reading,
+            versions: &versions,
+            exclusions,
+            cycles: Vec::new(),
+            unknown: Vec::new(),
+            stats: Vec::new(),
+            may_hide: false,
+            refuted: vec![false; LEVELS.len()],
+            undecided: vec![false; LEVELS.len()],
+        };
+        judgement.all(&oddities, budget);
+        oddities.retain(|oddity| level.is_refuted_by(oddity.phenomenon(), Within::Nothing));
+        let Judgement { cycles, unknown, stats, .. } = judgement;
+        Self { versions, oddities, cycles, unknown, stats }
+    }
+}
+
+/// An analysis in the making.
 struct Judgement<'c, 'a, 'h> {
     level: &'static Level,
-    prover: Prover<'c, 'a, 'h>,
-    findings: Findings,
+    reading: &'c Reading<'a, 'h>,
+    versions: &'c Versions,
+    exclusions: Exclusions,
+    cycles: Vec<Cycles>,
+    unknown: Vec<String>,
+    stats: Vec<(&'static str, Value)>,
+    /// Whether a search ran out of budget after a violation, so that there may be others.
+    may_hide: bool,
     /// Of each of [`LEVELS`]: whether the history refutes it.
     refuted: Vec<bool>,
     /// Of each of [`LEVELS`]: whether it depends on a search that was not run or did not finish.
@@ -43,8 +92,8 @@ struct Judgement<'c, 'a, 'h> {
 }
 
 impl Judgement<'_, '_, '_> {
-    fn all(mut self, odd: &[Oddity], budget: &Budget) -> CheckResult {
-        let (reading, versions) = (self.prover.reading, self.prover.versions);
+    fn all(&mut self, odd: &[Oddity], budget: &Budget) {
+        let (reading, versions) = (self.reading, self.versions);
         self.oddities(odd);
         let happened = versions.happened(reading);
         let room = 2 * (reading.reads.len() + reading.writes.len()) + 3 * reading.operations.len();
@@ -56,9 +105,7 @@ impl Judgement<'_, '_, '_> {
         in_time(&mut edges, &spans.collect::<Vec<Span>>(), Relation::RealTime, 0);
         let components = entangled(&edges, data);
         let is_lost_update = |oddity: &Oddity| matches!(oddity, Oddity::LostUpdate { .. });
-        let mut cycles = Vec::from_iter(
-            odd.iter().any(is_lost_update).then_some(Strength(Phenomenon::Single, Within::Nothing)),
-        );
+        let mut cycles = Vec::from_iter(odd.iter().any(is_lost_update).then_some(Strength::LOST_UPDATE));
         for (nodes, edges) in &components {
             cycles.extend(self.component(&Component::new(reading, versions, nodes, edges), budget));
         }
@@ -69,27 +116,33 @@ impl Judgement<'_, '_, '_> {
             self.blind_writes(registers, &happened, &cycles, components.is_empty(), budget);
             self.null_reads(registers, &happened, &edges, data);
         }
+        if self.may_hide {
+            self.unknown.push(
+                "the budget ran out while searching for other anomalies behind the reported ones; check a shorter history".to_owned(),
+            );
+        }
         self.figures(&happened, components.len());
-        self.findings.answer()
     }
 
-    /// What is wrong without any circle.
+    /// What is wrong without any cycle.
     fn oddities(&mut self, odd: &[Oddity]) {
         for oddity in odd {
             self.refute(oddity.phenomenon(), Within::Nothing);
-            if !self.level.is_refuted_by(oddity.phenomenon(), Within::Nothing) {
-                continue;
+            if let Oddity::LostUpdate { one, other } = *oddity
+                && self.level.strength().includes(Strength::LOST_UPDATE)
+            {
+                for write in [one, other].map(|write| self.reading.writes[write as usize]) {
+                    self.exclusions.add_read(Strength::LOST_UPDATE, write.by, write.key);
+                }
             }
-            let Prover { reading, timed, .. } = self.prover;
-            let index = |&at: &u32| reading.operation(at).index;
-            let ops = oddity.transactions(reading).iter().map(index).collect();
-            self.findings.anomaly(oddity.kind(), None, ops, Vec::new(), || oddity.explain(reading, timed));
         }
     }
 
-    /// The circles of a component: those that refute the level are told, the others counted.
+    /// Collects the cycles of a component that violate the level. Returns the kinds of all.
     fn component(&mut self, component: &Component<'_, '_, '_>, budget: &Budget) -> Vec<Strength> {
-        let (circles, open) = component.circles(budget.steps / 8);
+        let (wanted, before) = (self.level.strength(), self.cycles.len());
+        let Searched { kinds, open, may_hide } =
+            component.search(wanted, &mut self.exclusions, budget.steps / 8);
         // The weak levels assume that there is no G1c.
         let is_open = |level: &Level| {
             open.iter().any(|&open| {
@@ -97,30 +150,29 @@ impl Judgement<'_, '_, '_> {
             })
         };
         self.leave_undecided(is_open);
-        let mut told = false;
-        for circle in &circles {
-            self.refute(circle.phenomenon, circle.within);
-            if self.level.is_refuted_by(circle.phenomenon, circle.within) {
-                told = true;
-                let kind = proof::name(circle.phenomenon, circle.within);
-                let prover = &self.prover;
-                self.findings.proof(kind, || prover.anomaly(circle));
+        let strengths: Vec<Strength> = kinds.iter().map(|kind| kind.strength).collect();
+        for mut kind in kinds {
+            self.refute(kind.strength.0, kind.strength.1);
+            if wanted.includes(kind.strength) {
+                let (name, count) = (kind.strength.name(), kind.cycles.len() as u64);
+                let cases = vec![Case::of(kind.cycles.remove(0))];
+                self.cycles.push(Cycles { name, cases, is_minimal: true, others: kind.cycles, count });
             }
         }
-        if !told && is_open(self.level) {
+        if self.cycles.len() > before {
+            self.may_hide |= may_hide;
+        } else if is_open(self.level) {
             let members = component.members().len();
-            self.findings.undecided(format!(
+            self.unknown.push(format!(
                 "the step budget ran out while classifying the dependency cycles among {members} \
                  transactions"
             ));
         }
-        let cycles: Vec<Strength> =
-            circles.iter().map(|circle| Strength(circle.phenomenon, circle.within)).collect();
         if self.has_unordered_appends(component) {
             let is_open = |strength: Strength| strength.0 == Phenomenon::Nonadjacent;
-            self.infer(component.members().iter().copied(), &cycles, is_open, budget);
+            self.infer(component.members().iter().copied(), &strengths, is_open, budget);
         }
-        cycles
+        strengths
     }
 
     /// Decides the levels that depend on more of the version order than reads show.
@@ -132,8 +184,8 @@ impl Judgement<'_, '_, '_> {
         is_acyclic: bool,
         budget: &Budget,
     ) {
-        let unplaced = registers.unplaced(self.prover.reading, happened);
-        self.findings.stat("writes_without_a_place", unplaced);
+        let unplaced = registers.unplaced(self.reading, happened);
+        self.stats.push(("writes_without_a_place", unplaced.into()));
         let is_known = unplaced == 0 && registers.are_in_order();
         if !(is_known && is_acyclic) {
             // The graph relates a read only to the next version, but the weak levels concern all later ones.
@@ -147,7 +199,7 @@ impl Judgement<'_, '_, '_> {
         }
     }
 
-    /// Decides the open levels that these known cycles do not already refute.
+    /// Decides the open levels that these known cycles do not already refute. After a violation, decides the rest.
     fn infer(
         &mut self,
         members: impl Iterator<Item = u32>,
@@ -155,7 +207,7 @@ impl Judgement<'_, '_, '_> {
         is_open: impl Fn(Strength) -> bool,
         budget: &Budget,
     ) {
-        let Prover { reading, versions, .. } = self.prover;
+        let (reading, versions, wanted) = (self.reading, self.versions, self.level.strength());
         let members: Vec<u32> = members
             .filter(|&member| match reading.operation(member).outcome() {
                 Outcome::Ok => true,
@@ -164,36 +216,79 @@ impl Judgement<'_, '_, '_> {
                 Outcome::Fail => false,
             })
             .collect();
-        let is_open =
+        let is_new =
             |strength: Strength| is_open(strength) && !cycles.iter().any(|&cycle| strength.includes(cycle));
-        let wanted = self.level.strength();
-        let inferred = inference::infer((reading, versions), &members, wanted, is_open, budget);
-        for found in &inferred.refutations {
-            self.refute(found.strength.0, found.strength.1);
-            if wanted.includes(found.strength) {
-                let (kind, prover) = (proof::name(found.phenomenon(), found.strength.1), &self.prover);
-                self.findings.proof(kind, || Anomaly {
-                    irreducible: found.is_minimal,
-                    ..prover.explain(kind, &found.cases)
-                });
-            }
-        }
-        self.leave_undecided(|level| inferred.undecided.contains(&level.strength()));
-        if let Some(&Strength(phenomenon, within)) =
-            inferred.undecided.iter().find(|&&open| wanted.includes(open))
-        {
-            self.findings.undecided(format!(
+        // What violates even the weakest level leaves no level open, or was reported before this analysis.
+        let excluded = self.exclusions.at(Strength(Phenomenon::DirtyWrite, Within::Nothing));
+        let Inferred { refutations, undecided } =
+            inference::infer((reading, versions, excluded), &members, wanted, is_new, budget);
+        refutations.iter().for_each(|found| self.refute(found.strength.0, found.strength.1));
+        self.leave_undecided(|level| undecided.contains(&level.strength()));
+        if let Some(open) = undecided.iter().find(|&&open| wanted.includes(open)) {
+            self.unknown.push(format!(
                 "{} was neither found nor ruled out: the budget ran out while searching the order of writes among {} \
                  transactions; reading each key before writing it makes that search unnecessary",
-                proof::name(phenomenon, within),
+                open.name(),
                 members.len()
             ));
+        }
+        let is_violated =
+            !self.collect(refutations).is_empty() || cycles.iter().any(|&cycle| wanted.includes(cycle));
+        if is_violated && !self.may_hide {
+            self.infer_rest(&members, &is_open, budget);
+        }
+    }
+
+    /// The solver stops at the first contradiction, so it runs again without the culprits until it finds none.
+    fn infer_rest(&mut self, members: &[u32], is_open: &dyn Fn(Strength) -> bool, budget: &Budget) {
+        let wanted = self.level.strength();
+        let mut found = Vec::new();
+        for _ in 0..(budget.steps / (ROUNDS.1 * members.len().max(1) as u64)).clamp(1, ROUNDS.0) {
+            self.exclude_stale_reads();
+            let history = (self.reading, self.versions, self.exclusions.at(wanted));
+            let Inferred { refutations, undecided } =
+                inference::infer(history, members, wanted, is_open, budget);
+            found = self.collect(refutations);
+            self.may_hide |= undecided.iter().any(|&open| wanted.includes(open));
+            if found.is_empty() || self.may_hide {
+                return;
+            }
+        }
+        // These can only hide more of their own name.
+        let is_mildest = |strength: &Strength| {
+            *strength == Strength(Phenomenon::Any, Within::Nothing)
+                || (*strength == wanted && strength.0 != Phenomenon::Nonadjacent)
+        };
+        self.may_hide = !found.iter().all(is_mildest);
+    }
+
+    /// Collects the refutations that violate the level, and excludes their culprits. Returns their strengths.
+    fn collect(&mut self, mut refutations: Vec<Refutation>) -> Vec<Strength> {
+        refutations.retain(|found| self.level.strength().includes(found.strength));
+        let strengths = refutations.iter().map(|found| found.strength).collect();
+        for found in refutations {
+            let steps: Vec<Step> = found.cases.iter().flat_map(|case| &case.steps).copied().collect();
+            self.exclusions.add_cycle(found.strength, &steps);
+            let name = Strength(found.phenomenon(), found.strength.1).name();
+            let Refutation { cases, is_minimal, .. } = found;
+            self.cycles.push(Cycles { name, cases, is_minimal, others: Vec::new(), count: 1 });
+        }
+        strengths
+    }
+
+    /// Once a stale read of a register is reported, excludes all, since each would take a search of its own.
+    fn exclude_stale_reads(&mut self) {
+        let reported = self.cycles.iter_mut().find(|found| found.name == Strength::STALE_READ.name());
+        if let (Versions::Registers(registers), Some(reported)) = (self.versions, reported) {
+            for (reader, key) in stale_reads(self.reading, registers) {
+                reported.count += u64::from(self.exclusions.add_read(Strength::STALE_READ, reader, key));
+            }
         }
     }
 
     /// A read of null may have seen the initial state or a write of null. Only a serial order then proves a level.
     fn null_reads(&mut self, registers: &Registers, happened: &[bool], edges: &Edges, data: u32) {
-        let (reading, wanted) = (self.prover.reading, self.level);
+        let (reading, wanted) = (self.reading, self.level);
         let Some(read) =
             reading.reads.iter().find(|read| read.seen.is_null() && !registers.begins_empty(read.key))
         else {
@@ -203,8 +298,9 @@ impl Judgement<'_, '_, '_> {
         let is_open = matters(wanted) && !self.is_refuted(wanted);
         let is_proven = is_open && self.is_explained(happened, edges, data);
         self.leave_undecided(|level| matters(level) && !(is_proven && wanted.within.includes(level.within)));
-        if is_open && !is_proven {
-            self.findings.undecided(format!(
+        // After a violation, such reads could hide another.
+        if matters(wanted) && !is_proven {
+            self.unknown.push(format!(
                 "a transaction wrote the initial value (null by default) to {}, so reads of that value are ambiguous; \
                  write each value once",
                 reading.name(read.key)
@@ -215,7 +311,7 @@ impl Judgement<'_, '_, '_> {
     /// Two transactions that append to one list must not overlap under snapshot isolation. If no read shows what they
     /// appended, nobody knows which came first; that matters only where they are in one component.
     fn has_unordered_appends(&self, component: &Component<'_, '_, '_>) -> bool {
-        let (Versions::Lists(lists), reading) = (self.prover.versions, self.prover.reading) else {
+        let (Versions::Lists(lists), reading) = (self.versions, self.reading) else {
             return false;
         };
         let mut keys: Vec<(u32, u32)> = component
@@ -231,12 +327,12 @@ impl Judgement<'_, '_, '_> {
     }
 
     fn ambiguities(&mut self) {
-        let reading = self.prover.reading;
-        if let Versions::Lists(lists) = self.prover.versions
+        let reading = self.reading;
+        if let Versions::Lists(lists) = self.versions
             && let Some(key) = lists.gap()
         {
             self.leave_undecided(|_| true);
-            self.findings.undecided(format!(
+            self.unknown.push(format!(
                 "reads returned only the tail of {}, and some positions appear in no read; read it more \
                  often",
                 reading.name(key)
@@ -246,10 +342,9 @@ impl Judgement<'_, '_, '_> {
             self.leave_undecided(|_| true);
             let [one, other] = [one, other].map(|at| &reading.writes[at as usize]);
             let [first, second] = [one, other].map(|write| reading.operation(write.by).index);
-            self.findings.undecided(format!(
-                "the transactions of events {first} and {second} both wrote {} to {}, so reads of that \
-                 value are ambiguous (there are {} such pairs); write each value once",
-                crate::wording::clipped(&reading.value(one.value).to_string()),
+            self.unknown.push(format!(
+                "the transactions of events {first} and {second} wrote the same value to key {}, so reads of \
+                 it are ambiguous (there are {} such pairs); write each value once",
                 reading.name(one.key),
                 reading.repeated.len()
             ));
@@ -258,7 +353,7 @@ impl Judgement<'_, '_, '_> {
 
     /// Whether an order of all transactions is found that the level allows.
     fn is_explained(&self, happened: &[bool], edges: &Edges, data: u32) -> bool {
-        let (reading, versions) = (self.prover.reading, self.prover.versions);
+        let (reading, versions) = (self.reading, self.versions);
         let is_member = |node: &u32| happened.get(*node as usize).is_none_or(|happened| *happened);
         let nodes: Vec<u32> = (0..data).filter(is_member).collect();
         let among =
@@ -294,18 +389,11 @@ impl Judgement<'_, '_, '_> {
                 (false, false) => allowed.push(level.name),
             }
         }
-        let reading = self.prover.reading;
-        let untested = untested(reading);
-        let findings = &mut self.findings;
-        findings.stat("transactions", happened.iter().filter(|happened| **happened).count());
-        findings.stat("components", components);
-        findings.stat("refuted", refuted);
-        findings.stat("allowed", allowed);
-        if !undecided.is_empty() {
-            findings.stat("undecided", undecided);
-        }
-        if !untested.is_empty() {
-            findings.stat("could_not_be_refuted", json!(untested));
+        let transactions = happened.iter().filter(|happened| **happened).count();
+        self.stats.extend([("transactions", transactions.into()), ("components", components.into())]);
+        self.stats.extend([("refuted", refuted.into()), ("allowed", allowed.into())]);
+        for (name, list) in [("undecided", undecided), ("could_not_be_refuted", untested(self.reading))] {
+            self.stats.extend((!list.is_empty()).then(|| (name, list.into())));
         }
     }
 }

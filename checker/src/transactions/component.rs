@@ -6,25 +6,38 @@
 
 use std::collections::BTreeMap;
 
+use super::exclusion::{Excluded, Exclusions};
 use super::graph::{Edge, Edges, Graph, Relation};
-use super::phenomena::{Phenomenon, Within};
+use super::phenomena::{Phenomenon, Strength, Within};
 use super::reading::Reading;
-use super::search::{Exhausted, Step, shortest};
+use super::search::{Exhausted, Step, remove_all, shortest};
 use super::subhistory::Subhistory;
 use super::time::order;
 use super::versions::Versions;
-use super::visibility::missed_append;
+use super::visibility::missed_appends;
 
 /// So many pairs of a read and a write are looked at to tell who saw whom.
 const PAIRS: usize = 20_000_000;
 
-/// A circle, and what it shows.
+/// The cycles of one kind. Their steps are between transactions: places among the operations.
 #[derive(Debug, Clone)]
-pub(super) struct Circle {
-    pub(super) phenomenon: Phenomenon,
-    pub(super) within: Within,
-    /// Between transactions: places among the operations.
-    pub(super) steps: Vec<Step>,
+pub(super) struct Kind {
+    /// The weakest level that they violate.
+    pub(super) strength: Strength,
+    /// A short one first. Of a kind that is allowed, only that.
+    pub(super) cycles: Vec<Vec<Step>>,
+    /// Whether no cycle of this kind is left without their culprits.
+    is_complete: bool,
+}
+
+/// What the search of a component found.
+#[derive(Debug, Default)]
+pub(super) struct Searched {
+    pub(super) kinds: Vec<Kind>,
+    /// The phenomena that were neither found nor ruled out.
+    pub(super) open: Vec<Phenomenon>,
+    /// Whether the cycles that were found may hide others that are forbidden.
+    pub(super) may_hide: bool,
 }
 
 /// What is known of one component.
@@ -58,58 +71,101 @@ impl<'c, 'a, 'h> Component<'c, 'a, 'h> {
         &self.members
     }
 
-    /// The worst circles, none of which is a case of another: for each phenomenon the weakest orders that it needs. And
-    /// the phenomena that nobody knows about, since a search took more than so many steps.
-    pub(super) fn circles(&self, steps: u64) -> (Vec<Circle>, Vec<Phenomenon>) {
-        let (mut found, mut open) = (Vec::<Circle>::new(), Vec::new());
+    /// Finds the worst kinds of cycles: for each phenomenon, the weakest orders that it needs. Where `wanted` forbids a kind,
+    /// its culprits are excluded, and the milder kinds are searched for in the rest. Each search has so many steps.
+    pub(super) fn search(&self, wanted: Strength, exclusions: &mut Exclusions, steps: u64) -> Searched {
+        let mut searched = Searched::default();
         let graphs: Vec<Graph> = Within::ALL.iter().map(|&within| self.graph(within)).collect();
         for phenomenon in Phenomenon::ALL {
             for (within, graph) in Within::ALL.into_iter().zip(&graphs) {
-                let is_implied =
-                    |circle: &Circle| circle.phenomenon <= phenomenon && within.includes(circle.within);
-                if found.iter().any(is_implied) {
+                let strength = Strength(phenomenon, within);
+                let is_forbidden = wanted.includes(strength);
+                let worse = || searched.kinds.iter().filter(|kind| strength.includes(kind.strength));
+                let is_implied = worse().next().is_some();
+                if is_implied && (!is_forbidden || worse().any(|kind| !kind.is_complete)) {
                     continue;
                 }
-                match self.look(phenomenon, within, graph, steps) {
+                match self.look(strength, is_forbidden, graph, exclusions.at(strength), steps) {
                     Ok(None) => {}
-                    Ok(Some(steps)) => found.push(Circle { phenomenon, within, steps }),
-                    Err(Exhausted) if open.last() == Some(&phenomenon) => {}
-                    Err(Exhausted) => open.push(phenomenon),
+                    Ok(Some(kind)) => {
+                        if is_forbidden {
+                            kind.cycles.iter().for_each(|cycle| exclusions.add_cycle(strength, cycle));
+                            searched.may_hide |= !kind.is_complete;
+                        }
+                        searched.kinds.push(kind);
+                    }
+                    Err(Exhausted) => {
+                        // The search for G-single also finds the cycles of the two levels below it.
+                        searched.may_hide |= is_forbidden
+                            && (phenomenon >= Phenomenon::Single || wanted.0 < Phenomenon::Single);
+                        searched.open.extend((!is_implied).then_some(phenomenon));
+                    }
                 }
             }
         }
-        (found, open)
+        searched
     }
 
+    /// A cycle of one kind, and with `finds_all` the others.
     fn look(
         &self,
-        phenomenon: Phenomenon,
-        within: Within,
+        strength: Strength,
+        finds_all: bool,
         graph: &Graph,
+        excluded: Excluded<'_>,
         steps: u64,
-    ) -> Result<Option<Vec<Step>>, Exhausted> {
-        let members = self.members.len() as u32;
-        let found = match (phenomenon, within) {
+    ) -> Result<Option<Kind>, Exhausted> {
+        let (members, Strength(phenomenon, within)) = (self.members.len() as u32, strength);
+        let search = |graph: Graph, nodes: u32| {
+            let graph = self.without(graph, nodes, excluded);
+            let Some(first) = shortest(&graph, members, phenomenon, steps)? else { return Ok(None) };
+            let mut others = Vec::new();
+            let is_complete =
+                finds_all && remove_all(graph, members, phenomenon, (&first, &mut others), steps).is_ok();
+            let global = |step: Step| Step {
+                from: self.members[step.from as usize],
+                to: self.members[step.to as usize],
+                ..step
+            };
+            let cycles =
+                std::iter::once(first).chain(others).map(|cycle| cycle.into_iter().map(global).collect());
+            Ok(Some(Kind { strength, cycles: cycles.collect(), is_complete }))
+        };
+        match (phenomenon, within) {
             (Phenomenon::FracturedRead, Within::Nothing) | (Phenomenon::MissedCause, Within::Sessions) => {
-                if matches!(self.versions, Versions::Lists(_)) {
-                    let history = Subhistory::new(self.reading, self.versions, &self.members);
-                    return missed_append(&history, within == Within::Sessions);
+                if matches!(self.versions, Versions::Registers(_)) {
+                    // This finds only the plain cases. Inference decides the rest, so giving up is harmless.
+                    return Ok(self.sight(within).and_then(|graph| search(graph, members)).unwrap_or(None));
                 }
-                // For registers this finds only the plain cases. Inference decides the rest, so giving up is harmless.
-                self.sight(within)
-                    .and_then(|graph| shortest(&graph, members, phenomenon, steps))
-                    .unwrap_or(None)
+                let history = Subhistory::new(self.reading, self.versions, &self.members, excluded);
+                let (cycles, is_complete) =
+                    missed_appends(&history, within == Within::Sessions, if finds_all { steps } else { 0 })?;
+                Ok((!cycles.is_empty()).then_some(Kind { strength, cycles, is_complete }))
             }
             // Only these two levels ask for what was seen.
-            (Phenomenon::FracturedRead | Phenomenon::MissedCause, _) => None,
-            _ => shortest(graph, members, phenomenon, steps)?,
-        };
-        let global = |step: Step| Step {
-            from: self.members[step.from as usize],
-            to: self.members[step.to as usize],
-            ..step
-        };
-        Ok(found.map(|steps| steps.into_iter().map(global).collect()))
+            (Phenomenon::FracturedRead | Phenomenon::MissedCause, _) => Ok(None),
+            _ => search(graph.clone(), self.data.nodes),
+        }
+    }
+
+    /// A graph without the edges that rest on excluded reads and writes. Its first `nodes` are transactions and the joints of
+    /// their data; those of the order follow.
+    fn without(&self, mut graph: Graph, nodes: u32, excluded: Excluded<'_>) -> Graph {
+        let member = |node: u32| self.members.get(node as usize).copied();
+        for node in 0..nodes {
+            graph.cut(node, |to, label| {
+                let has_read =
+                    |node| member(node).is_some_and(|reader| excluded.has_read(reader, label.key()));
+                let has_write = || member(to).is_some_and(|writer| excluded.has_write(writer, label.key()));
+                match label.relation() {
+                    Relation::Read => has_read(to),
+                    Relation::Anti | Relation::Update => has_read(node) || has_write(),
+                    Relation::Write | Relation::On => has_write(),
+                    Relation::Session | Relation::Item | Relation::RealTime => false,
+                }
+            });
+        }
+        graph
     }
 
     /// The data's graph with the order that is asked for.

@@ -108,7 +108,7 @@ impl Edges {
 }
 
 /// The edges by where they begin.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Graph {
     starts: Vec<u32>,
     targets: Vec<(u32, Label)>,
@@ -138,6 +138,14 @@ impl Graph {
         self.starts.len() - 1
     }
 
+    /// Disables the edges from a node that `is_cut` selects. Each becomes a loop that leads nowhere.
+    pub(super) fn cut(&mut self, node: u32, is_cut: impl Fn(u32, Label) -> bool) {
+        let edges = self.starts[node as usize] as usize..self.starts[node as usize + 1] as usize;
+        for edge in self.targets[edges].iter_mut().filter(|(to, label)| is_cut(*to, *label)) {
+            *edge = (node, Label::new(Relation::On, 0));
+        }
+    }
+
     /// The edges that begin at a node.
     pub(super) fn from(&self, node: u32) -> &[(u32, Label)] {
         &self.targets[self.starts[node as usize] as usize..self.starts[node as usize + 1] as usize]
@@ -152,7 +160,7 @@ struct Frame {
 }
 
 /// The number of each node's strongly connected component. `next` gives the neighbour behind the edge at a cursor, moves
-/// the cursor on, and has none at the end.
+/// the cursor on, and has none at the end. The numbers never decrease along an edge.
 ///
 /// Tarjan's algorithm with one number a node (Pearce, "A Space-Efficient Algorithm for Finding Strongly Connected
 /// Components", 2016). Linear.

@@ -3,6 +3,7 @@
 //! Levels are tried from the strongest down, because one that holds settles all below it, and real time makes the search local.
 //! The weakest levels that fail are reported, so that allowing a mild anomaly does not hide a worse one.
 
+use super::exclusion::Excluded;
 use super::graph::Relation;
 use super::phenomena::{Phenomenon, Strength, Within};
 use super::reading::Reading;
@@ -51,13 +52,13 @@ pub(super) struct Inferred {
 
 /// Decides `wanted` for these committed transactions. Levels for which `is_open` is false are already decided.
 pub(super) fn infer(
-    (reading, versions): (&Reading<'_, '_>, &Versions),
+    (reading, versions, excluded): (&Reading<'_, '_>, &Versions, Excluded<'_>),
     members: &[u32],
     wanted: Strength,
     is_open: impl Fn(Strength) -> bool,
     budget: &Budget,
 ) -> Inferred {
-    let history = std::cell::LazyCell::new(|| Subhistory::new(reading, versions, members));
+    let history = std::cell::LazyCell::new(|| Subhistory::new(reading, versions, members, excluded));
     let brief =
         |members: usize| Budget { steps: budget.steps.min(STEPS.1.max(STEPS.0 * members as u64)), ..*budget };
     let (mut inferred, mut satisfied) = (Inferred::default(), Vec::<Strength>::new());
@@ -85,7 +86,7 @@ pub(super) fn infer(
         }
     }
     for refutation in inferred.refutations.iter_mut().filter(|found| wanted.includes(found.strength)) {
-        refutation.minimize(reading, versions, &brief(0));
+        refutation.minimize(reading, versions, excluded, &brief(0));
         // Writes are numbered in order of invocation.
         let inversions =
             |case: &Case| case.assumptions.iter().filter(|(earlier, later)| earlier > later).count();
@@ -131,7 +132,13 @@ impl Refutation {
     }
 
     /// Removes each transaction without which the level still fails.
-    fn minimize(&mut self, reading: &Reading<'_, '_>, versions: &Versions, budget: &Budget) {
+    fn minimize(
+        &mut self,
+        reading: &Reading<'_, '_>,
+        versions: &Versions,
+        excluded: Excluded<'_>,
+        budget: &Budget,
+    ) {
         let candidates = self.members(reading);
         self.is_minimal = candidates.len() <= MINIMIZED;
         for candidate in candidates {
@@ -141,7 +148,7 @@ impl Refutation {
                 return;
             }
             rest.remove(at);
-            match decide(&Subhistory::new(reading, versions, &rest), self.strength, budget) {
+            match decide(&Subhistory::new(reading, versions, &rest, excluded), self.strength, budget) {
                 Decision::Refuted(cases) => self.cases = cases,
                 Decision::Unknown => self.is_minimal = false,
                 Decision::Satisfied => {}

@@ -19,11 +19,14 @@ use super::reading::{NONE, Reading};
 use super::rest::everybody_else;
 use crate::history::Outcome;
 
+/// So many elements in a row are skipped that are duplicates, or that nobody appended.
+const SKIPPED: usize = 64;
+
 /// The versions of all lists.
 pub(super) struct Lists {
     /// Where the versions of each key begin in `order`, and where the last one's end.
     starts: Vec<u32>,
-    /// The writes that the longest reads show; [`NONE`] for an element that nobody appended.
+    /// The writes that the longest reads show; [`NONE`] for an element that nobody appended, and for a repetition.
     order: Vec<u32>,
     /// The place of each write among its key's versions; [`NONE`] if no read shows it.
     places: Vec<u32>,
@@ -93,7 +96,7 @@ impl Lists {
                 if *other == NONE {
                     *other = at;
                 } else if reading.element(&reading.reads[*other as usize], place) != element {
-                    odd.push(Oddity::Incompatible { read: at, longest: *other });
+                    odd.push(Oddity::Incompatible { read: at, longest: *other, place });
                     self.unclear[read.key as usize] = true;
                     break;
                 }
@@ -131,9 +134,16 @@ impl Lists {
                 None => odd.push(Oddity::Phantom { read, place }),
                 Some(write) if self.repeated.contains(&key) => self.places[write as usize] = place,
                 Some(write) if self.places[write as usize] != NONE => {
-                    let earlier = self.shown_by(key, self.places[write as usize]);
-                    odd.push(Oddity::Duplicate { read, place, earlier });
-                    self.unclear[key as usize] = true;
+                    let first = self.places[write as usize];
+                    odd.push(Oddity::Duplicate {
+                        write,
+                        read,
+                        place,
+                        earlier: self.shown_by(key, first),
+                        first,
+                    });
+                    self.order.push(NONE);
+                    continue;
                 }
                 Some(write) => {
                     self.places[write as usize] = place;
@@ -156,8 +166,10 @@ impl Lists {
             let seen = reading.others(read);
             // Others were compared when they were pieced together, but for what the reader had appended itself.
             let is_whole = !self.pieces.contains_key(&read.key);
-            if is_whole && seen != &reading.others(&reading.reads[longest as usize])[..seen.len()] {
-                odd.push(Oddity::Incompatible { read: at, longest });
+            let all = reading.others(&reading.reads[longest as usize]);
+            if is_whole && seen != &all[..seen.len()] {
+                let place = seen.iter().zip(all).take_while(|(one, other)| one == other).count() as u32;
+                odd.push(Oddity::Incompatible { read: at, longest, place });
                 self.unclear[read.key as usize] = true;
                 continue;
             }
@@ -173,11 +185,9 @@ impl Lists {
             {
                 continue;
             }
-            let mut own = reading.writes_of(reading.writes[last as usize].by);
-            let next = own.find(|(write, _)| write.before == last);
-            if next.is_some_and(|(_, next)| self.places[next as usize] as usize >= read.length()) {
-                odd.push(Oddity::Intermediate { read: at, write: last });
-            }
+            let next =
+                reading.next_write(last).filter(|&next| self.places[next as usize] as usize >= read.length());
+            odd.extend(next.map(|next| Oddity::Intermediate { read: at, write: last, next }));
         }
     }
 
@@ -186,10 +196,20 @@ impl Lists {
         let read = &reading.reads[at as usize];
         let own =
             reading.writes_of(read.by).filter(|(write, _)| write.key == read.key).take(read.own as usize);
-        for ((_, write), place) in own.zip(read.length() as u32..) {
+        let own = own.zip(read.length() as u32..);
+        // A lost append may have been removed from them.
+        for ((_, write), place) in
+            own.filter(|&((write, _), place)| reading.element(read, place) == write.value)
+        {
             if self.places[write as usize] < read.length() as u32 && !self.repeated.contains(&read.key) {
-                let earlier = self.shown_by(read.key, self.places[write as usize]);
-                odd.push(Oddity::Duplicate { read: at, place, earlier });
+                let first = self.places[write as usize];
+                odd.push(Oddity::Duplicate {
+                    write,
+                    read: at,
+                    place,
+                    earlier: self.shown_by(read.key, first),
+                    first,
+                });
                 self.unclear[read.key as usize] = true;
                 return;
             }
@@ -248,6 +268,34 @@ impl Lists {
         !self.unclear[key as usize]
     }
 
+    /// Whether some positions of a key appear in no read.
+    pub(super) fn has_gaps(&self, key: u32) -> bool {
+        self.gaps.contains(&key)
+    }
+
+    /// Whether some value of a key has several writers.
+    pub(super) fn is_ambiguous(&self, key: u32) -> bool {
+        self.repeated.contains(&key)
+    }
+
+    /// The first write among some versions of a key. `Some(NONE)` if there is none, and `None` if that is unknown.
+    fn first_write<'v>(
+        &self,
+        reading: &Reading<'_, '_>,
+        key: u32,
+        versions: impl Iterator<Item = &'v u32>,
+    ) -> Option<u32> {
+        for (skipped, &write) in versions.enumerate() {
+            if write != NONE {
+                return Some(write);
+            }
+            if skipped == SKIPPED || reading.past.until.is_some() || self.gaps.contains(&key) {
+                return None;
+            }
+        }
+        Some(NONE)
+    }
+
     /// The transactions that know most of these keys: who read most of each, who appended the last that this shows, and who
     /// appended what no read shows.
     pub(super) fn newest(&self, reading: &Reading<'_, '_>, is_wanted: &[bool], count: usize) -> Vec<u32> {
@@ -282,16 +330,15 @@ impl Lists {
         let everybody = self.come_last(reading, &unread, edges);
         for read in reading.reads.iter().filter(|read| self.is_clear(read.key)) {
             let (versions, seen) = (self.versions(read.key), read.length());
-            if let Some(&last) =
-                seen.checked_sub(1).and_then(|last| versions.get(last)).filter(|&&w| w != NONE)
-            {
+            let last = self.first_write(reading, read.key, versions[..seen].iter().rev());
+            if let Some(last) = last.filter(|&last| last != NONE) {
                 edges.add(by(last), read.by, Relation::Read, read.key);
             }
             let missed = read.missed();
-            match versions.get(seen) {
-                Some(&next) if next != NONE => edges.add(read.by, by(next), missed, read.key),
-                Some(_) => {}
-                None => everybody.after(edges, read.by, read.key, missed),
+            match self.first_write(reading, read.key, versions[seen..].iter()) {
+                Some(NONE) => everybody.after(edges, read.by, read.key, missed),
+                Some(next) => edges.add(read.by, by(next), missed, read.key),
+                None => {}
             }
         }
     }
@@ -319,7 +366,8 @@ impl Lists {
         edges: &mut Edges,
     ) -> super::rest::Rest {
         for &(key, by) in unread {
-            if let Some(&last) = self.versions(key).last().filter(|&&last| last != NONE) {
+            let last = self.first_write(reading, key, self.versions(key).iter().rev());
+            if let Some(last) = last.filter(|&last| last != NONE) {
                 edges.add(reading.writes[last as usize].by, by, Relation::Write, key);
             }
         }

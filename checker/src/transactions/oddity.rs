@@ -1,13 +1,15 @@
-//! What a single answer, or two of them, show to be wrong, without any circle.
+//! Anomalies that one or two responses show without any cycle.
 
-use serde_json::Value;
+use std::mem::{Discriminant, discriminant};
 
 use super::atom::Atom;
 use super::phenomena::Phenomenon;
-use super::reading::{Read, Reading, Write};
+use super::reading::{Reading, Write};
 use super::step::Objects;
 use crate::anomaly;
-use crate::wording::{clipped, when, who};
+
+/// What oddities with one cause have in common: their kind, and a transaction or a key with a value.
+pub(super) type Cause = (Discriminant<Oddity>, u32, Atom);
 
 /// Something wrong. Numbers are places among the reads and writes of a [`Reading`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -16,16 +18,16 @@ pub(super) enum Oddity {
     Internal { at: u32 },
     /// The element at a place of what was read, or the value, was written by nobody.
     Phantom { read: u32, place: u32 },
-    /// The element at a place of a list stands there before, too, as an earlier read or the same one shows.
-    Duplicate { read: u32, place: u32, earlier: u32 },
+    /// The element at a place of a list is also at the place `first`, as an earlier read or the same one shows.
+    Duplicate { write: u32, read: u32, place: u32, earlier: u32, first: u32 },
     /// What was read was written by a transaction that certainly failed.
     Aborted { read: u32, write: u32 },
     /// What was read was replaced, or followed, by another write of the same transaction.
-    Intermediate { read: u32, write: u32 },
+    Intermediate { read: u32, write: u32, next: u32 },
     /// A transaction read what it wrote only later.
     Future { read: u32, write: u32 },
-    /// Neither of two reads of a list is a beginning of the other.
-    Incompatible { read: u32, longest: u32 },
+    /// Two reads of a list have different elements at a place.
+    Incompatible { read: u32, longest: u32, place: u32 },
     /// A transaction's own appends stand in another order.
     Reordered { write: u32, read: u32 },
     /// Two transactions read the same, and both replaced it.
@@ -67,129 +69,53 @@ impl Oddity {
             Self::Duplicate { read, earlier, .. } if read == earlier => vec![reader(read)],
             Self::Duplicate { read, earlier, .. } => vec![reader(read), reader(earlier)],
             Self::Aborted { read, write }
-            | Self::Intermediate { read, write }
+            | Self::Intermediate { read, write, .. }
             | Self::Reordered { write, read } => vec![reader(read), writer(write)],
-            Self::Incompatible { read, longest } => vec![reader(read), reader(longest)],
+            Self::Incompatible { read, longest, .. } => vec![reader(read), reader(longest)],
             Self::LostUpdate { one, other } => vec![writer(one), writer(other)],
         }
     }
 
-    /// The key that it is about.
-    pub(super) fn key(self, reading: &Reading<'_, '_>) -> Value {
-        let key = match self {
-            Self::Internal { at } => reading.odd[at as usize].key,
-            Self::Phantom { read, .. }
-            | Self::Duplicate { read, .. }
-            | Self::Aborted { read, .. }
-            | Self::Intermediate { read, .. }
-            | Self::Future { read, .. }
-            | Self::Incompatible { read, .. }
-            | Self::Reordered { read, .. } => reading.reads[read as usize].key,
-            Self::LostUpdate { one, .. } => reading.writes[one as usize].key,
-        };
-        reading.name(key)
+    /// The value or the element at a place of a read.
+    pub(super) fn value(reading: &Reading<'_, '_>, read: u32, place: u32) -> Atom {
+        let read = &reading.reads[read as usize];
+        if reading.objects == Objects::Lists { reading.element(read, place) } else { read.seen }
     }
 
-    /// A list that was read, shortened so that the offending elements stay.
-    fn excerpt(self, reading: &Reading<'_, '_>, list: &Read) -> String {
-        let read_at = |read: u32| &reading.reads[read as usize];
+    pub(super) fn cause(self, reading: &Reading<'_, '_>) -> Cause {
+        let (read_at, writer) =
+            (|at: u32| &reading.reads[at as usize], |at: u32| reading.writes[at as usize].by);
+        let (number, value) = match self {
+            Self::Internal { at } => (reading.odd[at as usize].by, Atom::NULL),
+            Self::Future { read, .. } => (read_at(read).by, Atom::NULL),
+            Self::Phantom { read, place } => (read_at(read).key, Self::value(reading, read, place)),
+            Self::Duplicate { write, .. }
+            | Self::Aborted { write, .. }
+            | Self::Intermediate { write, .. }
+            | Self::Reordered { write, .. } => (writer(write), Atom::NULL),
+            Self::Incompatible { read, .. } => (read_at(read).key, Atom::NULL),
+            Self::LostUpdate { one, .. } => {
+                let read = read_at(reading.writes[one as usize].after);
+                (read.key, read.seen)
+            }
+        };
+        (discriminant(&self), number, value)
+    }
+
+    /// The writes whose loss would explain it.
+    pub(super) fn victims(self, reading: &Reading<'_, '_>) -> Vec<u32> {
         match self {
-            Self::Duplicate { read, place, .. } => {
-                excerpt(reading, list, |_, one| one == reading.element(read_at(read), place))
+            Self::Incompatible { read, longest, place } => {
+                let writer = |read: u32| {
+                    reading.writer(reading.reads[read as usize].key, Self::value(reading, read, place))
+                };
+                [read, longest].into_iter().filter_map(writer).collect()
             }
-            Self::Incompatible { read, longest } => {
-                let [one, other] = [read, longest].map(read_at);
-                let start = one.skipped.max(other.skipped);
-                let from_start =
-                    |read: &Read| reading.elements(read).iter().skip((start - read.skipped) as usize);
-                let first = from_start(one).zip(from_start(other)).zip(start..).find(|((a, b), _)| a != b);
-                excerpt(reading, list, |at, _| first.is_some_and(|(_, first)| at == first))
-            }
-            Self::Reordered { write, .. } => {
-                let own = [reading.writes[write as usize].before, write]
-                    .map(|write| reading.writes[write as usize].value);
-                excerpt(reading, list, |_, one| own.contains(&one))
-            }
-            _ => show(reading, list),
+            Self::Reordered { write, .. } => vec![reading.writes[write as usize].before],
+            Self::Intermediate { next, .. } => vec![next],
+            Self::LostUpdate { one, other } => vec![one, other],
+            _ => Vec::new(),
         }
-    }
-
-    /// What happened, in a sentence.
-    pub(super) fn explain(self, reading: &Reading<'_, '_>, timed: bool) -> String {
-        let key = self.key(reading);
-        let transaction = |by: u32| {
-            let operation = reading.operation(by);
-            format!("the transaction of {} {}", who(operation), when(operation, timed))
-        };
-        let reader = |read: u32| transaction(reading.reads[read as usize].by);
-        let writer = |write: u32| transaction(reading.writes[write as usize].by);
-        let seen = |read: u32| self.excerpt(reading, &reading.reads[read as usize]);
-        let value = |write: u32| clipped(&reading.value(reading.writes[write as usize].value).to_string());
-        let element = |read: u32, place: u32| {
-            let read = &reading.reads[read as usize];
-            let shown =
-                if reading.objects == Objects::Lists { reading.element(read, place) } else { read.seen };
-            clipped(&reading.value(shown).to_string())
-        };
-        let sentence = match self {
-            Self::Internal { at } => internal(reading, at, &transaction),
-            Self::Phantom { read, place } => {
-                format!("{} read {} from {key}, which was never written", reader(read), element(read, place))
-            }
-            Self::Duplicate { read, place, earlier } => {
-                let shown = if read == earlier { String::new() } else { format!(" and {}", seen(earlier)) };
-                format!(
-                    "{} found {} twice in {key}: {}{shown}",
-                    reader(read),
-                    element(read, place),
-                    seen(read)
-                )
-            }
-            Self::Aborted { read, write } => {
-                format!(
-                    "{} read {} from {key}, written by {}, which failed",
-                    reader(read),
-                    value(write),
-                    writer(write)
-                )
-            }
-            Self::Intermediate { read, write } => format!(
-                "{} read {} from {key}, an intermediate state: {} wrote the key again before it committed",
-                reader(read),
-                value(write),
-                writer(write)
-            ),
-            Self::Future { read, write } => {
-                format!("{} read {} from {key} before writing that value itself", reader(read), value(write))
-            }
-            Self::Incompatible { read, longest } => format!(
-                "{} read {key} as {}, and {} read it as {}: the lists differ at the same position",
-                reader(read),
-                seen(read),
-                reader(longest),
-                seen(longest)
-            ),
-            Self::Reordered { write, read } => {
-                let before = reading.writes[write as usize].before;
-                format!(
-                    "{} appended {} to {key} and then {}, and {} read them in the opposite order: {}",
-                    writer(write),
-                    value(before),
-                    value(write),
-                    reader(read),
-                    seen(read)
-                )
-            }
-            Self::LostUpdate { one, other } => format!(
-                "{} and {} read the same version of {key}, and both replaced it, with {} and {}: one of \
-                 the updates is lost",
-                writer(one),
-                writer(other),
-                value(one),
-                value(other)
-            ),
-        };
-        crate::wording::capitalised(&format!("{sentence}."))
     }
 }
 
@@ -202,42 +128,4 @@ pub(super) fn written_again(reading: &Reading<'_, '_>, odd: &[Oddity]) -> impl I
     });
     let again = |(write, at): &(&Write, u32)| reading.writer(write.key, write.value) != Some(*at);
     took_place.flat_map(|by| reading.writes_of(by)).filter(again).map(|(write, _)| write.key)
-}
-
-/// What was read, for people.
-pub(super) fn show(reading: &Reading<'_, '_>, read: &Read) -> String {
-    match reading.objects {
-        Objects::Lists => excerpt(reading, read, |_, _| false),
-        Objects::Registers if read.seen.is_null() => "nothing".to_owned(),
-        Objects::Registers => clipped(&reading.value(read.seen).to_string()),
-    }
-}
-
-/// The end of a list, and the first few elements that a finding is about, chosen by position and value.
-fn excerpt(reading: &Reading<'_, '_>, read: &Read, matters: impl Fn(u32, Atom) -> bool) -> String {
-    const LAST: usize = 6;
-    let list = reading.elements(read);
-    let mut words = Vec::from_iter((read.skipped > 0).then(|| "…".to_owned()));
-    for ((at, &element), position) in list.iter().enumerate().zip(read.skipped..) {
-        if at + LAST >= list.len() || (words.len() < LAST && matters(position, element)) {
-            words.push(reading.value(element).to_string());
-        } else if words.last().is_none_or(|last| last != "…") {
-            words.push("…".to_owned());
-        }
-    }
-    format!("[{}]", words.join(" "))
-}
-
-/// That a transaction did not see its own writes.
-fn internal(reading: &Reading<'_, '_>, at: u32, transaction: &dyn Fn(u32) -> String) -> String {
-    let odd = &reading.odd[at as usize];
-    let own = reading.writes_of(odd.by).filter(|(write, _)| write.key == odd.key);
-    let own: Vec<String> = own.map(|(write, _)| reading.value(write.value).to_string()).collect();
-    format!(
-        "{} wrote {} to {} and then read {} there: the read misses its own writes",
-        transaction(odd.by),
-        clipped(&own.join(", ")),
-        reading.name(odd.key),
-        show(reading, odd)
-    )
 }

@@ -13,7 +13,7 @@
 //!
 //! Every value must be written to an object once. The monitor cannot know that a forgotten one is written again.
 
-use super::analysis::analyze;
+use super::examination::examine_so_far;
 use super::reading::{Past, Reading};
 use super::step::Objects;
 use super::versions::Versions;
@@ -77,8 +77,8 @@ impl Monitor {
         let judged = History::new(&self.events).map_err(|error| error.to_string()).and_then(|history| {
             let reading = Reading::after(self.past, self.check.objects, history.operations());
             let reading = reading.map_err(|error| error.to_string())?;
-            let (answer, versions) = analyze(self.check.level, &reading, &BUDGET);
-            Ok((answer, forgets.then(|| self.sort_out(&reading, &versions))))
+            let (report, versions) = examine_so_far(self.check.level, &reading, &BUDGET);
+            Ok((report.into_result(&history), forgets.then(|| self.sort_out(&reading, &versions))))
         });
         let (answer, sorted) = match judged {
             Ok(judged) => judged,

@@ -7,6 +7,7 @@
 //! pair: the worst that may not happen, and within which order.
 
 use super::graph::Relation;
+use crate::anomaly;
 
 /// What a circle is made of, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -90,6 +91,11 @@ impl Level {
         self.strength().includes(Strength(phenomenon, within))
     }
 
+    /// Whether a transaction must see the writes to its keys that completed before it began.
+    pub(super) fn forbids_stale_reads(&self) -> bool {
+        self.strength().includes(Strength::STALE_READ)
+    }
+
     pub(super) fn strength(&self) -> Strength {
         Strength(self.forbids, self.within)
     }
@@ -100,6 +106,26 @@ impl Level {
 pub(super) struct Strength(pub(super) Phenomenon, pub(super) Within);
 
 impl Strength {
+    /// The weakest level that forbids a stale read.
+    pub(super) const STALE_READ: Self = Self(Phenomenon::Single, Within::Items);
+
+    /// The weakest level that forbids a lost update.
+    pub(super) const LOST_UPDATE: Self = Self(Phenomenon::Single, Within::Nothing);
+
+    /// The name of the mildest cycles that violate it.
+    pub(super) fn name(self) -> &'static str {
+        let names: [&str; 4] = match self.0 {
+            Phenomenon::DirtyWrite => anomaly::G0,
+            Phenomenon::CircularInformation => anomaly::G1C,
+            Phenomenon::FracturedRead => [anomaly::FRACTURED_READ; 4],
+            Phenomenon::MissedCause => [anomaly::CAUSALITY_VIOLATED; 4],
+            Phenomenon::Single => anomaly::G_SINGLE,
+            Phenomenon::Nonadjacent => anomaly::G_NONADJACENT,
+            Phenomenon::Any => anomaly::G2_ITEM,
+        };
+        names[self.1 as usize]
+    }
+
     /// Whether a history that satisfies `self` satisfies `other`.
     pub(super) fn includes(self, other: Self) -> bool {
         other.0 <= self.0 && self.1.includes(other.1)

@@ -1,267 +1,254 @@
-//! A circle, as an anomaly that a person can follow and a program can verify.
+//! Turns oddities and cycles into facts: the reads and writes that show them, straight from the history.
 //!
-//! Each step of the circle gets the reads and writes that show it, straight from the history, so that
-//! [`evidence::dependencies`](crate::evidence::dependencies) can judge it without knowing how it was found.
+//! So [`evidence::dependencies`](crate::evidence::dependencies) can verify a cycle without knowing how it was found.
 
-use rustc_hash::FxHashMap;
-use serde_json::Value;
+use rustc_hash::FxHashSet;
 
-use super::atom::Atom;
-use super::component::Circle;
 use super::graph::Relation;
-use super::oddity::show;
-use super::phenomena::{Phenomenon, Within};
-use super::reading::{NONE, Read, Reading, Write};
+use super::lists::Lists;
+use super::oddity::Oddity;
+use super::reading::{NONE, Read, Reading};
 use super::search::Step;
+use super::step::Objects;
 use super::subhistory::Case;
 use super::versions::Versions;
-use crate::anomaly::{self, Anomaly, Dependency, DependencyKind};
-use crate::wording::{clipped, when, who};
+use crate::anomaly::Anomaly;
+use crate::finding::Op;
+use crate::finding::facts::isolation::{self as facts, Cycle, Edge, IsolationFacts, Order, Sighting, Update};
 
-/// The number of cases that an explanation spells out.
+/// The number of cases that the facts spell out.
 const CASES: usize = 4;
 
-/// The name of a phenomenon within an order.
-pub(super) fn name(phenomenon: Phenomenon, within: Within) -> &'static str {
-    let names: [&str; 4] = match phenomenon {
-        Phenomenon::DirtyWrite => anomaly::G0,
-        Phenomenon::CircularInformation => anomaly::G1C,
-        Phenomenon::FracturedRead => [anomaly::FRACTURED_READ; 4],
-        Phenomenon::MissedCause => [anomaly::CAUSALITY_VIOLATED; 4],
-        Phenomenon::Single => anomaly::G_SINGLE,
-        Phenomenon::Nonadjacent => anomaly::G_NONADJACENT,
-        Phenomenon::Any => anomaly::G2_ITEM,
-    };
-    names[within as usize]
-}
+/// The number of a list's last elements that the facts hold.
+const TAIL: usize = 4;
 
-/// What is said of a whole history.
+/// Looks up the evidence for findings.
+#[derive(Clone, Copy)]
 pub(super) struct Prover<'c, 'a, 'h> {
     pub(super) reading: &'c Reading<'a, 'h>,
     pub(super) versions: &'c Versions,
-    /// Whether its events carry times.
-    pub(super) timed: bool,
 }
 
 impl Prover<'_, '_, '_> {
-    /// The anomaly that a circle is.
-    pub(super) fn anomaly(&self, circle: &Circle) -> Anomaly {
-        let case = Case { assumptions: Vec::new(), steps: circle.steps.clone() };
-        self.explain(name(circle.phenomenon, circle.within), &[case])
+    /// The indexes of these transactions in the history.
+    pub(super) fn indexes(&self, transactions: Vec<u32>) -> Vec<u64> {
+        transactions.into_iter().map(|transaction| self.reading.operation(transaction).index).collect()
     }
 
-    /// The anomaly of transactions that have a cycle in every version order. Its dependencies are those of the first case.
-    pub(super) fn explain(&self, kind: &str, cases: &[Case]) -> Anomaly {
-        // Transactions are numbered in order of appearance, so those of the cases that are shown come first.
-        let (mut members, mut numbers, mut shown) = (Vec::new(), FxHashMap::default(), 0);
-        for (at, case) in cases.iter().enumerate() {
-            for member in rotated(&case.steps).map(|step| step.from).chain(case.writers(self.reading)) {
-                numbers.entry(member).or_insert_with(|| {
-                    members.push(self.reading.operation(member));
-                    members.len()
-                });
+    fn op(&self, transaction: u32) -> Op {
+        self.reading.operation(transaction).into()
+    }
+
+    pub(super) fn write(&self, at: u32) -> facts::Write {
+        let (reading, write) = (self.reading, self.reading.writes[at as usize]);
+        let (key, value) = (reading.name(write.key), reading.value(write.value));
+        facts::Write { op: self.op(write.by), key, value, is_append: reading.objects == Objects::Lists }
+    }
+
+    fn read(&self, read: &Read) -> facts::Read {
+        let (reading, elements) = (self.reading, self.reading.elements(read));
+        let (observed, length) = match reading.objects {
+            Objects::Registers => (reading.value(read.seen), None),
+            Objects::Lists => {
+                let tail = elements[elements.len().saturating_sub(TAIL)..].iter();
+                (
+                    tail.map(|&element| reading.value(element)).collect(),
+                    Some((read.skipped + read.list.1).into()),
+                )
             }
-            shown = if at < CASES { members.len() } else { shown };
-        }
-        let label = |member: u32| format!("T{}", numbers[&member]);
-        let introduce = |(operation, number)| {
-            format!("T{number} is the transaction of {} {}", who(operation), when(operation, self.timed))
         };
-        let introduced: Vec<String> = members[..shown].iter().copied().zip(1..).map(introduce).collect();
-        let mut found = Anomaly::claim(kind, &members.iter().map(|member| member.index).collect::<Vec<_>>());
-        found.explanation = format!(
-            "These transactions form a dependency cycle{}{}. {}.",
-            nickname(&cases[0].steps),
-            if cases.len() > 1 { " in every order of their writes" } else { "" },
-            introduced.join("; "),
-        );
-        for (at, case) in cases.iter().enumerate() {
-            let dependencies: Vec<_> =
-                rotated(&case.steps).map(|step| self.dependency(step, case, &label)).collect();
-            found.ops.extend(dependencies.iter().filter_map(|step| step.witness));
-            if at < CASES {
-                let reason = |(step, found): (Step, &Dependency)| {
-                    format!("{} precedes {}: {}", label(step.from), label(step.to), found.because)
-                };
-                let reasons: Vec<String> = rotated(&case.steps).zip(&dependencies).map(reason).collect();
-                found.explanation += &format!(" {}{}.", self.premise(case), reasons.join("; "));
+        facts::Read {
+            op: self.op(read.by),
+            key: reading.name(read.key),
+            step: read.step as usize,
+            observed,
+            length,
+        }
+    }
+
+    /// [`Prover::read`] of an index into the reads.
+    pub(super) fn read_at(&self, at: u32) -> facts::Read {
+        self.read(&self.reading.reads[at as usize])
+    }
+
+    pub(super) fn oddity(&self, oddity: Oddity) -> IsolationFacts {
+        let reading = self.reading;
+        let value = |read: u32, place: u32| reading.value(Oddity::value(reading, read, place));
+        let sighting = |read: u32, place: u32| Sighting {
+            read: self.read_at(read),
+            position: u64::from(place) + 1,
+            element: value(read, place),
+        };
+        let update = |write: u32| Update {
+            read: self.read_at(reading.writes[write as usize].after),
+            write: self.write(write),
+        };
+        match oddity {
+            Oddity::Internal { at } => self.internal(&reading.odd[at as usize]),
+            Oddity::Phantom { read, place } => {
+                IsolationFacts::PhantomValue { read: self.read_at(read), value: value(read, place) }
             }
+            Oddity::Duplicate { write, read, place, earlier, first } => IsolationFacts::RepeatedElement {
+                write: self.write(write),
+                first: sighting(earlier, first),
+                second: sighting(read, place),
+                persists: !reading.past.goes_on && self.versions.is_clear(reading.writes[write as usize].key),
+            },
+            Oddity::Aborted { read, write } => {
+                IsolationFacts::AbortedRead { write: self.write(write), read: self.read_at(read) }
+            }
+            Oddity::Intermediate { read, write, next } => IsolationFacts::IntermediateRead {
+                write: self.write(write),
+                next: self.write(next),
+                read: self.read_at(read),
+            },
+            Oddity::Future { read, write } => {
+                IsolationFacts::FutureRead { read: self.read_at(read), write: self.write(write) }
+            }
+            Oddity::Incompatible { read, longest, place } => {
+                let (first, second) =
+                    (sighting(read.min(longest), place), sighting(read.max(longest), place));
+                IsolationFacts::ConflictingLists { first, second }
+            }
+            Oddity::Reordered { write, read } => IsolationFacts::ReorderedAppends {
+                first: self.write(reading.writes[write as usize].before),
+                second: self.write(write),
+                read: self.read_at(read),
+            },
+            Oddity::LostUpdate { one, other } => {
+                IsolationFacts::LostUpdate { first: update(one), second: update(other) }
+            }
+        }
+    }
+
+    /// A read that lacks its own transaction's writes, with the last of these that is not in its place.
+    fn internal(&self, read: &Read) -> IsolationFacts {
+        let own: Vec<u32> = self.writes(read.by, read.key).take(read.own as usize).collect();
+        let seen = self.reading.elements(read).iter().rev();
+        let is_in_place =
+            |&(&write, &element): &(&u32, &_)| self.reading.writes[write as usize].value == element;
+        let in_place = own.iter().rev().zip(seen).take_while(is_in_place).count();
+        IsolationFacts::MissedOwnWrite {
+            write: self.write(own[own.len() - 1 - in_place]),
+            read: self.read(read),
+        }
+    }
+
+    /// The proof and the facts of transactions that have a cycle in every version order. The dependencies are those of the
+    /// first case.
+    pub(super) fn cycle(&self, name: &str, cases: &[Case]) -> (Anomaly, Cycle) {
+        let mut anomaly = Anomaly::claim(name, &[]);
+        let mut cycle = Cycle { transactions: Vec::new(), cases: Vec::new(), case_count: cases.len() };
+        let mut seen = FxHashSet::default();
+        for (at, case) in cases.iter().enumerate() {
+            let members = rotated(&case.steps).map(|step| step.from).chain(case.writers(self.reading));
+            let members: Vec<Op> =
+                members.filter(|&member| seen.insert(member)).map(|member| self.op(member)).collect();
+            // Without evidence for an edge, the verifier rejects the cycle.
+            let edges: Vec<Edge> = rotated(&case.steps).filter_map(|step| self.edge(step, case)).collect();
+            let dependencies: Vec<_> = edges.iter().filter_map(Edge::dependency).collect();
+            anomaly.ops.extend(members.iter().filter_map(|member| member.index()));
+            anomaly.ops.extend(dependencies.iter().filter_map(|dependency| dependency.witness));
             if at == 0 {
-                found.dependencies = dependencies;
+                anomaly.dependencies = dependencies;
+            }
+            if at < CASES {
+                let order =
+                    |&(earlier, later)| Order { earlier: self.write(earlier), later: self.write(later) };
+                cycle.transactions.extend(members);
+                cycle
+                    .cases
+                    .push(facts::Case { assumed: case.assumptions.iter().map(order).collect(), edges });
             }
         }
-        if cases.len() > CASES {
-            found.explanation +=
-                &format!(" Every other order has a cycle too ({} cases in all).", cases.len());
-        }
-        found.ops.sort_unstable();
-        found.ops.dedup();
-        found
+        anomaly.ops.sort_unstable();
+        anomaly.ops.dedup();
+        (anomaly, cycle)
     }
 
-    /// What a case assumes, as the beginning of a sentence.
-    fn premise(&self, case: &Case) -> String {
-        let order = |&(earlier, later): &(u32, u32)| {
-            let [earlier, later] = [earlier, later].map(|write| self.reading.writes[write as usize]);
-            let [one, other] = [earlier, later].map(|write| self.told(Some(write.value)));
-            format!("{one} was written to {} before {other}", self.reading.name(earlier.key))
-        };
-        let orders: Vec<String> = case.assumptions.iter().map(order).collect();
-        if orders.is_empty() { String::new() } else { format!("If {}, then ", orders.join(" and ")) }
-    }
-
-    fn dependency(&self, step: Step, case: &Case, label: &dyn Fn(u32) -> String) -> Dependency {
-        let (before, after) = (self.reading.operation(step.from), self.reading.operation(step.to));
-        let key = &self.reading.name(step.label.key() % self.reading.keys.len().max(1) as u32);
-        let (kind, values, witness, because) = match step.label.relation() {
-            Relation::Write => {
-                self.assumed(step, case, key, label).unwrap_or_else(|| self.written(step, key, label))
+    fn edge(&self, step: Step, case: &Case) -> Option<Edge> {
+        let (before, after) = (self.op(step.from), self.op(step.to));
+        Some(match step.label.relation() {
+            Relation::Write => match (self.assumed(step, case), self.versions) {
+                (Some(edge), _) => edge,
+                (None, Versions::Lists(lists)) => self.appended(step, lists)?,
+                (None, Versions::Registers(_)) => self.replaced(step)?,
+            },
+            Relation::Read => {
+                let (read, write) = self.pairs(step.to, step.from, step.label.key(), true).last()?;
+                Edge::Observed { write: self.write(write), read: self.read(read) }
             }
-            Relation::Read => self.read(step, key, label),
-            Relation::Anti | Relation::Update => self.missed(step, case, key, label),
-            Relation::Session => {
-                let because = format!("{} issued them in that order", who(before));
-                (DependencyKind::Session, Vec::new(), None, because)
+            relation @ (Relation::Anti | Relation::Update) => {
+                let (read, write) = self.missed(step, case)?;
+                Edge::Missed {
+                    read: self.read(read),
+                    write: self.write(write),
+                    updates: relation == Relation::Update,
+                }
             }
-            Relation::Item => {
-                let because = format!("it completed before {} began, and both access {key}", label(step.to));
-                (DependencyKind::Item, Vec::new(), None, because)
-            }
-            Relation::RealTime | Relation::On => {
-                let because = format!("it completed before {} began", label(step.to));
-                (DependencyKind::RealTime, Vec::new(), None, because)
-            }
-        };
-        let is_about = !matches!(kind, DependencyKind::Session | DependencyKind::RealTime);
-        Dependency {
-            before: before.index,
-            after: after.index,
-            kind,
-            key: is_about.then(|| key.clone()),
-            values,
-            witness,
-            because,
-        }
-    }
-
-    /// A write-write dependency that a case assumes.
-    fn assumed(&self, step: Step, case: &Case, key: &Value, label: &dyn Fn(u32) -> String) -> Option<Shown> {
-        let [earlier, later] = self.overwritten(step, case).find(|[earlier, _]| earlier.by == step.from)?;
-        let values = [Some(earlier.value), Some(later.value)];
-        let [one, other] = values.map(|value| self.told(value));
-        let because = format!("its {one} comes before the {other} from {} in {key}", label(step.to));
-        Some((DependencyKind::Write, self.values(values), None, because))
+            Relation::Session => Edge::Session { before, after },
+            Relation::Item => Edge::SharedKey { before, after, key: self.reading.name(step.label.key()) },
+            Relation::RealTime | Relation::On => Edge::RealTime { before, after },
+        })
     }
 
     /// The assumed pairs of writes to a step's key in which the step's target wrote the later one.
-    fn overwritten(&self, step: Step, case: &Case) -> impl Iterator<Item = [Write; 2]> {
-        let writes =
-            |&(earlier, later): &(u32, u32)| [earlier, later].map(|at| self.reading.writes[at as usize]);
-        case.assumptions
-            .iter()
-            .map(writes)
-            .filter(move |[_, later]| later.by == step.to && later.key == step.label.key())
+    fn overwritten(&self, step: Step, case: &Case) -> impl Iterator<Item = (u32, u32)> {
+        case.assumptions.iter().copied().filter(move |&(_, later)| {
+            let later = self.reading.writes[later as usize];
+            later.by == step.to && later.key == step.label.key()
+        })
     }
 
-    /// The other's write came after this one's.
-    fn written(&self, step: Step, key: &Value, label: &dyn Fn(u32) -> String) -> Shown {
-        let of = |by: u32| self.reading.writes_of(by).filter(move |(write, _)| write.key == step.label.key());
-        let Versions::Lists(lists) = self.versions else {
-            let key_is = |read: &&Read| read.key == step.label.key();
-            let replaced = self.reading.reads_of(step.to).iter().rev().find(key_is).map(|read| read.seen);
-            let by = of(step.to).last().map(|(write, _)| write.value);
-            let because = format!(
-                "{} read {} from {key}, and replaced it with {}",
-                label(step.to),
-                self.told(replaced),
-                self.told(by)
-            );
-            return (DependencyKind::Write, self.values([replaced, by]), None, because);
-        };
-        let placed = |by| of(by).filter(|&(_, at)| !lists.may_be_unseen(step.label.key(), at));
-        let earlier = placed(step.from).min_by_key(|&(_, at)| lists.place(at));
-        let later = placed(step.to).max_by_key(|&(_, at)| lists.place(at));
-        let [one, other] = [earlier, later].map(|found| found.map(|(write, _)| write.value));
-        let place =
-            [later, earlier].into_iter().flatten().map(|(_, at)| lists.place(at)).find(|&at| at != NONE);
-        let read = place.map_or(NONE, |place| lists.shown_by(step.label.key(), place));
-        let witness = (read != NONE).then(|| &self.reading.reads[read as usize]);
-        let shown = witness.map_or_else(String::new, |read| show(self.reading, read));
-        let because = match later {
-            Some((_, at)) if lists.place(at) == NONE => format!(
-                "its {} is in {key}, {shown}, and the {} from {} is not there yet",
-                self.told(one),
-                self.told(other),
-                label(step.to)
-            ),
-            _ => format!(
-                "its {} comes before the {} from {} in {key}: {shown}",
-                self.told(one),
-                self.told(other),
-                label(step.to)
-            ),
-        };
-        let witness = witness.map(|read| self.reading.operation(read.by).index);
-        (DependencyKind::Write, self.values([one, other]), witness, because)
+    /// A write-write dependency that a case assumes.
+    fn assumed(&self, step: Step, case: &Case) -> Option<Edge> {
+        let mut pairs = self.overwritten(step, case);
+        let (earlier, later) =
+            pairs.find(|&(earlier, _)| self.reading.writes[earlier as usize].by == step.from)?;
+        Some(Edge::AssumedOrder { earlier: self.write(earlier), later: self.write(later) })
     }
 
-    /// The other was shown what this one wrote.
-    fn read(&self, step: Step, key: &Value, label: &dyn Fn(u32) -> String) -> Shown {
-        let found = self.pair(step.to, step.from, step.label.key(), true);
-        let value = found.map(|(_, value)| value);
-        let because = format!(
-            "{} read {} from {key}, which {} wrote",
-            label(step.to),
-            self.told(value),
-            label(step.from)
-        );
-        (DependencyKind::Read, self.values([value]), None, because)
+    fn writes(&self, by: u32, key: u32) -> impl Iterator<Item = u32> {
+        self.reading.writes_of(by).filter(move |(write, _)| write.key == key).map(|(_, at)| at)
     }
 
-    /// This one was not shown what the other wrote.
-    fn missed(&self, step: Step, case: &Case, key: &Value, label: &dyn Fn(u32) -> String) -> Shown {
-        let assumed = self.overwritten(step, case).find_map(|[earlier, later]| {
-            let mut reads = self.reading.reads_of(step.from).iter();
-            Some((reads.find(|read| read.key == earlier.key && read.seen == earlier.value)?, later.value))
+    fn replaced(&self, step: Step) -> Option<Edge> {
+        let (reading, key) = (self.reading, step.label.key());
+        let later = self.writes(step.to, key).last()?;
+        let earlier =
+            reading.writer(key, reading.reads.get(reading.writes[later as usize].after as usize)?.seen)?;
+        Some(Edge::Replaced { earlier: self.write(earlier), later: self.write(later) })
+    }
+
+    fn appended(&self, step: Step, lists: &Lists) -> Option<Edge> {
+        let key = step.label.key();
+        let placed = |by| self.writes(by, key).filter(|&at| !lists.may_be_unseen(key, at));
+        let one = placed(step.from).min_by_key(|&at| lists.place(at))?;
+        let other = placed(step.to).max_by_key(|&at| lists.place(at))?;
+        let place = [other, one].into_iter().map(|at| lists.place(at)).find(|&place| place != NONE)?;
+        let read = self.read(self.reading.reads.get(lists.shown_by(key, place) as usize)?);
+        let (earlier, later) = (self.write(one), self.write(other));
+        Some(match lists.place(other) {
+            NONE => Edge::UnreadAppend { earlier, later, read },
+            _ => Edge::ListOrder { earlier, later, read },
+        })
+    }
+
+    /// The read and the write of an anti-dependency.
+    fn missed(&self, step: Step, case: &Case) -> Option<(&Read, u32)> {
+        let assumed = self.overwritten(step, case).find_map(|(earlier, later)| {
+            let (earlier, mut reads) =
+                (self.reading.writes[earlier as usize], self.reading.reads_of(step.from).iter());
+            Some((reads.find(|read| read.key == earlier.key && read.seen == earlier.value)?, later))
         });
-        let found = assumed.or_else(|| self.pair(step.from, step.to, step.label.key(), false));
-        let seen = found.map_or_else(String::new, |(seen, _)| show(self.reading, seen));
-        let value = found.map(|(_, value)| value);
-        let because =
-            format!("it read {key} as {seen}, missing the {} from {}", self.told(value), label(step.to));
-        if step.label.relation() == Relation::Update {
-            return (
-                DependencyKind::Update,
-                self.values([value]),
-                None,
-                format!("{because}, and also wrote that key"),
-            );
-        }
-        (DependencyKind::Anti, self.values([value]), None, because)
+        assumed.or_else(|| self.pairs(step.from, step.to, step.label.key(), false).next())
     }
 
-    /// What a reader read of a key, and a write of another transaction that is in it, or is not. Of several that are, the
-    /// last.
-    fn pair(&self, reader: u32, writer: u32, key: u32, shows: bool) -> Option<(&Read, Atom)> {
-        let reads = self.reading.reads_of(reader).iter().filter(|read| read.key == key);
-        let mut pairs: Vec<(&Read, Atom)> = Vec::new();
-        for read in reads {
-            for (write, at) in self.reading.writes_of(writer).filter(|(write, _)| write.key == key) {
-                if self.versions.shows(self.reading, read, at) == Some(shows) {
-                    pairs.push((read, write.value));
-                }
-            }
-        }
-        if shows { pairs.last().copied() } else { pairs.first().copied() }
-    }
-
-    fn told(&self, value: Option<Atom>) -> String {
-        let value = value.map(|value| clipped(&self.reading.value(value).to_string()));
-        value.unwrap_or_else(|| "something".to_owned())
-    }
-
-    fn values<const N: usize>(&self, values: [Option<Atom>; N]) -> Vec<Value> {
-        values.into_iter().flatten().map(|value| self.reading.value(value)).collect()
+    /// A reader's reads of a key, each with the writes of another transaction that it shows, or that it certainly lacks.
+    fn pairs(&self, reader: u32, writer: u32, key: u32, shows: bool) -> impl Iterator<Item = (&Read, u32)> {
+        let reads = self.reading.reads_of(reader).iter().filter(move |read| read.key == key);
+        let pairs = reads.flat_map(move |read| self.writes(writer, key).map(move |write| (read, write)));
+        pairs.filter(move |&(read, write)| self.versions.shows(self.reading, read, write) == Some(shows))
     }
 }
 
@@ -269,35 +256,4 @@ impl Prover<'_, '_, '_> {
 fn rotated(steps: &[Step]) -> impl Iterator<Item = Step> {
     let first = (0..steps.len()).min_by_key(|&at| steps[at].from).unwrap_or(0);
     steps[first..].iter().chain(&steps[..first]).copied()
-}
-
-/// What a step is, the values that show it, who saw them, and the same in words.
-type Shown = (DependencyKind, Vec<Value>, Option<u64>, String);
-
-/// What people call circles of some shapes.
-fn nickname(steps: &[Step]) -> &'static str {
-    let relation = |step: &Step| step.label.relation();
-    match steps {
-        [one, other] => match (relation(one), relation(other)) {
-            (Relation::Anti, Relation::Anti) => " (write skew)",
-            (Relation::Update, Relation::Write | Relation::Update) | (Relation::Write, Relation::Update)
-                if one.label.key() == other.label.key() =>
-            {
-                " (a lost update)"
-            }
-            (Relation::Anti, Relation::Read) | (Relation::Read, Relation::Anti) => " (a fractured read)",
-            (Relation::Anti, Relation::RealTime | Relation::Item)
-            | (Relation::RealTime | Relation::Item, Relation::Anti) => " (a stale read)",
-            _ => "",
-        },
-        [a, b, c, d]
-            if [a, c].iter().all(|step| relation(step) == Relation::Anti)
-                && [b, d].iter().all(|step| relation(step) == Relation::Read)
-                || [b, d].iter().all(|step| relation(step) == Relation::Anti)
-                    && [a, c].iter().all(|step| relation(step) == Relation::Read) =>
-        {
-            " (a long fork)"
-        }
-        _ => "",
-    }
 }

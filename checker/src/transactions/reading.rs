@@ -9,6 +9,8 @@
 //!
 //! A list may be too long to be read whole: then a read shows its length, and its end.
 
+mod removal;
+
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
@@ -59,8 +61,10 @@ pub(super) struct Read {
     pub(super) key: u32,
     /// So many elements of a list stood before those that are shown.
     pub(super) skipped: u32,
-    /// So many elements at the end of a list are the reader's own.
+    /// So many elements at the end of a list are the reader's own. In [`Reading::odd`], its earlier writes to the key.
     pub(super) own: u32,
+    /// Its position among the transaction's steps.
+    pub(super) step: u32,
     /// Whether the reader also writes to the key.
     pub(super) updates: bool,
 }
@@ -243,9 +247,9 @@ impl<'a, 'h> Reading<'a, 'h> {
         let asks = operation.outcome() == Outcome::Info;
         let held = self.held.contains(&by);
         let (first_read, first_write) = (self.reads.len(), self.writes.len());
-        let objects = self.objects;
+        let (objects, mut steps) = (self.objects, 0..);
         let taken = objects.each(answer.unwrap_or_else(|| operation.argument_told()), |step| {
-            let Step { act, key, value } = step;
+            let (Step { act, key, value }, step) = (step, steps.next()?);
             let key = key.atom(&mut self.atoms);
             let key = self.key(key);
             match act {
@@ -254,8 +258,16 @@ impl<'a, 'h> Reading<'a, 'h> {
                     self.asked.push((by, key));
                 }
                 Act::Read => {
-                    let mut read =
-                        Read { seen: Atom::NULL, list: (0, 0), by, key, skipped: 0, own: 0, updates: false };
+                    let mut read = Read {
+                        seen: Atom::NULL,
+                        list: (0, 0),
+                        by,
+                        key,
+                        skipped: 0,
+                        own: 0,
+                        step,
+                        updates: false,
+                    };
                     match objects {
                         Objects::Lists => read.skipped = value.list(&mut self.atoms, list),
                         Objects::Registers => read.seen = value.atom(&mut self.atoms),
@@ -341,7 +353,10 @@ impl<'a, 'h> Reading<'a, 'h> {
             }
             Objects::Registers => match own.clone().next_back() {
                 Some(write) if write.value == read.seen => return Some(()),
-                written => written.is_some(),
+                written => {
+                    read.own = own.count() as u32;
+                    written.is_some()
+                }
             },
         };
         if is_odd {
@@ -408,6 +423,23 @@ impl<'a, 'h> Reading<'a, 'h> {
     pub(super) fn writes_of(&self, transaction: u32) -> impl Iterator<Item = (&Write, u32)> {
         let start = self.writes.partition_point(|write| write.by < transaction);
         self.writes[start..].iter().zip(start as u32..).take_while(move |(write, _)| write.by == transaction)
+    }
+
+    /// The same transaction's next write to the key.
+    pub(super) fn next_write(&self, write: u32) -> Option<u32> {
+        let Write { by, is_last, .. } = self.writes[write as usize];
+        (!is_last).then(|| self.writes_of(by).find(|(next, _)| next.before == write))?.map(|(_, next)| next)
+    }
+
+    /// The event at which a transaction began.
+    pub(super) fn began(&self, transaction: u32) -> u32 {
+        self.operation(transaction).call as u32
+    }
+
+    /// The event at which a transaction was acknowledged.
+    pub(super) fn acknowledged(&self, transaction: u32) -> Option<u32> {
+        let operation = self.operation(transaction);
+        operation.ret.filter(|_| operation.outcome() == Outcome::Ok).map(|end| end as u32)
     }
 
     /// What a transaction read.

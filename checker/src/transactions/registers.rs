@@ -72,8 +72,8 @@ impl Registers {
             odd.push(Oddity::Future { read: at, write });
         } else if reading.operation(found.by).outcome() == Outcome::Fail {
             odd.push(Oddity::Aborted { read: at, write });
-        } else if !found.is_last {
-            odd.push(Oddity::Intermediate { read: at, write });
+        } else if let Some(next) = reading.next_write(write) {
+            odd.push(Oddity::Intermediate { read: at, write, next });
         }
         write
     }

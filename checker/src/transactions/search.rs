@@ -12,10 +12,13 @@ use std::collections::VecDeque;
 
 use super::graph::{Graph, Label, Relation, components};
 use super::phenomena::Phenomenon;
-use super::reading::NONE;
+use super::reading::{NONE, Reading};
 
 /// After so many ways back, no shorter one is looked for.
 const TRIED: usize = 64;
+
+/// Cycles are removed in passes, up to these lengths, so that a read is blamed by its shortest cycle.
+const PASSES: [u32; 3] = [2, 4, u32::MAX];
 
 /// One transaction came before another.
 #[derive(Debug, Clone, Copy)]
@@ -23,6 +26,22 @@ pub(super) struct Step {
     pub(super) from: u32,
     pub(super) to: u32,
     pub(super) label: Label,
+}
+
+impl Step {
+    /// The writes that this step places after its source: those of its target, if it is an anti- or write dependency.
+    pub(super) fn missed_writes(&self, reading: &Reading<'_, '_>) -> impl Iterator<Item = u32> {
+        let is_miss = matches!(self.label.relation(), Relation::Anti | Relation::Update | Relation::Write);
+        let key = self.label.key();
+        reading.writes_of(self.to).filter(move |(write, _)| is_miss && write.key == key).map(|(_, at)| at)
+    }
+}
+
+/// The steps that give a cycle its name: the reads that missed a write, else the other reads, else the writes.
+pub(super) fn culprits(steps: &[Step]) -> impl Iterator<Item = &Step> {
+    let has = |relation: &Relation| steps.iter().any(|step| step.label.relation() == *relation);
+    let blamed = [Relation::Anti, Relation::Update, Relation::Read, Relation::Write].into_iter().find(has);
+    steps.iter().filter(move |step| Some(step.label.relation()) == blamed)
 }
 
 /// The steps that there were are spent.
@@ -96,29 +115,13 @@ pub(super) fn shortest(
     mut steps: u64,
 ) -> Result<Option<Vec<Step>>, Exhausted> {
     let rule = Rule::of(phenomenon);
-    let component = components(graph.nodes() * 2, |state, next| {
-        loop {
-            let edge = *graph.from(state / 2).get(*next as usize / 2)?;
-            let is_first = *next % 2 == 0;
-            *next += 1;
-            // An edge may be passed, and may be the first of a circle.
-            let to =
-                if is_first { rule.pass(state, edge) } else { rule.begin(edge).filter(|_| state % 2 == 0) };
-            if to.is_some() {
-                return to;
-            }
-        }
-    });
     let mut ways = Ways::new(graph, transactions, rule);
     let (mut best, mut tried) = (None::<Vec<Step>>, 0);
     for from in 0..graph.nodes() as u32 {
         for &edge in graph.from(from) {
-            let Some(begun) = rule.begin(edge) else { continue };
-            if component[from as usize * 2] != component[begun as usize] {
-                continue;
-            }
+            let Some(begun) = ways.begin(from, edge) else { continue };
             let longest = best.as_ref().map_or(rule.most, |best| best.len() as u32 - 1);
-            match ways.back(begun, from * 2, longest, &mut steps) {
+            match ways.back(graph, begun, from * 2, longest, &mut steps) {
                 Ok(Some(way)) => best = Some(fold(from, edge, &way, transactions)),
                 Ok(None) => {}
                 Err(Exhausted) if best.is_none() => return Err(Exhausted),
@@ -133,26 +136,103 @@ pub(super) fn shortest(
     Ok(best)
 }
 
+/// Cuts the culprits of the cycle `first`, and then those of every other cycle of its kind, which it adds to `others`.
+///
+/// # Errors
+///
+/// The steps are spent, and there may be more.
+pub(super) fn remove_all(
+    mut graph: Graph,
+    transactions: u32,
+    phenomenon: Phenomenon,
+    (first, others): (&[Step], &mut Vec<Vec<Step>>),
+    mut steps: u64,
+) -> Result<(), Exhausted> {
+    let cut = |graph: &mut Graph, cycle: &[Step]| {
+        for step in culprits(cycle) {
+            let is_miss = step.label.relation().bit() & (ANTI | UPDATE) != 0;
+            graph.cut(step.from, |to, label| label == step.label && (is_miss || to == step.to));
+        }
+    };
+    cut(&mut graph, first);
+    let rule = Rule::of(phenomenon);
+    for longest in PASSES {
+        let (mut ways, mut is_done) = (Ways::new(&graph, transactions, rule), true);
+        for from in 0..transactions {
+            for at in 0..graph.from(from).len() {
+                while let Some(begun) = ways.begin(from, graph.from(from)[at]) {
+                    let Some(way) = ways.back(&graph, begun, from * 2, longest.min(rule.most), &mut steps)?
+                    else {
+                        is_done = false;
+                        break;
+                    };
+                    let cycle = fold(from, graph.from(from)[at], &way, transactions);
+                    cut(&mut graph, &cycle);
+                    others.push(cycle);
+                }
+            }
+        }
+        if is_done || longest >= rule.most {
+            break;
+        }
+    }
+    Ok(())
+}
+
 /// A search for ways that remembers where it was, so that nothing has to be cleared.
-struct Ways<'g> {
-    graph: &'g Graph,
+struct Ways {
     transactions: u32,
     rule: Rule,
+    /// Of each state: its strongly connected component, which no cycle leaves.
+    component: Vec<u32>,
+    /// Of each state: a number that never decreases along a way. Empty if it would say no more than `component`.
+    rank: Vec<u32>,
     /// Of each state: the search that saw it last, how far away it was, and where from by which edge.
     seen: Vec<(u32, u32, u32, Label)>,
     search: u32,
 }
 
-impl<'g> Ways<'g> {
-    fn new(graph: &'g Graph, transactions: u32, rule: Rule) -> Self {
-        let nowhere = (0, 0, NONE, Label::new(Relation::On, 0));
-        Self { graph, transactions, rule, seen: vec![nowhere; graph.nodes() * 2], search: 0 }
+impl Ways {
+    fn new(graph: &Graph, transactions: u32, rule: Rule) -> Self {
+        let number = |may_begin: bool| {
+            components(graph.nodes() * 2, |state, next| {
+                loop {
+                    let edge = *graph.from(state / 2).get(*next as usize / 2)?;
+                    let is_first = *next % 2 == 0;
+                    *next += 1;
+                    // An edge may be passed, and may be the first of a circle.
+                    let to = if is_first {
+                        rule.pass(state, edge)
+                    } else {
+                        rule.begin(edge).filter(|_| may_begin && state % 2 == 0)
+                    };
+                    if to.is_some() {
+                        return to;
+                    }
+                }
+            })
+        };
+        let rank = if rule.begins & !rule.passes == 0 { Vec::new() } else { number(false) };
+        let seen = vec![(0, 0, NONE, Label::new(Relation::On, 0)); graph.nodes() * 2];
+        Self { transactions, rule, component: number(true), rank, seen, search: 0 }
+    }
+
+    /// False if no cycle has a way from one state to the other.
+    fn may_reach(&self, from: u32, to: u32) -> bool {
+        let (from, to) = (from as usize, to as usize);
+        self.component[from] == self.component[to] && self.rank.get(from) <= self.rank.get(to)
+    }
+
+    /// The state behind an edge, if a cycle may begin with it.
+    fn begin(&self, from: u32, edge: (u32, Label)) -> Option<u32> {
+        self.rule.begin(edge).filter(|&begun| self.may_reach(begun, from * 2))
     }
 
     /// The shortest way between two states, if it leads through fewer than so many transactions. The edges are in the order
     /// of the way: the node that each leads to, and its label.
     fn back(
         &mut self,
+        graph: &Graph,
         from: u32,
         to: u32,
         longest: u32,
@@ -177,9 +257,11 @@ impl<'g> Ways<'g> {
                 return Ok(Some(left));
             }
             let far = self.seen[state as usize].1;
-            for &edge in self.graph.from(state / 2) {
+            for &edge in graph.from(state / 2) {
                 *steps = steps.checked_sub(1).ok_or(Exhausted)?;
-                let Some(next) = self.rule.pass(state, edge) else { continue };
+                let Some(next) = self.rule.pass(state, edge).filter(|&next| self.may_reach(next, to)) else {
+                    continue;
+                };
                 let distance = far + weight(next);
                 let known = self.seen[next as usize];
                 if distance > longest || (known.0 == search && known.1 <= distance) {

@@ -3,6 +3,7 @@
 //! Reads of other transactions' writes are left out, and so are reads that are ambiguous or anomalies on their own. That only
 //! removes constraints, so a level that a subhistory violates is violated by the whole history.
 
+use super::exclusion::Excluded;
 use super::graph::{Edge, Relation};
 use super::reading::{NONE, Read, Reading};
 use super::search::Step;
@@ -38,6 +39,11 @@ pub(super) struct Case {
 }
 
 impl Case {
+    /// A cycle that exists in every order.
+    pub(super) fn of(steps: Vec<Step>) -> Self {
+        Self { assumptions: Vec::new(), steps }
+    }
+
     /// The transactions whose writes the assumptions order.
     pub(super) fn writers(&self, reading: &Reading<'_, '_>) -> impl Iterator<Item = u32> {
         let writes = self.assumptions.iter().flat_map(|&(earlier, later)| [earlier, later]);
@@ -68,12 +74,18 @@ pub(super) struct Subhistory<'s, 'a, 'h> {
 }
 
 impl<'s, 'a, 'h> Subhistory<'s, 'a, 'h> {
-    pub(super) fn new(reading: &'s Reading<'a, 'h>, known: &Versions, members: &'s [u32]) -> Self {
+    pub(super) fn new(
+        reading: &'s Reading<'a, 'h>,
+        known: &Versions,
+        members: &'s [u32],
+        excluded: Excluded<'_>,
+    ) -> Self {
         let mut history =
             Self { reading, members, spans: Vec::new(), versions: Vec::new(), reads: Vec::new() };
         for (&member, writer) in members.iter().zip(0..) {
             history.spans.push(Span::of(reading.operation(member), writer));
-            for (write, at) in reading.writes_of(member).filter(|(write, _)| known.is_clear(write.key)) {
+            let counts = |key: u32| known.is_clear(key) && !excluded.has_write(member, key);
+            for (write, at) in reading.writes_of(member).filter(|(write, _)| counts(write.key)) {
                 let place = match known {
                     Versions::Lists(lists) if lists.may_be_unseen(write.key, at) => continue,
                     Versions::Lists(lists) => lists.place(at),
@@ -86,7 +98,8 @@ impl<'s, 'a, 'h> Subhistory<'s, 'a, 'h> {
         }
         history.versions.sort_unstable();
         for (&member, reader) in members.iter().zip(0..) {
-            for read in reading.reads_of(member).iter().filter(|read| known.is_clear(read.key)) {
+            let counts = |key: u32| known.is_clear(key) && !excluded.has_read(member, key);
+            for read in reading.reads_of(member).iter().filter(|read| counts(read.key)) {
                 let version =
                     history.observed(known, read).filter(|&version| history.writer(version) != reader);
                 history.reads.extend(version.map(|version| Observation { reader, key: read.key, version }));

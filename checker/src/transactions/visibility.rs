@@ -8,7 +8,7 @@
 //! vector clocks represent, as in AWDIT (Møldrup and Pavlogiannis, 2025). The clocks count chains of causally ordered writers, not
 //! sessions, because a history has a new session for every indeterminate transaction.
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::dag::Dag;
 use super::graph::{Edge, Edges, Label, Relation};
@@ -69,23 +69,35 @@ fn is_new(history: &Subhistory<'_, '_, '_>, (read, visible): Inference) -> bool 
     if is_list { visible > read.version } else { visible != read.version }
 }
 
-/// A cycle in which a read of a list lacks the append of a visible transaction.
+/// A cycle for each read of a list that lacks the append of a visible transaction, a short one first; and whether the steps
+/// sufficed to find them all.
 ///
 /// # Errors
 ///
-/// It could not be decided.
-pub(super) fn missed_append(
+/// It could not be decided whether there is one.
+pub(super) fn missed_appends(
     history: &Subhistory<'_, '_, '_>,
     is_causal: bool,
-) -> Result<Option<Vec<Step>>, Exhausted> {
-    /// The shortest of this many cycles is reported.
+    steps: u64,
+) -> Result<(Vec<Vec<Step>>, bool), Exhausted> {
+    /// The first cycle is the shortest of this many.
     const TRIED: usize = 64;
     let (mut dag, inferences) = infer(history, is_causal, &Budget::default()).ok_or(Exhausted)?;
-    Ok(inferences
-        .into_iter()
+    let tried = inferences
+        .iter()
         .take(TRIED)
-        .map(|inference| missed(history, &mut dag, inference).steps)
-        .min_by_key(Vec::len))
+        .map(|&inference| (inference.0, missed(history, &mut dag, inference).steps));
+    let Some((read, first)) = tried.min_by_key(|(_, cycle)| cycle.len()) else {
+        return Ok((Vec::new(), true));
+    };
+    let (mut cycles, mut blamed) = (vec![first], FxHashSet::from_iter([(read.reader, read.key)]));
+    for inference in inferences.into_iter().filter(|(read, _)| blamed.insert((read.reader, read.key))) {
+        if dag.work > steps {
+            return Ok((cycles, false));
+        }
+        cycles.push(missed(history, &mut dag, inference).steps);
+    }
+    Ok((cycles, true))
 }
 
 /// Decides causal consistency of registers, or else read atomic.

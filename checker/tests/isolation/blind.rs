@@ -42,9 +42,9 @@ fn a_stale_read_is_explained_for_both_orders_of_the_writes() {
     assert_eq!(ops, &[0, 2, 4]);
     for part in [
         "(a stale read)",
-        r#"If 4 was written to "x" before 7"#,
-        r#"it read "x" as 4, missing the 7"#,
-        "If 7 was written",
+        r#"Suppose that T3 wrote 4 to key "x" before T1 wrote 7 to key "x""#,
+        r#"T2 read 4 from key "x", and did not see that T1 wrote 7"#,
+        "Suppose that T1 wrote 7",
     ] {
         assert!(explanation.contains(part), "{explanation}");
     }
@@ -82,9 +82,7 @@ fn initial_values_precede_every_write_at_every_level() {
         result
     };
     assert_eq!(verdict(json!(0), "serializable").valid, Validity::Valid);
-    assert!(
-        verdict(json!(0), "causal").anomalies[0].explanation.contains(r#"read "x" in its initial state"#)
-    );
+    assert!(verdict(json!(0), "causal").anomalies[0].explanation.contains(r#"read 0 from key "x""#));
     assert!(verdict(Value::Null, "serializable").anomalies[0].explanation.contains("read null from"));
 }
 

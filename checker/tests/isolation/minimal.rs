@@ -168,7 +168,7 @@ fn each_anomaly_has_a_history_that_shows_it() {
             ],
         ),
         (
-            "duplicate-element",
+            "double-apply",
             "read-uncommitted",
             vec![ok(0, "ab", json!([["append", "x", 1]])), ok(1, "cd", json!([["r", "x", [1, 1]]]))],
         ),

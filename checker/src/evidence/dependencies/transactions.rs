@@ -32,8 +32,11 @@ struct Places<'h> {
 }
 
 impl Places<'_> {
-    fn are_all_known(&self) -> bool {
-        self.known.len() == self.length
+    /// Whether reads show every position before `end`.
+    fn are_known_before(&self, end: usize) -> bool {
+        end == 0
+            || (self.known.len() == self.length && end <= self.length)
+            || self.known.range(..end).count() == end
     }
 }
 
@@ -153,7 +156,12 @@ impl<'a, 'h> Told<'a, 'h> {
                     }
                     places.length = places.length.max(skipped + others.0.len());
                     for (element, place) in others.0.iter().zip(skipped..) {
-                        places.of.insert(element, place);
+                        // Of an element that is there twice, the first counts.
+                        places
+                            .of
+                            .entry(element)
+                            .and_modify(|first| *first = place.min(*first))
+                            .or_insert(place);
                         places.known.insert(place);
                     }
                 }
@@ -172,7 +180,7 @@ impl<'a, 'h> Told<'a, 'h> {
         let places = self.places(key)?;
         match places.of.get(value) {
             Some(place) => Some(*place < skipped),
-            None => places.are_all_known().then_some(false),
+            None => places.are_known_before(skipped).then_some(false),
         }
     }
 
@@ -188,7 +196,9 @@ impl<'a, 'h> Told<'a, 'h> {
     fn place(&self, key: &Value, seen: &Value, value: &Value) -> Option<usize> {
         let (skipped, shown) = part(seen)?;
         let here = shown.iter().position(|element| element == value).map(|at| at + skipped);
-        here.or_else(|| self.places(key).filter(|_| skipped > 0)?.of.get(value).copied())
+        let elsewhere =
+            self.places(key).filter(|_| skipped > 0).and_then(|places| places.of.get(value).copied());
+        here.into_iter().chain(elsewhere).min()
     }
 
     /// Whether one element stands before another, which may be missing.
@@ -196,7 +206,7 @@ impl<'a, 'h> Told<'a, 'h> {
         let is_whole = part(seen).is_some_and(|(skipped, _)| skipped == 0);
         self.place(key, seen, one).is_some_and(|one| match self.place(key, seen, other) {
             Some(other) => one < other,
-            None => is_whole || self.places(key).is_some_and(Places::are_all_known),
+            None => is_whole || self.places(key).is_some_and(|places| places.are_known_before(one)),
         })
     }
 

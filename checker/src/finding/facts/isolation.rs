@@ -1,17 +1,239 @@
 //! The facts of transaction isolation.
 
-use crate::anomaly::Anomaly;
+mod cycle;
+mod step;
+
+pub use cycle::{Case, Cycle, Edge, Order};
+use serde_json::Value;
+pub use step::{Read, Write};
+use step::{Visitor, quoted};
+
+use crate::anomaly::{Anomaly, Dependency};
 use crate::finding::narrator::Narrator;
-use crate::finding::op::facts;
+use crate::finding::op::{Cites, Op, facts};
+use crate::wording::capitalised;
 
 facts! {
     enum IsolationFacts {
-        Placeholder {},
+        /// `unseen` is a write that the cycle misses, and that no read returned.
+        DependencyCycle { cycle: Cycle, unseen: Option<Write> },
+        /// A level that allows stale reads allows a loss too, unless that leads to a `contradiction`.
+        LostWrite { loss: Box<Loss>, contradiction: Option<Box<IsolationFacts>> },
+        MissedOwnWrite { write: Write, read: Read },
+        PhantomValue { read: Read, value: Value },
+        /// Two sightings of the element, possibly in one read. With `persists`, all reads of the list agree.
+        RepeatedElement { write: Write, first: Sighting, second: Sighting, persists: bool },
+        AbortedRead { write: Write, read: Read },
+        /// The read has `write`, and lacks `next` of the same transaction.
+        IntermediateRead { write: Write, next: Write, read: Read },
+        FutureRead { read: Read, write: Write },
+        /// Two elements at one position.
+        ConflictingLists { first: Sighting, second: Sighting },
+        ReorderedAppends { first: Write, second: Write, read: Read },
+        /// Both reads returned the same value.
+        LostUpdate { first: Update, second: Update },
+    }
+
+    /// A committed write that disappeared.
+    struct Loss {
+        write: Write,
+        /// The last read that returned it.
+        last_seen: Option<Read>,
+        /// A read that began after that, or after the acknowledgement, and missed it.
+        read: Read,
+        /// The write of the value that `read` found in a register, if it completed before the lost one began.
+        older: Option<Write>,
+        /// A later write that took its place: one that `read` has in a list, or by which its transaction replaced a register.
+        successor: Option<Write>,
+        /// The reads of the key that began after the write was last seen, or acknowledged. None of them returned it.
+        later_reads: usize,
+    }
+
+    /// An element in a read of a list. Positions begin at 1.
+    struct Sighting { read: Read, position: u64, element: Value }
+
+    /// A transaction's read of a register, and the write that replaced its value.
+    struct Update { read: Read, write: Write }
+}
+
+impl<T: Cites> Cites for Box<T> {
+    fn each_op(&mut self, visit: &mut dyn FnMut(&mut Op)) {
+        T::each_op(self, visit);
     }
 }
 
 impl IsolationFacts {
-    pub(super) fn explain(&self, _text: &Narrator<'_, '_>, _anomaly: &Anomaly) -> String {
-        String::new()
+    /// The cycle in its proof.
+    #[must_use]
+    pub fn cycle(&self) -> Option<&Cycle> {
+        match self {
+            Self::DependencyCycle { cycle, .. } => Some(cycle),
+            Self::LostWrite { contradiction, .. } => contradiction.as_ref()?.cycle(),
+            _ => None,
+        }
+    }
+
+    /// Visits each value of a register with its key. Lists have no initial value, so their elements need no visit.
+    pub(crate) fn each_value(&mut self, visit: Visitor<'_>) {
+        let (mut reads, mut writes) = (Vec::new(), Vec::new());
+        match self {
+            Self::DependencyCycle { cycle, unseen } => {
+                cycle.each_value(visit);
+                writes.extend(unseen);
+            }
+            Self::LostWrite { loss, contradiction } => {
+                contradiction.iter_mut().for_each(|facts| facts.each_value(visit));
+                let Loss { write, last_seen, read, older, successor, .. } = &mut **loss;
+                reads.extend(last_seen.iter_mut().chain([read]));
+                writes.extend(older.iter_mut().chain(successor).chain([write]));
+            }
+            Self::MissedOwnWrite { write, read }
+            | Self::AbortedRead { write, read }
+            | Self::FutureRead { read, write } => (reads, writes) = (vec![read], vec![write]),
+            Self::PhantomValue { read, value } => {
+                visit(&read.key, value);
+                reads.push(read);
+            }
+            Self::IntermediateRead { write, next, read } => (reads, writes) = (vec![read], vec![write, next]),
+            Self::LostUpdate { first, second } => {
+                (reads, writes) =
+                    (vec![&mut first.read, &mut second.read], vec![&mut first.write, &mut second.write]);
+            }
+            Self::RepeatedElement { .. } | Self::ConflictingLists { .. } | Self::ReorderedAppends { .. } => {}
+        }
+        reads.into_iter().for_each(|read| read.each_value(visit));
+        writes.into_iter().for_each(|write| write.each_value(visit));
+    }
+
+    /// Derives the sentence of each dependency.
+    pub(crate) fn explain_dependencies(&self, text: &Narrator<'_, '_>, dependencies: &mut [Dependency]) {
+        let reasons = self.cycle().map(|cycle| cycle.reasons(text)).unwrap_or_default();
+        dependencies.iter_mut().zip(reasons).for_each(|(dependency, reason)| dependency.because = reason);
+    }
+
+    pub(super) fn explain(&self, text: &Narrator<'_, '_>, _: &Anomaly) -> String {
+        self.sentence(text)
+    }
+
+    fn sentence(&self, text: &Narrator<'_, '_>) -> String {
+        capitalised(&match self {
+            Self::DependencyCycle { cycle, .. } => cycle.explain(text),
+            Self::LostWrite { loss, contradiction: None } => loss.explain(text),
+            Self::LostWrite { loss, contradiction: Some(facts) } => {
+                format!(
+                    "{} This leads to a violation of the consistency model. {}",
+                    loss.explain(text),
+                    facts.sentence(text)
+                )
+            }
+            Self::MissedOwnWrite { write, read } => format!(
+                "{}, and then {} in the same transaction. A read must {}.",
+                write.clause(text),
+                read.predicate(text, &[&write.value]),
+                if write.is_append {
+                    "end with its own transaction's appends, in order"
+                } else {
+                    "return its own transaction's last write"
+                }
+            ),
+            Self::PhantomValue { read, value } => format!(
+                "{}, but no transaction {} {} to key {}.",
+                read.clause(text, &[value]),
+                if read.length.is_some() { "appended" } else { "wrote" },
+                quoted(value),
+                quoted(&read.key)
+            ),
+            Self::RepeatedElement { write, first, second, persists } => {
+                repeated_element(text, write, [first, second], *persists)
+            }
+            Self::AbortedRead { write, read } => format!(
+                "{}, but {}. The writes of a failed transaction must never be visible.",
+                write.clause(text),
+                read.clause(text, &[&write.value])
+            ),
+            Self::IntermediateRead { write, next, read } => format!(
+                "{}, and then {} in the same transaction, but {}. Other transactions must not see the state between these writes.",
+                write.clause(text),
+                next.predicate(),
+                read.clause(text, &[&write.value])
+            ),
+            Self::FutureRead { read, write } => format!(
+                "{}, and only then {} in the same transaction. A read cannot return a value before it is written.",
+                read.clause(text, &[&write.value]),
+                write.predicate()
+            ),
+            Self::ConflictingLists { first, second } => {
+                let matter = [&first.element, &second.element];
+                let [one, other] = [first, second].map(|sighting| sighting.read.clause(text, &matter));
+                format!(
+                    "{one}, and {other}. Position {} holds {} in one and {} in the other, but appends never change a position.",
+                    first.position,
+                    quoted(matter[0]),
+                    quoted(matter[1])
+                )
+            }
+            Self::ReorderedAppends { first, second, read } => format!(
+                "{}, and then {} in the same transaction, but {}. That list has {1} without {} before it.",
+                first.clause(text),
+                quoted(&second.value),
+                read.clause(text, &[&first.value, &second.value]),
+                quoted(&first.value)
+            ),
+            Self::LostUpdate { first, second } => {
+                let [one, other] = [first, second].map(|Update { read, write }| {
+                    text.did(
+                        read.op,
+                        &format!("{} and then {}", read.predicate(text, &[]), write.predicate()),
+                    )
+                });
+                format!("{one}, and {other}. Both replaced the same value, so one of the updates is lost.")
+            }
+        })
+    }
+}
+
+fn repeated_element(text: &Narrator<'_, '_>, write: &Write, seen: [&Sighting; 2], persists: bool) -> String {
+    let mut reads = seen.map(|sighting| sighting.read.clause(text, &[&write.value])).to_vec();
+    reads.dedup();
+    format!(
+        "{}, once, but {}. The element is at positions {} and {}{}.",
+        write.clause(text),
+        reads.join(", and "),
+        seen[0].position,
+        seen[1].position,
+        if persists { ", and no read disagrees, so the append was applied twice" } else { "" }
+    )
+}
+
+impl Loss {
+    fn explain(&self, text: &Narrator<'_, '_>) -> String {
+        let Self { write, read, .. } = self;
+        let (value, mut sentence) = (quoted(&write.value), String::new());
+        if let Some(older) = &self.older {
+            sentence += &format!("{}. After that, ", older.clause(text));
+        }
+        sentence += &write.clause(text);
+        sentence += &match &self.last_seen {
+            Some(seen) => format!(", and {}.", seen.clause(text, &[&write.value])),
+            None => ", and the transaction was acknowledged.".to_owned(),
+        };
+        let successor: Vec<&Value> = self.successor.iter().map(|write| &write.value).collect();
+        sentence += &format!(" Later, {}", read.clause(text, &successor));
+        sentence += &match (&self.successor, write.is_append) {
+            (None, true) => format!(", without {value}."),
+            (Some(later), true) => {
+                format!(", without {value}, although that list has a later append: {}.", later.clause(text))
+            }
+            (None, false) => ", which is an older value.".to_owned(),
+            (Some(later), false) => format!(", which is an older value, and then {}.", later.predicate()),
+        };
+        let noun = if write.is_append { "append" } else { "write" };
+        let since = if self.last_seen.is_some() { "it was last seen" } else { "the acknowledgement" };
+        let reads = match self.later_reads {
+            1 => "No other read returned it".to_owned(),
+            2 => format!("Neither of the 2 reads of that key since {since} returned it"),
+            count => format!("None of the {count} reads of that key since {since} returned it"),
+        };
+        format!("{sentence} {reads}, so the {noun} is lost.")
     }
 }

@@ -1,6 +1,6 @@
 //! Transactions as a graph: a box for each, with the steps that matter, and an arrow for each dependency of a cycle.
 //!
-//! Findings about one or two transactions that have no cycle get the same boxes, with the contradicting steps marked.
+//! Findings that have no cycle get the same boxes, with the contradicting steps marked.
 
 mod conflict;
 mod edges;
@@ -10,11 +10,16 @@ mod transaction;
 
 use std::collections::BTreeSet;
 
+use growler_checker::anomaly::LOST_WRITE;
+use growler_checker::anomaly::dynamodb::PARTIAL_TRANSACTION;
+use growler_checker::finding::Facts;
 use growler_checker::history::Operation;
+use growler_checker::internal::facts::isolation::{IsolationFacts, Write};
 use growler_checker::verdict::Anomaly;
 use serde::Serialize;
 
 use super::{Diagram, Subject};
+use conflict::Boxes;
 use edges::Edge;
 use layout::{Card, Graph};
 use transaction::Transaction;
@@ -38,11 +43,13 @@ struct View {
 }
 
 pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
-    let Subject { anomaly, check, contents, .. } = subject;
-    let view = match anomaly.dependencies.len() {
-        0 if check == "isolation" => without_cycle(anomaly, contents.operations),
-        0 | 1 => None,
-        _ => cycle(anomaly, contents.operations),
+    let Subject { anomaly, facts, contents, .. } = subject;
+    let view = match (facts, anomaly.dependencies.len()) {
+        (Facts::Isolation(facts), 0) => without_cycle(anomaly, facts, contents.operations),
+        (Facts::Isolation(facts), 2..) => cycle(anomaly, Some(facts), contents.operations),
+        // An earlier release reported cycles that are now attributed to a cause, so checking again gives them no facts.
+        (Facts::Unstated, 2..) => cycle(anomaly, None, contents.operations),
+        _ => None,
     }?;
     Some(Diagram::new("cycle.html", &view))
 }
@@ -63,7 +70,25 @@ fn transactions<'h>(
     named.collect()
 }
 
-fn cycle(anomaly: &Anomaly, operations: &[Operation<'_>]) -> Option<View> {
+/// The write that a finding says is gone, and whether it was read before.
+fn lost<'f>(anomaly: &Anomaly, facts: &'f IsolationFacts) -> Option<(&'f Write, bool)> {
+    match facts {
+        IsolationFacts::LostWrite { loss, .. } => Some((&loss.write, loss.last_seen.is_some())),
+        IsolationFacts::DependencyCycle { unseen: Some(write), .. } => {
+            [PARTIAL_TRANSACTION, LOST_WRITE].contains(&anomaly.kind.as_str()).then_some((write, false))
+        }
+        _ => None,
+    }
+}
+
+/// Whether the cycle is one of several cases. Without facts, that shows in transactions of the proof that it does not use.
+fn is_assumed(anomaly: &Anomaly, facts: Option<&IsolationFacts>) -> bool {
+    let used: BTreeSet<u64> =
+        anomaly.dependencies.iter().flat_map(|edge| edge.witness.into_iter().chain([edge.before])).collect();
+    facts.and_then(IsolationFacts::cycle).map_or(used.len() < anomaly.ops.len(), |cycle| cycle.case_count > 1)
+}
+
+fn cycle(anomaly: &Anomaly, facts: Option<&IsolationFacts>, operations: &[Operation<'_>]) -> Option<View> {
     let dependencies = &anomaly.dependencies;
     let count = dependencies.len();
     if (0..count).any(|at| dependencies[at].after != dependencies[(at + 1) % count].before) {
@@ -71,21 +96,25 @@ fn cycle(anomaly: &Anomaly, operations: &[Operation<'_>]) -> Option<View> {
     }
     // The explanation numbers them in the same order.
     let mut members = transactions(operations, dependencies.iter().map(|edge| edge.before))?;
-    let assumed = anomaly.explanation.contains("in every order of their writes");
+    let assumed = is_assumed(anomaly, facts);
     let mut edges = Vec::new();
     for (at, dependency) in dependencies.iter().enumerate() {
         let [before, after] = members.get_disjoint_mut([at, (at + 1) % count]).ok()?;
         let witness = dependency.witness.filter(|_| at < SENTENCES_MAX).and_then(|op| find(operations, op));
         edges.push(Edge::new(dependency, before, after, witness.and_then(|op| Transaction::new(op, 0)))?);
     }
-    let unapplied = conflict::unapplied(anomaly, &mut members);
+    let unapplied = facts.and_then(|facts| lost(anomaly, facts)).and_then(|(write, was_seen)| {
+        let at = members.iter().position(|member| write.op.index() == Some(member.op.index))?;
+        Some((at, Boxes { name: &anomaly.kind, members: &mut members }.unapplied(write, was_seen)?))
+    });
     if !edges.iter().any(|edge| edge.marked) {
         // The edge into the transaction whose write is missing, or else the one that closes the cycle.
         let target = unapplied.as_ref().map_or(0, |(at, _)| *at);
         edges[(target + count - 1) % count].marked = true;
     }
-    let headline =
-        unapplied.map_or_else(|| headline::of(anomaly, &members, assumed), |(_, headline)| headline);
+    let headline = headline::reused_token(anomaly, &members)
+        .or(unapplied.map(|(_, headline)| headline))
+        .unwrap_or_else(|| headline::of(anomaly, &members, assumed));
     let drawn = if count > BOXES_MAX { BOXES_MAX - 1 } else { count };
     let mut cards: Vec<Card> = members[..drawn].iter().map(Transaction::card).collect();
     let mut labels: Vec<_> = edges[..drawn].iter().map(Edge::label).collect();
@@ -97,10 +126,10 @@ fn cycle(anomaly: &Anomaly, operations: &[Operation<'_>]) -> Option<View> {
     Some(View { headline, graph: layout::ring(cards, labels), omitted: count - edges.len(), edges, assumed })
 }
 
-fn without_cycle(anomaly: &Anomaly, operations: &[Operation<'_>]) -> Option<View> {
-    let indexes: BTreeSet<u64> = anomaly.ops.iter().chain(&anomaly.context).copied().collect();
-    let mut members = transactions(operations, indexes.into_iter()).filter(|members| members.len() <= 3)?;
-    let headline = conflict::mark(anomaly, &mut members)?;
+fn without_cycle(anomaly: &Anomaly, facts: &IsolationFacts, operations: &[Operation<'_>]) -> Option<View> {
+    let mut members = transactions(operations, conflict::members(facts).into_iter())?;
+    let marked = Boxes { name: &anomaly.kind, members: &mut members }.mark(facts)?;
+    let headline = headline::reused_token(anomaly, &members).unwrap_or(marked);
     let graph = layout::row(members.iter().map(Transaction::card).collect());
     Some(View { headline, graph, edges: Vec::new(), omitted: 0, assumed: false })
 }

@@ -7,17 +7,17 @@ use growler_checker::anomaly::{Anomaly, Dependency};
 use super::edges::pause;
 use super::transaction::{Transaction, key_name};
 
+/// The headline of a finding that the diagnosis traced to a reused token.
+pub(super) fn reused_token(anomaly: &Anomaly, members: &[Transaction<'_>]) -> Option<String> {
+    let is_reused = |member: &&Transaction<'_>| member.op.via() == Some("used-token");
+    let reused = members.iter().find(is_reused).filter(|_| anomaly.kind == TOKEN_MISMATCH_ACCEPTED)?;
+    Some(format!("{} reused another transaction’s ClientRequestToken, and was acknowledged", reused.title()))
+}
+
 /// `members` has the source of each dependency, in the same order.
 pub(super) fn of(anomaly: &Anomaly, members: &[Transaction<'_>], assumed: bool) -> String {
     if assumed {
         return "Every possible order of the writes leads to a cycle, such as this one".to_owned();
-    }
-    let reused = members.iter().find(|member| member.op.via() == Some("used-token"));
-    if let Some(reused) = reused.filter(|_| anomaly.kind == TOKEN_MISMATCH_ACCEPTED) {
-        return format!(
-            "{} reused another transaction’s ClientRequestToken, and was acknowledged",
-            reused.title()
-        );
     }
     let count = members.len();
     let is_miss = |edge: &&Dependency| matches!(edge.kind, Anti | Update);

@@ -1,0 +1,76 @@
+//! Verifies a lost write: it had committed, a later read missed it, and no read returned it from then on.
+
+use serde_json::Value;
+
+use super::transactions::{Told, is_read, part, precedes, reads, steps, writes};
+use crate::history::{Operation, Outcome};
+
+/// Whether one of these transactions lost a write, and the others show it.
+pub(super) fn is_shown<'h>(told: &Told<'_, 'h>, members: &[&Operation<'h>]) -> bool {
+    let committed = || members.iter().copied().filter(|member| member.outcome() != Outcome::Fail);
+    committed().any(|writer| {
+        steps(writer).into_iter().filter(|(f, ..)| !is_read(f)).any(|(f, key, value)| {
+            let write = Write { told, members, writer, key, value, is_append: f == "append" };
+            committed().any(|reader| write.is_missed_by(reader) && write.is_gone_before(reader))
+        })
+    })
+}
+
+struct Write<'w, 'a, 'h> {
+    told: &'w Told<'a, 'h>,
+    members: &'w [&'w Operation<'h>],
+    writer: &'w Operation<'h>,
+    key: &'h Value,
+    value: &'h Value,
+    is_append: bool,
+}
+
+impl<'h> Write<'_, '_, 'h> {
+    /// Its position in a response that has it.
+    fn position(&self, seen: &Value) -> Option<usize> {
+        if !self.is_append {
+            return (seen == self.value).then_some(0);
+        }
+        let (skipped, shown) = part(seen)?;
+        Some(skipped + shown.iter().position(|element| element == self.value)?)
+    }
+
+    /// Its position in another transaction's read.
+    fn seen_by(&self, reader: &Operation<'h>) -> Option<usize> {
+        let is_other = reader.outcome() == Outcome::Ok && reader.index != self.writer.index;
+        is_other.then(|| reads(reader, self.key).into_iter().filter_map(|seen| self.position(seen)).max())?
+    }
+
+    /// Whether a transaction began after the write was acknowledged or read, and returned a state without it.
+    fn is_missed_by(&self, reader: &Operation<'h>) -> bool {
+        let earlier = self.members.iter().filter(|member| precedes(member, reader));
+        let position = earlier.filter_map(|member| self.seen_by(member)).max();
+        let lacks = |seen: &Value| match part(seen) {
+            _ if self.position(seen).is_some() => false,
+            _ if !self.is_append => self.is_newer_than(seen),
+            Some((skipped, _)) => {
+                position.is_some_and(|at| skipped <= at) || self.told.lacks(self.key, seen, self.value)
+            }
+            None => seen.is_null(),
+        };
+        reader.outcome() == Outcome::Ok
+            && (position.is_some() || precedes(self.writer, reader))
+            && reads(reader, self.key).into_iter().any(lacks)
+    }
+
+    /// Whether a register had this value before the write.
+    fn is_newer_than(&self, seen: &Value) -> bool {
+        let wrote_before = |member: &&Operation<'h>| {
+            precedes(member, self.writer) && writes(member, self.key).contains(&seen)
+        };
+        if seen.is_null() {
+            return self.told.writers(self.key, seen).is_empty();
+        }
+        reads(self.writer, self.key).contains(&seen) || self.members.iter().any(wrote_before)
+    }
+
+    /// Whether every read that returned it had completed before this transaction began.
+    fn is_gone_before(&self, reader: &Operation<'h>) -> bool {
+        self.told.operations.iter().all(|other| precedes(other, reader) || self.seen_by(other).is_none())
+    }
+}

@@ -1,0 +1,96 @@
+//! The reads and writes of transactions, and the phrases for them.
+
+use serde_json::Value;
+
+use crate::finding::narrator::Narrator;
+use crate::finding::op::{Op, facts};
+use crate::history::Outcome;
+use crate::wording::clipped;
+
+facts! {
+    /// A write to a register, or an append to a list.
+    struct Write { op: Op, key: Value, value: Value, is_append: bool }
+
+    struct Read {
+        op: Op,
+        key: Value,
+        /// Its position among the transaction's steps, from 0.
+        step: usize,
+        /// A register's value, or the last few elements of a list.
+        observed: Value,
+        /// The length of a list. None for a register.
+        length: Option<u64>,
+    }
+}
+
+/// Visits a key and a value that belongs to it.
+pub(crate) type Visitor<'v> = &'v mut dyn FnMut(&Value, &mut Value);
+
+/// A key or a value, as the history has it.
+pub(super) fn quoted(value: &Value) -> String {
+    clipped(&value.to_string())
+}
+
+impl Write {
+    pub(super) fn each_value(&mut self, visit: Visitor<'_>) {
+        visit(&self.key, &mut self.value);
+    }
+
+    /// `appended` or `wrote`.
+    #[must_use]
+    pub fn verb(&self) -> &'static str {
+        if self.is_append { "appended" } else { "wrote" }
+    }
+
+    /// `2 to key "x"`.
+    pub(super) fn object(&self) -> String {
+        format!("{} to key {}", quoted(&self.value), quoted(&self.key))
+    }
+
+    /// `appended 2 to key "x"`.
+    pub(super) fn predicate(&self) -> String {
+        format!("{} {}", self.verb(), self.object())
+    }
+
+    /// `process 0 appended 2 to key "x" (0.001 s to 0.002 s)`, or what it tried if it was not acknowledged.
+    pub(super) fn clause(&self, text: &Narrator<'_, '_>) -> String {
+        let (verb, object) = (if self.is_append { "append" } else { "write" }, self.object());
+        let predicate = match text.find(self.op).map(|operation| operation.outcome()) {
+            Some(Outcome::Fail) => format!("tried to {verb} {object} in a transaction that failed"),
+            Some(Outcome::Info) => format!("tried to {verb} {object}, with an unknown outcome"),
+            Some(Outcome::Ok) | None => self.predicate(),
+        };
+        text.did(self.op, &predicate)
+    }
+}
+
+impl Read {
+    pub(super) fn each_value(&mut self, visit: Visitor<'_>) {
+        visit(&self.key, &mut self.observed);
+    }
+
+    /// `read [1, 2] from key "x"`. A long list is shortened to the elements that `matter`.
+    pub(super) fn predicate(&self, text: &Narrator<'_, '_>, matter: &[&Value]) -> String {
+        format!("read {} from key {}", self.value(text, matter), quoted(&self.key))
+    }
+
+    /// `process 0 read [1, 2] from key "x" (0.001 s to 0.002 s)`.
+    pub(super) fn clause(&self, text: &Narrator<'_, '_>, matter: &[&Value]) -> String {
+        text.did(self.op, &self.predicate(text, matter))
+    }
+
+    fn value(&self, text: &Narrator<'_, '_>, matter: &[&Value]) -> String {
+        let Some(length) = self.length else { return quoted(&self.observed) };
+        let steps = text.find(self.op).map(|operation| {
+            operation.result().filter(|_| operation.outcome() == Outcome::Ok).unwrap_or(operation.argument())
+        });
+        let seen = steps.map_or(&self.observed, |steps| &steps[self.step][2]);
+        let elements = seen.get("last").unwrap_or(seen).as_array().map_or(&[][..], Vec::as_slice);
+        let list = Narrator::list(elements, &matter.iter().copied().cloned().collect::<Vec<_>>());
+        if (elements.len() as u64) < length {
+            format!("a list of length {length} that ends in {list}")
+        } else {
+            list
+        }
+    }
+}

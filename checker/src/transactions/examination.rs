@@ -1,0 +1,219 @@
+//! From the violations that the analysis finds to findings: one for each cause, named after it.
+//!
+//! Lost writes, rolled-back writes and misordered lists cause further anomalies, and keep others from being seen. So they
+//! are reported first and removed, and the rest is analyzed again.
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::analysis::{Analysis, Cycles};
+use super::causes::{Causes, Symptom, Traces};
+use super::exclusion::Exclusions;
+use super::graph::Relation;
+use super::losses::Missing;
+use super::oddity::{Cause, Oddity};
+use super::phenomena::Level;
+use super::proof::Prover;
+use super::reading::Reading;
+use super::search::Step;
+use super::subhistory::Case;
+use super::versions::Versions;
+use crate::anomaly::{self, Anomaly};
+use crate::finding::Finding;
+use crate::finding::facts::isolation::{IsolationFacts, Loss};
+use crate::findings::Findings;
+use crate::verdict::{Budget, Report};
+
+/// Checks a complete history.
+pub(super) fn examine(level: &'static Level, mut reading: Reading<'_, '_>, budget: &Budget) -> Report {
+    let mut analysis = Analysis::new(level, &reading, Exclusions::default(), budget);
+    let mut reporter = Reporter::new(&analysis);
+    if analysis.oddities.is_empty() && analysis.cycles.is_empty() {
+        return reporter.report(&analysis);
+    }
+    let Causes { lost, unexplained, removal, traces } = Causes::new(level, &reading, &analysis);
+    reporter.traces = traces;
+    let prover = Prover { reading: &reading, versions: &analysis.versions };
+    for (missing, symptom) in &lost {
+        reporter.findings.add(lost_write(prover, level, missing, symptom.as_ref()));
+    }
+    reporter.oddities(prover, &unexplained);
+    if let Some(removal) = removal {
+        reading.remove(&removal.reads, &removal.writes);
+        analysis = Analysis::new(level, &reading, removal.exclusions, budget);
+        reporter.oddities(Prover { reading: &reading, versions: &analysis.versions }, &analysis.oddities);
+    }
+    reporter.cycles(Prover { reading: &reading, versions: &analysis.versions }, &analysis.cycles);
+    reporter.unchecked_keys(&reading, &analysis.versions);
+    reporter.report(&analysis)
+}
+
+/// Checks a part of a history that is still running, in which nothing is known to be permanent.
+pub(super) fn examine_so_far(
+    level: &'static Level,
+    reading: &Reading<'_, '_>,
+    budget: &Budget,
+) -> (Report, Versions) {
+    let analysis = Analysis::new(level, reading, Exclusions::default(), budget);
+    let (mut reporter, prover) = (Reporter::new(&analysis), Prover { reading, versions: &analysis.versions });
+    reporter.oddities(prover, &analysis.oddities);
+    reporter.cycles(prover, &analysis.cycles);
+    (reporter.report(&analysis), analysis.versions)
+}
+
+struct Reporter {
+    findings: Findings,
+    /// The causes of the oddities that are reported.
+    reported: FxHashSet<Cause>,
+    traces: Traces,
+}
+
+impl Reporter {
+    /// The stats are those of this analysis, which must be of the whole history.
+    fn new(analysis: &Analysis) -> Self {
+        let mut findings = Findings::new();
+        analysis.stats.iter().for_each(|(name, value)| findings.stat(name, value.clone()));
+        Self { findings, reported: FxHashSet::default(), traces: Traces::default() }
+    }
+
+    /// Reports the first oddity of each new cause.
+    fn oddities(&mut self, prover: Prover<'_, '_, '_>, oddities: &[Oddity]) {
+        let reading = prover.reading;
+        let causes: Vec<Cause> = oddities.iter().map(|oddity| oddity.cause(reading)).collect();
+        let mut counts: FxHashMap<Cause, u64> = FxHashMap::default();
+        causes.iter().for_each(|&cause| *counts.entry(cause).or_default() += 1);
+        for (&oddity, cause) in oddities.iter().zip(causes).filter(|&(_, cause)| self.reported.insert(cause))
+        {
+            let facts = prover.oddity(oddity);
+            let mut finding = Finding::new(
+                oddity.kind(),
+                None,
+                prover.indexes(oddity.transactions(reading)),
+                facts.clone(),
+            );
+            match facts {
+                IsolationFacts::RepeatedElement { write, persists, .. } => {
+                    finding = finding.with_context(write.op.index());
+                    if persists {
+                        finding.specialise(anomaly::DOUBLE_APPLY);
+                    }
+                }
+                _ if oddity.victims(reading).iter().any(|&write| self.traces.is_missing(reading, write)) => {
+                    finding = finding.named_after_mildest(&[oddity.kind(), anomaly::LOST_WRITE]);
+                }
+                _ => {}
+            }
+            finding.count = counts[&cause];
+            self.findings.add(finding);
+        }
+    }
+
+    fn cycles(&mut self, prover: Prover<'_, '_, '_>, cycles: &[Cycles]) {
+        let reading = prover.reading;
+        for found in cycles {
+            self.findings.add_with(found.name, || {
+                let steps = &found.cases[0].steps;
+                let missed = || steps.iter().flat_map(|step| step.missed_writes(reading));
+                let vanished = || missed().filter(|&write| self.traces.is_missing(reading, write));
+                let unseen = vanished().chain(missed()).find(|&write| self.traces.is_unseen(reading, write));
+                let (anomaly, facts) = cycle(prover, found, &found.cases, unseen);
+                let mut finding = Finding { count: found.count, ..Finding::of(anomaly, facts) };
+                // A cycle keeps its name, which says what level it violates.
+                finding.also_fits.extend(is_stale_read(steps).then(|| anomaly::STALE_READ.to_owned()));
+                finding.also_fits.extend(vanished().next().map(|_| anomaly::LOST_WRITE.to_owned()));
+                finding
+            });
+        }
+    }
+
+    /// A key without a version order could hide other anomalies. Repeated values are reported by the analysis.
+    fn unchecked_keys(&mut self, reading: &Reading<'_, '_>, versions: &Versions) {
+        let mut keys = (0..reading.keys.len() as u32).filter(|&key| !versions.is_clear(key));
+        if let Some(key) = keys.next().filter(|_| reading.repeated.is_empty()) {
+            let others = match keys.count() {
+                0 => String::new(),
+                count => format!(" and {count} more"),
+            };
+            self.findings.undecided(format!(
+                "key {}{others} could not be checked for further anomalies, because the reads give no order of the writes",
+                reading.name(key)
+            ));
+        }
+    }
+
+    fn report(mut self, analysis: &Analysis) -> Report {
+        analysis.unknown.iter().for_each(|reason| self.findings.undecided(reason.clone()));
+        self.findings.report()
+    }
+}
+
+/// Whether a cycle is one read that missed a write which had completed.
+fn is_stale_read(steps: &[Step]) -> bool {
+    let count = |relations: &[Relation]| {
+        steps.iter().filter(|step| relations.contains(&step.label.relation())).count()
+    };
+    count(&[Relation::Anti, Relation::Update]) == 1
+        && count(&[Relation::Session, Relation::Item, Relation::RealTime]) > 0
+}
+
+fn cycle(
+    prover: Prover<'_, '_, '_>,
+    found: &Cycles,
+    cases: &[Case],
+    unseen: Option<u32>,
+) -> (Anomaly, IsolationFacts) {
+    let (anomaly, cycle) = prover.cycle(found.name, cases);
+    let facts = IsolationFacts::DependencyCycle { cycle, unseen: unseen.map(|write| prover.write(write)) };
+    (Anomaly { irreducible: found.is_minimal, ..anomaly }, facts)
+}
+
+/// A level that respects real time forbids the loss itself. For any other, the proof includes a symptom.
+fn lost_write(
+    prover: Prover<'_, '_, '_>,
+    level: &Level,
+    missing: &Missing,
+    symptom: Option<&Symptom<'_>>,
+) -> Finding {
+    let loss = Loss {
+        write: prover.write(missing.write),
+        last_seen: missing.last_seen.map(|read| prover.read_at(read)),
+        read: prover.read_at(missing.read),
+        older: missing.older.map(|write| prover.write(write)),
+        successor: missing.successor.map(|write| prover.write(write)),
+        later_reads: missing.later_reads,
+    };
+    let (mut proof, contradiction) = match symptom.filter(|_| !level.forbids_stale_reads()) {
+        None => (Anomaly::claim(anomaly::LOST_WRITE, &[]), None),
+        Some(Symptom::Oddity(oddity)) => {
+            let ops = prover.indexes(oddity.transactions(prover.reading));
+            (Anomaly::claim(oddity.kind(), &ops), Some(prover.oddity(*oddity)))
+        }
+        Some(Symptom::Cycle(found, cases)) => {
+            let (proof, facts) = cycle(prover, found, cases, None);
+            (proof, Some(facts))
+        }
+    };
+    let reads = loss.last_seen.iter().chain([&loss.read]).map(|read| read.op);
+    let writes = loss.older.iter().chain(&loss.successor).chain([&loss.write]).map(|write| write.op);
+    proof.ops.extend(reads.chain(writes).filter_map(|op| op.index()));
+    proof.ops.sort_unstable();
+    proof.ops.dedup();
+    anomaly::LOST_WRITE.clone_into(&mut proof.kind);
+
+    // The names of cycles must not match, since they also stand for stale reads. Under real time, a lost update has one too.
+    let general = symptom.and_then(|symptom| match symptom {
+        Symptom::Oddity(Oddity::LostUpdate { .. }) if level.forbids_stale_reads() => None,
+        Symptom::Oddity(oddity) => Some(oddity.kind()),
+        Symptom::Cycle(..) => None,
+    });
+    let general_names = general.into_iter().chain([anomaly::NONSERIALIZABLE]).map(str::to_owned).collect();
+    let (cause, count) =
+        (Some(loss.write.op), if loss.write.is_append { loss.later_reads as u64 } else { 1 });
+    // An older value also comes back if its write is applied again.
+    let may_be_repeated =
+        !loss.write.is_append && !prover.reading.reads[missing.read as usize].seen.is_null();
+    let facts =
+        IsolationFacts::LostWrite { loss: Box::new(loss), contradiction: contradiction.map(Box::new) };
+    let mut finding = Finding { general_names, cause, count, ..Finding::of(proof, facts) };
+    finding.also_fits.extend(may_be_repeated.then(|| anomaly::DOUBLE_APPLY.to_owned()));
+    finding
+}
