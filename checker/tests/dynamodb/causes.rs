@@ -172,7 +172,7 @@ fn findings_about_transactions_are_named_after_their_cause() {
     let mut ops: Vec<_> = (1..=9).map(|element| with(append(element), "api", "UpdateItem")).collect();
     ops.push(read(&[1, 2, 2, 3, 4, 5, 6, 7, 8, 9]));
     let explanation = &check("list-append", &ops, false)[0].anomalies[0].explanation;
-    assert!(explanation.contains("[… 2 2 … 4 5 6 7 8 9]"), "{explanation}");
+    assert!(explanation.contains("[1, 2, 2, 3, 4, …]"), "{explanation}");
 }
 
 #[test]
