@@ -247,7 +247,7 @@ const CATALOGUE: &[AnomalyKind] = &[
         DOUBLE_APPLY,
         Some(NONLINEARIZABLE),
         "one write was applied twice: the value of a retried or indeterminate write reappeared \
-         permanently after it was overwritten, or was overwritten twice",
+         permanently after it was overwritten, or was overwritten twice; or a list holds an append twice",
     ),
     kind(
         CONDITION_REFUSED,

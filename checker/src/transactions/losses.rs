@@ -3,6 +3,8 @@
 //! Such a write is *lost* if staleness cannot explain that: two transactions missed it and nothing overwrote it, or a later
 //! write took its place. This only names violations. Whether there is one is decided by the dependency graph.
 
+use rustc_hash::FxHashMap;
+
 use super::atom::Atom;
 use super::lists::Lists;
 use super::reading::{NONE, Read, Reading};
@@ -211,9 +213,14 @@ impl Search<'_, '_, '_> {
 
     fn register(&self, registers: &Registers, writes: &[u32], reads: &[u32]) -> Vec<Missing> {
         let (reading, oldest) = (self.reading, self.oldest(registers, reads));
+        let mut replacements: FxHashMap<Atom, usize> = FxHashMap::default();
+        let last = || writes.iter().filter(|&&write| reading.writes[write as usize].is_last);
+        last()
+            .filter_map(|&write| self.replaced(registers, write))
+            .for_each(|value| *replacements.entry(value).or_default() += 1);
         // Writes are visited from the last to the first. This is when the first of the surviving ones so far completed.
         let (mut found, mut overwritten) = (Vec::new(), None::<u32>);
-        for &write in writes.iter().rev().filter(|&&write| reading.writes[write as usize].is_last) {
+        for &write in last().rev() {
             let is_earlier = |read: u32| self.age(registers, read) < Some(self.began(write));
             let is_older = |&read: &u32| {
                 is_earlier(read) || Some(self.read(read).seen) == self.replaced(registers, write)
@@ -230,8 +237,9 @@ impl Search<'_, '_, '_> {
                 missing.older = reading.writer(key, seen).filter(|_| is_earlier(missing.read));
                 let own = reading.writes_of(by).filter(|(own, _)| own.key == key && update.is_some());
                 missing.successor = own.last().map(|(_, at)| at);
-                missing.is_lost &=
-                    update.is_some() || (other.is_some_and(|read| is_older(&read)) && overwritten.is_none());
+                let is_forked = self.replaced(registers, write) == Some(seen) && replacements[&seen] > 1;
+                let is_final = other.is_some_and(|read| is_older(&read)) && overwritten.is_none();
+                missing.is_lost &= update.is_some() || is_forked || is_final;
                 Some(missing)
             });
             let acknowledged = reading.acknowledged(reading.writes[write as usize].by);

@@ -379,6 +379,21 @@ fn a_single_stale_read_keeps_the_name_of_its_cycle_and_lists_the_causes() {
 }
 
 #[test]
+fn a_write_that_is_missed_and_loses_to_a_concurrent_update_is_lost() {
+    let mut store = Store::new(Model::Updates, 0);
+    store.commit(&[], &[0]);
+    let old = store.state.clone();
+    let updates = [store.execute(&old, &[], &[0]), store.execute(&old, &[], &[0])];
+    store.record(EventType::Ok, &updates);
+    let read = store.execute(&old, &[0], &[]);
+    store.record(EventType::Ok, &[read]);
+    store.commit(&[0], &[]);
+    let evaluation = evaluated("rw-register", "dynamodb-region", &store.events);
+    let lost: Vec<_> = evaluation.findings().filter(|finding| finding.name() == "lost-write").collect();
+    assert_eq!(lost.iter().map(|finding| &finding.anomaly.ops[..]).collect::<Vec<_>>(), [[0, 2, 6]]);
+}
+
+#[test]
 fn a_duplicate_hides_no_loss_in_its_list() {
     let read = json!([["r", "x", [1, 1]]]);
     let events = sequential(&json!([[["append", "x", 1]], [["append", "x", 2]], read, read]));
