@@ -223,7 +223,7 @@ const CATALOGUE: &[AnomalyKind] = &[
         ABORTED_READ,
         Some(NONLINEARIZABLE),
         "the value of a failed write was observed: every write of that value invoked by then definitely \
-         failed (G1a)",
+         failed (G1a); or a failed increment or remove was applied",
     ),
     kind(
         FUTURE_READ,
@@ -239,15 +239,16 @@ const CATALOGUE: &[AnomalyKind] = &[
     kind(
         RESURRECTED,
         Some(NONLINEARIZABLE),
-        "a deleted item reappeared permanently: after the delete it was never absent again, and its value \
-         was observed by at least two operations or replaced by a later write; or a response whose \
+        "a deleted item or removed element reappeared permanently: after the delete it was never absent again, \
+         and its value was observed by at least two operations or replaced by a later write; or a response whose \
          version includes the delete returned the deleted value",
     ),
     kind(
         DOUBLE_APPLY,
         Some(NONLINEARIZABLE),
         "one write was applied twice: the value of a retried or indeterminate write reappeared \
-         permanently after it was overwritten, or was overwritten twice; or a list holds an append twice",
+         permanently after it was overwritten, or was overwritten twice; or a list holds an append twice; or an increment or set \
+         element counts twice",
     ),
     kind(
         CONDITION_REFUSED,

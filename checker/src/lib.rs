@@ -8,6 +8,7 @@
 
 pub mod accounting;
 pub mod anomaly;
+mod causes;
 pub mod convergence;
 mod copies;
 mod deprecated;

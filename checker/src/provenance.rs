@@ -6,6 +6,7 @@
 //!
 //! - **`phantom-value`**: nobody had tried to bring the value. **`aborted-read`**: somebody had, and that certainly
 //!   failed. **`future-read`**: it was brought only by operations that were invoked after the answer had come.
+//! - **`double-apply`**: a counter's sum needs an increment twice. Sums are named as in the counter's main check.
 //! - **`wrong-version`**: the value was brought, but the version beside it is that of another write, or of none
 //!   (`versions`).
 //!
@@ -14,8 +15,8 @@
 //! that came before. A counter is not what anybody wrote but what additions can have come to (`sums`), a string that
 //! grows is made of its pieces (`texts`), and an account holds no more than there is (`balances`).
 //!
-//! The certificate is the answer: one operation, of which everybody can see that nothing explains it. The writes that
-//! it cannot have come from are counted, not listed. Two answers that contradict each other (`wrong-version`) are both
+//! The certificate is the answer: one operation, of which everybody can see that nothing explains it. All answers with
+//! one cause are one finding. Two answers that contradict each other (`wrong-version`) are both
 //! named, and so is the snapshot that says how much money there is.
 //!
 //! **How.** One walk over the operations in the order of their invocations notes, of each value of each object, the
@@ -26,22 +27,22 @@ mod balances;
 mod report;
 mod says;
 mod sources;
-pub(crate) mod sums;
-pub(crate) mod texts;
 mod values;
 mod versions;
 
-use serde_json::Value;
+use report::Report;
+use says::ObjectKind;
 
+use crate::causes::counter::namer::{Namer, Rule, WrongSum};
+use crate::causes::sums::{self, Sums};
+use crate::causes::texts::{By, Texts};
+use crate::causes::{Cause, counter, invoked_at};
+use crate::finding::Op;
+use crate::finding::facts::object::{ObjectFacts, number};
 use crate::history::{History, KeyId, Moment, Objects, Operation, Outcome, REPLICA_READ};
-use crate::ids::{IdVec, numbered};
+use crate::ids::IdVec;
 use crate::invariants::bank::Balances;
-use crate::verdict::{Anomaly, Budget, Check, CheckResult};
-use report::{Report, Shown};
-use says::{Facet, ObjectKind};
-
-use sums::Sums;
-use texts::{By, Texts};
+use crate::verdict::{self, Budget, Check, CheckResult};
 
 /// The check that every value was brought by somebody. Its name in verdicts is `provenance`.
 #[derive(Debug, Clone)]
@@ -65,7 +66,7 @@ impl Provenance {
 }
 
 impl Provenance {
-    fn hold(&self, operations: &[Operation<'_>]) -> CheckResult {
+    fn hold<'o, 'h>(&self, operations: &'o [Operation<'h>]) -> Report<'o, 'h> {
         let mut report = Report::new(self.kind, operations);
         match self.kind {
             ObjectKind::Counter => counters(&mut report),
@@ -73,15 +74,13 @@ impl Provenance {
             ObjectKind::Bank => balances::judge(&mut report, self.initial.as_ref()),
             _ => values::judge(self.kind, &mut report),
         }
-        report.answer()
+        report
     }
 }
 
-/// What there is to say of the answer of one operation of an object that nothing explains; none if it is explained, or
-/// one of too many.
-pub(crate) fn told(model: &str, operations: &[Operation<'_>], index: u64) -> Option<Anomaly> {
-    let found = Provenance::of(model)?.hold(operations).anomalies;
-    found.into_iter().find(|anomaly| anomaly.ops == [index])
+/// The causes of the values without an origin in one object.
+pub(crate) fn causes<'h>(model: &str, operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
+    Provenance::of(model).map_or_else(Vec::new, |check| check.hold(operations).into_causes())
 }
 
 impl Check for Provenance {
@@ -89,8 +88,12 @@ impl Check for Provenance {
         "provenance"
     }
 
-    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
-        self.hold(history.operations())
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, _budget: &Budget) -> verdict::Report {
+        self.hold(history.operations()).finish()
     }
 }
 
@@ -106,64 +109,88 @@ fn answered(operation: &Operation<'_>) -> Moment {
     operation.ret.map_or(Moment::START, Moment::of)
 }
 
-/// A whole number; null is none at all, which is 0.
-fn whole(value: &Value) -> Option<i128> {
-    match value {
-        Value::Null => Some(0),
-        value => value.as_i64().map(i128::from).or_else(|| value.as_u64().map(i128::from)),
-    }
-}
-
 fn counters(report: &mut Report<'_, '_>) {
     let operations = report.operations;
-    // Of each counter, the additions that did not certainly fail, and those that did.
-    let (of, mut sums) = objects::<(Sums, Sums)>(operations);
-    for (operation, &object) in operations.iter().zip(&of) {
-        if let ("add", Some(delta)) = (operation.f(), whole(operation.argument())) {
-            let (added, failed) = &mut sums[object];
-            let to = if operation.outcome() == Outcome::Fail { failed } else { added };
-            to.add(Moment::of(operation.call), delta);
+    let (of, mut sums) = objects::<Sums>(operations);
+    for (add, &object) in operations.iter().zip(&of) {
+        if add.f() == "add"
+            && add.outcome() != Outcome::Fail
+            && let Some(delta) = counter::sum(add.argument())
+        {
+            sums[object].add(Moment::of(add.call), delta);
         }
     }
-    for (place, (operation, &object)) in numbered(operations.iter().zip(&of)) {
-        let (facet, value) = match (operation.f(), operation.outcome()) {
-            ("read" | REPLICA_READ, Outcome::Ok) => (Facet::Read, operation.result()),
-            ("add", Outcome::Ok | Outcome::Fail) => (Facet::Image, operation.observed()),
+    // Of each counter, the places of its operations, and its wrong sums by their places among those.
+    let (_, mut counters) = objects::<(Vec<usize>, Vec<WrongSum>)>(operations);
+    for (place, (operation, &object)) in operations.iter().zip(&of).enumerate() {
+        let (places, wrong) = &mut counters[object];
+        places.push(place);
+        let value = match (operation.f(), operation.outcome()) {
+            ("read" | REPLICA_READ, Outcome::Ok) => operation.result(),
+            ("add", Outcome::Ok | Outcome::Fail) => operation.observed(),
             _ => continue,
         };
-        let Some(value) = value.filter(|value| !value.is_null()) else { continue };
-        let Some(sum) = whole(value) else { continue };
+        let Some(sum) = value.filter(|value| !value.is_null()).and_then(counter::sum) else { continue };
         report.count();
-        let ((added, failed), none) = (&sums[object], Sums::default());
-        let end = answered(operation);
-        if added.explain(&none, end, sum) {
-            continue;
+        let (added, end) = (&sums[object], answered(operation));
+        if !added.explain(&Sums::default(), end, sum) {
+            wrong.push(WrongSum {
+                place: places.len() - 1,
+                sum,
+                expected: added.bounds(end),
+                rule: Rule::Origin,
+            });
         }
-        let name = report::name(added.explain(failed, end, sum), added.explain(&none, Moment::END, sum));
-        let shown = Shown { place, facet, part: None, value };
-        report.out_of_nowhere(name, shown, added.bounds(end));
+    }
+    for (places, wrong) in counters.iter().filter(|(_, wrong)| !wrong.is_empty()) {
+        let own: Vec<Operation<'_>> = places.iter().map(|&place| operations[place]).collect();
+        let mut namer = Namer::new(&own);
+        for &wrong in wrong {
+            let (read, (min, max)) = (Op::from(&own[wrong.place]), wrong.expected);
+            let [observed, min, max] = [wrong.sum, min, max].map(number);
+            let cause =
+                namer.cause(wrong, |cause| ObjectFacts::ImpossibleSum { read, observed, min, max, cause });
+            report.add(Cause {
+                culprit: places[cause.culprit],
+                responses: vec![places[wrong.place]],
+                ..cause
+            });
+        }
     }
 }
 
 fn texts(report: &mut Report<'_, '_>) {
     let operations = report.operations;
-    let (of, mut texts) = objects::<Texts<'_>>(operations);
+    let (of, mut texts) = objects::<(Texts<'_>, Option<(&str, usize)>)>(operations);
     for (operation, &object) in operations.iter().zip(&of) {
         if let ("put" | "append", Some(piece)) = (operation.f(), operation.argument().as_str()) {
             let (is_put, failed) = (operation.f() == "put", operation.outcome() == Outcome::Fail);
-            texts[object].add(is_put, piece, Moment::of(operation.call), failed);
+            texts[object].0.add(is_put, piece, Moment::of(operation.call), failed);
         }
     }
-    for (place, (operation, &object)) in numbered(operations.iter().zip(&of)) {
+    for (place, (operation, &object)) in operations.iter().zip(&of).enumerate() {
         let is_read = matches!(operation.f(), "get" | REPLICA_READ) && operation.outcome() == Outcome::Ok;
-        let Some(value) = operation.result().filter(|_| is_read) else { continue };
-        let Some(text) = value.as_str() else { continue };
+        let Some(text) = operation.result().filter(|_| is_read).and_then(|value| value.as_str()) else {
+            continue;
+        };
         report.count();
-        let (texts, end) = (&mut texts[object], answered(operation));
-        if !texts.explain(text, end) {
-            let name = report::name(texts.can_be(text, end, By::Attempt), texts.can_be(text, end, By::Ever));
-            let shown = Shown { place, facet: Facet::Read, part: None, value };
-            report.made_of_nothing(name, shown);
+        let ((texts, unwritten), end) = (&mut texts[object], answered(operation));
+        if texts.explain(text, end) {
+            continue;
         }
+        let Some((pieces, _)) =
+            texts.split(text, end, By::Attempt).or_else(|| texts.split(text, end, By::Ever))
+        else {
+            // Appends to a string that nobody wrote do not make it another fault.
+            let first = unwritten.filter(|(first, _)| text.starts_with(first)).unwrap_or((text, place));
+            *unwritten = Some(first);
+            report.unwritten_string(place, first.1);
+            continue;
+        };
+        let writes = pieces.into_iter().map(|moment| invoked_at(operations, moment));
+        let is_wrong = |&write: &usize| {
+            operations[write].outcome() == Outcome::Fail || Moment::of(operations[write].call) > end
+        };
+        report.string_of(place, writes.filter(is_wrong).collect());
     }
 }

@@ -14,7 +14,7 @@ use growler_checker::evidence::certificate::verify_all;
 use growler_checker::history::{Event, History, HistoryBuilder, Process};
 use growler_checker::verdict::{Budget, Validity};
 use growler_checker::{checks_for, validate};
-use oracle::{linearizable, operations, random_history};
+use oracle::{exclude, linearizable, operations, places, random_history};
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 use serde_json::json;
@@ -34,13 +34,14 @@ fn agrees(model: &'static str, seed: u64) {
 fn agrees_on(model: &'static str, seed: u64, history_of: fn(&mut ChaCha8Rng, &str) -> Vec<Event>) {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let check = checks_for(model, "linearizable").unwrap().remove(0);
-    let (mut valid, mut invalid, mut several, mut partly) = (0, 0, 0, 0);
+    let (mut valid, mut invalid, mut several, mut partly, mut drains) = (0, 0, 0, 0, 0);
     for round in 0..histories() {
         let events = history_of(&mut random, model);
         assert_eq!(validate(model, &History::new(&events).unwrap()), Ok(()));
+        drains += events.iter().filter(|event| event.f == "drain").count();
         let mut ops = operations(model, &events);
         let dequeued = unique::dequeues_of_unique_elements(&events);
-        ops.iter_mut().for_each(|op| op.keeps_element = dequeued.contains(&op.index));
+        ops.iter_mut().for_each(|op| op.keeps_element |= dequeued.contains(&op.index));
         let all = u32::MAX;
         let expected = linearizable(model, &ops, all);
         let result = check.check(&events, &Budget::default());
@@ -63,18 +64,16 @@ fn agrees_on(model: &'static str, seed: u64, history_of: fn(&mut ChaCha8Rng, &st
         // What was set aside after a finding stays weakened.
         let mut left = all;
         for anomaly in &result.anomalies {
-            let place = |index: &u64| 1 << ops.iter().position(|op| op.index == *index).unwrap();
-            let strong = anomaly.ops.iter().fold(0_u32, |strong, index| strong | place(index));
-            assert_eq!(strong & !left, 0, "{model}: {anomaly:?} rests on what was set aside: {}", history());
+            let members: Vec<u32> = anomaly.ops.iter().map(|&index| places(&ops, index) & left).collect();
+            assert!(!members.contains(&0), "{model}: {anomaly:?} rests on what was set aside: {}", history());
+            let strong: u32 = members.iter().sum();
             assert!(!linearizable(model, &ops, strong), "{model}: {anomaly:?} proves nothing: {}", history());
-            for at in (0..ops.len()).filter(|at| strong >> at & 1 == 1) {
-                let rest = strong & !(1 << at);
+            for member in members {
+                let rest = strong & !member;
                 assert!(linearizable(model, &ops, rest), "{model}: {anomaly:?} is too much: {}", history());
             }
             for dropped in &anomaly.dropped {
-                let at = ops.iter().position(|op| Some(op.index) == dropped.op).unwrap();
-                ops[at].unsaid.extend(dropped.about.iter().cloned());
-                left &= if dropped.about.is_empty() { !(1 << at) } else { all };
+                left &= !exclude(&mut ops, &anomaly.kind, dropped);
                 partly += u32::from(!dropped.about.is_empty());
             }
         }
@@ -91,7 +90,7 @@ fn agrees_on(model: &'static str, seed: u64, history_of: fn(&mut ChaCha8Rng, &st
     assert!(valid > 300 && invalid > 300 && several > 30, "{model}: {counts}");
     assert_eq!(
         partly > 300,
-        ["set", "multi-register"].contains(&model),
+        ["set", "multi-register"].contains(&model) || drains > 0,
         "{model}: {partly} answers set aside in part"
     );
 }
@@ -129,6 +128,11 @@ fn registers_of_transactions_agree_with_the_oracle() {
 #[test]
 fn queues_of_unique_elements_agree_with_the_oracle() {
     agrees_on("queue", 7, unique::history);
+}
+
+#[test]
+fn drained_queues_agree_with_the_oracle() {
+    agrees_on("queue", 11, unique::drained);
 }
 
 #[test]
@@ -177,7 +181,7 @@ fn an_answer_is_wrong_about_one_thing_and_believed_in_the_rest() {
     let mut found: Vec<_> =
         result.anomalies.iter().map(|found| (&*found.kind, found.dropped[0].about.clone())).collect();
     found.sort_by_key(|(kind, _)| *kind);
-    assert_eq!(found, [("phantom-value", vec![json!(9)]), ("stale-read", vec![json!(1)])]);
+    assert_eq!(found, [("lost-write", vec![]), ("phantom-value", vec![json!(9)])]);
 
     // An old read of many elements is one finding.
     let added = (0..5).fold(new(), |history, element| history.invoke(0, "add", element).ok(0, element));
@@ -192,8 +196,8 @@ fn a_violation_is_told_in_a_sentence() {
     let result = checks_for("queue", "linearizable").unwrap()[0].check(&events, &Budget::default());
     assert_eq!(
         result.anomalies[0].explanation,
-        "An element is lost: it was enqueued and never dequeued, and then the queue was found empty: \
-         process 0's `enqueue` of 7 succeeded (0.000 s to 0.001 s); process 1's `dequeue` returned null (0.002 s to 0.003 s)."
+        "Process 0 enqueued 7 (0.000 s to 0.001 s); process 1 found the queue empty (0.002 s to 0.003 s). \
+         No dequeue ever returned 7, so it is lost."
     );
 }
 
@@ -244,7 +248,7 @@ fn transactions_on_other_registers_are_other_objects() {
     assert!(result.anomalies[0].ops.len() <= 4, "{:?}", result.anomalies);
 }
 
-/// An element is added twice, and two reads lack it. Each proof needs one add and one read.
+/// An element is added twice, and two reads lack it. That is one finding, whose proof needs one add and one read.
 #[test]
 fn a_proof_about_sets_has_nothing_too_much() {
     let adds = new().invoke(0, "add", 1).ok(0, 1).invoke(1, "add", 1).ok(1, 1);
@@ -252,5 +256,5 @@ fn a_proof_about_sets_has_nothing_too_much() {
     let events = reads.invoke(5, "read", ()).ok(2, json!([1, 0])).ok(5, json!([2])).ok(4, 2).events();
     let found = checks_for("set", "linearizable").unwrap()[0].check(&events, &Budget::default()).anomalies;
     let ops: Vec<_> = found.iter().map(|anomaly| anomaly.ops.clone()).collect();
-    assert_eq!(ops, [vec![4], vec![0, 5], vec![0, 8]]);
+    assert_eq!(ops, [vec![4], vec![2, 5]]);
 }

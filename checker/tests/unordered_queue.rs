@@ -124,9 +124,8 @@ fn what_is_left_in_the_end_is_lost_only_if_somebody_looked() {
     assert_eq!((found.kind.as_str(), found.ops.as_slice()), ("lost-enqueue", [0, 6].as_slice()));
     assert_eq!(
         found.explanation,
-        "An element is lost: it was enqueued and never dequeued, and then the queue was found empty: \
-         process 0's `enqueue` of 1 succeeded (0.000 s to 0.001 s); process 1's `drain` returned [] \
-         (0.006 s to 0.007 s)."
+        "Process 0 enqueued 1 (0.000 s to 0.001 s); process 1 drained [] (0.006 s to 0.007 s). No dequeue ever \
+         returned 1, so it is lost."
     );
     // A drain that was never answered may have taken it.
     let crashed = new().enqueue(1).invoke(5, "drain", ()).info(5).drain(json!([]));

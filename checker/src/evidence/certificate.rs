@@ -23,18 +23,18 @@ mod symbols;
 use std::collections::BTreeMap;
 
 use outline::Outline;
-use reading::Reading;
+use reading::{Excluded, Reading};
 use search::{Exhausted, linearizable};
 pub use strength::Strength;
 use strength::{Decision, prove};
 
 use super::aside;
 pub use super::fault::CertificateFault;
-use crate::anomaly::NONLINEARIZABLE;
-use crate::history::{Event, Key, Operation, by_key, pair};
+use crate::anomaly::{DOUBLE_APPLY, NONLINEARIZABLE};
+use crate::history::{Event, EventType, Key, Operation, Outcome, by_key, pair};
 use crate::model::Model;
 use crate::parallel::in_parallel;
-use crate::verdict::{Anomaly, Dropped};
+use crate::verdict::{Anomaly, Dropped, Facet};
 
 /// What one certificate may cost, in steps of the search.
 const STEPS: u64 = 5_000_000;
@@ -92,10 +92,11 @@ impl Findings<'_> {
         let is_register = matches!(self.model, "register" | "cas-register");
         let dropped: Vec<&[Dropped]> = anomalies.iter().map(|anomaly| anomaly.dropped.as_slice()).collect();
         let changes = if is_register { aside::changes(&self.object, &dropped) } else { Vec::new() };
+        let failures = if is_register { BTreeMap::new() } else { self.failures(&dropped) };
         let mut object = self.object.clone();
         let mut answers = Vec::with_capacity(anomalies.len());
         // What was set aside so far; of registers, what is left is in their operations.
-        let mut aside: Vec<Dropped> = Vec::new();
+        let mut aside = Excluded::default();
         for (at, anomaly) in anomalies.iter().enumerate() {
             answers.push(match self.verify_one(&object, anomaly, &aside) {
                 // It says itself that this was not shown.
@@ -105,11 +106,30 @@ impl Findings<'_> {
             for (place, change) in changes.get(at).into_iter().flatten() {
                 object[*place] = change.operation(&object[*place]);
             }
-            if !is_register {
-                aside.extend(anomaly.dropped.iter().cloned());
+            for dropped in anomaly.dropped.iter().filter(|_| !is_register) {
+                let acknowledged = dropped.op.filter(|_| dropped.facet == Facet::Acknowledgements);
+                if let Some((place, completion)) = acknowledged.and_then(|index| failures.get(&index)) {
+                    object[*place].completion = Some(completion);
+                }
+                match acknowledged.filter(|_| anomaly.kind == DOUBLE_APPLY) {
+                    Some(index) => aside.repeated.push(index),
+                    None => aside.dropped.push(dropped.clone()),
+                }
             }
         }
         answers
+    }
+
+    /// The failed operations whose failure some finding excludes: each one's place, and an indeterminate completion.
+    fn failures(&self, dropped: &[&[Dropped]]) -> BTreeMap<u64, (usize, Event)> {
+        let failure = |dropped: &Dropped| {
+            let index = dropped.op.filter(|_| dropped.facet == Facet::Acknowledgements)?;
+            let place = self.object.binary_search_by_key(&index, |operation| operation.index).ok()?;
+            let failure =
+                self.object[place].completion.filter(|_| self.object[place].outcome() == Outcome::Fail)?;
+            Some((index, (place, Event { kind: EventType::Info, ..failure.clone() })))
+        };
+        dropped.iter().copied().flatten().filter_map(failure).collect()
     }
 
     /// Verifies an anomaly of an object of which this was set aside.
@@ -117,7 +137,7 @@ impl Findings<'_> {
         &self,
         object: &[Operation<'_>],
         anomaly: &Anomaly,
-        dropped: &[Dropped],
+        dropped: &Excluded,
     ) -> Result<(), CertificateFault> {
         let members = places(self.all, object, &anomaly.ops)?;
         let claim = Claim { object, anomaly, dropped };
@@ -128,7 +148,10 @@ impl Findings<'_> {
             }
             "counter" => claim.verify(reading::counter::read, &ordering::counter::can_be_ordered),
             "set" => claim.verify(reading::set::read, &ordering::set::can_be_ordered),
-            "queue" if anomaly.kind != NONLINEARIZABLE && reading::queue::are_unique(object) => {
+            "queue"
+                if (anomaly.kind != NONLINEARIZABLE || object.iter().any(|op| op.f() == "drain"))
+                    && reading::queue::are_unique(object) =>
+            {
                 claim.verify(reading::queue::read_unique, &ordering::queue::can_be_ordered)
             }
             "queue" => claim.verify(reading::queue::read, &ordering::queue::can_be_ordered),
@@ -147,7 +170,7 @@ struct Claim<'c> {
     object: &'c [Operation<'c>],
     anomaly: &'c Anomaly,
     /// What earlier findings set aside.
-    dropped: &'c [Dropped],
+    dropped: &'c Excluded,
 }
 
 impl Claim<'_> {

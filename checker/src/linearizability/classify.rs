@@ -188,10 +188,6 @@ pub(super) fn finding(
     Classified { finding, denied, excluded, rollback, is_local }
 }
 
-/// What is said of a certificate that is not known to be irreducible.
-pub(super) const NOT_SHOWN_NECESSARY: &str =
-    " The budget ran out before each of these operations was shown to be necessary.";
-
 /// Members that are compared with each other. Of more, nobody would read what two of them show, and it takes minutes.
 const COMPARED: usize = 24;
 

@@ -87,9 +87,12 @@
 
 mod certificate;
 mod counter;
+mod drains;
+mod exclude;
 mod explain;
 mod judge;
 mod kv;
+mod listing;
 mod multi_register;
 mod mutex;
 mod names;
@@ -104,6 +107,7 @@ use std::collections::HashMap;
 use rustc_hash::FxHashMap;
 
 pub(crate) use counter::checks::{Bounded, EventualCounter, LinearizableCounter};
+pub(crate) use drains::DrainedQueue;
 pub use names::Names;
 pub(crate) use said::hold_in_time;
 pub use said::{Said, Weak};
@@ -374,14 +378,17 @@ impl<V: Vocabulary> Check for Modelled<V> {
             Err(error) => return Report::undecided(error.to_string()),
         };
         let all = objects.iter().map(|object| object.entries.len()).sum::<usize>().max(1);
-        let findings = in_parallel(objects.iter(), |object| {
+        let judged = in_parallel(objects.iter(), |object| {
             let part = |total: u64| {
                 let exact = u128::from(total) * object.entries.len() as u128 / all as u128;
                 u64::try_from(exact).unwrap_or(u64::MAX)
             };
             self.judge(object, Limits { steps: part(budget.steps), bytes: part(budget.bytes) })
         });
-        merge(&objects, findings)
+        let (reports, tallies): (Vec<_>, Vec<_>) = judged.into_iter().unzip();
+        let mut report = merge(&objects, reports);
+        tallies.into_iter().for_each(|tally| tally.add_to(&mut report));
+        report
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {

@@ -66,8 +66,8 @@ const CATALOGUE: &[Info] = &[
     },
     Info {
         name: "queue",
-        about: "a FIFO queue: `enqueue` e, `dequeue` (null if empty)",
-        functions: &["enqueue", "dequeue"],
+        about: "a FIFO queue: `enqueue` e, `dequeue` (null if empty), `drain` [e, …] (dequeue until empty)",
+        functions: &["enqueue", "dequeue", "drain"],
         checked: true,
     },
     Info {
@@ -203,7 +203,8 @@ pub fn infer_model(events: &[Event]) -> Result<&'static str, InferError> {
         fitting.truncate(1);
     }
     // Who puts in and takes out has a queue with an order, unless it is drained.
-    fitting.retain(|&name| name != "unordered-queue" || functions.contains("drain"));
+    let other_queue = if functions.contains("drain") { "queue" } else { "unordered-queue" };
+    fitting.retain(|&name| name != other_queue);
     // Sums are no lists of elements, and who adds the same number again means a sum.
     if fitting.starts_with(&["counter", "set"]) {
         let is_read = |event: &&Event| event.kind == EventType::Ok && event.f == "read";

@@ -13,14 +13,13 @@ use crate::history::History;
 use crate::invariants::bank::{Bank, malformed};
 use crate::invariants::transfers::Transfers;
 use crate::linearizability::modelled::{
-    Bounded, EventualCounter, LinearizableCounter, Modelled, Vocabulary, VocabularyError,
+    Bounded, DrainedQueue, EventualCounter, LinearizableCounter, Modelled, Vocabulary, VocabularyError,
 };
 use crate::linearizability::{HistoryError, Linearizable};
 use crate::model::counter::Counter;
 use crate::model::kv::Kv;
 use crate::model::multi_register::MultiRegister;
 use crate::model::mutex::TryLock;
-use crate::model::queue::Queue;
 use crate::model::set::Set;
 use crate::model::unordered_queue::UnorderedQueue;
 use crate::transactions::{self, Isolation, LEVELS, Objects};
@@ -85,7 +84,7 @@ pub(super) const MODELS: &[Judged] = &[
     },
     modelled::<Set>("set", &["linearizable", "eventual", "sessions", "causal"]),
     Judged::new("cart", EVENTUAL, "eventual"),
-    modelled::<Queue>("queue", LINEARIZABLE),
+    modelled::<DrainedQueue>("queue", LINEARIZABLE),
     modelled::<UnorderedQueue>("unordered-queue", LINEARIZABLE),
     modelled::<Kv>("kv", LINEARIZABLE),
     Judged {

@@ -1,17 +1,19 @@
-//! What was found, named and put into words.
+//! Collects the values without an origin, by cause.
 
+use rustc_hash::FxHashMap;
 use serde_json::Value;
 
-use super::says::{Facet, ObjectKind, brought};
-
+use super::says::{Facet, ObjectKind};
 use super::versions::Wrong;
 use crate::anomaly;
+use crate::causes::{Cause, Causes, Exclusion};
+use crate::finding::facts::object::number;
+use crate::finding::facts::provenance::{Observation, ProvenanceFacts, Role, Versioned};
+use crate::finding::{Finding, Op};
 use crate::findings::Findings;
-use crate::history::{Event, Moment, Operation, Outcome, Place, REPLICA_READ, Version};
+use crate::history::{Event, Key, Operation, Outcome, Place};
 use crate::ids::Id;
-use crate::verdict::CheckResult;
-use crate::wording::{capitalised, when, who};
-use crate::wording::{named, shown as nothing_or};
+use crate::verdict;
 
 /// A value that an answer shows.
 #[derive(Debug, Clone, Copy)]
@@ -34,17 +36,21 @@ pub(super) fn name(attempted: bool, later: bool) -> &'static str {
     }
 }
 
-/// The answer of the check in the making.
+/// The report of the check in the making.
 pub(super) struct Report<'o, 'h> {
     pub(super) operations: &'o [Operation<'h>],
     kind: ObjectKind,
+    causes: Causes<'h>,
+    /// The first operation that showed each value that nobody wrote.
+    phantoms: FxHashMap<(Option<&'h Key>, Option<&'h Value>, &'h Value), usize>,
     findings: Findings,
     judged: u64,
 }
 
 impl<'o, 'h> Report<'o, 'h> {
     pub(super) fn new(kind: ObjectKind, operations: &'o [Operation<'h>]) -> Self {
-        Self { operations, kind, findings: Findings::new(), judged: 0 }
+        let (causes, phantoms) = Default::default();
+        Self { operations, kind, causes, phantoms, findings: Findings::new(), judged: 0 }
     }
 
     /// One value, or list, more that an answer shows.
@@ -52,9 +58,25 @@ impl<'o, 'h> Report<'o, 'h> {
         self.judged += 1;
     }
 
-    pub(super) fn answer(mut self) -> CheckResult {
+    pub(super) fn add(&mut self, cause: Cause<'h>) {
+        self.causes.add(cause);
+    }
+
+    pub(super) fn into_causes(self) -> Vec<Cause<'h>> {
+        self.causes.into_vec()
+    }
+
+    pub(super) fn finish(mut self) -> verdict::Report {
+        for cause in self.causes.into_vec() {
+            let proof = vec![self.operations[cause.responses[0]].index];
+            self.findings.add_with(cause.name, || cause.finding(self.operations, proof));
+        }
         self.findings.stat("values", self.judged);
-        self.findings.answer()
+        self.findings.report()
+    }
+
+    fn cite(&self, place: usize) -> Op {
+        Op::from(&self.operations[place])
     }
 
     /// A read that should return a list and does not.
@@ -65,70 +87,72 @@ impl<'o, 'h> Report<'o, 'h> {
             .undecided(format!("event {index}: a `{f}` here must return a list of elements, not {found}"));
     }
 
-    /// A value that nobody brought who can have.
-    pub(super) fn unwritten(&mut self, name: &'static str, shown: Shown<'h>, end: Moment) {
-        let (kind, operations) = (self.kind, self.operations);
-        self.finding(name, shown, |shown, operation| {
-            let brings = |other: &Operation<'h>| {
-                let mut brings = (false, false);
-                brought(kind, other, |(part, value)| {
-                    let same_part = part == shown.part;
-                    brings = (brings.0 | same_part, brings.1 | (same_part && value == shown.value));
-                });
-                brings
-            };
-            let of_key = || operations.iter().filter(|other| other.key() == operation.key());
-            let failed = |other: &Operation<'_>| other.outcome() == Outcome::Fail;
-            let in_time = |other: &Operation<'_>| Moment::of(other.call) < end;
-            let count = of_key().filter(|other| !failed(other) && in_time(other) && brings(other).0).count();
-            let witness = match name {
-                anomaly::ABORTED_READ => {
-                    of_key().find(|other| failed(other) && in_time(other) && brings(other).1)
-                }
-                anomaly::FUTURE_READ => of_key().find(|other| !failed(other) && brings(other).1),
-                _ => None,
-            };
-            let why = match (name, witness) {
-                (anomaly::ABORTED_READ, Some(witness)) => {
-                    format!("whose write by {} definitely failed", who(witness))
-                }
-                (anomaly::FUTURE_READ, Some(witness)) => {
-                    let timed = self.operations.iter().any(|operation| operation.invocation.time > 0);
-                    format!(
-                        "which {} first wrote only after the response {}",
-                        who(witness),
-                        when(witness, timed)
-                    )
-                }
-                _ => "which was never written".to_owned(),
-            };
-            let before = match count {
-                0 => "the key had no earlier write".to_owned(),
-                1 => "the only write that may have been applied by then has a different value".to_owned(),
-                count => {
-                    format!("all {count} writes that may have been applied by then have different values")
-                }
-            };
-            (format!("{why}: {before}"), witness.map(|witness| witness.index).into_iter().collect())
-        });
+    /// A value that only a `failed` write had, or a `later` one, or none.
+    pub(super) fn unwritten(&mut self, shown: Shown<'h>, failed: Option<Place>, later: Option<Place>) {
+        let (place, operation) = (shown.place.index(), &self.operations[shown.place.index()]);
+        let role = match (shown.facet, self.kind) {
+            (Facet::Read, ObjectKind::Elements | ObjectKind::Queue) => Role::Element,
+            (Facet::Read, _) => Role::Value,
+            (Facet::Image, _) => Role::OldImage,
+            (Facet::Condition, ObjectKind::Lock) => Role::Token,
+            (Facet::Condition, _) => Role::Condition,
+        };
+        let observation = Observation {
+            read: self.cite(place),
+            role,
+            register: shown.part.cloned(),
+            observed: shown.value.clone(),
+        };
+        let (name, write) = (name(failed.is_some(), later.is_some()), failed.or(later).map(Id::index));
+        let facts = match write.map(|write| self.cite(write)) {
+            Some(write) if failed.is_some() => ProvenanceFacts::FailedWrite { observation, write },
+            Some(write) => ProvenanceFacts::LaterWrite { observation, write },
+            None => ProvenanceFacts::NoWrite { observation },
+        };
+        let first = || *self.phantoms.entry((operation.key(), shown.part, shown.value)).or_insert(place);
+        let mut cause = Cause::new(name, facts, write.unwrap_or_else(first), place);
+        cause.proof.extend(write.filter(|_| failed.is_none()));
+        // Registers have a check of their own, which needs no exclusions from here.
+        if self.kind != ObjectKind::Register && shown.facet == Facet::Read {
+            cause.exclusions.push(match failed {
+                Some(failed) => Exclusion::Failure(failed.index()),
+                None if operation.f() == "dequeue" => Exclusion::Whole(place),
+                None => Exclusion::Part(place, shown.part.unwrap_or(shown.value)),
+            });
+        }
+        self.add(cause);
     }
 
-    /// A sum that additions cannot have come to.
-    pub(super) fn out_of_nowhere(&mut self, name: &'static str, shown: Shown<'h>, (low, high): (i128, i128)) {
-        self.finding(name, shown, |_, _| {
-            let why = format!(
-                "which is not a sum of the increments that may have been applied by then: such a sum is \
-                 between {low} and {high}, and a multiple of their greatest common divisor"
+    /// A string that no puts and appends make up. The read at `first` showed its beginning.
+    pub(super) fn unwritten_string(&mut self, place: usize, first: usize) {
+        let facts = ProvenanceFacts::NoWritesOfString { read: self.cite(place) };
+        let cause = Cause::new(anomaly::PHANTOM_VALUE, facts, first, place);
+        self.add(Cause { exclusions: vec![Exclusion::Whole(place)], hides_rest: place != first, ..cause });
+    }
+
+    /// A string that needs these writes, which all failed or all came too late. The last one is new in it.
+    pub(super) fn string_of(&mut self, place: usize, writes: Vec<usize>) {
+        let Some(&last) = writes.last() else { return };
+        let has_failed = self.operations[last].outcome() == Outcome::Fail;
+        let (write, observed) = (self.cite(last), self.operations[last].argument().clone());
+        let observation =
+            Observation { read: self.cite(place), role: Role::Substring, register: None, observed };
+        self.add(if has_failed {
+            let cause = Cause::new(
+                anomaly::ABORTED_READ,
+                ProvenanceFacts::FailedWrite { observation, write },
+                last,
+                place,
             );
-            (why, Vec::new())
-        });
-    }
-
-    /// A string that is not made of what was put and appended.
-    pub(super) fn made_of_nothing(&mut self, name: &'static str, shown: Shown<'h>) {
-        self.finding(name, shown, |_, _| {
-            let why = "which cannot be built from the puts and appends that may have been applied by then";
-            (why.to_owned(), Vec::new())
+            Cause { exclusions: writes.into_iter().map(Exclusion::Failure).collect(), ..cause }
+        } else {
+            let cause = Cause::new(
+                anomaly::FUTURE_READ,
+                ProvenanceFacts::LaterWrite { observation, write },
+                last,
+                place,
+            );
+            Cause { proof: writes, exclusions: vec![Exclusion::Whole(place)], ..cause }
         });
     }
 
@@ -140,13 +164,16 @@ impl<'o, 'h> Report<'o, 'h> {
         account: &str,
         (low, high): (i128, i128),
     ) {
-        self.finding(name, shown, |_, _| {
-            let why = format!(
-                "the balance of account {account}, but the transfers invoked by then allow only {low} to \
-                 {high}, in steps of their amounts"
-            );
-            (why, Vec::new())
-        });
+        let (read, account, observed) =
+            (self.cite(shown.place.index()), account.to_owned(), shown.value.clone());
+        let facts = ProvenanceFacts::UnreachableBalance {
+            read,
+            account,
+            observed,
+            min: number(low),
+            max: number(high),
+        };
+        self.single(name, shown.place, None, facts);
     }
 
     /// A balance that is greater than all money; `source` is the read that says how much that is.
@@ -157,97 +184,41 @@ impl<'o, 'h> Report<'o, 'h> {
         total: i128,
         source: Option<Place>,
     ) {
-        let source = source.map(|source| self.operations[source.index()].index);
-        self.finding_with(anomaly::PHANTOM_VALUE, shown, source, |_, _| {
-            (format!("the balance of account {account}, but the total balance is only {total}"), Vec::new())
-        });
+        let facts = ProvenanceFacts::BalanceAboveTotal {
+            read: self.cite(shown.place.index()),
+            account: account.to_owned(),
+            observed: shown.value.clone(),
+            total: number(total),
+            snapshot: source.map(|source| self.cite(source.index())),
+        };
+        self.single(anomaly::PHANTOM_VALUE, shown.place, source, facts);
     }
 
     /// A value beside a version that is not its own.
     pub(super) fn wrong_version(&mut self, Wrong { claim, against }: Wrong<'h>) {
-        let value = self.operations[claim.place.index()].result().unwrap_or(&Value::Null);
-        let shown = Shown { place: claim.place, facet: Facet::Read, part: None, value };
-        let other = against.map(|other| &self.operations[other.index()]);
-        self.finding_with(anomaly::WRONG_VERSION, shown, other.map(|other| other.index), |_, operation| {
-            let version = |operation: &Operation<'_>| {
-                let extra = operation.completion.map(Event::extra);
-                let version = extra.and_then(|extra| extra.version.as_ref()).map(Version::to_string);
-                version.or_else(|| serde_json::to_string(extra?.timestamp.as_ref()?).ok()).unwrap_or_default()
-            };
-            let beside = format!("with version {}", version(operation));
-            let why = match other {
-                None if value.is_null() => {
-                    format!("{beside}, which belongs to a write, not a delete")
-                }
-                None => format!("{beside}, which belongs to no write of this value"),
-                Some(other) => format!(
-                    "{beside}, but {} observed {} with version {}: each version has one value, and each \
-                     write one version",
-                    who(other),
-                    nothing_or(other.result()),
-                    version(other)
-                ),
-            };
-            (why, Vec::new())
-        });
+        let versioned = |place: Place| {
+            let read = &self.operations[place.index()];
+            let extra = read.completion.map(Event::extra);
+            let version = extra.and_then(|extra| match &extra.version {
+                Some(version) => serde_json::to_value(version).ok(),
+                None => serde_json::to_value(&extra.timestamp).ok(),
+            });
+            let value = read.result().cloned().unwrap_or_default();
+            Versioned { read: read.into(), value, version: version.unwrap_or_default() }
+        };
+        let observed = versioned(claim.place);
+        let facts = match against.map(versioned) {
+            Some(earlier) => ProvenanceFacts::ConflictingVersions { earlier, observed },
+            None => ProvenanceFacts::ForeignVersion { observed },
+        };
+        self.single(anomaly::WRONG_VERSION, claim.place, against, facts);
     }
 
-    fn finding(
-        &mut self,
-        name: &'static str,
-        shown: Shown<'h>,
-        why: impl FnOnce(Shown<'h>, &Operation<'h>) -> (String, Vec<u64>),
-    ) {
-        self.finding_with(name, shown, None, why);
-    }
-
-    /// One finding more, with another answer in the certificate if it takes one. Why it is one, in words, and what
-    /// helps to see it, is asked for only if it will be shown.
-    fn finding_with(
-        &mut self,
-        name: &'static str,
-        shown: Shown<'h>,
-        other: Option<u64>,
-        why: impl FnOnce(Shown<'h>, &Operation<'h>) -> (String, Vec<u64>),
-    ) {
-        if self.findings.only_counts(name) {
-            return;
-        }
-        let operation = &self.operations[shown.place.index()];
-        let (why, context) = why(shown, operation);
-        let ops = other.into_iter().chain([operation.index]).collect();
-        let timed = self.operations.iter().any(|operation| operation.invocation.time > 0);
-        self.findings.anomaly(name, operation.key(), ops, context, || {
-            let told = told(self.kind, operation, shown);
-            capitalised(&format!("{told} {}, {why}.", when(operation, timed)))
-        });
-    }
-}
-
-/// What an answer showed, and to whom.
-fn told(kind: ObjectKind, operation: &Operation<'_>, Shown { facet, part, value, .. }: Shown<'_>) -> String {
-    let key = match part {
-        Some(part) => format!("register {part} of {}", named(operation.key())),
-        None => named(operation.key()),
-    };
-    let value = match (kind, value) {
-        (ObjectKind::Elements, value) => format!("element {value}"),
-        (_, Value::Null) => "no item".to_owned(),
-        (_, value) => value.to_string(),
-    };
-    let who = who(operation);
-    let f = operation.f();
-    match (facet, f, operation.outcome()) {
-        (_, REPLICA_READ, _) => {
-            let node =
-                operation.node().map_or_else(|| "a replica".to_owned(), |node| format!("replica {node}"));
-            format!("{node} held {value} in {key}")
-        }
-        (Facet::Read, "dequeue" | "drain", _) => format!("{who} dequeued {value} from {key}"),
-        (Facet::Read, ..) => format!("{who} read {value} in {key}"),
-        (Facet::Condition, "release", _) => format!("{who} released {key} under token {value}"),
-        (Facet::Condition, ..) => format!("{who}'s `{f}` succeeded on {value} in {key}"),
-        (Facet::Image, _, Outcome::Fail) => format!("{who}'s `{f}` observed {value} in {key}"),
-        (Facet::Image, ..) => format!("{who}'s `{f}` replaced {value} in {key}"),
+    /// A finding about one response, with another in its proof if it needs one.
+    fn single(&mut self, name: &'static str, place: Place, other: Option<Place>, facts: ProvenanceFacts) {
+        let operations = self.operations;
+        let proof = other.into_iter().chain([place]).map(|place| operations[place.index()].index);
+        self.findings
+            .add_with(name, || Finding::new(name, operations[place.index()].key(), proof.collect(), facts));
     }
 }

@@ -10,7 +10,7 @@ use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::answered;
-use super::report::{Report, Shown, name};
+use super::report::{Report, Shown};
 use super::says::{Facet, ObjectKind, Said, brought, listed, shown};
 use super::sources::{Item, ObjectId, Sources};
 use super::versions::Versions;
@@ -133,8 +133,8 @@ impl<'h> Notes<'h> {
                 _ => false,
             };
         if !is_explained {
-            let attempted = self.sources.failed(item).is_some_and(in_time);
-            report.unwritten(name(attempted, source.is_some()), shown, end());
+            let failed = self.sources.failed(item).filter(|&failed| in_time(failed));
+            report.unwritten(shown, failed, source);
         } else if self.kind == ObjectKind::Register && shown.facet == Facet::Read {
             self.versions.look(item, shown.place, source);
         }

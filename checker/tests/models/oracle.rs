@@ -6,10 +6,12 @@
 use std::collections::HashSet;
 
 use growler_checker::history::{Event, EventType, HistoryBuilder};
+use growler_checker::verdict::{Dropped, Facet};
 use rand::{Rng, RngExt};
 use serde_json::{Value, json};
 
-/// An operation, as it is recorded.
+/// An operation, as it is recorded. A drain is several.
+#[derive(Clone)]
 pub(crate) struct Op {
     pub(crate) index: u64,
     call: usize,
@@ -25,6 +27,53 @@ pub(crate) struct Op {
     pub(crate) keeps_element: bool,
     /// Whether it is one of a counter.
     counts: bool,
+    /// Whether it is a step of a successful drain.
+    drains: bool,
+    /// Whether it is the second effect of an operation that was applied twice.
+    is_copy: bool,
+}
+
+/// Excludes what a finding of this name dropped. Returns the operations that are weakened from then on.
+pub(crate) fn exclude(ops: &mut Vec<Op>, name: &str, dropped: &Dropped) -> u32 {
+    let (mut weakened, mut copy) = (0, None);
+    for (at, op) in ops.iter_mut().enumerate().filter(|(_, op)| Some(op.index) == dropped.op && !op.is_copy) {
+        if name == "double-apply" && dropped.facet == Facet::Acknowledgements {
+            copy = Some(Op { kind: EventType::Info, ret: usize::MAX, is_copy: true, ..op.clone() });
+            continue;
+        }
+        if op.kind == EventType::Fail {
+            (op.kind, op.ret) = (EventType::Info, usize::MAX);
+        }
+        op.unsaid.extend(dropped.about.iter().cloned());
+        if dropped.about.is_empty() || op.drains && dropped.about.contains(&op.result) {
+            weakened |= 1 << at;
+        }
+    }
+    ops.extend(copy);
+    let mut seen = HashSet::new();
+    let mut enqueues = ops.iter().filter(|op| op.f == "enqueue" && op.kind != EventType::Fail);
+    if !enqueues.all(|op| seen.insert(op.argument.clone())) {
+        ops.iter_mut().for_each(|op| op.keeps_element = op.drains);
+    }
+    weakened
+}
+
+/// The operations that stand for the invocation with this index.
+pub(crate) fn places(ops: &[Op], index: u64) -> u32 {
+    (0..ops.len()).filter(|&at| ops[at].index == index && !ops[at].is_copy).map(|at| 1 << at).sum()
+}
+
+/// The dequeues of which a drain consists.
+fn dequeues(drain: &Op, enqueues: usize) -> Vec<Op> {
+    let step = Op { f: "dequeue".to_owned(), ..drain.clone() };
+    match (drain.kind, drain.result.as_array()) {
+        (EventType::Ok, Some(elements)) => {
+            let results = elements.iter().cloned().chain([Value::Null]);
+            results.map(|result| Op { result, keeps_element: true, drains: true, ..step.clone() }).collect()
+        }
+        (EventType::Info, _) => vec![step; enqueues],
+        _ => Vec::new(),
+    }
 }
 
 pub(crate) fn operations(model: &str, events: &[Event]) -> Vec<Op> {
@@ -46,10 +95,13 @@ pub(crate) fn operations(model: &str, events: &[Event]) -> Vec<Op> {
             unsaid: Vec::new(),
             keeps_element: false,
             counts: model == "counter",
+            drains: false,
+            is_copy: false,
             observed: end.and_then(|end| events[end].observed.as_deref().cloned()),
         });
     }
-    ops
+    let enqueues = ops.iter().filter(|op| op.f == "enqueue").count();
+    ops.into_iter().flat_map(|op| if op.f == "drain" { dequeues(&op, enqueues) } else { vec![op] }).collect()
 }
 
 fn initial(model: &str) -> Value {
@@ -153,10 +205,13 @@ fn transact(state: &Value, op: &Op, answer: bool) -> Option<Value> {
 /// Whether one of the operations, weakened, still happens within its own interval if it happens.
 fn keeps_its_time(ops: &[Op], op: &Op) -> bool {
     let is_repeated = || {
-        let others = ops.iter().filter(|other| other.index != op.index && other.kind != EventType::Fail);
+        let others = ops
+            .iter()
+            .filter(|other| other.index != op.index && other.kind != EventType::Fail && !other.is_copy);
         { others }.any(|other| puts(other).iter().any(|put| puts(op).contains(put)))
     };
     match op.f.as_str() {
+        _ if op.is_copy => true,
         "add" if op.counts => true,
         "dequeue" if op.keeps_element => false,
         "remove" | "dequeue" | "acquire" | "release" => true,
@@ -202,7 +257,9 @@ fn extend(
         return false;
     }
     let timed = |at: usize| is(strong, at) || keeps_its_time(ops, &ops[at]);
-    let before = |a: usize, b: usize| timed(a) && timed(b) && ops[a].ret < ops[b].call;
+    let is_drained_first = |a: usize, b: usize| a < b && ops[a].drains && ops[a].index == ops[b].index;
+    let before =
+        |a: usize, b: usize| timed(a) && timed(b) && (ops[a].ret < ops[b].call || is_drained_first(a, b));
     all.iter().copied().filter(|&next| !is(placed, next)).any(|next| {
         let in_time = all.iter().all(|&other| {
             let overtaken = !is(placed, other) && must(other) && before(other, next);

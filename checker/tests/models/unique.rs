@@ -97,3 +97,43 @@ pub(crate) fn history(random: &mut ChaCha8Rng, model: &str) -> Vec<Event> {
     }
     history.events()
 }
+
+/// A FIFO queue with up to two drains, which may overlap each other and the other operations. Now and then an element
+/// is enqueued again.
+pub(crate) fn drained(random: &mut ChaCha8Rng, _model: &str) -> Vec<Event> {
+    let (mut history, mut open, mut inside) = (HistoryBuilder::new(), Vec::new(), Vec::new());
+    let (total, mut called, mut drains) = (random.random_range(3..8), 0, 0);
+    while called < total || !open.is_empty() {
+        if called < total && (open.is_empty() || random.random_bool(0.45)) {
+            let element = if random.random_bool(0.1) { 0 } else { called };
+            let (f, argument) = match random.random_range(0..4) + called {
+                0..4 => ("enqueue", json!(element)),
+                4 if drains < 2 => ("drain", Value::Null),
+                5 => ("dequeue", Value::Null),
+                _ if drains < 2 => ("drain", Value::Null),
+                _ => ("enqueue", json!(element)),
+            };
+            drains += u32::from(f == "drain");
+            inside.extend((f == "enqueue").then(|| argument.clone()));
+            history = history.invoke(called, f, argument.clone());
+            open.push((called, f, argument));
+            called += 1;
+            continue;
+        }
+        let (process, f, argument) = open.remove(random.random_range(0..open.len()));
+        history = match (random.random_range(0..20), f) {
+            (0, _) => history.fail(process),
+            (1..3, _) => history.info(process),
+            (_, "drain") => {
+                let mut taken: Vec<Value> = inside.extract_if(.., |_| random.random_bool(0.8)).collect();
+                if taken.len() > 1 && random.random_bool(0.3) {
+                    let at = random.random_range(1..taken.len());
+                    taken.swap(at - 1, at);
+                }
+                history.ok(process, taken)
+            }
+            _ => history.ok(process, response(random, "queue", (f, argument), &mut inside)),
+        };
+    }
+    history.events()
+}

@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 
 use growler_checker::evidence::provenance::verify_all;
-use growler_checker::history::Event;
+use growler_checker::history::{Event, History};
+use growler_checker::internal::Report;
 use growler_checker::model::catalogue as models;
 use growler_checker::promise::{catalogue as promises, checks_for};
 use growler_checker::verdict::{Anomaly, Budget, Check, Validity};
 use growler_checker::{anomaly, model};
 
 use super::random;
-use super::statement::provenance;
+use super::statement::{Found, provenance};
 
 /// Histories of each model and promise.
 fn histories() -> u64 {
@@ -53,31 +54,15 @@ fn every_model_and_promise_agrees_with_the_statement() {
             let name = || format!("{model} as {promise}, seed {seed}\n{}", show(&events));
             let result = check.check(&events, &Budget::default());
             let expected = provenance(&events, model);
-            let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
             for (kind, _) in &expected {
-                *counts.entry(kind).or_default() += 1;
                 *names.entry(kind).or_default() += 1;
             }
-            for kind in ["phantom-value", "aborted-read", "future-read", "wrong-version"] {
-                let counted = result.stats.get(kind).and_then(serde_json::Value::as_u64).unwrap_or(0);
-                let wanted = counts.get(kind).copied().unwrap_or(0);
-                assert_eq!(counted, wanted, "{kind}: {expected:?}\n{:#?}\n{}", result.anomalies, name());
-                let mut shown: Vec<Vec<u64>> =
-                    result.anomalies.iter().filter(|a| a.kind == kind).map(|a| a.ops.clone()).collect();
-                let mut wanted: Vec<Vec<u64>> =
-                    expected.iter().filter(|(of, _)| *of == kind).map(|(_, ops)| ops.clone()).collect();
-                shown.sort_unstable();
-                wanted.sort_unstable();
-                assert!(
-                    wanted.len() > 10 || shown == wanted,
-                    "{kind}: {shown:?}, not {wanted:?}\n{}",
-                    name()
-                );
-            }
+            let report = check.examine(&History::new(&events).expect("a history"), &Budget::default());
+            responses(model, &report, expected.clone(), &format!("{expected:?}\n{report:#?}\n{}", name()));
             assert_eq!(result.valid == Validity::Invalid, !expected.is_empty(), "{}", name());
             assert_ne!(result.valid, Validity::Unknown, "{:?}\n{}", result.unknown, name());
             violations += u64::from(!expected.is_empty());
-            certificates(model, &events, &result.anomalies, &name());
+            certificates(model, &events, &result.anomalies, &expected, &name());
             checked += 1;
         }
         let share = violations as f64 / histories() as f64;
@@ -91,26 +76,50 @@ fn every_model_and_promise_agrees_with_the_statement() {
     eprintln!("{checked} histories, findings: {names:?}");
 }
 
+/// Each finding is about a wrong response, and together they count all of them. A counter's and a bank's are named after
+/// their increments and transfers, which the statement does not know.
+fn responses(model: &str, report: &Report, mut expected: Found, label: &str) {
+    let is_sum = matches!(model, "counter" | "bank");
+    expected.sort_unstable();
+    let all = expected.len() as u64;
+    expected.dedup();
+    for finding in &report.findings {
+        let is_expected = |(name, ops): &(&str, Vec<u64>)| {
+            *ops == finding.anomaly.ops && (is_sum || *name == finding.name())
+        };
+        assert!(expected.iter().any(is_expected), "{finding:?}: {label}");
+    }
+    let is_listed = |name: &str| report.stats.get(name).is_none_or(|total| total.as_u64() <= Some(10));
+    if model == "bank" || !report.findings.iter().all(|finding| is_listed(finding.name())) {
+        return;
+    }
+    // A response with several wrong values counts once for each of their causes.
+    let counted: u64 = report.findings.iter().map(|finding| finding.count).sum();
+    assert!((expected.len() as u64..=all).contains(&counted), "{counted} responses: {label}");
+    let is_found = |name: &str| is_sum || report.findings.iter().any(|finding| finding.name() == name);
+    assert!(expected.iter().all(|(name, _)| is_found(name)), "{label}");
+}
+
 /// Every certificate is confirmed, and the same claim of any other operation is not.
-fn certificates(model: &str, events: &[Event], anomalies: &[Anomaly], name: &str) {
+fn certificates(model: &str, events: &[Event], anomalies: &[Anomaly], expected: &Found, name: &str) {
     for (found, verified) in anomalies.iter().zip(verify_all(events, model, anomalies)) {
         assert_eq!(verified, Ok(()), "{found:?}\n{name}");
         assert!(anomaly::find(&found.kind).is_some() && found.explanation.ends_with('.'), "{found:?}");
     }
-    if model == "bank" || anomalies.len() > 9 {
+    if model == "bank" || expected.len() > 9 {
         return;
     }
     let calls = events.iter().filter(|event| event.kind == growler_checker::history::EventType::Invoke);
     for call in calls {
         for kind in ["phantom-value", "wrong-version"] {
             let is_version = |kind: &str| kind == "wrong-version";
-            let told = anomalies
+            let told = expected
                 .iter()
-                .any(|found| found.ops == [call.index] && is_version(&found.kind) == is_version(kind));
+                .any(|(name, ops)| *ops == [call.index] && is_version(name) == is_version(kind));
             if !told {
                 let claim = Anomaly { key: call.key.clone(), ..Anomaly::claim(kind, &[call.index]) };
                 // What nobody brought at all stands beside no version of a write of it either.
-                let is_bare = is_version(kind) && anomalies.iter().any(|found| found.ops == [call.index]);
+                let is_bare = is_version(kind) && expected.iter().any(|(_, ops)| *ops == [call.index]);
                 let verified = verify_all(events, model, &[claim]);
                 assert!(is_bare || verified[0].is_err(), "{kind} {}: confirmed\n{name}", call.index);
             }

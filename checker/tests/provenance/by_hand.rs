@@ -47,25 +47,23 @@ fn an_eventual_read_of_what_nobody_wrote_breaks_every_promise() {
     }
     let found = anomalies("register", &events).remove(0);
     assert_eq!((found.kind.as_str(), found.ops.as_slice()), ("phantom-value", [2].as_slice()));
-    assert_eq!(
-        found.explanation,
-        "Process 1 read 77 in key x (0.002 s to 0.003 s), which was never written: the only write that \
-         may have been applied by then has a different value."
-    );
+    assert_eq!(found.explanation, "Process 1 read 77 (0.002 s to 0.003 s), but no operation had written 77.");
 }
 
 #[test]
 fn replicas_do_not_hold_what_nobody_wrote_or_what_failed() {
     let wrote = || HistoryBuilder::new().on("x").write(0, 1);
-    assert_eq!(kinds("register", replica(replica(wrote(), "n1", 7), "n2", 7)), ["phantom-value"; 2]);
+    assert_eq!(kinds("register", replica(replica(wrote(), "n1", 7), "n2", 7)), ["phantom-value"]);
     let failed = wrote().invoke(1, "write", 2).fail(1);
     let found = anomalies("register", &replica(failed, "n1", 2).events()).remove(0);
     assert_eq!(
         (found.kind.as_str(), found.ops.as_slice(), found.context.as_slice()),
         ("aborted-read", [4].as_slice(), [2].as_slice())
     );
-    assert!(
-        found.explanation.contains("Replica n1 held 2") && found.explanation.contains("definitely failed")
+    assert_eq!(
+        found.explanation,
+        "Process 1 failed to write 2 (0.002 s to 0.003 s), yet replica n1 held 2 (0.004 s to 0.005 s). A failed \
+         operation must have no effect, and no other operation had written 2."
     );
     assert_eq!(kinds("register", replica(wrote().invoke(1, "write", 2).info(1), "n1", 2)), [""; 0]);
 }
@@ -88,7 +86,10 @@ fn old_images_and_conditions_count_as_seen() {
     assert_eq!(kinds("register", wrote().invoke(1, "write", 2).ok_observed(1, 9)), ["phantom-value"]);
     let met = wrote().invoke(1, "cas", json!([3, 4])).condition_met(1, 9);
     let found = anomalies("cas-register", &met.events()).remove(0);
-    assert!(found.kind == "phantom-value" && found.explanation.contains("`cas` observed 9"), "{found:?}");
+    assert!(
+        found.kind == "phantom-value" && found.explanation.contains("failed to change 3 to 4, finding 9"),
+        "{found:?}"
+    );
     assert_eq!(kinds("cas-register", wrote().cas(1, 9, 4)), ["phantom-value"], "its condition held on 9");
     let fine = wrote().invoke(1, "cas", json!([1, 4])).ok_observed(1, 1).invoke(2, "cas", json!([7, 8]));
     assert_eq!(kinds("cas-register", fine.condition_met(2, 4).read(1, 4)), [""; 0]);
@@ -244,8 +245,9 @@ fn counters_come_to_what_was_added() {
     let reads = |deltas: &[i64], sum: i64| kinds("counter", eventual(adds(deltas), 1, sum));
     assert_eq!(reads(&[1, 1], 2), [""; 0]);
     assert_eq!(reads(&[1, 1], 0), [""; 0], "an eventual read may lag behind");
-    assert_eq!(reads(&[1, 1], 3), ["phantom-value"]);
-    assert_eq!(reads(&[1, -2], -3), ["phantom-value"]);
+    assert_eq!(reads(&[1, 1], 3), ["double-apply"]);
+    assert_eq!(reads(&[1, 1], 30), ["phantom-value"]);
+    assert_eq!(reads(&[1, -2], -3), ["double-apply"]);
     assert_eq!(reads(&[4, 6], 5), ["phantom-value"], "there are only even steps");
     let failed = eventual(adds(&[1]).invoke(2, "add", 5).fail(2), 1, 6);
     assert_eq!(kinds("counter", failed), ["aborted-read"]);

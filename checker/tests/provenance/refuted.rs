@@ -122,7 +122,7 @@ fn every_model_is_refuted_by_one_confirmed_operation() {
         let multi = txn(multi, 9, json!([["r", "k", null]]), json!([["r", "k", -7]]));
         let counter =
             repeat(times, &|history, at| history.invoke(at as u64 % 4, "add", 1).ok(at as u64 % 4, 1));
-        let counter = counter.read(9, times as i64 + 1);
+        let counter = counter.read(9, 10 * times as i64);
         let kv = repeat(times, &|history, at| {
             history.invoke(at as u64 % 4, "append", format!("<{at}>")).ok(at as u64 % 4, ())
         });

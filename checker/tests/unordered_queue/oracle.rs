@@ -29,7 +29,11 @@ struct Call {
 fn calls(events: &[Event], strong: &BTreeSet<u64>, aside: &[(u64, Vec<Value>)]) -> Vec<Call> {
     let invocations = || events.iter().enumerate().filter(|(_, event)| event.kind == EventType::Invoke);
     let end = |at: usize| (at + 1..events.len()).find(|&end| events[end].process == events[at].process);
-    let kind = |at: usize| end(at).map_or(EventType::Info, |end| events[end].kind);
+    // A failure that was set aside leaves the operation indeterminate.
+    let kind = |at: usize| match end(at).map_or(EventType::Info, |end| events[end].kind) {
+        EventType::Fail if aside.iter().any(|(index, _)| *index == events[at].index) => EventType::Info,
+        kind => kind,
+    };
     let puts = |value: &Value| {
         { invocations() }
             .filter(|(at, event)| {

@@ -6,6 +6,7 @@
 //! | `counter` | an addition, without what it found | in time |
 //! | `set` | an `add`; a `remove` | free; in time |
 //! | `queue` | an `enqueue`; a `dequeue` of whatever is first | free; in time |
+//! | `queue` | what a `drain` took | free |
 //! | `queue` of unique elements, for a named anomaly | an `enqueue`; what was taken | free |
 //! | `unordered-queue` | an `enqueue`; what was taken | free |
 //! | `kv` | a `put`, an `append` | free |
@@ -80,13 +81,21 @@ impl<O> Said<O> {
 /// How a model's operations are read. The values are those of which an answer says something that is not believed.
 pub(super) type Reading<O> = for<'h> fn(&Operation<'h>, &[&'h Value], &mut Symbols<'h>) -> Option<Said<O>>;
 
+/// What earlier findings excluded.
+#[derive(Default)]
+pub(super) struct Excluded {
+    pub(super) dropped: Vec<Dropped>,
+    /// The operations that may take effect once more, at any time after their invocations.
+    pub(super) repeated: Vec<u64>,
+}
+
 /// The operations of an object that say something, and their indexes, without what earlier findings set aside.
 pub(super) fn strengths<'h, O: Clone + Eq>(
     object: &[Operation<'h>],
-    dropped: &'h [Dropped],
+    excluded: &'h Excluded,
     read: Reading<O>,
 ) -> (Vec<Strength<O>>, Vec<u64>) {
-    let aside = Aside::of(dropped);
+    let aside = Aside::of(&excluded.dropped);
     let mut symbols = Symbols::with_room(object.len());
     let happened = |operation: &&Operation<'h>| match operation.outcome() {
         Outcome::Fail => operation.f() == "acquire" && operation.condition_failed(),
@@ -101,13 +110,27 @@ pub(super) fn strengths<'h, O: Clone + Eq>(
     for &brought in said.iter().filter_map(|(_, said)| said.weak.as_ref()).flat_map(|weak| &weak.brings) {
         *bringers.entry(brought).or_default() += 1;
     }
+    let again = excluded.repeated.iter().filter_map(|index| {
+        let (operation, said) =
+            &said[said.binary_search_by_key(index, |(operation, _)| operation.index).ok()?];
+        let job = Job {
+            op: said.weak.as_ref()?.op.clone(),
+            call: Moment::of(operation.call),
+            ret: END,
+            must: false,
+        };
+        Some(Strength { full: job.clone(), weak: Some(job) })
+    });
+    let again: Vec<Strength<O>> = again.collect();
     let left = |(operation, said): (Operation<'h>, Said<O>)| {
         let facet = said.facet();
         let Strength { full, weak } = said.strength(&operation, |brought| bringers[brought] == 1);
         let full = if aside.has(operation.index, facet) { weak.clone()? } else { full };
         Some((Strength { full, weak }, operation.index))
     };
-    said.into_iter().filter_map(left).unzip()
+    let (mut strengths, indexes): (Vec<_>, Vec<_>) = said.into_iter().filter_map(left).unzip();
+    strengths.extend(again);
+    (strengths, indexes)
 }
 
 impl<O: Eq> Said<O> {

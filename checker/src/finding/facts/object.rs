@@ -1,17 +1,270 @@
 //! The facts of counters, sets, queues, locks and other objects that are not linearizable.
 
+mod counter;
+pub(super) mod quoting;
+
+pub use counter::{CounterCause, CounterFault, number};
+use serde_json::Value;
+
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
-use crate::finding::op::facts;
+use crate::finding::op::{Cites, Op, facts};
+use crate::history::Outcome;
+use crate::wording::capitalised;
+
+/// A sentence describes no more operations of a proof than this: the last ones.
+const MOST_DESCRIBED: usize = 8;
 
 facts! {
     enum ObjectFacts {
-        Placeholder {},
+        /// A read missed a write that still exists, or may. With neither a `later_read` that shows the write nor an
+        /// overwrite, no other read missed it.
+        StaleRead { miss: Miss, later_read: Option<Op>, overwritten_by: Option<Op> },
+        /// A response missed a write, and is no read of an earlier state.
+        MissedWrite { miss: Miss },
+        /// This many `reads` missed a write, and no later one shows it.
+        LostWrite { miss: Miss, reads: usize },
+        /// The same for a remove.
+        Resurrected { miss: Miss, reads: usize },
+        /// Reads show the effect of a `failed` write instead.
+        UndoneByFailedWrite { miss: Miss, failed: Op },
+        /// A read of a set returned an element more than once. If all later reads do, its `add` was applied twice.
+        RepeatedElement { read: Op, element: Value, add: Option<Op> },
+        /// A string has an append more than once, or again after a put replaced it.
+        RepeatedAppend { append: Op, value: Value, replaced_by: Option<Op>, read: Op },
+        /// The `bound` follows from an `earlier_read` and the increments since, or else from all increments.
+        CounterOutOfBounds {
+            read: Op,
+            observed: Value,
+            bound: Value,
+            is_minimum: bool,
+            earlier_read: Option<Op>,
+            cause: CounterCause,
+        },
+        /// No selection of the increments invoked by then has this sum.
+        ImpossibleSum { read: Op, observed: Value, min: Value, max: Value, cause: CounterCause },
+        /// `expected` is the sum of the acknowledged increments, to which the `undecided` ones may add.
+        WrongFinalSum { read: Op, observed: Value, expected: Value, undecided: usize, cause: CounterCause },
+        DoubleDequeue { dequeue: Op, proof: Proof },
+        /// An element was never dequeued, although the queue was found empty or returned a later one. Indeterminate
+        /// dequeues may have removed all but one of the `candidates`.
+        LostEnqueue { enqueue: Op, candidates: usize, proof: Proof },
+        OutOfOrderDequeue { proof: Proof },
+        FalseEmpty { dequeue: Op, proof: Proof },
+        /// A fencing token is not greater than an earlier one.
+        TokenNotIncreasing { acquire: Op, proof: Proof },
+        /// No order of the operations explains their results.
+        NoOrder { proof: Proof },
+        /// A user's own model gave this reason.
+        Custom { why: String, proof: Proof },
+    }
+
+    /// A read that does not show a write. `value` is the element or the value written. An `earlier_read` showed it, if no
+    /// acknowledgement came before the read.
+    struct Miss { write: Op, value: Value, register: Option<Value>, earlier_read: Option<Op>, read: Op }
+
+    /// The last operations of a counterexample, how many come before them, and the elements or registers that a response
+    /// is wrong about.
+    struct Proof { operations: Vec<Op>, omitted: usize, about: Vec<Value> }
+}
+
+impl Proof {
+    pub(crate) fn new(indexes: &[u64], about: Vec<Value>) -> Self {
+        let omitted = indexes.len().saturating_sub(MOST_DESCRIBED);
+        Self { operations: indexes[omitted..].iter().copied().map(Op::Index).collect(), omitted, about }
+    }
+
+    fn explain(&self, text: &Narrator<'_, '_>, conclusion: &str) -> String {
+        format!("{}. {conclusion}.", quoting::clauses(text, &self.operations, self.omitted, &self.about))
+    }
+}
+
+impl Miss {
+    fn read_clause(&self, text: &Narrator<'_, '_>, read: Op) -> String {
+        let steps = text.find(read).and_then(|read| read.result()?.as_array());
+        let is_read = |step: &&Value| step[0] == "r" && Some(&step[1]) == self.register.as_ref();
+        match steps.into_iter().flatten().find(is_read) {
+            Some(step) => {
+                text.did(read, &format!("read {} from register {}", quoting::value(&step[2]), step[1]))
+            }
+            None => quoting::clause(text, read, std::slice::from_ref(&self.value)),
+        }
+    }
+
+    fn explain(&self, text: &Narrator<'_, '_>, conclusion: &str) -> String {
+        let (value, write) = (quoting::value(&self.value), text.find(self.write));
+        let wrote = match (write, &self.register) {
+            (None, _) => format!("the initial state had {value}"),
+            (Some(write), Some(register)) if write.outcome() == Outcome::Ok => {
+                text.did(self.write, &format!("wrote {value} to register {register}"))
+            }
+            _ => text.clause(self.write),
+        };
+        let seen = self
+            .earlier_read
+            .map(|read| format!(", and {}", self.read_clause(text, read)))
+            .unwrap_or_default();
+        let lack = match (write.map(|write| write.f()), &self.register) {
+            (Some("remove"), _) => format!(", which contains {value}"),
+            (Some("put"), _) | (_, Some(_)) => ", which that write had replaced".to_owned(),
+            _ => format!(", which lacks {value}"),
+        };
+        format!("{wrote}{seen}. Later, {}{lack}. {conclusion}.", self.read_clause(text, self.read))
+    }
+
+    fn stale(&self, text: &Narrator<'_, '_>, later_read: Option<Op>, overwritten_by: Option<Op>) -> String {
+        let why = match (later_read, overwritten_by) {
+            (Some(read), _) => {
+                format!("That read was stale, and the write is not lost: {}", self.read_clause(text, read))
+            }
+            (None, Some(write)) => {
+                format!("The read was stale, unless the write was lost before {}", text.clause(write))
+            }
+            (None, None) => {
+                "The read was stale, unless the write is lost: no later read shows which".to_owned()
+            }
+        };
+        self.explain(text, &why)
+    }
+}
+
+/// How many reads agree, as the end of a sentence.
+fn agreeing(reads: usize) -> String {
+    match reads {
+        0 | 1 => "no later read shows otherwise".to_owned(),
+        _ => format!("{reads} reads agree, and no later one shows otherwise"),
     }
 }
 
 impl ObjectFacts {
-    pub(super) fn explain(&self, _text: &Narrator<'_, '_>, _anomaly: &Anomaly) -> String {
-        String::new()
+    pub(super) fn explain(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
+        let sentence = self.about_write(text).or_else(|| self.about_counter(text));
+        let sentence = sentence.map(|sentence| sentence + &self.rest_of_proof(text, anomaly));
+        capitalised(&sentence.or_else(|| self.about_order(text)).unwrap_or_default())
+    }
+
+    /// The operations of the proof that the facts do not cite.
+    fn rest_of_proof(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
+        let mut rest = anomaly.ops.clone();
+        self.clone().each_op(&mut |op| rest.retain(|&index| Some(index) != op.index()));
+        if rest.is_empty() {
+            return String::new();
+        }
+        let Proof { operations, omitted, .. } = Proof::new(&rest, Vec::new());
+        format!(" Also in the proof: {}.", quoting::clauses(text, &operations, omitted, &[]))
+    }
+
+    fn about_write(&self, text: &Narrator<'_, '_>) -> Option<String> {
+        let read = |read: &Op, value: &Value| quoting::clause(text, *read, std::slice::from_ref(value));
+        Some(match self {
+            Self::StaleRead { miss, later_read, overwritten_by } => {
+                miss.stale(text, *later_read, *overwritten_by)
+            }
+            Self::MissedWrite { miss } => {
+                miss.explain(text, "An operation must see every write that took effect before it began")
+            }
+            Self::LostWrite { miss, reads } => {
+                miss.explain(text, &format!("The write is lost: {}", agreeing(*reads)))
+            }
+            Self::Resurrected { miss, reads } => miss
+                .explain(text, &format!("The removed element is in the set for good: {}", agreeing(*reads))),
+            Self::UndoneByFailedWrite { miss, failed } => {
+                miss.explain(text, &format!("A failed operation was applied: {}", text.clause(*failed)))
+            }
+            Self::RepeatedElement { read: op, element, add } => {
+                let cause = add.map(|add| format!(" {} was applied twice.", capitalised(&text.noun(add))));
+                let (read, element) = (read(op, element), quoting::value(element));
+                format!(
+                    "{read}, but a set cannot contain {element} more than once.{}",
+                    cause.unwrap_or_default()
+                )
+            }
+            Self::RepeatedAppend { append, value, replaced_by: None, read: op } => format!(
+                "{}, and no other operation appended that. Then {}, which has it more than once. The append was applied twice.",
+                text.clause(*append),
+                read(op, value)
+            ),
+            Self::RepeatedAppend { append, value, replaced_by: Some(put), read: op } => format!(
+                "{}, and then {}, which replaced it. Later, {}. The append was applied again after the put.",
+                text.clause(*append),
+                text.clause(*put),
+                read(op, value)
+            ),
+            _ => return None,
+        })
+    }
+
+    fn about_counter(&self, text: &Narrator<'_, '_>) -> Option<String> {
+        let clause = |read: &Op| quoting::clause(text, *read, &[]);
+        let (rule, cause) = match self {
+            Self::CounterOutOfBounds { read, bound, is_minimum, earlier_read, cause, .. } => {
+                (counter::out_of_bounds(text, *read, *earlier_read, bound, *is_minimum), cause)
+            }
+            Self::ImpossibleSum { read, min, max, cause, .. } => {
+                let rule = format!(
+                    "{}, but the increments invoked by then allow only {min} to {max}, in steps of their amounts.",
+                    clause(read)
+                );
+                (rule, cause)
+            }
+            Self::WrongFinalSum { read, expected, undecided, cause, .. } => {
+                let others = match undecided {
+                    0 => String::new(),
+                    1 => " The one increment that may or may not count does not make up the difference."
+                        .to_owned(),
+                    _ => format!(
+                        " No selection of the {undecided} increments that may or may not count makes up the difference."
+                    ),
+                };
+                let read = clause(read);
+                (
+                    format!(
+                        "the acknowledged increments add up to {expected}, but in a final read, {read}.{others}"
+                    ),
+                    cause,
+                )
+            }
+            _ => return None,
+        };
+        Some(rule + &cause.explain(text))
+    }
+
+    fn about_order(&self, text: &Narrator<'_, '_>) -> Option<String> {
+        Some(match self {
+            Self::DoubleDequeue { proof, .. } => {
+                proof.explain(text, "An element was dequeued more often than it had been enqueued")
+            }
+            Self::LostEnqueue { enqueue, candidates, proof } => {
+                let element = text
+                    .find(*enqueue)
+                    .map_or_else(|| "an initial element".to_owned(), |op| quoting::value(op.argument()));
+                let conclusion = if *candidates <= 1 {
+                    format!("No dequeue ever returned {element}, so it is lost")
+                } else {
+                    format!(
+                        "More elements were never returned than indeterminate dequeues can have removed, so one is lost, such as {element}"
+                    )
+                };
+                proof.explain(text, &conclusion)
+            }
+            Self::OutOfOrderDequeue { proof } => {
+                proof.explain(text, "An element was dequeued before one that had been enqueued earlier")
+            }
+            Self::FalseEmpty { proof, .. } => {
+                proof.explain(text, "The queue was reported empty, although it held an element throughout")
+            }
+            Self::TokenNotIncreasing { proof, .. } => {
+                proof.explain(text, "Each fencing token must be greater than all earlier ones")
+            }
+            Self::NoOrder { proof } if proof.operations.len() == 1 => {
+                proof.explain(text, "No order of the other operations explains that result")
+            }
+            Self::NoOrder { proof } => proof
+                .explain(text, "No order of these operations agrees with both real time and their results"),
+            Self::Custom { why, proof } => {
+                format!("{why}: {}.", quoting::clauses(text, &proof.operations, proof.omitted, &proof.about))
+            }
+            _ => return None,
+        })
     }
 }

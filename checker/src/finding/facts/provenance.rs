@@ -1,17 +1,135 @@
-//! The facts of values without an origin.
+//! The facts of values without an origin. Those of counters are in [`super::object`].
 
+use serde_json::Value;
+
+use super::object::quoting;
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
-use crate::finding::op::facts;
+use crate::finding::op::{Op, facts};
+use crate::wording::{capitalised, shown};
 
 facts! {
     enum ProvenanceFacts {
-        Placeholder {},
+        /// No operation had written the value.
+        NoWrite { observation: Observation },
+        /// Only a failed operation had.
+        FailedWrite { observation: Observation, write: Op },
+        /// Its first write was invoked after the response.
+        LaterWrite { observation: Observation, write: Op },
+        /// No put followed by appends gives the string.
+        NoWritesOfString { read: Op },
+        UnreachableBalance { read: Op, account: String, observed: Value, min: Value, max: Value },
+        /// Without a `snapshot`, the total is that of the initial balances.
+        BalanceAboveTotal { read: Op, account: String, observed: Value, total: Value, snapshot: Option<Op> },
+        /// No write of the value has the version.
+        ForeignVersion { observed: Versioned },
+        /// One version has two values, or one write two versions.
+        ConflictingVersions { earlier: Versioned, observed: Versioned },
+    }
+
+    /// A value in a response.
+    struct Observation { read: Op, role: Role, register: Option<Value>, observed: Value }
+
+    /// Where a value is in a response.
+    choice Role { Value, Element, Substring, OldImage, Condition, Token }
+
+    /// A value that a read returned, with its version or timestamp.
+    struct Versioned { read: Op, value: Value, version: Value }
+}
+
+impl Observation {
+    fn clause(&self, text: &Narrator<'_, '_>) -> String {
+        let value = shown(Some(&self.observed));
+        match (self.role, &self.register) {
+            (Role::Token, _) => text.did(self.read, &format!("released the lock with token {value}")),
+            (_, Some(register)) => text.did(self.read, &format!("read {value} from register {register}")),
+            _ => quoting::clause(text, self.read, std::slice::from_ref(&self.observed)),
+        }
+    }
+
+    /// The past participle for producing the value, with its object.
+    fn produced(&self, text: &Narrator<'_, '_>) -> String {
+        let is_queue = text.find(self.read).is_some_and(|read| matches!(read.f(), "dequeue" | "drain"));
+        let is_set = text.find(self.read).is_some_and(|write| matches!(write.f(), "add" | "remove"));
+        let verb = match self.role {
+            Role::Element if is_queue => "enqueued",
+            Role::Element => "added",
+            Role::OldImage if is_set => "added",
+            Role::Token => "acquired token",
+            Role::Value | Role::Substring | Role::OldImage | Role::Condition => "written",
+        };
+        let register = self.register.as_ref().map(|register| format!(" to register {register}"));
+        format!("{verb} {}{}", quoting::value(&self.observed), register.unwrap_or_default())
+    }
+}
+
+impl Versioned {
+    fn clause(&self, text: &Narrator<'_, '_>) -> String {
+        format!("{} with version {}", quoting::clause(text, self.read, &[]), self.version)
     }
 }
 
 impl ProvenanceFacts {
-    pub(super) fn explain(&self, _text: &Narrator<'_, '_>, _anomaly: &Anomaly) -> String {
-        String::new()
+    /// Makes them about another read of the same value.
+    pub(crate) fn replace_read(&mut self, other: Op) {
+        if let Self::NoWrite { observation: Observation { read, .. } }
+        | Self::FailedWrite { observation: Observation { read, .. }, .. }
+        | Self::LaterWrite { observation: Observation { read, .. }, .. }
+        | Self::NoWritesOfString { read } = self
+        {
+            *read = other;
+        }
+    }
+
+    pub(super) fn explain(&self, text: &Narrator<'_, '_>, _anomaly: &Anomaly) -> String {
+        let balance = |read: &Op, account: &str, observed: &Value| {
+            text.did(*read, &format!("read a balance of {observed} in account {account}"))
+        };
+        capitalised(&match self {
+            Self::NoWrite { observation } => {
+                format!("{}, but no operation had {}.", observation.clause(text), observation.produced(text))
+            }
+            Self::FailedWrite { observation, write } => format!(
+                "{}, yet {}. A failed operation must have no effect, and no other operation had {}.",
+                text.clause(*write),
+                observation.clause(text),
+                observation.produced(text)
+            ),
+            Self::LaterWrite { observation, write } => format!(
+                "{}, before any operation had {}. Only afterwards, {}.",
+                observation.clause(text),
+                observation.produced(text),
+                text.clause(*write)
+            ),
+            Self::NoWritesOfString { read } => format!(
+                "{}, but that string cannot be built from the puts and appends invoked by then.",
+                quoting::clause(text, *read, &[])
+            ),
+            Self::UnreachableBalance { read, account, observed, min, max } => format!(
+                "{}, but the transfers invoked by then allow only {min} to {max}, in steps of their amounts.",
+                balance(read, account, observed)
+            ),
+            Self::BalanceAboveTotal { read, account, observed, total, snapshot } => {
+                let source = snapshot.filter(|snapshot| text.find(*snapshot).is_some()).map_or_else(
+                    || format!("the initial balances add up to only {total}"),
+                    |snapshot| text.did(snapshot, &format!("read balances that add up to only {total}")),
+                );
+                format!(
+                    "{}, but {source}. Transfers do not change the total.",
+                    balance(read, account, observed)
+                )
+            }
+            Self::ForeignVersion { observed } if observed.value.is_null() => {
+                format!("{}, but that version belongs to a write, not to a delete.", observed.clause(text))
+            }
+            Self::ForeignVersion { observed } => {
+                format!("{}, but no write of that value has that version.", observed.clause(text))
+            }
+            Self::ConflictingVersions { earlier, observed } => format!(
+                "{}, but {}. Each version has one value, and each write has one version.",
+                earlier.clause(text),
+                observed.clause(text)
+            ),
+        })
     }
 }

@@ -28,18 +28,38 @@ pub(super) fn find(
     prove: impl FnMut(&[usize], Limits) -> (Answer, u64),
 ) -> (Core, u64) {
     let mut search = Minimiser::new(limits, prove);
-    let mut order = if !suspects.is_empty() && search.proves(suspects) {
-        if suspects.len() > MANY {
-            search.afford(ATTEMPTS * spans.len().max(10_000) as u64);
-        }
-        suspects.to_vec()
-    } else {
-        around(spans, at, &mut search)
-    };
-    // Those that ended last are what it hangs on: they are the last to be left out.
-    order.reverse();
-    let core = search.core(&order);
+    let core = reduced(suspects, spans.len(), &mut search).unwrap_or_else(|| {
+        let mut order = around(spans, at, &mut search);
+        // Those that ended last are what it hangs on: they are the last to be left out.
+        order.reverse();
+        search.core(&order)
+    });
     (core, search.steps())
+}
+
+/// Finds a certificate among these suspects alone, in an object of so many entries.
+pub(super) fn among(
+    suspects: &[usize],
+    entries: usize,
+    limits: Limits,
+    prove: impl FnMut(&[usize], Limits) -> (Answer, u64),
+) -> (Option<Core>, u64) {
+    let mut search = Minimiser::new(limits, prove);
+    (reduced(suspects, entries, &mut search), search.steps())
+}
+
+fn reduced<P: FnMut(&[usize], Limits) -> (Answer, u64)>(
+    suspects: &[usize],
+    entries: usize,
+    search: &mut Minimiser<P>,
+) -> Option<Core> {
+    if suspects.is_empty() || !search.proves(suspects) {
+        return None;
+    }
+    if suspects.len() > MANY {
+        search.afford(ATTEMPTS * entries.max(10_000) as u64);
+    }
+    Some(search.core(&suspects.iter().rev().copied().collect::<Vec<_>>()))
 }
 
 /// Entries near a moment that are a proof, those that ended first.

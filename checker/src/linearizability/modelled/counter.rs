@@ -5,14 +5,13 @@
 //! | `add` d | d was added, to `observed` if that is there | d may be added | nothing |
 //! | `read` | the sum was the value; null is 0 | nothing | nothing |
 //!
-//! Before any search, [`bounds`] refutes what it can, and [`witness`] looks for an order of a counter that only grows.
+//! Before any search, [`violation`] refutes what it can, and [`witness`] looks for an order of a counter that only grows.
 //!
 //! # Tightening
 //!
 //! Additions matter to those who look: reads, and additions with an `observed`. In a gap, while nobody looks,
 //! the order of additions is of no concern, only what they come to: [`gaps`] makes one job of each gap.
 
-mod bounds;
 pub(super) mod checks;
 mod faults;
 mod gaps;
@@ -21,10 +20,12 @@ mod witness;
 use serde_json::Value;
 
 use super::super::general::{Answer, Job, Limits};
-use super::{Names, Said, SingleFault, Unexplained, Vocabulary, VocabularyError, Weak};
+use super::{Fault, Names, Said, SingleFault, Unexplained, Vocabulary, VocabularyError, Weak};
+use crate::anomaly::NONLINEARIZABLE;
+use crate::causes::counter::bounds::{Floor, Sweep, by_end, observations};
+use crate::causes::sums::Sums;
 use crate::history::{Event, Moment, Operation, Outcome};
 use crate::model::counter::{Counter, CounterOp};
-use crate::provenance::sums::Sums;
 
 const WHOLE: &str = "an integer";
 
@@ -76,7 +77,7 @@ impl Vocabulary for Counter {
             }
             _ => false,
         });
-        let Some((job, _)) = odd.min_by_key(|(_, job)| job.ret) else { return bounds::violation(jobs) };
+        let Some((job, _)) = odd.min_by_key(|(_, job)| job.ret) else { return violation(jobs) };
         // Additions have their moments, however weak they are: none can come in time that did not.
         Some(Unexplained { job, others: Vec::new(), fault: None })
     }
@@ -103,6 +104,22 @@ impl Vocabulary for Counter {
     fn tighten(&self, jobs: &mut Vec<Job<CounterOp>>) {
         gaps::fold(jobs);
     }
+}
+
+/// The first response outside its bounds.
+fn violation(jobs: &[Job<CounterOp>]) -> Option<Unexplained> {
+    let (observations, floors) = (observations(jobs), [1, -1].map(|sign| Floor::new(jobs, sign)));
+    let (mut sweeps, mut ended) = (floors.each_ref().map(Sweep::new), by_end(&observations));
+    observations.iter().find_map(|seen| {
+        while let Some(earlier) = ended.next_if(|earlier| earlier.ret < seen.call) {
+            sweeps.iter_mut().for_each(|sweep| sweep.believe(earlier));
+        }
+        let (floor, shortfall) =
+            sweeps.iter_mut().find_map(|sweep| Some((sweep.floor, sweep.shortfall(seen)?)))?;
+        let fault =
+            Fault { kind: NONLINEARIZABLE, why: "The counter was outside its bounds", denied: seen.job };
+        Some(Unexplained { job: seen.job, others: floor.needed(seen, shortfall), fault: Some(fault) })
+    })
 }
 
 fn whole(value: &Value) -> Option<i128> {

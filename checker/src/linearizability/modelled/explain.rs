@@ -1,73 +1,76 @@
-//! Puts a counterexample into words.
+//! The facts of a counterexample that no scan of [`crate::causes`] explains.
 
 use serde_json::Value;
 
-use super::super::classify::NOT_SHOWN_NECESSARY;
 use super::super::minimise::Core;
-use super::{Entry, Fault, Object, Weak};
-use crate::anomaly::NONLINEARIZABLE;
-use crate::history::{self, Operation};
-use crate::verdict::Anomaly;
-use crate::wording::{capitalised, clipped, listed, when, who};
-
-/// An explanation describes no more operations than this: the last ones.
-const MOST_DESCRIBED: usize = 20;
+use super::{Fault, Object};
+use crate::anomaly::{
+    ABORTED_READ, DOUBLE_APPLY, DOUBLE_DEQUEUE, FALSE_EMPTY, LOST_ENQUEUE, NONLINEARIZABLE,
+    OUT_OF_ORDER_DEQUEUE,
+};
+use crate::finding::facts::object::{ObjectFacts, Proof};
+use crate::finding::{Finding, Op};
+use crate::history::{Operation, Outcome};
+use crate::model;
 
 impl<O> Object<'_, O> {
-    /// The finding that a certificate proves. What is wrong may be known.
-    pub(super) fn anomaly(&self, certificate: &Core, fault: Option<Fault>) -> Anomaly {
-        let entries = || certificate.members.iter().map(|&at| &self.entries[at]);
-        let members = || entries().map(|entry| &self.ops[entry.op]);
-        let timed = self.ops.iter().any(|operation| operation.invocation.time > 0);
-        let told =
-            |entry: &Entry<O>| told(&self.ops[entry.op], matches!(entry.said.weak, Weak::Nothing), timed);
-        let omitted = certificate.members.len().saturating_sub(MOST_DESCRIBED);
-        let earlier = (omitted > 0).then(|| format!("{omitted} earlier operations"));
-        let told: Vec<String> = earlier.into_iter().chain(entries().skip(omitted).map(told)).collect();
-        let all = listed(&told);
-        let mut explanation = match fault {
-            Some(fault) => format!("{}: {all}.", fault.why),
-            None if told.len() == 1 => {
-                format!("{}, which no order of the operations explains.", capitalised(&all))
-            }
-            None => format!("These operations cannot be linearized: {all}."),
+    /// The indexes of a certificate's operations.
+    pub(super) fn indexes(&self, certificate: &Core) -> Vec<u64> {
+        certificate.members.iter().map(|&at| self.operation(at).index).collect()
+    }
+
+    /// The finding that a certificate proves. What is wrong may be known, and which parts of a response it is `about`.
+    pub(super) fn finding(
+        &self,
+        model: &str,
+        certificate: &Core,
+        fault: Option<Fault>,
+        about: Vec<Value>,
+    ) -> Finding {
+        let indexes = self.indexes(certificate);
+        let proof = Proof::new(&indexes, about);
+        let Some(Fault { kind, why, denied }) = fault else {
+            return Finding::new(NONLINEARIZABLE, self.key, indexes, ObjectFacts::NoOrder { proof });
         };
-        if !certificate.irreducible {
-            explanation.push_str(NOT_SHOWN_NECESSARY);
-        }
-        Anomaly {
-            kind: fault.map_or(NONLINEARIZABLE, |fault| fault.kind).to_owned(),
-            key: self.key.cloned(),
-            ops: members().map(|operation| operation.index).collect(),
-            context: Vec::new(),
-            explanation,
-            cycle: Vec::new(),
-            irreducible: certificate.irreducible,
-            dropped: Vec::new(),
-            dependencies: Vec::new(),
-        }
+        let (culprit, members) =
+            (self.operation(denied), certificate.members.iter().map(|&at| self.operation(at)));
+        let op = Op::from(culprit);
+        let (facts, also_fits) = match (model, kind) {
+            _ if model::find(model).is_none() => (ObjectFacts::Custom { why: why.to_owned(), proof }, None),
+            (_, DOUBLE_DEQUEUE) => (ObjectFacts::DoubleDequeue { dequeue: op, proof }, Some(DOUBLE_APPLY)),
+            (_, LOST_ENQUEUE) => {
+                let members: Vec<&Operation<'_>> = members.collect();
+                let is_left = |enqueue: &&&Operation<'_>| {
+                    enqueue.f() == "enqueue" && !members.iter().any(|member| took(member, enqueue.argument()))
+                };
+                let candidates = members.iter().filter(is_left).count();
+                let last = members.iter().filter_map(|member| member.ret).max();
+                let has_failed = |op: &Operation<'_>| {
+                    op.f() != "enqueue"
+                        && op.outcome() == Outcome::Fail
+                        && op.ret > Some(culprit.call)
+                        && Some(op.call) < last
+                };
+                let failed = self.ops.iter().any(has_failed).then_some(ABORTED_READ);
+                (ObjectFacts::LostEnqueue { enqueue: op, candidates, proof }, failed)
+            }
+            (_, OUT_OF_ORDER_DEQUEUE) => (ObjectFacts::OutOfOrderDequeue { proof }, None),
+            (_, FALSE_EMPTY) => (ObjectFacts::FalseEmpty { dequeue: op, proof }, None),
+            ("mutex", NONLINEARIZABLE) => (ObjectFacts::TokenNotIncreasing { acquire: op, proof }, None),
+            (_, NONLINEARIZABLE) => (ObjectFacts::NoOrder { proof }, None),
+            _ => (ObjectFacts::Custom { why: why.to_owned(), proof }, None),
+        };
+        let mut finding = Finding::new(kind, self.key, indexes, facts);
+        finding.also_fits.extend(also_fits.map(str::to_owned));
+        finding
     }
 }
 
-/// What an operation did, who did it and when. Of one that only looked, what it saw is told even if that is
-/// nothing.
-pub(super) fn told(operation: &Operation<'_>, looked: bool, timed: bool) -> String {
-    let argument = match operation.argument() {
-        Value::Null => String::new(),
-        argument => format!(" of {argument}"),
-    };
-    let answer = match (operation.outcome(), operation.result()) {
-        (history::Outcome::Info, _) => " was indeterminate".to_owned(),
-        (history::Outcome::Fail, _) => " was rejected by its condition".to_owned(),
-        (_, Some(result)) if looked || result != operation.argument() => {
-            format!(" returned {}", clipped(&result.to_string()))
-        }
-        (_, _) => " succeeded".to_owned(),
-    };
-    let found = match operation.observed() {
-        Some(observed) => format!(", having found {observed},"),
-        None => String::new(),
-    };
-    let (who, f) = (who(operation), operation.f());
-    format!("{who}'s `{f}`{argument}{answer}{found} {}", when(operation, timed))
+/// Whether a dequeue or drain returned this element.
+fn took(operation: &Operation<'_>, element: &Value) -> bool {
+    match (operation.f(), operation.result()) {
+        ("dequeue", result) => result == Some(element),
+        ("drain", Some(Value::Array(elements))) => elements.contains(element),
+        _ => false,
+    }
 }

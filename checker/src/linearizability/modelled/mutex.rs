@@ -92,14 +92,7 @@ impl Vocabulary for TryLock {
         if operation.f() == "acquire" && operation.condition_failed() {
             return Ok(Some(Said::look(Attempt::Rejected)));
         }
-        Ok(Mutex.say(operation, names)?.map(|Said { op, weak }| {
-            let weak = match weak {
-                Weak::Nothing => Weak::Nothing,
-                Weak::Anytime(op) => Weak::Anytime(Attempt::Applied(op)),
-                Weak::InTime(op) => Weak::InTime(Attempt::Applied(op)),
-            };
-            Said { op: Attempt::Applied(op), weak }
-        }))
+        Ok(Mutex.say(operation, names)?.map(|said| said.map(Attempt::Applied)))
     }
 
     fn unexplained(&self, jobs: &[Job<Attempt>]) -> Option<Unexplained> {

@@ -5,6 +5,8 @@
 //! | `enqueue` e (not null) | e was put at the end | e may be put there | nothing |
 //! | `dequeue` | the value was at the front and was taken; null: the queue was empty | what is at the front, if anything, may be taken | nothing |
 //!
+//! The model `queue` also has a `drain`, which `drains` reduces to these.
+//!
 //! Unique elements are decided in O(n log n), as those of an unordered queue with one more rule (`moments/fifo.rs`). A
 //! weakened dequeue then takes its own element, at any moment or never: if it could take any, a counterexample would have to
 //! name a dequeue for every element in the queue.
@@ -103,17 +105,7 @@ impl Vocabulary for Queue {
     }
 
     fn narrowed<'a>(&'a self, jobs: &[Job<QueueOp>]) -> impl Model<Op = QueueOp> + 'a {
-        let named =
-            elements(jobs).into_iter().filter(|(_, known)| known.enqueued == 1 && known.taken.is_some());
-        let named = named.map(|(element, _)| element).collect();
-        let mut spans = HashMap::new();
-        let mut once = true;
-        for job in jobs.iter().filter(|job| job.must || job.call <= job.ret) {
-            if let QueueOp::Enqueue(element) = job.op {
-                once &= spans.insert(element, (job.call, job.ret)).is_none();
-            }
-        }
-        if once { Narrowed::Bag(Bag { spans, named }) } else { Narrowed::List }
+        Narrowed::of(jobs)
     }
 
     fn tighten(&self, jobs: &mut Vec<Job<QueueOp>>) {
@@ -134,7 +126,7 @@ impl Vocabulary for Queue {
 }
 
 /// Whether no element is enqueued twice.
-fn are_unique(mut ops: impl Iterator<Item = QueueOp>) -> bool {
+pub(super) fn are_unique(mut ops: impl Iterator<Item = QueueOp>) -> bool {
     let mut enqueued = FxHashSet::default();
     ops.all(|op| !matches!(op, QueueOp::Enqueue(element) if !enqueued.insert(element)))
 }
@@ -169,13 +161,29 @@ fn elements(jobs: &[Job<QueueOp>]) -> HashMap<Symbol, Element> {
 }
 
 /// A queue, with an order or without.
-enum Narrowed {
+pub(super) enum Narrowed {
     List,
     Bag(Bag),
 }
 
+impl Narrowed {
+    pub(super) fn of(jobs: &[Job<QueueOp>]) -> Self {
+        let named =
+            elements(jobs).into_iter().filter(|(_, known)| known.enqueued == 1 && known.taken.is_some());
+        let named = named.map(|(element, _)| element).collect();
+        let mut spans = HashMap::new();
+        let mut once = true;
+        for job in jobs.iter().filter(|job| job.must || job.call <= job.ret) {
+            if let QueueOp::Enqueue(element) = job.op {
+                once &= spans.insert(element, (job.call, job.ret)).is_none();
+            }
+        }
+        if once { Self::Bag(Bag { spans, named }) } else { Self::List }
+    }
+}
+
 /// A queue from which whatever may be the first can be taken.
-struct Bag {
+pub(super) struct Bag {
     /// The calls and returns of the enqueues.
     spans: HashMap<Symbol, (Moment, Moment)>,
     /// The elements that a dequeue certainly got.

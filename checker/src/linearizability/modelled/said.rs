@@ -43,6 +43,16 @@ impl<O: Clone> Said<O> {
 }
 
 impl<O: Eq> Said<O> {
+    /// The same in terms of a model that has more calls.
+    pub(super) fn map<P>(self, wrap: fn(O) -> P) -> Said<P> {
+        let weak = match self.weak {
+            Weak::Nothing => Weak::Nothing,
+            Weak::Anytime(op) => Weak::Anytime(wrap(op)),
+            Weak::InTime(op) => Weak::InTime(wrap(op)),
+        };
+        Said { op: wrap(self.op), weak }
+    }
+
     /// What is set aside where this is not believed: its answer, if it has one that can be forgotten.
     pub(crate) fn facet(&self) -> Facet {
         match &self.weak {

@@ -16,6 +16,7 @@
 use std::collections::HashMap;
 
 use super::super::placed::Placed;
+use super::super::reading::queue::Act;
 use super::super::search::Exhausted;
 use super::super::symbols::Symbol;
 use super::alike::{Alike, Taken, sorted};
@@ -27,18 +28,39 @@ use crate::model::queue::QueueOp;
 
 /// Whether the strong operations can be ordered, with any of the weak ones between them.
 pub(in super::super) fn can_be_ordered(
-    strong: &[&Job<QueueOp>],
-    weak: &[&Job<QueueOp>],
+    strong: &[&Job<Act>],
+    weak: &[&Job<Act>],
     steps: &mut u64,
 ) -> Result<bool, Exhausted> {
-    let (musts, maybes): (Vec<&Job<QueueOp>>, Vec<_>) = strong.iter().partition(|job| job.must);
-    let (mut entering, mut leaving): (Vec<&Job<QueueOp>>, Vec<_>) =
-        musts.into_iter().partition(|job| matches!(job.op, QueueOp::Enqueue(_)));
-    entering.sort_by_key(|job| job.call);
-    leaving.sort_by_key(|job| job.call);
-    let maybes: Vec<&Job<QueueOp>> = maybes.into_iter().chain(weak.iter().copied()).collect();
+    // Each step, and whether it follows the one before it.
+    let mut all: Vec<(Job<QueueOp>, bool)> = Vec::new();
+    for &&Job { ref op, call, ret, must } in strong.iter().chain(weak) {
+        match op {
+            Act::Steps(ordered, loose) => {
+                all.extend(
+                    ordered.iter().enumerate().map(|(nth, &op)| (Job { op, call, ret, must }, nth > 0)),
+                );
+                let (call, ret, must) = (Moment::START, Moment::END, false);
+                all.extend(
+                    loose
+                        .iter()
+                        .map(|&element| (Job { op: QueueOp::Dequeue(element), call, ret, must }, false)),
+                );
+            }
+            // It is needed only for elements that members put in.
+            Act::AnyNumber => {
+                all.extend(vec![(Job { op: QueueOp::DequeueAny, call, ret, must }, false); strong.len()])
+            }
+        }
+    }
+    all.sort_by_key(|(job, _)| job.call);
+    let maybes: Vec<&Job<QueueOp>> = all.iter().map(|(job, _)| job).filter(|job| !job.must).collect();
+    let (entering, leaving): (Vec<_>, Vec<_>) =
+        all.iter().filter(|(job, _)| job.must).partition(|(job, _)| matches!(job.op, QueueOp::Enqueue(_)));
+    let entering = entering.into_iter().map(|(job, _)| job).collect();
+    let (leaving, follows) = leaving.into_iter().map(|(job, follows)| (job, *follows)).unzip();
     let sorts = sorted(&maybes).into_iter().map(|(op, alike)| (*op, alike)).collect();
-    Search { entering, leaving, sorts, maybes }.run(steps)
+    Search { entering, leaving, follows, sorts, maybes }.run(steps)
 }
 
 struct Search<'a> {
@@ -46,6 +68,8 @@ struct Search<'a> {
     entering: Vec<&'a Job<QueueOp>>,
     /// Those that must have taken something, or found nothing, by their calls.
     leaving: Vec<&'a Job<QueueOp>>,
+    /// Whether each of these must come after the one before it, as in a drain.
+    follows: Vec<bool>,
     /// What else may have happened.
     sorts: HashMap<QueueOp, Alike>,
     /// The same by number.
@@ -84,6 +108,8 @@ impl Search<'_> {
             self.waste(&here, deadlines, steps, &mut open)?;
             let next = here.left.open(self.leaving.len()).take_while(|&at| self.leaving[at].call <= front);
             let mut next: Vec<usize> = next.collect();
+            let mut before = None;
+            next.retain(|&at| before.replace(at + 1) != Some(at) || !self.follows[at]);
             next.sort_by_key(|&at| std::cmp::Reverse(self.leaving[at].ret));
             for at in next {
                 spend(steps)?;

@@ -6,31 +6,65 @@
 //! | `dequeue`, ok → e | e was the first, and is gone |
 //! | `dequeue`, ok → null | there was nothing |
 //! | `dequeue`, info | whatever was the first is gone |
+//! | `drain`, ok → a list | a `dequeue` of each, in this order, and then one that found nothing |
+//! | `drain`, info | any number of the first are gone |
 
 use std::collections::HashSet;
 
 use serde_json::Value;
 
-use super::{Said, Symbols, Weak};
+use super::{Said, Symbol, Symbols, Weak};
 use crate::history::{Operation, Outcome};
 use crate::model::queue::QueueOp;
 
+/// What an operation did to a queue.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in super::super) enum Act {
+    /// These steps in this order, and perhaps it took the other elements at any moment.
+    Steps(Vec<QueueOp>, Vec<Symbol>),
+    /// Any number of dequeues.
+    AnyNumber,
+}
+
+fn one(op: QueueOp) -> Act {
+    Act::Steps(vec![op], Vec::new())
+}
+
 pub(in super::super) fn read<'h>(
     operation: &Operation<'h>,
-    _: &[&'h Value],
+    untold: &[&'h Value],
     symbols: &mut Symbols<'h>,
-) -> Option<Said<QueueOp>> {
+) -> Option<Said<Act>> {
     let full = match (operation.f(), operation.outcome(), operation.result()) {
         ("enqueue", ..) => {
             let element = symbols.of(operation.argument());
-            return Some(Said::free(QueueOp::Enqueue(element), (element, 0)));
+            return Some(Said::free(one(QueueOp::Enqueue(element)), (element, 0)));
         }
-        ("dequeue", Outcome::Ok, Some(Value::Null)) => return Some(Said::look(QueueOp::Empty)),
+        ("drain", Outcome::Ok, Some(Value::Array(all))) if !all.is_empty() => {
+            return Some(drain(all, untold, symbols));
+        }
+        ("dequeue", Outcome::Ok, Some(Value::Null)) | ("drain", Outcome::Ok, _) => {
+            return Some(Said::look(one(QueueOp::Empty)));
+        }
+        ("drain", Outcome::Info, _) => return Some(Said::in_time(Act::AnyNumber, Act::AnyNumber)),
         ("dequeue", Outcome::Ok, Some(element)) => QueueOp::Dequeue(symbols.of(element)),
         ("dequeue", Outcome::Info, _) => QueueOp::DequeueAny,
         _ => return None,
     };
-    Some(Said::in_time(full, QueueOp::DequeueAny))
+    Some(Said::in_time(one(full), one(QueueOp::DequeueAny)))
+}
+
+fn drain<'h>(elements: &'h [Value], untold: &[&'h Value], symbols: &mut Symbols<'h>) -> Said<Act> {
+    let untold: HashSet<&Value> = untold.iter().copied().collect();
+    let (mut steps, mut loose, mut all) = (Vec::new(), Vec::new(), Vec::new());
+    for element in elements {
+        let symbol = symbols.of(element);
+        all.push(symbol);
+        if untold.contains(element) { loose.push(symbol) } else { steps.push(QueueOp::Dequeue(symbol)) }
+    }
+    steps.extend((!untold.contains(&Value::Null)).then_some(QueueOp::Empty));
+    let weak = Weak { op: Act::Steps(Vec::new(), all), is_free: true, brings: Vec::new() };
+    Said { full: Act::Steps(steps, loose), weak: Some(weak) }
 }
 
 /// The same where a weakened dequeue takes its own element, at any moment.
@@ -38,10 +72,10 @@ pub(in super::super) fn read_unique<'h>(
     operation: &Operation<'h>,
     untold: &[&'h Value],
     symbols: &mut Symbols<'h>,
-) -> Option<Said<QueueOp>> {
+) -> Option<Said<Act>> {
     let mut said = read(operation, untold, symbols)?;
-    if let QueueOp::Dequeue(_) = said.full {
-        said.weak = Some(Weak { op: said.full, is_free: true, brings: Vec::new() });
+    if operation.f() == "dequeue" && operation.outcome() == Outcome::Ok && said.weak.is_some() {
+        said.weak = Some(Weak { op: said.full.clone(), is_free: true, brings: Vec::new() });
     }
     Some(said)
 }

@@ -49,12 +49,12 @@ pub(in super::super) fn read<'h>(
             };
             let mut shown: Vec<Symbol> = elements.iter().map(|element| symbols.of(element)).collect();
             shown.sort_unstable();
-            if shown.windows(2).any(|pair| pair[0] == pair[1]) {
-                return Some(Said::look(SetOp::Never));
-            }
             let mut untold: Vec<Symbol> = untold.iter().map(|element| symbols.of(element)).collect();
             untold.sort_unstable();
             shown.retain(|element| untold.binary_search(element).is_err());
+            if shown.windows(2).any(|pair| pair[0] == pair[1]) {
+                return Some(Said::look(SetOp::Never));
+            }
             Some(Said::look(SetOp::Read { shown, untold }))
         }
         _ => None,

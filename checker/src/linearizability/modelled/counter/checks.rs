@@ -2,32 +2,26 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::super::general::Job;
-use super::super::explain::told;
 use super::super::{Modelled, Object};
-use super::bounds::{Floor, observations};
 use super::gaps::can_sum_to;
 use super::whole;
-use crate::anomaly::dynamodb::LOST_INCREMENT;
-use crate::anomaly::{NONLINEARIZABLE, PHANTOM_VALUE, STALE_READ};
+use crate::causes::Causes;
+use crate::causes::counter::bounds::{Floor, observations};
+use crate::causes::counter::namer::{Namer, Rule, WrongSum};
+use crate::convergence::final_reads::{FinalReads, Quiet, SETTLE, Timing};
+use crate::finding::Op;
+use crate::finding::facts::object::{CounterCause, ObjectFacts, number};
 use crate::findings::Findings;
 use crate::history::{History, Key, Operation, Outcome};
 use crate::model::counter::{Counter, CounterOp};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
-use crate::verdict::{Budget, Check, CheckResult, Validity};
-use crate::wording::capitalised;
+use crate::verdict::{Budget, Check, CheckResult, Report, Validity};
 
 /// The search gives up after so many steps for each operation: by then it rarely ends at all.
 const STEPS_EACH: u64 = 150;
 
 /// A short history may take so many steps.
 const LEAST_STEPS: u64 = 5_000_000;
-
-/// How long replicas have to converge, in nanoseconds.
-const SETTLING_NS: u64 = 5_000_000_000;
-
-/// The `via` of a read that a test marked as final.
-const FINAL: &str = "final";
 
 /// Linearizability. Where it is undecided, the result says what is known.
 pub(crate) struct LinearizableCounter;
@@ -38,9 +32,13 @@ impl Check for LinearizableCounter {
     }
 
     fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
         let steps = budget.steps.min(LEAST_STEPS.max(STEPS_EACH * history.operations().len() as u64));
-        let mut result = Check::judge(&Modelled::new(Counter), history, &Budget { steps, ..*budget });
-        if result.valid == Validity::Unknown && Bounded.judge(history, budget).valid == Validity::Valid {
+        let mut result = Modelled::new(Counter).examine(history, &Budget { steps, ..*budget });
+        if result.valid == Validity::Unknown && Bounded.examine(history, budget).valid == Validity::Valid {
             for reason in &mut result.unknown {
                 reason.push_str(
                     "; the bounds hold for every read, which is all that Jepsen's counter check requires: \
@@ -64,10 +62,14 @@ impl Check for Bounded {
         "bounds"
     }
 
-    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let objects = match Modelled::new(Counter).objects(history) {
             Ok(objects) => objects,
-            Err(error) => return CheckResult::undecided(error.to_string()),
+            Err(error) => return Report::undecided(error.to_string()),
         };
         let mut findings = Findings::new();
         let reads: usize = objects.iter().map(|object| check_bounds(object, &mut findings)).sum();
@@ -75,34 +77,62 @@ impl Check for Bounded {
             findings.undecided("no strongly consistent read returned the counter".to_owned());
         }
         findings.stat("reads", reads);
-        findings.answer()
+        findings.report()
     }
 }
 
 /// Checks one counter, and returns the number of responses that showed it.
 fn check_bounds(object: &Object<'_, CounterOp>, findings: &mut Findings) -> usize {
     let jobs = object.jobs();
-    let grows = !jobs.iter().any(|Job { op, .. }| matches!(op, CounterOp::Add { delta: ..0, .. }));
     let (floor, ceiling) = (Floor::new(&jobs, 1), Floor::new(&jobs, -1));
     let observations = observations(&jobs);
-    for seen in &observations {
-        let (low, high) = (floor.of(seen), ceiling.of(seen));
-        let kind = match seen.value {
-            value if (low..=high).contains(&value) => continue,
-            _ if !grows => NONLINEARIZABLE,
-            value if (0..low).contains(&value) => STALE_READ,
-            _ => PHANTOM_VALUE,
-        };
-        let read = object.operation(seen.job);
-        findings.anomaly(kind, object.key, vec![read.index], Vec::new(), || {
-            format!("{}, but the increments allow only {low} to {high}.", described(read))
-        });
-    }
+    let wrong = observations.iter().filter_map(|seen| {
+        let (place, sum, expected) =
+            (object.entries[seen.job].op, seen.value, (floor.of(seen), ceiling.of(seen)));
+        (sum < expected.0 || sum > expected.1).then_some(WrongSum {
+            place,
+            sum,
+            expected,
+            rule: Rule::Bounds,
+        })
+    });
+    report(
+        &object.ops,
+        wrong.collect(),
+        findings,
+        |read, WrongSum { sum, expected: (low, high), .. }, cause| {
+            let (observed, bound) = (number(sum), number(sum.clamp(low, high)));
+            ObjectFacts::CounterOutOfBounds {
+                read,
+                observed,
+                bound,
+                is_minimum: sum < low,
+                earlier_read: None,
+                cause,
+            }
+        },
+    );
     observations.len()
 }
 
-fn described(read: &Operation<'_>) -> String {
-    capitalised(&told(read, read.f() == "read", read.end_ns() > Some(0)))
+/// Adds one finding for each cause of a counter's wrong sums.
+fn report(
+    operations: &[Operation<'_>],
+    wrong: Vec<WrongSum>,
+    findings: &mut Findings,
+    facts: impl Fn(Op, WrongSum, CounterCause) -> ObjectFacts,
+) {
+    if wrong.is_empty() {
+        return;
+    }
+    let (mut namer, mut causes) = (Namer::new(operations), Causes::default());
+    for wrong in wrong {
+        causes.add(namer.cause(wrong, |cause| facts(Op::from(&operations[wrong.place]), wrong, cause)));
+    }
+    for cause in causes.into_vec() {
+        findings
+            .add_with(cause.name, || cause.finding(operations, vec![operations[cause.responses[0]].index]));
+    }
 }
 
 /// An eventually consistent counter: each final read is the sum of all acknowledged increments and some indeterminate ones.
@@ -113,44 +143,35 @@ impl Check for EventualCounter {
         "final-sum"
     }
 
-    fn judge(&self, history: &History<'_>, _budget: &Budget) -> CheckResult {
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         if let Err(error) = Modelled::new(Counter).validate(history) {
-            return CheckResult::undecided(error.to_string());
+            return Report::undecided(error.to_string());
         }
         let mut findings = Findings::new();
-        let objects = history.by_key();
-        let reads: usize = objects.iter().map(|(&key, all)| check_final(key, all, &mut findings)).sum();
+        let (objects, quiet) = (history.by_key(), Quiet::new(history.events(), SETTLE));
+        let reads: usize =
+            objects.iter().map(|(&key, all)| check_final(key, all, &quiet, &mut findings)).sum();
         if objects.is_empty() {
             findings.undecided("the history has no operations".to_owned());
         }
         findings.stat("final_reads", reads);
-        findings.answer()
+        findings.report()
     }
-}
-
-/// The reads that must show the final sum, and whether they had time to. Those that the test marked have; otherwise
-/// they are the last reads of the clients, after the last increment.
-fn final_reads<'o, 'h>(operations: &'o [Operation<'h>]) -> (Vec<&'o Operation<'h>>, bool) {
-    let is_answered = |read: &&Operation<'_>| read.f() != "add" && read.outcome() == Outcome::Ok;
-    let mut marked = operations.iter().filter(|read| read.via() == Some(FINAL)).peekable();
-    if marked.peek().is_some() {
-        return (marked.filter(is_answered).collect(), true);
-    }
-    let adds = operations.iter().filter(|add| add.f() == "add" && add.outcome() != Outcome::Fail);
-    let quiet = adds.map(|add| (add.ret.unwrap_or(add.call), add.end_ns().unwrap_or(add.start_ns()))).max();
-    let last: BTreeMap<_, _> = operations.iter().map(|last| ((last.session(), last.node()), last)).collect();
-    let is_after = |read: &&Operation<'_>| quiet.is_none_or(|(position, _)| read.call > position);
-    let (settled, early): (Vec<_>, Vec<_>) =
-        last.into_values().filter(is_answered).filter(is_after).partition(|read| {
-            quiet.is_none_or(|(_, time)| read.start_ns().saturating_sub(time) >= SETTLING_NS)
-        });
-    if settled.is_empty() { (early, false) } else { (settled, true) }
 }
 
 /// Checks one counter, and returns the number of its final reads.
-fn check_final(key: Option<&Key>, operations: &[Operation<'_>], findings: &mut Findings) -> usize {
+fn check_final(
+    key: Option<&Key>,
+    operations: &[Operation<'_>],
+    quiet: &Quiet<'_>,
+    findings: &mut Findings,
+) -> usize {
     let name = key.map_or_else(|| "the counter".to_owned(), |key| format!("key {key}"));
-    let (reads, is_settled) = final_reads(operations);
+    let FinalReads { reads, timing } = quiet.final_reads(operations);
     let Some(first) = reads.iter().map(|read| read.call).min() else {
         findings.undecided(format!("no final read of {name} succeeded after its last increment"));
         return 0;
@@ -167,32 +188,37 @@ fn check_final(key: Option<&Key>, operations: &[Operation<'_>], findings: &mut F
     }
     let value = |read: &Operation<'_>| read.result().and_then(whole).unwrap_or_default();
     let values: BTreeSet<i128> = reads.iter().map(|read| value(read)).collect();
+    let totals = || optional.iter().map(|(&delta, &count)| delta * count as i128);
+    let [low, high] =
+        [i128::min, i128::max].map(|part| certain + totals().map(|total| part(total, 0)).sum::<i128>());
+    let mut wrong = Vec::new();
     for &sum in &values {
-        match (can_sum_to(sum - certain, &optional), is_settled) {
+        match (can_sum_to(sum - certain, &optional), timing) {
             (Some(true), _) => {}
             (None, _) => findings.undecided(format!(
                 "{name} ended at {sum}, which is within the bounds, but its indeterminate increments have too many \
                  sums to try"
             )),
-            (Some(false), false) => findings.undecided(format!(
+            (Some(false), Timing::Early) => findings.undecided(format!(
                 "{name} was last read as {sum}, which is not its final sum, but no read was invoked 5 s or more after \
-                 its last increment"
+                 its last increment and the last heal"
             )),
-            (Some(false), true) => {
-                let kind = if can_sum_to(sum, &all) == Some(false) { PHANTOM_VALUE } else { LOST_INCREMENT };
-                let rest = match optional.values().sum::<usize>() {
-                    0 => String::new(),
-                    count => format!(", and no selection of the {count} indeterminate ones makes up the difference"),
-                };
-                for read in reads.iter().filter(|read| value(read) == sum) {
-                    findings.anomaly(kind, key, vec![read.index], Vec::new(), || {
-                        let read = described(read);
-                        format!("{read} as a final read, but the acknowledged increments sum to {certain}{rest}.")
-                    });
-                }
+            (Some(false), Timing::DuringFault(fault)) => findings.undecided(format!(
+                "{name} was last read as {sum}, which is not its final sum, but the fault at event {fault} was still active"
+            )),
+            (Some(false), Timing::Settled) => {
+                let rule = if can_sum_to(sum, &all) == Some(false) { Rule::Origin } else { Rule::Final };
+                wrong.extend(reads.iter().filter(|read| value(read) == sum).map(|read| {
+                    let place = operations.partition_point(|other| other.index < read.index);
+                    WrongSum { place, sum, expected: (low, high), rule }
+                }));
             }
         }
     }
+    report(operations, wrong, findings, |read, WrongSum { sum, .. }, cause| {
+        let (observed, expected) = (number(sum), number(certain));
+        ObjectFacts::WrongFinalSum { read, observed, expected, undecided: optional.values().sum(), cause }
+    });
     if values.len() > 1 && !optional.is_empty() {
         findings.warning(format!(
             "the final reads of {name} differ; an indeterminate increment may still be spreading"

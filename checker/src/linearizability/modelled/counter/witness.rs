@@ -12,7 +12,7 @@ use rustc_hash::FxHashSet;
 use smallvec::SmallVec;
 
 use super::super::super::general::{END, Job};
-use super::bounds::{Span, observations};
+use crate::causes::counter::bounds::{Span, observations};
 use crate::history::Moment;
 use crate::model::counter::CounterOp;
 

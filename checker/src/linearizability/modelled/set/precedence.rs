@@ -10,7 +10,7 @@ use std::collections::BinaryHeap;
 
 use super::super::super::general::{END, Job};
 use super::super::{Fault, Unexplained};
-use crate::anomaly::{LOST_WRITE, NONLINEARIZABLE, STALE_READ};
+use crate::anomaly::NONLINEARIZABLE;
 use crate::history::Moment;
 use crate::model::register::Symbol;
 use crate::model::set::{Elements, SetOp};
@@ -24,9 +24,7 @@ struct Element {
     first: Option<usize>,
     /// The acknowledged add that returned first.
     acknowledged: Option<usize>,
-    adds: usize,
     is_removed: bool,
-    is_shown: bool,
     /// The reads that show it, and those not yet placed that say nothing of it. It can appear when no others are left.
     spared: usize,
     /// Its earliest moment, once every read that lacks it is placed.
@@ -65,7 +63,6 @@ impl<'j> Precedence<'j> {
             match &job.op {
                 SetOp::Add(element) | SetOp::AddLike(element) => {
                     let element = entry(&mut elements, *element);
-                    element.adds += 1;
                     if element.first.is_none_or(|first| job.call < jobs[first].call) {
                         element.first = Some(at);
                     }
@@ -77,8 +74,7 @@ impl<'j> Precedence<'j> {
                 SetOp::Read { shown, open } if job.must => {
                     let awaited: Vec<Symbol> = shown.iter().collect();
                     for &element in &awaited {
-                        let element = entry(&mut elements, element);
-                        (element.is_shown, element.spared) = (true, element.spared + 1);
+                        entry(&mut elements, element).spared += 1;
                     }
                     open.iter().for_each(|element| entry(&mut elements, element).spared += 1);
                     let earliest = job.call;
@@ -186,17 +182,7 @@ impl<'j> Precedence<'j> {
         let element = &self.elements[symbol as usize];
         let add = element.acknowledged.expect("only an acknowledged add can be late");
         let job = others.remove(0);
-        let is_later = |job: usize| self.jobs[job].call > self.jobs[add].ret;
-        let misses = self.reads.iter().filter(|read| is_later(read.job) && !read.open.has(symbol));
-        let fault = if !is_later(job) {
-            Fault { kind: NONLINEARIZABLE, why: NO_ORDER, denied: job }
-        } else if element.adds == 1 && !element.is_shown && misses.count() > 1 {
-            let why = "An element is lost: its add was acknowledged, and no read shows it";
-            Fault { kind: LOST_WRITE, why, denied: add }
-        } else {
-            let why = "A read lacks an element whose add had been acknowledged";
-            Fault { kind: STALE_READ, why, denied: job }
-        };
+        let fault = Fault { kind: NONLINEARIZABLE, why: NO_ORDER, denied: job };
         others.insert(0, add);
         Unexplained { job, others, fault: Some(fault) }
     }
@@ -205,11 +191,8 @@ impl<'j> Precedence<'j> {
     fn too_early(&self, read: usize) -> Unexplained {
         let Read { job, cause, .. } = self.reads[read];
         let others = self.path(cause);
-        let fault = if let [denied] = others[..] {
-            Fault { kind: STALE_READ, why: "A read lacks an element that an earlier read showed", denied }
-        } else {
-            Fault { kind: NONLINEARIZABLE, why: NO_ORDER, denied: job }
-        };
+        let denied = if let [lacking] = others[..] { lacking } else { job };
+        let fault = Fault { kind: NONLINEARIZABLE, why: NO_ORDER, denied };
         Unexplained { job, others, fault: Some(fault) }
     }
 

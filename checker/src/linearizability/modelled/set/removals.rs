@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::super::super::general::Job;
 use super::super::{Fault, Unexplained};
-use crate::anomaly::STALE_READ;
+use crate::anomaly::NONLINEARIZABLE;
 use crate::history::Moment;
 use crate::model::register::Symbol;
 use crate::model::set::SetOp;
@@ -65,7 +65,7 @@ pub(super) fn stale_read(jobs: &[Job<SetOp>]) -> Option<Unexplained> {
                 "A read lacks an element whose add had been acknowledged"
             };
             let others = std::iter::once(missed).chain(undone).collect();
-            Some(Unexplained { job, others, fault: Some(Fault { kind: STALE_READ, why, denied: job }) })
+            Some(Unexplained { job, others, fault: Some(Fault { kind: NONLINEARIZABLE, why, denied: job }) })
         })
     })
 }

@@ -1,7 +1,10 @@
 //! A counter's response outside its range, and two increments that found the same value.
 
+use growler_checker::anomaly::Anomaly;
 use growler_checker::anomaly::dynamodb::LOST_INCREMENT;
 use growler_checker::history::{Operation, Outcome};
+use growler_checker::internal::facts::Facts;
+use growler_checker::internal::facts::object::{CounterFault, ObjectFacts};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -46,15 +49,44 @@ fn observation<'h>(op: &Operation<'h>) -> Option<Observation<'h>> {
     Some(Observation { op: *op, value: integer(value)?, delta })
 }
 
+/// What a finding says about a counter.
+struct Claim {
+    responses: Vec<u64>,
+    is_lost: bool,
+    /// A sum that all increments together allow.
+    bound: Option<i128>,
+}
+
+impl Claim {
+    fn of(facts: &Facts, anomaly: &Anomaly) -> Option<Self> {
+        Some(match facts {
+            Facts::Object(ObjectFacts::CounterOutOfBounds { read, earlier_read, bound, cause, .. }) => Self {
+                responses: earlier_read.iter().chain([read]).filter_map(|op| op.index()).collect(),
+                is_lost: cause.fault == CounterFault::LostIncrement,
+                bound: integer(bound).filter(|_| earlier_read.is_none()),
+            },
+            Facts::Object(
+                ObjectFacts::ImpossibleSum { read, max: bound, .. }
+                | ObjectFacts::WrongFinalSum { read, expected: bound, .. },
+            ) => Self { responses: vec![read.index()?], is_lost: false, bound: integer(bound) },
+            // Earlier releases listed each wrong response, and most of those are no finding of their own any more.
+            Facts::Object(ObjectFacts::NoOrder { .. }) | Facts::Unstated => {
+                Self { responses: anomaly.ops.clone(), is_lost: anomaly.kind == LOST_INCREMENT, bound: None }
+            }
+            _ => return None,
+        })
+    }
+}
+
 pub(super) fn figure(subject: Subject<'_>) -> Option<Figure> {
-    let Subject { anomaly, contents, check, .. } = subject;
+    let Subject { anomaly, contents, check, facts } = subject;
+    let Claim { responses, is_lost, bound } = Claim::of(facts, anomaly)?;
     let of_key = || contents.operations.iter().filter(|op| op.key() == anomaly.key.as_ref());
     let adds = of_key().filter(|op| op.f() == "add" && op.outcome() != Outcome::Fail);
     let changes: Vec<_> =
         adds.map(|op| Some(Change { op: *op, delta: integer(op.argument())? })).collect::<Option<_>>()?;
     let strong: Vec<_> = of_key().filter(|op| !op.is_eventual()).filter_map(observation).collect();
-    let named: Vec<_> =
-        of_key().filter(|op| anomaly.ops.contains(&op.index)).filter_map(observation).collect();
+    let named: Vec<_> = of_key().filter(|op| responses.contains(&op.index)).filter_map(observation).collect();
     let name = anomaly.key.as_ref().map_or_else(|| "the counter".to_owned(), |key| text(&key.to_string()));
     let grows = changes.iter().all(|change| change.delta >= 0);
 
@@ -74,9 +106,14 @@ pub(super) fn figure(subject: Subject<'_>) -> Option<Figure> {
         named.iter().rev().take(TRIED_MAX).find_map(|seen| Some((seen, outside(seen)?)))
     } else {
         // This name says that the last response lacks increments too.
-        let last = strong.last().filter(|_| anomaly.kind == LOST_INCREMENT);
+        let last = strong.last().filter(|_| is_lost);
         last.and_then(|seen| Some((seen, Bounds::violated(seen, initial, &changes)?)))
     };
+    // A range from 0 that the check's own bound contradicts means that the counter began elsewhere.
+    let agrees = |bounds: &Bounds<'_>| {
+        bounds.base.op().is_some() || bound.is_none_or(|bound| bounds.range.gap(bound) == 0)
+    };
+    let wrong = wrong.filter(|(_, bounds)| agrees(bounds));
     let headline = match (pair, &wrong) {
         (Some([one, other]), _) => {
             let calls = if call(&one.op) == call(&other.op) { call(&one.op) } else { "increment".to_owned() };

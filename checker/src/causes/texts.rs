@@ -38,6 +38,12 @@ impl<'h> Pieces<'h> {
         }
     }
 
+    /// The invocation that brings a known piece.
+    fn writer(&self, piece: &[u8], end: Moment, by: By) -> Moment {
+        let (call, failed) = self.known[piece];
+        if by == By::Attempt && call >= end { failed } else { call }
+    }
+
     /// The lengths of the pieces that stand at the beginning of a text.
     fn at<'t>(&'t self, text: &'t [u8], end: Moment, by: By) -> impl Iterator<Item = usize> + 't {
         let fitting = self.lengths.iter().copied().take_while(|&length| length <= text.len());
@@ -80,9 +86,40 @@ impl<'h> Texts<'h> {
     }
 
     /// Whether operations of this sort explain a string.
-    pub(crate) fn can_be(&self, text: &str, end: Moment, by: By) -> bool {
+    fn can_be(&self, text: &str, end: Moment, by: By) -> bool {
         let puts = self.puts.at(text.as_bytes(), end, by);
         self.leads(text, std::iter::once(0).chain(puts).collect(), end, by)
+    }
+
+    /// The invocations of writes of this sort that make up a string, in order, and whether it can be split in another way.
+    /// A piece that several writes have stands for the first of them that counts.
+    pub(crate) fn split(&self, text: &str, end: Moment, by: By) -> Option<(Vec<Moment>, bool)> {
+        let text = text.as_bytes();
+        // For each position: where its last piece begins, that piece's write, and whether there are several ways there.
+        let mut ways: Vec<Option<(usize, Option<Moment>, bool)>> = vec![None; text.len() + 1];
+        let reach = |way: &mut Option<(usize, Option<Moment>, bool)>, new| match way {
+            Some((_, _, is_ambiguous)) => *is_ambiguous = true,
+            None => *way = Some(new),
+        };
+        ways[0] = Some((0, None, false));
+        for length in self.puts.at(text, end, by) {
+            reach(&mut ways[length], (0, Some(self.puts.writer(&text[..length], end, by)), false));
+        }
+        for at in 0..text.len() {
+            let Some((_, _, is_ambiguous)) = ways[at] else { continue };
+            for length in self.appends.at(&text[at..], end, by).filter(|&length| length > 0) {
+                let writer = self.appends.writer(&text[at..at + length], end, by);
+                reach(&mut ways[at + length], (at, Some(writer), is_ambiguous));
+            }
+        }
+        let (mut at, mut writers) = (text.len(), Vec::new());
+        while at > 0 {
+            let (from, writer, _) = ways[at]?;
+            writers.extend(writer);
+            at = from;
+        }
+        writers.reverse();
+        Some((writers, ways[text.len()]?.2))
     }
 
     /// Whether appends lead from one of these places to the end of a string.

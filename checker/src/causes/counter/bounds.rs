@@ -1,0 +1,200 @@
+//! The least and the greatest sum that a response can show.
+//!
+//! A response includes every increment acknowledged before its invocation, and at most those invoked before it came. These
+//! are the bounds of Jepsen's counter check. The same holds of the difference between two successive responses, which is
+//! sharper after indeterminate increments, and has a counterexample of a few operations however long the history is.
+
+use std::cmp::Reverse;
+use std::iter::Peekable;
+use std::slice;
+
+use crate::history::Moment;
+use crate::model::Job;
+use crate::model::counter::CounterOp;
+
+/// A response that shows the sum, or an increment.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Span {
+    pub(crate) job: usize,
+    pub(crate) call: Moment,
+    pub(crate) ret: Moment,
+    /// The sum that it shows; 0 for a plain increment.
+    pub(crate) value: i128,
+    pub(crate) delta: i128,
+}
+
+/// The responses that show the sum, in order of their invocations.
+pub(crate) fn observations(jobs: &[Job<CounterOp>]) -> Vec<Span> {
+    let observation = |(job, &Job { ref op, call, ret, must }): (usize, &Job<CounterOp>)| match *op {
+        CounterOp::Read(value) if must => Some(Span { job, call, ret, value, delta: 0 }),
+        CounterOp::Add { delta, observed: Some(value) } if must => {
+            Some(Span { job, call, ret, value, delta })
+        }
+        _ => None,
+    };
+    let mut all: Vec<Span> = jobs.iter().enumerate().filter_map(observation).collect();
+    all.sort_by_key(|span| span.call);
+    all
+}
+
+/// Running totals of increments.
+struct Totals(Vec<(Moment, i128)>);
+
+impl Totals {
+    fn of(spans: &[Span], moment: fn(&Span) -> Moment) -> Self {
+        let mut totals: Vec<(Moment, i128)> = spans.iter().map(|span| (moment(span), span.delta)).collect();
+        totals.sort_unstable();
+        for at in 1..totals.len() {
+            totals[at].1 += totals[at - 1].1;
+        }
+        Self(totals)
+    }
+
+    fn before(&self, moment: Moment) -> i128 {
+        self.0[..self.0.partition_point(|&(at, _)| at < moment)].last().map_or(0, |&(_, total)| total)
+    }
+}
+
+/// Lower bounds. With the sign -1, all numbers are negated, which gives upper bounds.
+pub(crate) struct Floor {
+    pub(crate) sign: i128,
+    /// The acknowledged increments that raise the sum, in order of their invocations.
+    raises: Vec<Span>,
+    /// Their totals by invocation and by response.
+    raised: [Totals; 2],
+    /// The same for all increments that may lower it.
+    lowered: [Totals; 2],
+}
+
+impl Floor {
+    pub(crate) fn new(jobs: &[Job<CounterOp>], sign: i128) -> Self {
+        let (mut raises, mut lowers) = (Vec::new(), Vec::new());
+        for (job, &Job { ref op, call, ret, must }) in jobs.iter().enumerate() {
+            let CounterOp::Add { delta, .. } = op else { continue };
+            let span = Span { job, call, ret, value: 0, delta: sign * delta };
+            if span.delta < 0 {
+                lowers.push(span);
+            } else if must && span.delta > 0 {
+                raises.push(span);
+            }
+        }
+        raises.sort_by_key(|span| span.call);
+        let totals =
+            |spans: &[Span]| [Totals::of(spans, |span| span.call), Totals::of(spans, |span| span.ret)];
+        Self { sign, raised: totals(&raises), lowered: totals(&lowers), raises }
+    }
+
+    /// The bound on what a response shows.
+    pub(crate) fn of(&self, seen: &Span) -> i128 {
+        self.sign * self.since_start(seen)
+    }
+
+    fn since_start(&self, seen: &Span) -> i128 {
+        self.raised[1].before(seen.call) + self.lowered[0].before(seen.ret) - (self.sign * seen.delta).min(0)
+    }
+
+    /// The most by which the counter can have exceeded its bound at this response.
+    pub(super) fn most_excess(&self, seen: &Span) -> i128 {
+        self.sign * seen.value - self.since_start(seen)
+    }
+
+    /// The least by which it did. Without a fault, the excess never shrinks.
+    pub(super) fn least_excess(&self, seen: &Span) -> i128 {
+        let before = self.raised[0].before(seen.ret) + self.lowered[1].before(seen.call);
+        self.sign * seen.value + (self.sign * seen.delta).max(0) - before
+    }
+
+    /// Whether an increment that raises the sum was acknowledged before this response was invoked.
+    pub(super) fn was_raised(&self, seen: &Span) -> bool {
+        self.raised[1].before(seen.call) > 0
+    }
+
+    /// As few of the increments between two responses as keep the bound above the second.
+    pub(crate) fn needed(&self, seen: &Span, Shortfall { earlier, mut amount }: Shortfall) -> Vec<usize> {
+        let from = earlier.map_or(Moment::START, |earlier| earlier.ret);
+        let since = &self.raises[self.raises.partition_point(|add| add.call <= from)..];
+        let mut between: Vec<&Span> =
+            since.iter().take_while(|add| add.call < seen.call).filter(|add| add.ret < seen.call).collect();
+        between.sort_by_key(|add| Reverse(add.delta));
+        while let Some(add) = between.pop_if(|add| add.delta < amount) {
+            amount -= add.delta;
+        }
+        earlier.iter().chain(between).map(|span| span.job).collect()
+    }
+}
+
+/// By how much a response is below a bound.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Shortfall {
+    /// The response from which the bound follows; none for the start.
+    pub(crate) earlier: Option<Span>,
+    pub(crate) amount: i128,
+}
+
+/// Compares responses, in order of their invocations, with the sharpest bounds that earlier ones give.
+pub(crate) struct Sweep<'f> {
+    pub(crate) floor: &'f Floor,
+    raises: Peekable<slice::Iter<'f, Span>>,
+    /// The raises that were open at the last invocation.
+    open: Vec<Span>,
+    /// The latest response, the greatest, and the one with the greatest excess.
+    earlier: [Option<Span>; 3],
+    /// Whether the counter is still known to have started at 0.
+    from_start: bool,
+}
+
+impl<'f> Sweep<'f> {
+    pub(crate) fn new(floor: &'f Floor) -> Self {
+        Self {
+            floor,
+            raises: floor.raises.iter().peekable(),
+            open: Vec::new(),
+            earlier: [None; 3],
+            from_start: true,
+        }
+    }
+
+    /// Takes in a response that has ended, and is right.
+    pub(crate) fn believe(&mut self, seen: Span) {
+        let (floor, [latest, greatest, sharpest]) = (self.floor, &mut self.earlier);
+        let after = |span: &Span| floor.sign * (span.value + span.delta);
+        *latest = Some(seen);
+        *greatest = greatest.filter(|known| after(known) >= after(&seen)).or(Some(seen));
+        *sharpest =
+            sharpest.filter(|known| floor.least_excess(known) > floor.least_excess(&seen)).or(Some(seen));
+    }
+
+    /// Forgets all so far, after a fault that changed the counter for good.
+    pub(super) fn restart(&mut self) {
+        (self.earlier, self.from_start) = ([None; 3], false);
+    }
+
+    /// The least excess that all responses from now on must allow.
+    pub(super) fn excess(&self) -> Option<i128> {
+        let earlier = self.earlier[2].map(|earlier| self.floor.least_excess(&earlier));
+        earlier.max(self.from_start.then_some(0))
+    }
+
+    /// The first bound that the next response violates.
+    pub(crate) fn shortfall(&mut self, seen: &Span) -> Option<Shortfall> {
+        let Self { floor, raises, open, earlier, from_start } = self;
+        open.extend(std::iter::from_fn(|| raises.next_if(|add| add.call < seen.call).copied()));
+        open.retain(|add| add.ret > seen.call);
+        let since = |&earlier: &Span| {
+            let spanning: i128 = open.iter().filter(|add| add.call < earlier.ret).map(|add| add.delta).sum();
+            (Some(earlier), floor.least_excess(&earlier) + spanning)
+        };
+        let excess = floor.most_excess(seen);
+        let mut bounds = earlier.iter().flatten().map(since).chain(from_start.then_some((None, 0)));
+        bounds
+            .find(|&(_, bound)| bound > excess)
+            .map(|(earlier, bound)| Shortfall { earlier, amount: bound - excess })
+    }
+}
+
+/// The same responses, in the order in which they ended.
+pub(crate) fn by_end(observations: &[Span]) -> Peekable<std::vec::IntoIter<Span>> {
+    let mut ended = observations.to_vec();
+    ended.sort_by_key(|span| span.ret);
+    ended.into_iter().peekable()
+}

@@ -1,0 +1,185 @@
+//! Matches a wrong sum with the increments that can explain it.
+
+use std::collections::BTreeMap;
+
+use super::super::sums::Sums;
+use super::super::{Cause, call, cite, end};
+use super::bounds::Span;
+use super::sum;
+use crate::finding::facts::object::{CounterCause, CounterFault, ObjectFacts, number};
+use crate::history::{Moment, Operation, Outcome};
+
+/// Increments that are tried in all combinations, and the sums that this may keep.
+const COMBINED: usize = 64;
+const SUMS: usize = 1024;
+
+/// Increments that the facts of a finding list.
+const LISTED: usize = 8;
+
+/// By how much a response is wrong.
+pub(super) struct Gap {
+    pub(super) seen: Span,
+    /// Until this moment the counter was right.
+    pub(super) since: Moment,
+    /// 1 if it is too high, -1 if too low.
+    pub(super) sign: i128,
+    pub(super) least: i128,
+    pub(super) most: i128,
+    /// False if no selection of the increments has the sum, so that losing some cannot explain it.
+    pub(super) may_be_loss: bool,
+}
+
+/// The faults that explain a wrong sum, and increments that fit the first.
+#[derive(Debug, Clone)]
+pub(super) struct Culprits {
+    pub(super) faults: Vec<CounterFault>,
+    pub(super) increments: Vec<usize>,
+}
+
+impl Culprits {
+    /// A fault for which no increment is to blame.
+    pub(super) fn of(fault: CounterFault) -> Self {
+        Self { faults: vec![fault], increments: Vec::new() }
+    }
+
+    pub(super) fn facts(&self, operations: &[Operation<'_>]) -> CounterCause {
+        let increments = self.increments.iter().take(LISTED).map(|&add| cite(operations, add)).collect();
+        let amount = number(self.increments.iter().filter_map(|&add| sum(operations[add].argument())).sum());
+        CounterCause { fault: self.faults[0], increments, total: self.increments.len(), amount }
+    }
+
+    pub(super) fn cause<'h>(&self, facts: ObjectFacts, response: usize) -> Cause<'h> {
+        let culprit = self.increments.first().copied().unwrap_or(response);
+        let also_fits = self.faults[1..].iter().map(|fault| fault.name()).collect();
+        Cause { also_fits, ..Cause::new(self.faults[0].name(), facts, culprit, response) }
+    }
+}
+
+/// An increment's place and size.
+type Increment = (usize, i128);
+
+/// The increments of one counter, in order of invocation.
+pub(super) struct Increments<'o, 'h> {
+    operations: &'o [Operation<'h>],
+    /// Acknowledged, indeterminate and failed; of each, those that lower the sum and those that raise it.
+    by_outcome: [[Vec<Increment>; 2]; 3],
+    applied: Sums,
+    failed: Sums,
+}
+
+impl<'o, 'h> Increments<'o, 'h> {
+    pub(super) fn new(operations: &'o [Operation<'h>]) -> Self {
+        let mut all = Self {
+            operations,
+            by_outcome: Default::default(),
+            applied: Sums::default(),
+            failed: Sums::default(),
+        };
+        for (place, add) in operations.iter().enumerate().filter(|(_, add)| add.f() == "add") {
+            let Some(delta) = sum(add.argument()) else { continue };
+            let (list, sums) = match add.outcome() {
+                Outcome::Ok => (0, &mut all.applied),
+                Outcome::Info => (1, &mut all.applied),
+                Outcome::Fail => (2, &mut all.failed),
+            };
+            all.by_outcome[list][usize::from(delta > 0)].extend((delta != 0).then_some((place, delta.abs())));
+            sums.add(call(add), delta);
+        }
+        all
+    }
+
+    /// The least and the greatest sum of some increments invoked before a moment.
+    pub(super) fn range(&self, end: Moment) -> (i128, i128) {
+        self.applied.bounds(end)
+    }
+
+    /// The fault of a sum that no selection of the increments invoked by then can have.
+    pub(super) fn origin(&self, seen: &Span) -> Option<CounterFault> {
+        let none = Sums::default();
+        Some(match seen.value {
+            sum if self.applied.explain(&none, seen.ret, sum) => return None,
+            sum if self.applied.explain(&self.failed, seen.ret, sum) => CounterFault::FailedIncrement,
+            sum if self.applied.explain(&none, Moment::END, sum) => CounterFault::FutureRead,
+            _ => CounterFault::Phantom,
+        })
+    }
+
+    /// The increments with one outcome and sign that were invoked before a response, the latest first.
+    fn before(&self, list: usize, sign: i128, seen: Span) -> impl Iterator<Item = Increment> + Clone {
+        let all = &self.by_outcome[list][usize::from(sign > 0)];
+        let invoked = &all[..all.partition_point(|&(add, _)| call(&self.operations[add]) < seen.ret)];
+        invoked.iter().rev().copied().filter(move |&(add, _)| add != seen.job)
+    }
+
+    /// The faults that would change the counter by this much for good.
+    pub(super) fn permanent(&self, gap: &Gap) -> Option<Culprits> {
+        let &Gap { seen, since, sign, .. } = gap;
+        let select = |list: usize, sign: i128, is_loss: bool| {
+            let ended = move |&(add, _): &Increment| end(&self.operations[add]);
+            let all =
+                self.before(list, sign, seen).filter(|add| !is_loss || list > 0 || ended(add) < seen.call);
+            let mut older = 0;
+            let most = usize::try_from(gap.least).unwrap_or(usize::MAX).saturating_add(SUMS);
+            let near = all.take(most).take_while(|add| {
+                older += usize::from(ended(add) < since);
+                older <= COMBINED
+            });
+            let (mut recent, older): (Vec<_>, Vec<_>) = near.partition(|add| ended(add) > since);
+            // An increment can be repeated at any later time, so the earliest explains the most.
+            if !is_loss {
+                recent.reverse();
+            }
+            let all = || recent.iter().chain(&older).copied();
+            let one = |mut adds: Vec<Increment>| {
+                adds.retain(|&(_, size)| (gap.least..=gap.most).contains(&size));
+                adds.into_iter().min_by_key(|&(_, size)| size).map(|(add, _)| vec![add])
+            };
+            let several =
+                || if is_loss { selection(all(), gap) } else { selection(recent.iter().copied(), gap) };
+            // A late effect is likelier than several faults, but for a loss, which takes the latest increments.
+            match one(recent.clone()) {
+                None if is_loss => several().or_else(|| one(older.clone())),
+                None => one(older.clone()).or_else(several),
+                found => found,
+            }
+        };
+        // An indeterminate increment can be lost only if an earlier response showed it.
+        let lost =
+            || select(0, -sign, true).or_else(|| select(1, -sign, true).filter(|_| since > Moment::START));
+        let found = [
+            (CounterFault::FailedIncrement, select(2, sign, false)),
+            (CounterFault::LostIncrement, gap.may_be_loss.then(lost).flatten()),
+            (CounterFault::RepeatedIncrement, select(0, sign, false).or_else(|| select(1, sign, false))),
+        ];
+        let mut found: Vec<_> = found.into_iter().filter_map(|(fault, adds)| Some((fault, adds?))).collect();
+        let is_recent = |adds: &[usize]| adds.iter().all(|&add| end(&self.operations[add]) > since);
+        found.sort_by_key(|(_, adds)| (!is_recent(adds), adds.len() > 1));
+        let faults = found.iter().map(|&(fault, _)| fault).collect();
+        found.into_iter().next().map(|(_, increments)| Culprits { faults, increments })
+    }
+}
+
+/// Some of these increments, the first if possible, whose sizes add up to a gap.
+fn selection(increments: impl Iterator<Item = Increment> + Clone, gap: &Gap) -> Option<Vec<usize>> {
+    let largest = increments.clone().map(|(_, size)| size).max()?;
+    let (mut increments, mut chosen, mut total) = (increments, Vec::new(), 0);
+    while gap.least - total > 8 * largest {
+        let (add, size) = increments.next()?;
+        chosen.push(add);
+        total += size;
+    }
+    // Each sum, with its last increment and the sum before that.
+    let mut sums: BTreeMap<i128, Option<(usize, i128)>> = BTreeMap::from([(total, None)]);
+    for (add, size) in increments.take(COMBINED) {
+        let known: Vec<i128> =
+            sums.keys().rev().copied().filter(|sum| sum + size <= gap.most).take(SUMS).collect();
+        known.into_iter().for_each(|sum| _ = sums.entry(sum + size).or_insert(Some((add, sum))));
+        if let Some((&sum, _)) = sums.range(gap.least..).next() {
+            let steps = std::iter::successors(sums[&sum], |(_, before)| sums[before]);
+            chosen.extend(steps.map(|(add, _)| add));
+            chosen.sort_unstable();
+            return Some(chosen);
+        }
+    }
+    None
+}

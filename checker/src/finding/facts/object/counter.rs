@@ -1,0 +1,92 @@
+//! The facts and sentences of a counter's wrong sums.
+
+use serde_json::Value;
+
+use super::quoting;
+use crate::anomaly::{self, dynamodb};
+use crate::finding::narrator::Narrator;
+use crate::finding::op::{Op, facts};
+
+facts! {
+    /// Why a sum is wrong. Increments of one size cannot be told apart, so `increments` are a selection that fits. They are
+    /// the first few of `total`, which add up to `amount`.
+    struct CounterCause { fault: CounterFault, increments: Vec<Op>, total: usize, amount: Value }
+
+    /// In the order in which findings are proved.
+    choice CounterFault { FailedIncrement, RepeatedIncrement, FutureRead, Phantom, Unknown, StaleRead, LostIncrement }
+}
+
+/// An integer as JSON. One beyond 64 bits is rounded.
+#[expect(clippy::cast_precision_loss, reason = "JSON has no such integers")]
+#[must_use]
+pub fn number(integer: i128) -> Value {
+    let exact = i64::try_from(integer).map(Value::from).or_else(|_| u64::try_from(integer).map(Value::from));
+    exact.unwrap_or_else(|_| Value::from(integer as f64))
+}
+
+impl CounterFault {
+    /// Its name in the catalogue.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::FailedIncrement => anomaly::ABORTED_READ,
+            Self::RepeatedIncrement => anomaly::DOUBLE_APPLY,
+            Self::FutureRead => anomaly::FUTURE_READ,
+            Self::StaleRead => anomaly::STALE_READ,
+            Self::LostIncrement => dynamodb::LOST_INCREMENT,
+            Self::Phantom => anomaly::PHANTOM_VALUE,
+            Self::Unknown => anomaly::NONLINEARIZABLE,
+        }
+    }
+}
+
+impl CounterCause {
+    /// The sentence that follows the violated rule, with a space before it.
+    pub(super) fn explain(&self, text: &Narrator<'_, '_>) -> String {
+        let (one, many) = match self.fault {
+            CounterFault::FailedIncrement => {
+                ("A failed increment was applied", "failed increments were applied")
+            }
+            CounterFault::RepeatedIncrement => {
+                ("An increment was applied twice", "increments were applied twice")
+            }
+            CounterFault::LostIncrement => ("An increment is lost", "increments are lost"),
+            CounterFault::StaleRead => {
+                return " The read returned an earlier value of the counter.".to_owned();
+            }
+            CounterFault::FutureRead => {
+                return " Only increments invoked after the response give that sum.".to_owned();
+            }
+            CounterFault::Phantom => return " No selection of the increments gives that sum.".to_owned(),
+            CounterFault::Unknown => return String::new(),
+        };
+        match (self.increments.first(), self.total) {
+            (None, _) => format!(" {one}."),
+            (Some(&add), 1) => format!(" {one}; one that fits is {}.", text.noun(add)),
+            (Some(&add), total) => {
+                format!(
+                    " The difference fits if {total} {many}, {} in all, such as {}.",
+                    self.amount,
+                    text.noun(add)
+                )
+            }
+        }
+    }
+}
+
+/// What was known, what was then observed, and the bound that this violates.
+pub(super) fn out_of_bounds(
+    text: &Narrator<'_, '_>,
+    read: Op,
+    earlier: Option<Op>,
+    bound: &Value,
+    is_minimum: bool,
+) -> String {
+    let (read, limit) = (quoting::clause(text, read, &[]), if is_minimum { "at least" } else { "at most" });
+    match earlier.map(|earlier| quoting::clause(text, earlier, &[])) {
+        Some(earlier) => {
+            format!("{earlier}. With the increments since, the counter was {limit} {bound}, but then {read}.")
+        }
+        None => format!("after the increments so far, the counter was {limit} {bound}, but {read}."),
+    }
+}

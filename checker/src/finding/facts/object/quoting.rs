@@ -1,0 +1,91 @@
+//! Describes operations whose results are long, so that the quoted part holds what a finding is about.
+
+use serde_json::Value;
+
+use crate::finding::narrator::Narrator;
+use crate::finding::op::Op;
+use crate::history::{Operation, Outcome};
+use crate::wording::clipped;
+
+/// Characters of a long string that are quoted on each side of the part that matters.
+const MARGIN: usize = 24;
+
+/// A value, which may be null.
+pub(in super::super) fn value(value: &Value) -> String {
+    clipped(&value.to_string())
+}
+
+/// The operation as a clause. Of a list or string that it returned, the parts that `matter` are quoted.
+pub(in super::super) fn clause(text: &Narrator<'_, '_>, op: Op, matter: &[Value]) -> String {
+    let Some(operation) = text.find(op) else { return text.clause(op) };
+    let quoted = |result: &Value| match result {
+        Value::Array(list) => Narrator::list(list, matter),
+        Value::String(string) if matches!(operation.f(), "get" | "replica-read") => excerpt(string, matter),
+        Value::Null => "nothing".to_owned(),
+        other => value(other),
+    };
+    let result = operation.result().filter(|_| operation.outcome() == Outcome::Ok);
+    match (operation.f(), result, operation.observed()) {
+        ("replica-read", Some(result), _) => {
+            let node =
+                operation.node().map_or_else(|| "a replica".to_owned(), |node| format!("replica {node}"));
+            format!("{node} held {} {}", quoted(result), text.when(operation))
+        }
+        ("read" | "get", Some(result), _) if !result.is_null() => {
+            text.did(op, &format!("read {}", quoted(result)))
+        }
+        ("drain", Some(result), _) => text.did(op, &format!("drained {}", quoted(result))),
+        (f @ ("add" | "remove"), Some(_), Some(old)) => {
+            let verb = if f == "add" { "added" } else { "removed" };
+            text.did(op, &format!("{verb} {} and found {}", value(operation.argument()), quoted(old)))
+        }
+        ("acquire" | "release", ..) => lock(text, operation),
+        _ => text.clause(op),
+    }
+}
+
+fn lock(text: &Narrator<'_, '_>, operation: &Operation<'_>) -> String {
+    let token = [Some(operation.argument()), operation.result()]
+        .into_iter()
+        .flatten()
+        .rfind(|token| !token.is_null());
+    match (operation.outcome(), token) {
+        (Outcome::Ok, Some(token)) => {
+            text.did(operation.into(), &format!("{}d the lock with token {}", operation.f(), value(token)))
+        }
+        (Outcome::Fail, _) if operation.f() == "acquire" => text.did(operation.into(), "found the lock held"),
+        _ => text.clause(operation.into()),
+    }
+}
+
+/// A string, shortened around the last part that matters, or else to its end.
+fn excerpt(string: &str, matter: &[Value]) -> String {
+    let found =
+        matter.iter().filter_map(Value::as_str).find_map(|part| Some((string.rfind(part)?, part.len())));
+    let (start, length) = found.unwrap_or((string.len(), 0));
+    let before = if found.is_some() { MARGIN } else { 2 * MARGIN };
+    let from = string[..start].char_indices().rev().nth(before).map_or(0, |(at, _)| at);
+    let to = string[start..]
+        .char_indices()
+        .nth(length.min(2 * MARGIN) + MARGIN)
+        .map_or(string.len(), |(at, _)| start + at);
+    let mark = |is_cut: bool| if is_cut { "…" } else { "" };
+    format!("{}{}{}", mark(from > 0), Value::from(&string[from..to]), mark(to < string.len()))
+}
+
+/// The clauses of these operations, of which `omitted` earlier ones are only counted.
+pub(super) fn clauses(text: &Narrator<'_, '_>, operations: &[Op], omitted: usize, about: &[Value]) -> String {
+    let written =
+        operations.iter().filter_map(|&op| text.find(op)).filter_map(|operation| match operation.f() {
+            "dequeue" => operation.result(),
+            _ => Some(operation.argument()),
+        });
+    let matter: Vec<Value> = about.iter().chain(written.filter(|value| !value.is_null())).cloned().collect();
+    let mut clauses: Vec<String> = operations.iter().map(|&op| clause(text, op, &matter)).collect();
+    clauses.dedup();
+    match omitted {
+        0 => clauses.join("; "),
+        1 => format!("after 1 earlier operation, {}", clauses.join("; ")),
+        _ => format!("after {omitted} earlier operations, {}", clauses.join("; ")),
+    }
+}

@@ -1,0 +1,154 @@
+//! What is left of an object without what its causes explain. `evidence/certificate/reading.rs` does the same from a
+//! finding's `dropped`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rustc_hash::FxHashMap;
+use serde_json::Value;
+
+use super::super::general::{END, Job};
+use super::{Entry, Modelled, Object, Said, Vocabulary, Weak};
+use crate::causes::{Cause, Exclusion};
+use crate::history::{Event, EventType, Moment, Operation, Outcome, ValueKey};
+use crate::model::register::Symbol;
+use crate::verdict::{Dropped, Facet};
+
+/// The completions of the failed operations that causes exclude, made indeterminate.
+pub(super) fn indeterminate(operations: &[Operation<'_>], causes: &[Cause<'_>]) -> BTreeMap<usize, Event> {
+    let mut completions = BTreeMap::new();
+    for exclusion in causes.iter().flat_map(|cause| &cause.exclusions) {
+        if let &Exclusion::Failure(place) = exclusion
+            && let Some(failure) = operations[place].completion
+        {
+            completions.entry(place).or_insert_with(|| Event { kind: EventType::Info, ..failure.clone() });
+        }
+    }
+    completions
+}
+
+/// An object from which causes are excluded, in batches.
+pub(super) struct Rest<'c, O> {
+    object: Object<'c, O>,
+    completions: &'c BTreeMap<usize, Event>,
+    exclusions: Vec<&'c Exclusion<'c>>,
+    /// So many of them are applied to the object.
+    applied: usize,
+}
+
+impl<'c, O: Clone + Eq> Rest<'c, O> {
+    pub(super) fn new(object: Object<'c, O>, completions: &'c BTreeMap<usize, Event>) -> Self {
+        Self { object, completions, exclusions: Vec::new(), applied: 0 }
+    }
+
+    /// Excludes what a cause explains, and returns that as a finding states it.
+    pub(super) fn exclude(&mut self, cause: &'c Cause<'c>, original: &Object<'_, O>) -> Vec<Dropped> {
+        let mut dropped: BTreeMap<usize, Dropped> = BTreeMap::new();
+        for exclusion in &cause.exclusions {
+            let (place, facet) = match *exclusion {
+                Exclusion::Failure(place) | Exclusion::Once(place) => (place, Facet::Acknowledgements),
+                Exclusion::Part(place, _) | Exclusion::Repetitions(place, _) => (place, Facet::Reads),
+                Exclusion::Whole(place) => match original.entry_of(place) {
+                    Some(at) => (place, original.entries[at].said.facet()),
+                    None => continue,
+                },
+            };
+            let whole = Dropped::whole(Some(original.ops[place].index), facet);
+            let own = dropped.entry(place).or_insert(whole);
+            if let Exclusion::Part(_, part) = *exclusion {
+                own.about.push(part.clone());
+            }
+            self.exclusions.push(exclusion);
+        }
+        dropped.into_values().collect()
+    }
+
+    pub(super) fn object<V: Vocabulary<Op = O>>(&mut self, check: &Modelled<V>) -> &mut Object<'c, O> {
+        let mut rewritten = None::<Vec<Operation<'c>>>;
+        for &exclusion in &self.exclusions[self.applied..] {
+            let (place, completion) = match exclusion {
+                Exclusion::Failure(place) => (*place, self.completions.get(place)),
+                Exclusion::Repetitions(place, completion) => (*place, Some(&**completion)),
+                _ => continue,
+            };
+            rewritten.get_or_insert_with(|| self.object.ops.clone())[place].completion = completion;
+        }
+        // What one operation says can change how the others are weakened.
+        if let Some(Ok(object)) = rewritten.map(|operations| check.object(self.object.key, operations)) {
+            (self.object, self.applied) = (object, 0);
+        }
+        if self.applied < self.exclusions.len() {
+            apply(&check.vocabulary, &mut self.object, &self.exclusions[self.applied..]);
+            self.applied = self.exclusions.len();
+        }
+        &mut self.object
+    }
+}
+
+fn apply<V: Vocabulary>(vocabulary: &V, object: &mut Object<'_, V::Op>, exclusions: &[&Exclusion<'_>]) {
+    let symbols: FxHashMap<ValueKey<'_>, Symbol> =
+        object.parts.iter().map(|&part: &&Value| part.into()).zip(0..).collect();
+    let (mut whole, mut parts, mut again) =
+        (BTreeSet::new(), BTreeMap::<usize, Vec<Symbol>>::new(), Vec::new());
+    for exclusion in exclusions {
+        match **exclusion {
+            Exclusion::Whole(place) | Exclusion::Failure(place) => _ = whole.insert(place),
+            Exclusion::Part(place, part) => parts.entry(place).or_default().extend(symbols.get(&part.into())),
+            Exclusion::Once(place) => {
+                again.extend(object.entry_of(place).and_then(|at| object.entries[at].repeated(&object.ops)))
+            }
+            Exclusion::Repetitions(..) => {}
+        }
+    }
+    for (place, parts) in parts {
+        if let Some(at) = object.entry_of(place) {
+            let said = &mut object.entries[at].said;
+            said.op = vocabulary.without(&said.op, &parts);
+        }
+    }
+    object.set_aside(|_, entry| whole.contains(&entry.op));
+    if !again.is_empty() {
+        object.entries.extend(again);
+        object.entries.sort_by_key(|entry| entry.op);
+    }
+}
+
+impl<O: Clone + Eq> Object<'_, O> {
+    /// The entry of the operation at this place, if it says anything.
+    pub(super) fn entry_of(&self, place: usize) -> Option<usize> {
+        let at = self.entries.partition_point(|entry| entry.op < place);
+        self.entries.get(at).filter(|entry| entry.op == place).map(|_| at)
+    }
+
+    /// Whether the operation at this place has a response that this check examines.
+    pub(super) fn examines(&self, place: usize) -> bool {
+        self.entry_of(place).is_some()
+            && self.ops[place].outcome() == Outcome::Ok
+            && !self.ops[place].is_eventual()
+    }
+
+    /// Weakens entries for good.
+    pub(super) fn set_aside(&mut self, is_aside: impl Fn(usize, &Entry<O>) -> bool) {
+        let entries = std::mem::take(&mut self.entries).into_iter().enumerate();
+        let left = |(at, entry): (usize, Entry<O>)| {
+            if is_aside(at, &entry) { entry.weakened() } else { Some(entry) }
+        };
+        self.entries = entries.filter_map(left).collect();
+    }
+}
+
+impl<O: Clone + Eq> Entry<O> {
+    /// The same operation, weakened.
+    fn weakened(mut self) -> Option<Self> {
+        let Job { op, call, ret, must } = self.weak_job()?;
+        self.said.op = op;
+        (self.call, self.ret, self.must) = (call, ret, must);
+        Some(self)
+    }
+
+    /// Its effect once more, at any time after its invocation or never.
+    fn repeated(&self, operations: &[Operation<'_>]) -> Option<Self> {
+        let (op, call) = (self.weak_job()?.op, Moment::of(operations[self.op].call));
+        let said = Said { weak: Weak::InTime(op.clone()), op };
+        Some(Self { op: self.op, call, ret: END, must: false, said })
+    }
+}
