@@ -71,7 +71,8 @@ impl Provenance {
         match self.kind {
             ObjectKind::Counter => counters(&mut report),
             ObjectKind::Text => texts(&mut report),
-            ObjectKind::Bank => balances::judge(&mut report, self.initial.as_ref()),
+            // Balances have their own report.
+            ObjectKind::Bank => {}
             _ => values::judge(self.kind, &mut report),
         }
         report
@@ -93,7 +94,10 @@ impl Check for Provenance {
     }
 
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> verdict::Report {
-        self.hold(history.operations()).finish()
+        match self.kind {
+            ObjectKind::Bank => balances::examine(history.operations(), self.initial.as_ref()),
+            _ => self.hold(history.operations()).finish(),
+        }
     }
 }
 

@@ -39,7 +39,7 @@ fn a_transfer_that_is_lost_whole_leaves_the_total_right_and_is_found() {
     assert_eq!(kinds(&result), ["lost-write"]);
     assert_eq!(
         result.anomalies[0].explanation,
-        "Process 0 transferred 3 from account \"a\" to account \"b\" (0.000 s to 0.001 s). Later, process 1 read 10 in \
+        "Process 0 transferred 3 from account a to account b (0.000 s to 0.001 s). Later, process 1 read 10 in \
          account a and 10 in account b (0.002 s to 0.003 s), where the transfers allow only 7 and 13. The balances lack \
          that transfer, and no later read restores it."
     );

@@ -133,7 +133,8 @@ fn action(operation: &Operation<'_>) -> (&'static str, &'static str, String) {
 }
 
 fn transfer(argument: &Value) -> String {
-    let [amount, from, to] = ["amount", "from", "to"].map(|field| shown(argument.get(field)));
+    let name = |value: Option<&Value>| value.and_then(Value::as_str).map_or_else(|| shown(value), clipped);
+    let [amount, from, to] = ["amount", "from", "to"].map(|field| name(argument.get(field)));
     format!("{amount} from account {from} to account {to}")
 }
 

@@ -170,7 +170,7 @@ pub(crate) fn malformed<'o, 'h>(operations: &'o [Operation<'h>]) -> Option<&'o O
 }
 
 /// The reads that returned something.
-pub(super) fn reads<'o, 'h>(operations: &'o [Operation<'h>]) -> impl Iterator<Item = &'o Operation<'h>> {
+pub(crate) fn reads<'o, 'h>(operations: &'o [Operation<'h>]) -> impl Iterator<Item = &'o Operation<'h>> {
     operations.iter().filter(|operation| operation.f() == "read" && operation.outcome() == Outcome::Ok)
 }
 

@@ -33,7 +33,8 @@ use causes::{Causes, is_same_read, reading};
 use problem::Problem;
 use sweep::{End, sweep};
 
-use super::bank::{Balances, Bank, Transfer, WrongTotals, is_snapshot, reads};
+use super::bank::{Balances, Bank, Blame, Transfer, WrongTotals, is_snapshot, reads};
+use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY};
 use crate::finding::Finding;
 use crate::finding::facts::bank::BankFacts;
 use crate::findings::Findings;
@@ -73,7 +74,7 @@ impl Transfers {
         Self { initial }
     }
 
-    pub(crate) fn examine_operations(&self, operations: &[Operation<'_>], budget: &Budget) -> Report {
+    fn examine_operations(&self, operations: &[Operation<'_>], budget: &Budget) -> Report {
         let transfers: Vec<_> = operations.iter().filter_map(Transfer::of).collect();
         let mut strong: Vec<_> = reads(operations).filter(|read| is_strong(read)).collect();
         let last = strong.iter().map(|read| read.call).max();
@@ -151,6 +152,43 @@ impl Transfers {
     ) -> Problem<'h> {
         let snapshots: Vec<_> = reads.iter().copied().filter(|read| is_snapshot(read)).collect();
         Problem::new(accounts, &self.initial, transfers, &snapshots)
+    }
+}
+
+/// The causes that the bank's checks find, so that another check can report their effects under the same name.
+pub(crate) struct KnownCauses<'h> {
+    totals: WrongTotals,
+    /// The transfers that were applied too often.
+    transfers: Vec<(&'static str, Transfer<'h>)>,
+}
+
+impl<'h> KnownCauses<'h> {
+    pub(crate) fn new(initial: Option<&Balances>, operations: &[Operation<'h>]) -> Self {
+        let check = Transfers::new(initial.cloned().unwrap_or_default());
+        let transfer = |finding: &Finding| {
+            let name = [ABORTED_READ, DOUBLE_APPLY].into_iter().find(|&name| name == finding.name())?;
+            let at = operations
+                .binary_search_by_key(&finding.cause?.index()?, |operation| operation.index)
+                .ok()?;
+            Some((name, Transfer::attempted(&operations[at])?))
+        };
+        let transfers = check
+            .examine_operations(operations, &Budget::default())
+            .findings
+            .iter()
+            .filter_map(transfer)
+            .collect();
+        Self { totals: Bank::wrong_totals(initial, operations), transfers }
+    }
+
+    /// The cause that explains a balance of this account which is outside its range by `gap`.
+    pub(crate) fn blame(&self, read: &Operation<'_>, account: &str, gap: i128) -> Option<Blame> {
+        let mut concerned = self.transfers.iter().filter(|(_, transfer)| {
+            Some(transfer.operation.call) < read.ret && (transfer.from == account || transfer.to == account)
+        });
+        let amount: i128 = concerned.clone().map(|(_, transfer)| transfer.amount.abs()).sum();
+        let last = concerned.next_back().filter(|_| gap <= amount);
+        self.totals.blame(read).or(last.map(|(name, transfer)| (*name, transfer.operation.index)))
     }
 }
 

@@ -7,63 +7,106 @@
 //!
 //! That holds of every read, however weak. Whether a read adds up is for [`crate::invariants::bank`] to say.
 
-use std::collections::HashMap;
+use std::cell::LazyCell;
+use std::collections::{BTreeSet, HashMap};
 
 use serde_json::Value;
 
 use super::answered;
-use super::report::{Report, Shown, name};
-use super::says::Facet;
-use super::sums::Sums;
+use crate::causes::sums::Sums;
+use crate::anomaly::{ABORTED_READ, FUTURE_READ, PHANTOM_VALUE};
+use crate::finding::facts::bank::{Amount, BankFacts};
+use crate::finding::{Finding, Op};
+use crate::findings::Findings;
 use crate::history::{Moment, Operation, Outcome};
-use crate::ids::numbered;
-use crate::invariants::bank::{Balances, Transfer, is_snapshot, whole};
+use crate::invariants::bank::{Balances, Transfer, is_snapshot, reads, whole};
+use crate::invariants::transfers::KnownCauses;
+use crate::verdict::Report;
 
-/// Judges all balances that were read.
-pub(super) fn judge(report: &mut Report<'_, '_>, initial: Option<&Balances>) {
-    let operations = report.operations;
+/// Checks all balances that were read.
+pub(super) fn examine(operations: &[Operation<'_>], initial: Option<&Balances>) -> Report {
     let total = |balances: &Balances| balances.values().map(|&balance| i128::from(balance)).sum::<i128>();
-    let known = initial.map(|balances| (total(balances), None));
     let snapshot = || {
-        let is_read = |operation: &&Operation<'_>| {
-            operation.f() == "read" && operation.outcome() == Outcome::Ok && is_snapshot(operation)
-        };
-        let reads = numbered(operations).filter(|(_, operation)| is_read(operation));
-        let whole = reads.filter_map(|(place, read)| Some((read.ret, place, whole(read)?)));
-        whole.min_by_key(|&(ret, ..)| ret).map(|(_, place, balances)| (total(&balances), Some(place)))
+        let snapshots = reads(operations).filter(|read| is_snapshot(read));
+        let (read, balances) =
+            snapshots.filter_map(|read| Some((read, whole(read)?))).min_by_key(|(read, _)| read.ret)?;
+        Some((total(&balances), Some(read.index)))
+    };
+    let balances = || {
+        reads(operations).flat_map(|read| {
+            let all = read.result().and_then(Value::as_object).into_iter().flatten();
+            all.filter_map(move |(account, balance)| Some((read, account, balance.as_i64()?)))
+        })
     };
     // Once an account is overdrawn, which the bank's own check reports, another can hold more than the total.
-    let reads =
-        operations.iter().filter(|operation| operation.f() == "read" && operation.outcome() == Outcome::Ok);
-    let mut balances = reads.filter_map(|read| read.result()?.as_object()).flatten();
-    let has_overdraft = balances.any(|(_, balance)| balance.as_i64().is_some_and(i64::is_negative));
-    let money = known.or_else(snapshot).filter(|_| !has_overdraft);
-    let transfers = initial.map(|_| transfers(operations));
-    for (place, operation) in numbered(operations) {
-        let is_read = operation.f() == "read" && operation.outcome() == Outcome::Ok;
-        let balances = operation.result().filter(|_| is_read).and_then(Value::as_object);
-        for (account, value) in balances.into_iter().flatten() {
-            let Some(balance) = value.as_i64().map(i128::from) else { continue };
-            let shown = Shown { place, facet: Facet::Read, part: None, value };
-            report.count();
-            if let Some((total, source)) = money.filter(|&(total, _)| balance > total) {
-                report.more_than_there_is(shown, account, total, source);
+    let has_overdraft = balances().any(|(.., balance)| balance < 0);
+    let money = initial.map(|balances| (total(balances), None)).or_else(snapshot).filter(|_| !has_overdraft);
+    let moved = initial.map(|initial| (initial, transfers(operations)));
+    let known = LazyCell::new(|| KnownCauses::new(initial, operations));
+    let (mut findings, mut first_wrong, mut reported) = (Findings::new(), HashMap::new(), BTreeSet::new());
+    for (operation, account, observed) in balances() {
+        let (read, balance) = (Op::from(operation), i128::from(observed));
+        let (name, source, gap, facts) = if let Some((total, source)) =
+            money.filter(|&(total, _)| balance > total)
+        {
+            let (account, total) = (account.clone(), Amount(total));
+            let facts =
+                BankFacts::BalanceOverTotal { read, account, observed, total, source: source.map(Op::Index) };
+            (PHANTOM_VALUE, source, balance - total.0, facts)
+        } else {
+            // Accounts that do not exist are left to the bank's own check.
+            let Some((&first, moved)) =
+                moved.as_ref().and_then(|(initial, moved)| Some((initial.get(account)?, moved)))
+            else {
                 continue;
-            }
-            let Some((first, transfers)) = initial.zip(transfers.as_ref()) else { continue };
-            // Of accounts that do not exist the check of the bank tells.
-            let Some(&first) = first.get(account) else { continue };
-            let end = answered(operation);
-            let none = (Sums::default(), Sums::default());
-            let (moved, failed) = transfers.get(account.as_str()).unwrap_or(&none);
-            let by = balance - i128::from(first);
-            if !moved.explain(&none.0, end, by) {
-                let name = name(moved.explain(failed, end, by), moved.explain(&none.0, Moment::END, by));
-                let (low, high) = moved.bounds(end);
-                report.unreachable(name, shown, account, (low + i128::from(first), high + i128::from(first)));
-            }
-        }
+            };
+            let Some((name, expected)) =
+                unreachable(first.into(), moved.get(account), answered(operation), balance)
+            else {
+                continue;
+            };
+            let facts = BankFacts::UnreachableBalance {
+                read,
+                account: account.clone(),
+                observed,
+                expected: expected.into(),
+            };
+            (name, None, (expected.0 - balance).max(balance - expected.1), facts)
+        };
+        // Another check counts the reads of a cause that it knows.
+        let (name, cause) = match known.blame(operation, account, gap) {
+            Some(blame) if !reported.insert(blame) => continue,
+            Some(blame) => blame,
+            None => (name, *first_wrong.entry((name, account)).or_insert(operation.index)),
+        };
+        let ops = source.into_iter().chain([operation.index]).collect();
+        findings.add(Finding::new(name, operation.key(), ops, facts).caused_by(cause));
     }
+    findings.stat("values", balances().count());
+    findings.report()
+}
+
+/// If the transfers invoked before `end` cannot lead from the first balance to this one: its name, and their range.
+fn unreachable(
+    first: i128,
+    moved: Option<&(Sums, Sums)>,
+    end: Moment,
+    balance: i128,
+) -> Option<(&'static str, (i128, i128))> {
+    let none = (Sums::default(), Sums::default());
+    let ((moved, failed), by) = (moved.unwrap_or(&none), balance - first);
+    if moved.explain(&none.0, end, by) {
+        return None;
+    }
+    let name = if moved.explain(failed, end, by) {
+        ABORTED_READ
+    } else if moved.explain(&none.0, Moment::END, by) {
+        FUTURE_READ
+    } else {
+        PHANTOM_VALUE
+    };
+    let (low, high) = moved.bounds(end);
+    Some((name, (low + first, high + first)))
 }
 
 /// What transfers moved into each account and out of it: those that did not certainly fail, and those that did.

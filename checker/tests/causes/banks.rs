@@ -3,7 +3,11 @@
 use std::collections::BTreeSet;
 
 use growler_checker::finding::Finding;
-use growler_checker::history::{Event, HistoryBuilder};
+use growler_checker::history::{Event, History, HistoryBuilder};
+use growler_checker::invariants::bank::{Balances, Bank};
+use growler_checker::invariants::transfers::Transfers;
+use growler_checker::provenance::Provenance;
+use growler_checker::verdict::{Budget, Check};
 use growler_checker::{Evaluation, Options};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
@@ -243,7 +247,6 @@ fn the_mildest_cause_that_explains_the_later_reads_is_the_name() {
             [expected],
             "{text}: {evaluation:#?}"
         );
-        evaluation.findings().for_each(|found| eprintln!("{}", found.anomaly.explanation));
     }
 }
 
@@ -255,6 +258,28 @@ fn snapshots_that_disagree_on_the_order_of_transfers_are_not_stale() {
     let history = history.invoke(1, "transfer", moved("b")).invoke(2, "transfer", moved("c"));
     let history = history.read(0, held(4, 6, 5)).read(0, held(4, 5, 6)).ok(1, moved("b")).ok(2, moved("c"));
     assert_eq!(causes(&run(&history.read(0, held(3, 6, 6)).events())), ["nonlinearizable"]);
+}
+
+#[test]
+fn all_checks_give_one_cause_the_same_name() {
+    let initial = || Balances::from(["a", "b"].map(|name| (name.to_owned(), 50)));
+    let checks: [&dyn Check; 3] =
+        [&Bank::new(initial()), &Transfers::new(initial()), &Provenance::of_bank(initial())];
+    for (text, name, reporting) in [
+        ("a3b 44,56 44,56", "double-apply", 2),
+        ("a3b! 47,53 47,53", "aborted-read", 2),
+        ("a3b 47,56 47,56", "wrong-total", 3),
+    ] {
+        let events = written(text);
+        let history = History::new(&events).unwrap();
+        let found: Vec<_> =
+            checks.iter().flat_map(|check| check.examine(&history, &Budget::default()).findings).collect();
+        assert_eq!(found.len(), reporting, "{text}: {found:#?}");
+        assert!(
+            found.iter().all(|one| one.name() == name && one.cause == found[0].cause),
+            "{text}: {found:#?}"
+        );
+    }
 }
 
 #[test]

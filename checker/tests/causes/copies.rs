@@ -183,10 +183,6 @@ fn a_planted_cause_is_one_finding_with_its_name() {
                 let name = if cause.starts_with("replicated") && !is_end { "stale-read" } else { cause };
                 assert_eq!(assert_cause(&evaluation, cause, &label), [name], "{label}: {evaluation:#?}");
                 assert!(evaluation.passes(&[name]), "{label}: {evaluation:#?}");
-                evaluation
-                    .findings()
-                    .filter(|_| seed == 0)
-                    .for_each(|found| eprintln!("{}", found.anomaly.explanation));
             }
         }
     }
