@@ -122,6 +122,8 @@ pub(crate) struct Transfer<'h> {
     pub(crate) amount: i128,
     /// Whether it stands for a fault of its operation, such as a second application. It then counts as indeterminate.
     pub(super) is_assumed: bool,
+    /// Whether it changes only the account `to`. Only an assumed one may.
+    pub(super) is_half: bool,
 }
 
 impl<'h> Transfer<'h> {
@@ -144,6 +146,7 @@ impl<'h> Transfer<'h> {
             to: account("to")?,
             amount: argument.get("amount").and_then(Value::as_i64)?.into(),
             is_assumed: false,
+            is_half: false,
         })
     }
 
@@ -223,20 +226,50 @@ pub(crate) type Blame = (&'static str, u64);
 #[derive(Debug, Default)]
 pub(crate) struct WrongTotals {
     by_read: BTreeMap<u64, Blame>,
-    /// If the last snapshot is wrong: the invocation of the last right one, and the finding of the last.
-    lasting: Option<(Option<usize>, Blame)>,
+    pub(super) lasting: Option<Lasting>,
+}
+
+/// A wrong total that several snapshots in a row show, or the last one: the stored balances may be wrong from then on.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Lasting {
+    /// The invocation of the last right snapshot before it.
+    pub(super) since: Option<usize>,
+    /// The completion of the first wrong snapshot.
+    pub(super) until: Option<usize>,
+    /// By how much the total is off, if all later snapshots agree on that.
+    pub(super) gap: Option<i128>,
+    /// Whether the last snapshot is wrong.
+    pub(super) remains: bool,
+    /// The finding of the last wrong snapshot.
+    blame: Blame,
+    is_repeated: bool,
 }
 
 impl WrongTotals {
-    /// The finding that covers a read: its own, or the last one if the total may have been wrong for good by then.
+    /// The finding that covers a read: its own, or the last one if the stored balances may have been wrong by then.
     pub(crate) fn blame(&self, read: &Operation<'_>) -> Option<Blame> {
-        let lasting = || self.lasting.filter(|&(right, _)| read.ret > right && !is_snapshot(read));
-        self.by_read.get(&read.index).copied().or_else(|| Some(lasting()?.1))
+        let lasting =
+            self.lasting.filter(|lasting| read.ret > lasting.since && Some(read.call) != lasting.since);
+        self.by_read.get(&read.index).copied().or(lasting.map(|lasting| lasting.blame))
     }
 
-    /// The invocation of the last right snapshot, or 0, if all later ones are wrong.
-    pub(super) fn wrong_since(&self) -> Option<usize> {
-        self.lasting.map(|(right, _)| right.unwrap_or(0))
+    pub(super) fn is_empty(&self) -> bool {
+        self.by_read.is_empty()
+    }
+
+    fn add(&mut self, read: &Operation<'_>, blame: Blame, gap: i128, since: Option<usize>) {
+        self.by_read.insert(read.index, blame);
+        let first =
+            Lasting { since, until: read.ret, gap: Some(gap), remains: true, blame, is_repeated: false };
+        let known = self.lasting.unwrap_or(first);
+        let is_repeated = known.is_repeated || (blame.0 != anomaly::TORN_READ && blame.1 != read.index);
+        let gap = known.gap.filter(|&same| same == gap);
+        self.lasting = Some(Lasting { gap, remains: true, blame, is_repeated, ..known });
+    }
+
+    fn add_right(&mut self) {
+        let repeated = self.lasting.filter(|lasting| lasting.is_repeated);
+        self.lasting = repeated.map(|lasting| Lasting { gap: None, remains: false, ..lasting });
     }
 }
 
@@ -343,8 +376,8 @@ impl Audit<'_, '_> {
     fn total(&mut self, operation: &Operation<'_>, total: i128, expected: i128) {
         let Operation { index, call, ret, .. } = *operation;
         if total == expected {
-            (self.last_right, self.same_total, self.wrong_totals.lasting) = (Some((index, call)), None, None);
-            return;
+            (self.last_right, self.same_total) = (Some((index, call)), None);
+            return self.wrong_totals.add_right();
         }
         let Ledger { open, transfers, source, .. } = self.ledger;
         let is_right_later = self.ending.right_until > ret;
@@ -369,8 +402,7 @@ impl Audit<'_, '_> {
                 BankFacts::WrongTotal { read, observed, expected, source: source.as_ref().map(Op::from) };
             ((anomaly::WRONG_TOTAL, same.1), ops, facts)
         };
-        self.wrong_totals.by_read.insert(index, blame);
-        self.wrong_totals.lasting = Some((self.last_right.map(|(_, call)| call), blame));
+        self.wrong_totals.add(operation, blame, total - expected.0, self.last_right.map(|(_, call)| call));
         self.add(blame, ops, facts);
     }
 

@@ -25,18 +25,19 @@ mod state;
 mod subsets;
 mod suspects;
 mod sweep;
+mod totals;
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use bounds::{Bounds, Wrong};
-use causes::{Causes, is_same_read, reading};
+use bounds::Bounds;
+use causes::Causes;
 use problem::Problem;
-use sweep::{End, sweep};
+use sweep::{Cause, End, sweep};
 
 use super::bank::{Balances, Bank, Blame, Transfer, WrongTotals, is_snapshot, reads};
 use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY};
 use crate::finding::Finding;
-use crate::finding::facts::bank::BankFacts;
 use crate::findings::Findings;
 use crate::history::{History, Operation};
 use crate::verdict::{Budget, Check, CheckResult, Report};
@@ -75,7 +76,8 @@ impl Transfers {
     }
 
     fn examine_operations(&self, operations: &[Operation<'_>], budget: &Budget) -> Report {
-        let transfers: Vec<_> = operations.iter().filter_map(Transfer::of).collect();
+        let possible: Vec<_> = operations.iter().filter_map(Transfer::of).collect();
+        let mut transfers = Cow::Borrowed(&possible[..]);
         let mut strong: Vec<_> = reads(operations).filter(|read| is_strong(read)).collect();
         let last = strong.iter().map(|read| read.call).max();
         let Bounds { mut wrong, balances, compared } =
@@ -83,19 +85,32 @@ impl Transfers {
         let mut findings = Findings::new();
         findings.stat("balances", balances);
         findings.stat("balances_compared", compared);
-        let accounts = self.accounts(&transfers, &strong);
+        let accounts = self.accounts(&possible, &strong);
         let mut whole = self.whole(&accounts, &transfers, &strong);
+        let attempts: Vec<_> = operations.iter().filter_map(Transfer::attempted).collect();
+        let mut has_torn = false;
         if !wrong.is_empty() || !whole.conserves_money() {
             let totals =
                 Bank::wrong_totals(Some(&self.initial).filter(|initial| !initial.is_empty()), operations);
-            exclude_wrong_totals(&totals, &mut strong, &mut wrong, &mut findings);
+            has_torn = !totals.is_empty();
+            totals::exclude(
+                &totals,
+                &wrong,
+                &self.initial,
+                &attempts,
+                transfers.to_mut(),
+                &mut strong,
+                &mut findings,
+            );
+            wrong = Bounds::check(&self.initial, &transfers, &strong, |_, _| true).wrong;
             whole = self.whole(&accounts, &transfers, &strong);
         }
-        let attempts: Vec<_> = operations.iter().filter_map(Transfer::attempted).collect();
         let steps = budget.steps.min(STEPS.0 + STEPS.1 * (transfers.len() + strong.len()) as u64);
         let mut causes = Causes::new(&self.initial, &transfers, &strong);
         let mut left = Budget { steps, ..*budget };
-        let (faults, end) = sweep(&whole, &attempts, !wrong.is_empty(), &mut left);
+        let (mut faults, end) = sweep(&whole, &attempts, !wrong.is_empty(), &mut left);
+        // Where snapshots are torn, some have the right total by chance. Their accounts are checked one by one.
+        faults.retain(|fault| !has_torn || !matches!(fault.cause, Cause::Unknown | Cause::Passing(_)));
         findings.stat("steps", steps - left.steps);
         match end {
             End::Stopped(read) if wrong.is_empty() && faults.is_empty() => findings.undecided(format!(
@@ -107,7 +122,7 @@ impl Transfers {
         }
         if let End::Explained { late, unseen } = end {
             note_indeterminate(late, unseen, &mut findings);
-            if whole.reads.len() < strong.len() {
+            if has_torn || whole.reads.len() < strong.len() {
                 let budget = Budget { steps: steps / ACCOUNTS_PART, ..*budget };
                 sweep_each(&accounts, &attempts, !wrong.is_empty(), budget, &mut causes, &mut findings);
             }
@@ -195,35 +210,6 @@ impl<'h> KnownCauses<'h> {
 /// Whether a read shows every write of an item that was acknowledged before.
 fn is_strong(read: &Operation<'_>) -> bool {
     !read.is_eventual() && read.via() != Some("gsi")
-}
-
-/// Leaves out the reads that a wrong total explains. Their first wrong balances get the name and cause that the check
-/// `bank` gives, which counts the reads.
-fn exclude_wrong_totals(
-    totals: &WrongTotals,
-    reads: &mut Vec<&Operation<'_>>,
-    wrong: &mut Vec<Wrong<'_>>,
-    findings: &mut Findings,
-) {
-    let mut reported = BTreeSet::new();
-    for balances in wrong.chunk_by(is_same_read) {
-        let blame = totals.blame(&balances[0].read);
-        let Some((name, cause)) = blame.filter(|&blame| reported.insert(blame)) else { continue };
-        let facts = BankFacts::UnexplainedBalances { earlier: None, reading: reading(balances) };
-        findings.add(Finding::new(name, None, vec![balances[0].read.index], facts).caused_by(cause));
-    }
-    if let Some(since) = totals.wrong_since() {
-        let mut unchecked =
-            reads.iter().filter(|read| read.ret > Some(since) && totals.blame(read).is_some());
-        if let (Some(first), Some(_)) = (unchecked.next(), unchecked.next()) {
-            findings.undecided(format!(
-                "the total never becomes right again, so the reads from event {} on may hide other anomalies",
-                first.index
-            ));
-        }
-    }
-    wrong.retain(|wrong| totals.blame(&wrong.read).is_none());
-    reads.retain(|read| totals.blame(read).is_none());
 }
 
 fn note_indeterminate(late: usize, unseen: usize, findings: &mut Findings) {

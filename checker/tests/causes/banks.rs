@@ -160,8 +160,7 @@ fn a_planted_cause_is_one_finding_with_its_name() {
                     let evaluation = run(&simulate(seed, via, &[(*cause, round, 0)]));
                     assert_cause(&evaluation, name, &label);
                     assert_eq!(causes(&evaluation), [*name], "{label}: {evaluation:#?}");
-                    // The transfers cannot be checked once the total is wrong for good.
-                    assert_eq!(evaluation.passes(&[name]), *cause != HalfApplied, "{label}: {evaluation:#?}");
+                    assert!(evaluation.passes(&[name]), "{label}: {evaluation:#?}");
                 }
             }
         }
@@ -180,7 +179,8 @@ fn allowing_one_cause_hides_no_other() {
                 let both = run(&simulate(seed, None, &[(one, rounds[0], 0), (other, rounds[1], 2)]));
                 assert_not_hidden(first, second, &both, &label);
                 assert!(one == other || !both.passes(&[one_name]), "{label}");
-                if one != HalfApplied && other != HalfApplied {
+                // Once the total is wrong for good, a second wrong total has no more specific name.
+                if !matches!((one, other), (HalfApplied, HalfApplied | Torn) | (Torn, HalfApplied)) {
                     let names: BTreeSet<_> = both.findings().map(Finding::name).collect();
                     assert_eq!(names, [one_name, other_name].into(), "{label}: {both:#?}");
                     assert!(both.passes(&[one_name, other_name]), "{label}: {both:#?}");
@@ -190,13 +190,13 @@ fn allowing_one_cause_hides_no_other() {
     }
 }
 
-/// Operations in sequence on three accounts. `50,47,53` is a snapshot; `a3b`, `a3b!` and `a3b?` are transfers that were
+/// Operations in sequence on up to four accounts. `50,47,53` is a snapshot; `a3b`, `a3b!` and `a3b?` are transfers that were
 /// acknowledged, failed and indeterminate.
 fn written(text: &str) -> Vec<Event> {
     let add = |history: HistoryBuilder, (word, process): (&str, u64)| {
         if word.contains(',') {
             let held = word.split(',').map(|balance| json!(balance.parse::<i64>().unwrap()));
-            return history.read(process, ["a", "b", "c"].into_iter().zip(held).collect::<Value>());
+            return history.read(process, ["a", "b", "c", "d"].into_iter().zip(held).collect::<Value>());
         }
         let argument =
             json!({"from": &word[..1], "to": &word[2..3], "amount": word[1..2].parse::<i64>().unwrap()});
@@ -248,6 +248,12 @@ fn the_mildest_cause_that_explains_the_later_reads_is_the_name() {
             "{text}: {evaluation:#?}"
         );
     }
+}
+
+#[test]
+fn a_stale_read_hides_no_loss_that_is_within_the_bounds() {
+    let text = "25,25,25,25 a3b 25,25,25,25 22,28,25,25 d4c? c3d 22,28,25,25 22,28,25,25 22,28,25,25";
+    assert_eq!(causes(&run(&written(text))), ["lost-write", "stale-read"]);
 }
 
 #[test]

@@ -159,7 +159,7 @@ impl BankFacts {
             ),
             Self::LostTransfer { transfer: None, reading } => {
                 format!(
-                    "{} Later reads do not put this right, as if acknowledged transfers were lost.",
+                    "{} Later reads do not put this right, as if acknowledged transfers were lost, wholly or in part.",
                     reading.after(None, text)
                 )
             }

@@ -69,8 +69,10 @@ impl<'h> Bounds<'h> {
 
 /// The accounts that the transfers name.
 fn accounts<'t>(initial: &Balances, transfers: &'t [Transfer<'_>]) -> BTreeMap<&'t str, Account> {
-    let sides =
-        |transfer: &'t Transfer<'_>| [(&*transfer.from, -transfer.amount), (&*transfer.to, transfer.amount)];
+    let sides = |transfer: &'t Transfer<'_>| {
+        let sides = [(&*transfer.from, -transfer.amount), (&*transfer.to, transfer.amount)];
+        sides.into_iter().skip(transfer.is_half.into())
+    };
     let mut accounts = BTreeMap::new();
     for transfer in transfers {
         for (name, by) in sides(transfer) {

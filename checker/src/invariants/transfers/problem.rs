@@ -88,7 +88,7 @@ impl<'h> Problem<'h> {
     /// What a transfer does to these accounts. None if it concerns none of them.
     pub(super) fn sides(&self, transfer: &Transfer<'_>) -> Option<Sides> {
         let number = |name| self.accounts.binary_search(name).ok();
-        Some(match (number(&transfer.from), number(&transfer.to)) {
+        Some(match (number(&transfer.from).filter(|_| !transfer.is_half), number(&transfer.to)) {
             (None, None) => return None,
             (Some(from), Some(to)) if from == to => [(from, 0); 2],
             (Some(from), Some(to)) => [(from, -transfer.amount), (to, transfer.amount)],

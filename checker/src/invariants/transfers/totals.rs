@@ -1,0 +1,99 @@
+//! Takes wrong totals as given, since the check `bank` reports them, so that the rest can be searched.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::bounds::{Bounds, Wrong};
+use super::causes::{is_same_read, reading};
+use crate::anomaly::{DOUBLE_APPLY, LOST_WRITE};
+use crate::finding::Finding;
+use crate::finding::facts::bank::BankFacts;
+use crate::findings::Findings;
+use crate::history::Operation;
+use crate::invariants::bank::{Balances, Lasting, Transfer, WrongTotals};
+
+/// Adds half a transfer if that explains a lasting wrong total, and leaves out the other reads that a wrong total explains.
+/// `wrong` has the balances outside their bounds. Those get the name and cause that `bank` gives, which counts the reads.
+pub(super) fn exclude<'h>(
+    totals: &WrongTotals,
+    wrong: &[Wrong<'_>],
+    initial: &Balances,
+    attempts: &[Transfer<'h>],
+    transfers: &mut Vec<Transfer<'h>>,
+    reads: &mut Vec<&Operation<'_>>,
+    findings: &mut Findings,
+) {
+    let mut reported = BTreeSet::new();
+    for balances in wrong.chunk_by(is_same_read) {
+        let blame = totals.blame(&balances[0].read);
+        let Some((name, cause)) = blame.filter(|&blame| reported.insert(blame)) else { continue };
+        let facts = BankFacts::UnexplainedBalances { earlier: None, reading: reading(balances) };
+        findings.add(Finding::new(name, None, vec![balances[0].read.index], facts).caused_by(cause));
+    }
+    let Some(lasting) = totals.lasting else { return reads.retain(|read| totals.blame(read).is_none()) };
+    let later = &wrong[wrong.partition_point(|wrong| wrong.read.ret <= lasting.since)..];
+    // Only a balance outside its bounds shows which account has the half.
+    if let Some(all) = with_half(lasting, initial, attempts, transfers, reads).filter(|_| !later.is_empty()) {
+        *transfers = all;
+        reads.retain(|read| read.ret > lasting.since || totals.blame(read).is_none());
+    } else {
+        report_unsearched(lasting, later, findings);
+        reads.retain(|read| totals.blame(read).is_none());
+    }
+}
+
+/// The transfers, and half of one that was open when the total went wrong and has the amount by which it is off. Of several,
+/// the one that leaves the fewest wrong balances.
+fn with_half<'h>(
+    lasting: Lasting,
+    initial: &Balances,
+    attempts: &[Transfer<'h>],
+    transfers: &[Transfer<'h>],
+    reads: &[&Operation<'_>],
+) -> Option<Vec<Transfer<'h>>> {
+    let gap = lasting.gap?;
+    let fits = |transfer: &&Transfer<'h>| {
+        let is_open = transfer.ended().is_none_or(|end| Some(end) > lasting.since);
+        transfer.amount.abs() == gap.abs() && is_open && Some(transfer.operation.call) < lasting.until
+    };
+    let mut halves = BTreeMap::new();
+    for transfer in attempts.iter().filter(fits) {
+        for account in [&transfer.from, &transfer.to] {
+            halves.entry(account).or_insert(transfer);
+        }
+    }
+    let assume = |(account, transfer): (&String, &Transfer<'h>)| {
+        let half = Transfer {
+            to: account.clone(),
+            amount: gap,
+            is_assumed: true,
+            is_half: true,
+            ..transfer.clone()
+        };
+        let mut all = transfers.to_vec();
+        all.insert(all.partition_point(|other| other.operation.call <= half.operation.call), half);
+        all
+    };
+    halves
+        .into_iter()
+        .map(assume)
+        .min_by_key(|all| Bounds::check(initial, all, reads, |_, _| true).wrong.len())
+}
+
+/// Reports the reads after a total went wrong in several ways. `wrong` has their balances that are outside their bounds.
+fn report_unsearched(lasting: Lasting, wrong: &[Wrong<'_>], findings: &mut Findings) {
+    findings.blind_spot("the totals differ, so the balances were checked only against bounds");
+    let by_read: Vec<_> = wrong.chunk_by(is_same_read).collect();
+    let Some(first) = by_read.first() else { return };
+    let for_good = by_read.iter().find(|read| read.iter().any(|wrong| wrong.lasts));
+    let Some(proof) = for_good.or(lasting.remains.then_some(first)) else {
+        let read = first[0].read.index;
+        return findings.undecided(format!(
+            "the totals differ, so the reads from event {read} on may hide other anomalies"
+        ));
+    };
+    let (read, facts) =
+        (proof[0].read.index, BankFacts::LostTransfer { transfer: None, reading: reading(proof) });
+    let finding =
+        Finding::new(LOST_WRITE, None, vec![read], facts).named_after_mildest(&[LOST_WRITE, DOUBLE_APPLY]);
+    findings.add(Finding { count: by_read.len() as u64, ..finding.caused_by(read) });
+}
