@@ -34,7 +34,7 @@ use report::Report;
 use says::ObjectKind;
 
 use crate::causes::counter::namer::{Namer, Rule, WrongSum};
-use crate::causes::sums::{self, Sums};
+use crate::causes::sums::Sums;
 use crate::causes::texts::{By, Texts};
 use crate::causes::{Cause, counter, invoked_at};
 use crate::finding::Op;

@@ -13,8 +13,8 @@ use std::collections::{BTreeSet, HashMap};
 use serde_json::Value;
 
 use super::answered;
-use crate::causes::sums::Sums;
 use crate::anomaly::{ABORTED_READ, FUTURE_READ, PHANTOM_VALUE};
+use crate::causes::sums::Sums;
 use crate::finding::facts::bank::{Amount, BankFacts};
 use crate::finding::{Finding, Op};
 use crate::findings::Findings;

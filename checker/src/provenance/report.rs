@@ -7,7 +7,6 @@ use super::says::{Facet, ObjectKind};
 use super::versions::Wrong;
 use crate::anomaly;
 use crate::causes::{Cause, Causes, Exclusion};
-use crate::finding::facts::object::number;
 use crate::finding::facts::provenance::{Observation, ProvenanceFacts, Role, Versioned};
 use crate::finding::{Finding, Op};
 use crate::findings::Findings;
@@ -154,44 +153,6 @@ impl<'o, 'h> Report<'o, 'h> {
             );
             Cause { proof: writes, exclusions: vec![Exclusion::Whole(place)], ..cause }
         });
-    }
-
-    /// A balance that no transfers lead to.
-    pub(super) fn unreachable(
-        &mut self,
-        name: &'static str,
-        shown: Shown<'h>,
-        account: &str,
-        (low, high): (i128, i128),
-    ) {
-        let (read, account, observed) =
-            (self.cite(shown.place.index()), account.to_owned(), shown.value.clone());
-        let facts = ProvenanceFacts::UnreachableBalance {
-            read,
-            account,
-            observed,
-            min: number(low),
-            max: number(high),
-        };
-        self.single(name, shown.place, None, facts);
-    }
-
-    /// A balance that is greater than all money; `source` is the read that says how much that is.
-    pub(super) fn more_than_there_is(
-        &mut self,
-        shown: Shown<'h>,
-        account: &str,
-        total: i128,
-        source: Option<Place>,
-    ) {
-        let facts = ProvenanceFacts::BalanceAboveTotal {
-            read: self.cite(shown.place.index()),
-            account: account.to_owned(),
-            observed: shown.value.clone(),
-            total: number(total),
-            snapshot: source.map(|source| self.cite(source.index())),
-        };
-        self.single(anomaly::PHANTOM_VALUE, shown.place, source, facts);
     }
 
     /// A value beside a version that is not its own.

@@ -18,9 +18,6 @@ facts! {
         LaterWrite { observation: Observation, write: Op },
         /// No put followed by appends gives the string.
         NoWritesOfString { read: Op },
-        UnreachableBalance { read: Op, account: String, observed: Value, min: Value, max: Value },
-        /// Without a `snapshot`, the total is that of the initial balances.
-        BalanceAboveTotal { read: Op, account: String, observed: Value, total: Value, snapshot: Option<Op> },
         /// No write of the value has the version.
         ForeignVersion { observed: Versioned },
         /// One version has two values, or one write two versions.
@@ -82,9 +79,6 @@ impl ProvenanceFacts {
     }
 
     pub(super) fn explain(&self, text: &Narrator<'_, '_>, _anomaly: &Anomaly) -> String {
-        let balance = |read: &Op, account: &str, observed: &Value| {
-            text.did(*read, &format!("read a balance of {observed} in account {account}"))
-        };
         capitalised(&match self {
             Self::NoWrite { observation } => {
                 format!("{}, but no operation had {}.", observation.clause(text), observation.produced(text))
@@ -105,20 +99,6 @@ impl ProvenanceFacts {
                 "{}, but that string cannot be built from the puts and appends invoked by then.",
                 quoting::clause(text, *read, &[])
             ),
-            Self::UnreachableBalance { read, account, observed, min, max } => format!(
-                "{}, but the transfers invoked by then allow only {min} to {max}, in steps of their amounts.",
-                balance(read, account, observed)
-            ),
-            Self::BalanceAboveTotal { read, account, observed, total, snapshot } => {
-                let source = snapshot.filter(|snapshot| text.find(*snapshot).is_some()).map_or_else(
-                    || format!("the initial balances add up to only {total}"),
-                    |snapshot| text.did(snapshot, &format!("read balances that add up to only {total}")),
-                );
-                format!(
-                    "{}, but {source}. Transfers do not change the total.",
-                    balance(read, account, observed)
-                )
-            }
             Self::ForeignVersion { observed } if observed.value.is_null() => {
                 format!("{}, but that version belongs to a write, not to a delete.", observed.clause(text))
             }
