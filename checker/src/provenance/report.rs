@@ -103,6 +103,9 @@ impl<'o, 'h> Report<'o, 'h> {
             observed: shown.value.clone(),
         };
         let (name, write) = (name(failed.is_some(), later.is_some()), failed.or(later).map(Id::index));
+        // No response returned the value that a condition required: the condition was false, unless a failed write made it true.
+        let was_false = role == Role::Condition && (failed.is_none() || operation.observed().is_some());
+        let name = if was_false { anomaly::CONDITION_ACCEPTED } else { name };
         let facts = match write.map(|write| self.cite(write)) {
             Some(write) if failed.is_some() => ProvenanceFacts::FailedWrite { observation, write },
             Some(write) => ProvenanceFacts::LaterWrite { observation, write },

@@ -72,7 +72,7 @@ fn every_model_and_promise_agrees_with_the_statement() {
             "{model} as {promise}: {share} of the histories are violations"
         );
     }
-    assert_eq!(names.len(), 4, "{names:?}");
+    assert_eq!(names.len(), 5, "{names:?}");
     eprintln!("{checked} histories, findings: {names:?}");
 }
 

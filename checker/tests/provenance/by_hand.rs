@@ -90,7 +90,11 @@ fn old_images_and_conditions_count_as_seen() {
         found.kind == "phantom-value" && found.explanation.contains("failed to change 3 to 4, finding 9"),
         "{found:?}"
     );
-    assert_eq!(kinds("cas-register", wrote().cas(1, 9, 4)), ["phantom-value"], "its condition held on 9");
+    assert_eq!(
+        kinds("cas-register", wrote().cas(1, 9, 4)),
+        ["condition-held-though-it-failed"],
+        "its condition held on 9"
+    );
     let fine = wrote().invoke(1, "cas", json!([1, 4])).ok_observed(1, 1).invoke(2, "cas", json!([7, 8]));
     assert_eq!(kinds("cas-register", fine.condition_met(2, 4).read(1, 4)), [""; 0]);
     assert_eq!(

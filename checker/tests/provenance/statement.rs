@@ -196,7 +196,14 @@ fn brought(of_key: &[&Op], op: &Op, model: &str) -> Found {
             let attempted = of_key.iter().filter(brings).any(|other| other.failed() && other.call < op.end());
             // A lock gives its token only with the answer, so who failed brought none.
             let later = of_key.iter().filter(brings).any(|other| !other.failed());
-            found.push((named(attempted && model != "mutex", later), vec![op.index]));
+            let is_condition = op.f == "cas" && shown.1 != op.observed();
+            let has_image = op.answer.as_ref().is_some_and(|(_, event)| event.observed.is_some());
+            let name = if is_condition && (has_image || !attempted) {
+                "condition-held-though-it-failed"
+            } else {
+                named(attempted && model != "mutex", later)
+            };
+            found.push((name, vec![op.index]));
         }
     }
     found
