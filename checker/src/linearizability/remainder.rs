@@ -174,8 +174,10 @@ impl<'o, 'h> Remainder<'o, 'h> {
             .filter(|entry| entry.says(facet))
             .partition(|entry| kinds.of(entry, facet).is_some_and(|kind| wrong.contains(&kind)));
         let Some((last, _)) = self.findings.last_mut() else { return };
-        if is_last || (others.is_empty() && facet != Facet::Acknowledgements) {
-            self.unchecked = self.unchecked.or((!others.is_empty()).then_some(facet));
+        // Failed writes are no entries, so some outcomes may be left in any case.
+        let is_any_left = !others.is_empty() || facet == Facet::Acknowledgements;
+        if is_last || !is_any_left {
+            self.unchecked = self.unchecked.or(is_any_left.then_some(facet));
             last.anomaly.dropped.push(Dropped::whole(None, facet));
             self.has_fewer_reads &= facet != Facet::Reads;
             self.left = Cow::Owned(self.left.without_all(&[facet]));

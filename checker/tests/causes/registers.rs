@@ -325,7 +325,7 @@ fn many_findings_of_one_name_hide_no_other_on_their_key() {
     let ignored = (1..=100)
         .fold(new().write(0, 0), |history, n| history.invoke(0, "cas", json!([-1, n])).ok_observed(0, n - 1));
     assert!(passes(ignored.clone(), &[ACCEPTED]));
-    let rejected = ignored.invoke(0, "cas", json!([100, 101])).condition_failed(0);
+    let rejected = ignored.invoke(0, "cas", json!([100, 101])).condition_met(0, 100);
     assert!(!passes(rejected.clone(), &[ACCEPTED]) && passes(rejected, &[ACCEPTED, REJECTED]));
 
     let aborted = (1..=200).fold(new(), |history, n| history.invoke(0, "write", n).fail(0).read(1, n));
