@@ -168,6 +168,10 @@ fn is_permanent(case: &Case<'_, '_>, write: &Operation<'_>, step: &Value) -> boo
 
 /// A cycle in which every missed write was missed by a ConditionCheck: a writing transaction's read of a key that it does not write.
 fn ignored_check(case: &Case<'_, '_>) -> Diagnosis {
+    // A ConditionCheck is right to miss a write that was lost.
+    if case.is(LOST_WRITE) {
+        return None;
+    }
     let missed = case.anomaly.dependencies.iter().filter(|edge| edge.kind == DependencyKind::Anti);
     let checks = missed.map(|edge| {
         let (transaction, key) = (case.proof.iter().find(|op| op.index == edge.before)?, edge.key.as_ref()?);
