@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use growler_checker::verdict::NOT_TESTED;
+use growler_checker::finding::{Note, NoteKind};
 
 use crate::dynamodb::{Answer, Client};
 use crate::patience::Patient;
@@ -59,8 +59,11 @@ impl Features {
     }
 
     /// One note for each that is left out.
-    pub(crate) fn notes(&self) -> Vec<String> {
-        self.0.iter().map(|(feature, reason)| format!("{NOT_TESTED}{} ({reason})", feature.name())).collect()
+    pub(crate) fn notes(&self) -> Vec<Note> {
+        self.0
+            .iter()
+            .map(|(feature, reason)| Note::new(NoteKind::NotTested, format!("{} ({reason})", feature.name())))
+            .collect()
     }
 }
 

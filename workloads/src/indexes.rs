@@ -12,6 +12,7 @@ use growler_checker::dynamodb::deadline;
 use growler_checker::dynamodb::indexes::{self, LOCAL_INDEX, WithIndexEntries};
 use growler_checker::dynamodb::item::{INDEX_KEY, INDEX_KEYS, Layout};
 use growler_checker::dynamodb::projection::index_entry;
+use growler_checker::finding::Note;
 use growler_checker::history::{INDEX_READ, INDEX_STATUS};
 use growler_checker::promise::Terms;
 use growler_checker::verdict::Check;
@@ -189,7 +190,11 @@ impl Workload for Indexes {
         both
     }
 
-    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<String>, SetUpError> {
+    async fn probe_features(
+        &mut self,
+        client: &Client,
+        journal: &dyn Journal,
+    ) -> Result<Vec<Note>, SetUpError> {
         use Feature::{
             DescendingQuery, GlobalIndex, IndexRange, IndexScan, LocalIndex, ParallelScan, ScanFilter,
         };
@@ -218,7 +223,10 @@ impl Workload for Indexes {
             return Err(SetUpError::unsupported(
                 client,
                 name,
-                format!("it rejects Query on an index; {}", notes.join("; ")),
+                format!(
+                    "it rejects Query on an index; {}",
+                    notes.iter().map(Note::to_string).collect::<Vec<_>>().join("; ")
+                ),
             ));
         }
         Ok(notes)

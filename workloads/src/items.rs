@@ -24,6 +24,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::projection::register_value;
+use growler_checker::finding::Note;
 use growler_checker::verdict::Check;
 use serde_json::{Value, json};
 
@@ -203,10 +204,14 @@ impl Workload for Items {
         self.table.create(client).await
     }
 
-    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<String>, SetUpError> {
+    async fn probe_features(
+        &mut self,
+        client: &Client,
+        journal: &dyn Journal,
+    ) -> Result<Vec<Note>, SetUpError> {
         self.probe_requests(client, journal).await?;
         let costs = if self.habits.removes { Vec::new() } else { self.odd_costs(client, journal).await };
-        Ok([costs, self.features.notes()].concat())
+        Ok(costs.into_iter().map(Note::remark).chain(self.features.notes()).collect())
     }
 
     fn generator(&self) -> Box<dyn Generator> {

@@ -6,6 +6,7 @@
 use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::item::LARGE;
+use growler_checker::finding::Note;
 use growler_checker::verdict::Check;
 use serde_json::Value;
 
@@ -97,7 +98,11 @@ impl Workload for Pagination {
         self.0.set_up(client).await
     }
 
-    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<String>, SetUpError> {
+    async fn probe_features(
+        &mut self,
+        client: &Client,
+        journal: &dyn Journal,
+    ) -> Result<Vec<Note>, SetUpError> {
         self.0.probe_requests(client, journal).await?;
         let obstacle = self.read_large_pages(client, journal).await?;
         self.0.features.leave_out(Feature::LargePages, obstacle);

@@ -18,6 +18,7 @@ pub(crate) mod strong;
 use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::item::Layout;
+use growler_checker::finding::Note;
 use growler_checker::verdict::Check;
 use serde::Serialize;
 use serde_json::Value;
@@ -250,7 +251,11 @@ impl Workload for Registers {
         Ok(())
     }
 
-    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<String>, SetUpError> {
+    async fn probe_features(
+        &mut self,
+        client: &Client,
+        journal: &dyn Journal,
+    ) -> Result<Vec<Note>, SetUpError> {
         if self.habits().is_some() { Ok(Vec::new()) } else { self.probe_writes(client, journal).await }
     }
 

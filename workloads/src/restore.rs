@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use async_trait::async_trait;
 use growler_checker::dynamodb::restore::{self as history, Request};
+use growler_checker::finding::Note;
 use growler_checker::history::{EventType, TRANSACTION};
 use growler_checker::verdict::Check;
 use serde_json::{Value, json};
@@ -184,7 +185,11 @@ impl Workload for Restores {
         Ok(())
     }
 
-    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<String>, SetUpError> {
+    async fn probe_features(
+        &mut self,
+        client: &Client,
+        journal: &dyn Journal,
+    ) -> Result<Vec<Note>, SetUpError> {
         let rejected = self.probe_transactions(client, journal).await?;
         self.features.leave_out(TRANSACTIONS, rejected);
         Ok(self.features.notes())

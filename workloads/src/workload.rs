@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
+use growler_checker::finding::Note;
 use growler_checker::history::{CONDITION_FAILED, CausalContext, Consistency, Event, EventType, Key, Name};
 use growler_checker::promise::{EVENTUAL, Terms, checks_on_terms};
 use growler_checker::verdict::Check;
@@ -91,7 +92,17 @@ pub trait Workload: Send + Sync {
     ///
     /// # Errors
     /// When it refuses a kind of operation, or nobody answers in time.
-    async fn probe(&mut self, _client: &Client, _journal: &dyn Journal) -> Result<Vec<String>, SetUpError> {
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<String>, SetUpError> {
+        Ok(self.probe_features(client, journal).await?.iter().map(Note::to_string).collect())
+    }
+
+    /// [`Workload::probe`] with typed notes, which growler's own workloads implement.
+    #[doc(hidden)]
+    async fn probe_features(
+        &mut self,
+        _client: &Client,
+        _journal: &dyn Journal,
+    ) -> Result<Vec<Note>, SetUpError> {
         Ok(Vec::new())
     }
 

@@ -8,6 +8,7 @@ mod external;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use growler_checker::finding::Note;
 use growler_checker::history::Event;
 use growler_checker::verdict::Check;
 use growler_nemesis::cluster::Cluster;
@@ -26,8 +27,8 @@ pub(crate) struct Prepared {
     pub(super) services: &'static [Service],
     /// The events that the set-up recorded.
     pub(super) before: Vec<Event>,
-    /// What the system lacks and the workload does without, as sentences.
-    pub(super) notes: Vec<String>,
+    /// What the system lacks and the workload does without.
+    pub(super) notes: Vec<Note>,
 }
 
 /// Why a set-up failed.

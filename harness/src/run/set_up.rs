@@ -77,7 +77,7 @@ impl Run {
             Some(Err(SetUpFailure::Environment(why))) => self.notes.environment.push(why),
             Some(Ok(Prepared { keys, services, before, notes })) if !self.interrupt.requested() => {
                 self.end_phase(SET_UP, began);
-                self.notes.warnings.extend(notes);
+                self.notes.typed.extend(notes);
                 let probes = Probes {
                     driver: Arc::clone(&driver),
                     keys,

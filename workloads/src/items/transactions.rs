@@ -9,6 +9,7 @@
 
 use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
+use growler_checker::finding::Note;
 use growler_checker::history::EventType;
 use growler_checker::verdict::Check;
 use serde_json::{Value, json};
@@ -94,9 +95,13 @@ impl Workload for Transactions {
         self.0.set_up(client).await
     }
 
-    async fn probe(&mut self, client: &Client, _journal: &dyn Journal) -> Result<Vec<String>, SetUpError> {
+    async fn probe_features(
+        &mut self,
+        client: &Client,
+        _journal: &dyn Journal,
+    ) -> Result<Vec<Note>, SetUpError> {
         // What is tried there are single items, and no transactions.
-        let missing = self.0.probe(client, &Unrecorded).await?;
+        let missing = self.0.probe_features(client, &Unrecorded).await?;
         // Now there is something that can be replaced.
         let put = Invocation { key: Some(PROBE.into()), ..write(PUT, 0.into()) };
         self.0.rejection(client, &Unrecorded, &put).await?;

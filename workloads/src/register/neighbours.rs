@@ -5,6 +5,7 @@
 
 use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
+use growler_checker::finding::Note;
 use growler_checker::history::{Event, Key};
 use growler_checker::verdict::Check;
 use rand::rngs::ChaCha8Rng;
@@ -90,8 +91,12 @@ impl Workload for Neighbours {
         self.noisy.set_up(client).await
     }
 
-    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<String>, SetUpError> {
-        let notes = self.quiet.probe(client, journal).await?;
+    async fn probe_features(
+        &mut self,
+        client: &Client,
+        journal: &dyn Journal,
+    ) -> Result<Vec<Note>, SetUpError> {
+        let notes = self.quiet.probe_features(client, journal).await?;
         self.noisy.images = self.quiet.images;
         Ok(notes)
     }

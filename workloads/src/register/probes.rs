@@ -14,8 +14,8 @@
 //!
 //! A script that meets anything else (a server that is still settling) begins again on another key.
 
+use growler_checker::finding::{Note, NoteKind};
 use growler_checker::history::{EventType, Key};
-use growler_checker::verdict::NOT_TESTED;
 use serde_json::{Value, json};
 
 use super::{Registers, recorded};
@@ -136,12 +136,13 @@ impl OldImages {
     }
 
     /// A note for each kind of image that the server does not return.
-    fn missing(&self) -> Vec<String> {
+    fn missing(&self) -> Vec<Note> {
         let note = |(parameter, old): (&str, Old)| {
             let missing = By::ALL.into_iter().filter(|by| !self.asks(*by, old)).map(By::operation);
             let calls = missing.collect::<Vec<_>>().join(", ");
             (!calls.is_empty()).then(|| {
-                format!("{NOT_TESTED}{parameter} ({calls}), which the server does not support; the run issues extra reads instead")
+                let why = "which the server does not support; the run issues extra reads instead";
+                Note::new(NoteKind::NotTested, format!("{parameter} ({calls}), {why}"))
             })
         };
         let images =
@@ -207,7 +208,7 @@ impl Registers {
         &mut self,
         client: &Client,
         journal: &dyn Journal,
-    ) -> Result<Vec<String>, SetUpError> {
+    ) -> Result<Vec<Note>, SetUpError> {
         for by in By::ALL {
             // Patience counts from the first failure on: a slow server may take its time for a script.
             let (mut patient, mut attempt) = (None, 1);

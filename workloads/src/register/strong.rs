@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
+use growler_checker::finding::Note;
 use growler_checker::history::Event;
 use growler_checker::verdict::Check;
 
@@ -65,8 +66,12 @@ impl Workload for StrongRegisters {
         self.registers.table.create_global(client, Replicated::Strongly).await
     }
 
-    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<String>, SetUpError> {
-        self.registers.probe(client, journal).await
+    async fn probe_features(
+        &mut self,
+        client: &Client,
+        journal: &dyn Journal,
+    ) -> Result<Vec<Note>, SetUpError> {
+        self.registers.probe_features(client, journal).await
     }
 
     fn generator(&self) -> Box<dyn Generator> {

@@ -143,7 +143,7 @@ impl Driver for DynamoDb {
             canary.set_up(client).await?;
             marks.get_mut().spawn(keep_marking(Arc::clone(canary), Arc::clone(client)));
             let keys = canary.discover(client, client.nodes()).await?;
-            let notes = workload.probe(client, &*journal).await?;
+            let notes = workload.probe_features(client, &*journal).await?;
             exchanges.record_set_up(exchange::take());
             Ok(Prepared { keys, services: workload.services(), before: journal.take_events(), notes })
         });

@@ -10,10 +10,12 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
-use growler_checker::anomaly::admits;
+use growler_checker::anomaly::{RESURRECTED, admits};
+use growler_checker::finding::{Finding, Severity};
 use growler_checker::history::{Event, History};
+use growler_checker::internal::Report;
 use growler_checker::transactions::online::Monitor;
-use growler_checker::verdict::{Anomaly, Budget, Check};
+use growler_checker::verdict::{Budget, Check};
 use tokio::sync::watch;
 
 use super::{Alarm, Shared};
@@ -35,28 +37,28 @@ pub(in crate::run) enum Judge {
 
 impl Judge {
     /// Takes the next event, and says what it found where it looked.
-    fn take(&mut self, event: Event) -> Vec<Anomaly> {
+    fn take(&mut self, event: Event) -> Vec<Finding> {
         match self {
             Self::Whole(_, events) => {
                 events.push(event);
                 Vec::new()
             }
             Self::Isolation(monitor) => {
-                monitor.observe(event).map_or_else(Vec::new, |answer| answer.anomalies)
+                monitor.observe(event).map_or_else(Vec::new, |result| Report::from(result).findings)
             }
         }
     }
 
     /// What is wrong in what there is now.
-    fn look(&mut self) -> Vec<Anomaly> {
+    fn look(&mut self) -> Vec<Finding> {
         match self {
             Self::Whole(checks, events) => match History::new(events) {
                 Ok(history) => {
-                    checks.iter().flat_map(|check| check.judge(&history, &BUDGET).anomalies).collect()
+                    checks.iter().flat_map(|check| check.examine(&history, &BUDGET).findings).collect()
                 }
                 Err(_) => Vec::new(),
             },
-            Self::Isolation(monitor) => monitor.look().anomalies,
+            Self::Isolation(monitor) => Report::from(monitor.look()).findings,
         }
     }
 }
@@ -102,8 +104,18 @@ impl Again {
         if found.is_empty() && looks {
             found = self.judge.look();
         }
-        let is_allowed = |kind: &str| self.allow.iter().any(|allowed| admits(allowed, kind));
-        let found = found.into_iter().find(|anomaly| !is_allowed(&anomaly.kind))?;
+        let found = found.into_iter().find(|finding| !self.may_be_allowed(finding))?.anomaly;
         Some(Alarm { kind: Some(found.kind), key: found.key, index, time })
+    }
+
+    /// Whether the finding is allowed, or may be once later operations show whether a missing write is late or lost.
+    fn may_be_allowed(&self, finding: &Finding) -> bool {
+        let is_open = |name: &str| {
+            matches!(Severity::of(name), Severity::Stale | Severity::Lost) || name == RESURRECTED
+        };
+        let allows = |allowed: &String| {
+            finding.names().any(|name| admits(allowed, name)) || (is_open(allowed) && is_open(finding.name()))
+        };
+        self.allow.iter().any(allows)
     }
 }

@@ -57,7 +57,7 @@ impl Windowed {
         let set_up = exchange::capturing(async {
             let keys = self.tenancy.reach(client, spec.load.time).await?;
             workload.set_up(client).await?;
-            let notes = workload.probe(client, &*journal).await?;
+            let notes = workload.probe_features(client, &*journal).await?;
             exchanges.record_set_up(exchange::take());
             Ok(Prepared { keys, services: workload.services(), before: journal.take_events(), notes })
         });
