@@ -4,8 +4,6 @@ use std::path::Path;
 
 use growler_checker::finding;
 use growler_checker::history::History;
-use growler_checker::internal::Report;
-use growler_checker::verdict::CheckResult;
 use growler_results::Results;
 use growler_results::audit::Answer;
 use growler_results::history::read_history;
@@ -47,7 +45,8 @@ impl Outcome {
     }
 
     fn load(&mut self, run: &Path) -> anyhow::Result<()> {
-        let results = self.results.insert(serde_json::from_slice(&std::fs::read(run.join("results.json"))?)?);
+        let results: &Results =
+            self.results.insert(serde_json::from_slice(&std::fs::read(run.join("results.json"))?)?);
         if self.run.verdict == Some(Verdict::Violation) {
             let events = read_history(run)?.events;
             let history = History::new(&events)?;
@@ -55,7 +54,8 @@ impl Outcome {
                 let evidence = Evidence::of(self.guarantee, &finding, history.operations());
                 (finding, evidence)
             };
-            self.evidence = stored_findings(results).into_iter().map(describe).collect();
+            self.evidence =
+                results.checks.keys().flat_map(|check| results.findings_of(check)).map(describe).collect();
         }
         Ok(())
     }
@@ -81,19 +81,6 @@ impl Outcome {
         };
         unexcused.iter().copied().find(|verdict| self.run.also.contains(verdict)).unwrap_or(Verdict::Pass)
     }
-}
-
-/// The findings of each check in turn. Those of earlier releases have no facts.
-fn stored_findings(results: &Results) -> Vec<finding::Finding> {
-    let of_check = |(check, result): (&String, &CheckResult)| {
-        let with_facts = |view: finding::Finding| {
-            let stored =
-                results.findings.iter().find(|one| one.check == *check && one.anomaly == view.anomaly);
-            stored.cloned().unwrap_or(view)
-        };
-        Report::from(result.clone()).findings.into_iter().map(with_facts).collect::<Vec<_>>()
-    };
-    results.checks.iter().flat_map(of_check).collect()
 }
 
 /// The limitation that kept a run from starting its load, if any.

@@ -11,5 +11,6 @@ mod interface;
 mod migration;
 mod node;
 mod runs;
+mod sentences;
 #[path = "../support/mod.rs"]
 mod support;

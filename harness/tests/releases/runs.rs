@@ -3,6 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use growler_checker::anomaly::admits;
+use growler_checker::finding::Finding;
+use growler_results::Results;
 use serde_json::Value;
 
 use crate::fixture::{names_in, releases, unpack};
@@ -18,6 +21,15 @@ fn each_run(test: impl Fn(&str, &str, &Value)) {
             test(&format!("{release}/{name}"), directory.to_str().unwrap(), &recorded);
         }
     }
+}
+
+/// Names that a release gave to the findings of a run, and that were wrong.
+const CORRECTED: [(&str, &str); 0] = [];
+
+/// Whether `--allow` and `--expect` with this name match one of the findings.
+fn is_matched(results: &Value, name: &str) -> bool {
+    let results: Results = serde_json::from_value(results.clone()).unwrap();
+    results.findings.iter().flat_map(Finding::names).any(|found| admits(name, found))
 }
 
 fn anomaly_types(results: &Value) -> BTreeSet<&str> {
@@ -44,7 +56,11 @@ fn check_keeps_the_verdict_anomalies_and_fields() {
         let results: Value = serde_json::from_slice(&output.stdout).unwrap();
         assert_eq!(results["verdict"], recorded["verdict"], "{label}");
         let (then, now) = (anomaly_types(recorded), anomaly_types(&results));
-        assert!(then.is_subset(&now), "{label} had {then:?} and has {now:?}");
+        assert!(then.is_empty() == now.is_empty(), "{label} had {then:?} and has {now:?}");
+        // The names that the release reported still match the renamed findings.
+        for name in then.iter().filter(|name| !CORRECTED.contains(&(label, name))) {
+            assert!(is_matched(&results, name), "{label}: `--expect {name}` matches none of {now:?}");
+        }
         // What the release's own `check --json` printed.
         let checked = json(&Path::new(directory).join("check.json"));
         assert_eq!(missing_fields(&checked, &results), [""; 0], "{label}");

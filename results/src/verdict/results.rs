@@ -214,8 +214,11 @@ impl Results {
         )
     }
 
-    /// The findings of one check, also those that [`Results::findings`] has from another.
-    pub(crate) fn findings_of(&self, check: &str) -> Vec<Finding> {
+    /// The findings of one check, also those that [`Results::findings`] has from another. Those of earlier releases have no
+    /// facts.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn findings_of(&self, check: &str) -> Vec<Finding> {
         let mut found =
             self.checks.get(check).map_or_else(Vec::new, |result| Report::from(result.clone()).findings);
         for finding in &mut found {
