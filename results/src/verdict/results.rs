@@ -198,10 +198,10 @@ impl Results {
     /// What all checks found, each with its check's name, in the same order.
     #[must_use]
     pub fn all_worth_telling(&self) -> Vec<(&str, &Anomaly)> {
-        if !self.findings.is_empty() {
+        if self.findings_match_checks() {
             return self.findings.iter().map(|finding| (finding.check.as_str(), &finding.anomaly)).collect();
         }
-        // An earlier release wrote this. Its other files number the findings in its order, which ignores severity.
+        // An earlier release wrote this, or a caller changed it. That release's other files number the findings in its order, which ignores severity.
         let all = self
             .checks
             .iter()
@@ -212,6 +212,20 @@ impl Results {
             |(_, one)| self.allowed.contains(&one.kind),
             |_| Severity::Inconsistent,
         )
+    }
+
+    /// Whether `checks` is the view of `findings`.
+    fn findings_match_checks(&self) -> bool {
+        let mut viewed: BTreeMap<_, Vec<&Anomaly>> = BTreeMap::new();
+        for (name, check) in &self.checks {
+            check.anomalies.iter().for_each(|one| viewed.entry((name, &one.ops)).or_default().push(one));
+        }
+        let is_viewed = |Finding { check, anomaly, .. }: &Finding| {
+            viewed.get(&(check, &anomaly.ops)).is_some_and(|all| all.contains(&anomaly))
+        };
+        let names: BTreeSet<&str> = self.findings.iter().map(Finding::name).collect();
+        self.findings.iter().all(is_viewed)
+            && viewed.values().flatten().all(|one| names.contains(one.kind.as_str()))
     }
 
     /// The findings of one check, also those that [`Results::findings`] has from another. Those of earlier releases have no
