@@ -3,6 +3,7 @@
 //! Each check goes through the same steps: it examines the history, accounts for every operation, has its findings verified
 //! and diagnosed, and only then has them put into words. A panic in any step is a bug in growler; the other checks still run.
 
+mod naming;
 mod plan;
 mod vacuity;
 mod verification;
@@ -16,7 +17,6 @@ pub use vacuity::Vacuity;
 
 use crate::accounting::account_for;
 use crate::anomaly::admits;
-use crate::dynamodb::diagnosis::diagnose_findings;
 use crate::finding::{Finding, Note, Verification};
 use crate::history::History;
 use crate::initial::Begun;
@@ -102,10 +102,15 @@ impl Evaluation {
         let is_allowed = |finding: &Finding| {
             finding.names().any(|name| allowed.iter().any(|allowed| admits(allowed, name)))
         };
+        let is_covered = |name: &String| allowed.iter().any(|allowed| admits(allowed, name));
         let is_decided = |report: &Report| match report.valid {
             Validity::Valid => true,
             Validity::Unknown => false,
-            Validity::Invalid => report.unknown.is_empty() && !report.findings.is_empty(),
+            Validity::Invalid => {
+                report.unknown.is_empty()
+                    && !report.findings.is_empty()
+                    && report.undiagnosed.keys().all(is_covered)
+            }
         };
         self.defects.is_empty()
             && self.vacuity().is_none()
@@ -218,9 +223,10 @@ impl Plan {
         .unwrap_or_else(|| Report::undecided("it did not finish"));
         let mut remarks = Vec::new();
         if !report.findings.is_empty() {
-            report.findings.iter_mut().for_each(|finding| name.clone_into(&mut finding.check));
+            let all = report.findings.iter_mut().chain(&mut report.unlisted);
+            all.for_each(|finding| name.clone_into(&mut finding.check));
             progress.found(name, &|| {
-                let mut unverified = report.clone();
+                let mut unverified = Report { unlisted: Vec::new(), ..report.clone() };
                 histories.conclude(&mut unverified);
                 unverified
             });
@@ -236,7 +242,7 @@ impl Plan {
 impl Histories<'_, '_> {
     /// Names the findings after their causes, and puts them into the terms of the given history and into words.
     fn conclude(&self, report: &mut Report) {
-        diagnose_findings(self.checked, &mut report.findings);
+        naming::diagnose(self.checked, report);
         if let Some(initial) = self.initial {
             initial.restore_report(report);
         }

@@ -3,16 +3,19 @@
 //! A broken store breaks a rule a million times. The first few findings of each name are kept, and all are counted in the
 //! stats under that name.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use crate::finding::{Facts, Finding, Note, NoteKind, Op};
+use crate::finding::{Finding, Note, NoteKind, Op};
 use crate::history::Key;
-use crate::verdict::{Anomaly, CheckResult, Report, Validity};
+use crate::verdict::{Report, Validity};
 
 /// Findings of one name that a report lists.
 const LISTED: u64 = 10;
+
+/// Findings of one name that are built, so that a diagnosis can tell their causes apart.
+const KEPT: u64 = 1_000;
 
 /// Reasons for an unknown result that a report lists.
 const REASONS: usize = 10;
@@ -24,12 +27,20 @@ pub(crate) struct Findings {
     counts: BTreeMap<String, u64>,
     /// The causes seen, by name and key, each with its place in the list if it is listed.
     causes: BTreeMap<(String, Option<Key>, Op), Option<usize>>,
+    /// The names that are listed, each with its general names.
+    listed: BTreeSet<Vec<String>>,
     merges: bool,
 }
 
 impl Findings {
     pub(crate) fn new() -> Self {
-        Self { report: Report::valid(), counts: BTreeMap::new(), causes: BTreeMap::new(), merges: true }
+        Self {
+            report: Report::valid(),
+            counts: BTreeMap::new(),
+            causes: BTreeMap::new(),
+            listed: BTreeSet::new(),
+            merges: true,
+        }
     }
 
     /// A report that keeps the findings of one cause apart.
@@ -51,47 +62,27 @@ impl Findings {
         }
         let count = self.counts.entry(finding.name().to_owned()).or_insert(0);
         *count += 1;
-        let place = (*count <= LISTED).then_some(self.report.findings.len());
+        // `--allow` matches general names too, so each combination of names must show.
+        let is_new = self.listed.insert(finding.names().map(str::to_owned).collect());
+        let place = (*count <= LISTED || is_new).then_some(self.report.findings.len());
         self.causes.extend(cause.map(|cause| (cause, place)));
-        self.report.findings.extend(place.map(|_| finding));
+        if place.is_some() {
+            self.report.findings.push(finding);
+        } else if *count <= KEPT {
+            self.report.unlisted.push(finding);
+        }
     }
 
-    /// Adds a finding of this name that has a cause of its own. It is built only if it will be listed.
+    /// Adds a finding of this name that has a cause of its own. It is built only if it will be kept.
     pub(crate) fn add_with(&mut self, name: &str, finding: impl FnOnce() -> Finding) {
         if !self.only_counts(name) {
             self.add(finding());
         }
     }
 
-    // MIGRATION: remove when its last caller is gone.
-    pub(crate) fn anomaly(
-        &mut self,
-        kind: &'static str,
-        key: Option<&Key>,
-        ops: Vec<u64>,
-        context: Vec<u64>,
-        explanation: impl FnOnce() -> String,
-    ) {
-        self.add_with(kind, || {
-            let mut finding = Finding::new(kind, key, ops, Facts::Unstated).with_context(context);
-            finding.anomaly.explanation = explanation();
-            finding
-        });
-    }
-
-    // MIGRATION: remove when its last caller is gone.
-    pub(crate) fn proof(&mut self, kind: &'static str, anomaly: impl FnOnce() -> Anomaly) {
-        self.add_with(kind, || Finding::of(anomaly(), Facts::Unstated));
-    }
-
-    // MIGRATION: remove when its last caller is gone.
-    pub(crate) fn answer(self) -> CheckResult {
-        self.report().view()
-    }
-
-    /// Counts one more finding of a name of which enough are listed. Returns false if this one should be added instead.
+    /// Counts one more finding of a name of which enough are kept. Returns false if this one should be added instead.
     pub(crate) fn only_counts(&mut self, name: &str) -> bool {
-        let full = self.counts.get_mut(name).filter(|count| **count >= LISTED);
+        let full = self.counts.get_mut(name).filter(|count| **count >= KEPT);
         full.map(|count| *count += 1).is_some()
     }
 
@@ -159,6 +150,7 @@ pub(crate) fn distribution(mut values: Vec<u64>) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::finding::Facts;
 
     #[test]
     fn a_distribution_is_taken_where_jepsen_takes_it() {

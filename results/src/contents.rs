@@ -102,7 +102,9 @@ impl<'h> Contents<'h> {
     pub(crate) fn with_facts(&self, check: &str, anomaly: &Anomaly) -> Option<&Finding> {
         let stored = self.finding(check, anomaly);
         let again = || {
-            let all = self.rechecked.get_or_init(|| recheck::findings(self.events, self.test.as_ref()));
+            let results = self.results.as_ref()?;
+            let all =
+                self.rechecked.get_or_init(|| recheck::findings(self.events, self.test.as_ref(), results));
             recheck::matching(all, check, anomaly)
         };
         let is_settled = |finding: &&Finding| !finding.facts.is_unstated();

@@ -1,15 +1,17 @@
 //! The facts of findings that were stored without any, as earlier releases did. They come from checking the history again.
 
+use growler_checker::Options;
 use growler_checker::anomaly::Anomaly;
 use growler_checker::dynamodb::unmerged_findings;
 use growler_checker::finding::Finding;
 use growler_checker::history::{Event, History};
-use growler_checker::{Options, evaluate};
+use growler_checker::internal::Plan;
 
 use crate::test_file::TestFile;
+use crate::verdict::Results;
 
-/// What the checks find in these events today. Nothing, if they are no history of the run's model.
-pub(crate) fn findings(events: &[Event], test: Option<&TestFile>) -> Vec<Finding> {
+/// What the checks that found something then find in these events today. Nothing, if they are no history of the run's model.
+pub(crate) fn findings(events: &[Event], test: Option<&TestFile>, results: &Results) -> Vec<Finding> {
     let recorded = |name: fn(&TestFile) -> &String| test.map(name).filter(|name| !name.is_empty()).cloned();
     let mut options = Options::default();
     options.model = recorded(|test| &test.model);
@@ -17,9 +19,12 @@ pub(crate) fn findings(events: &[Event], test: Option<&TestFile>) -> Vec<Finding
     // Without it, a run that was checked with it would lose a finding. The others only gain one that matches nothing.
     options.strict_indexes = true;
     let Ok(history) = History::new(events) else { return Vec::new() };
-    let evaluation = evaluate(&history, &options).ok();
-    let found = evaluation.iter().flat_map(|evaluation| evaluation.findings().cloned());
-    found.chain(unmerged_findings(&history)).collect()
+    let Ok(mut plan) = Plan::new(&history, &options) else { return Vec::new() };
+    plan.checks
+        .retain(|check| results.checks.get(check.name()).is_some_and(|stored| !stored.anomalies.is_empty()));
+    let mut evaluation = plan.begin();
+    plan.run(&history, &mut evaluation);
+    evaluation.findings().cloned().chain(unmerged_findings(&history)).collect()
 }
 
 /// The finding that has an anomaly's proof. Of several, the one with its name: a later release may have corrected that.

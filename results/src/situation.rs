@@ -132,8 +132,9 @@ fn incident<'a>(
     }
     // The checks of crashes and of recovery have one anomaly for each entry in test.json, in its order.
     let all = contents.results.as_ref()?.all_worth_telling().into_iter().map(|(_, other)| other);
-    let place =
-        all.filter(|other| other.kind == anomaly.kind).position(|other| std::ptr::eq(other, anomaly))?;
+    let alike: Vec<_> = all.filter(|other| other.kind == anomaly.kind).collect();
+    let is_it = alike.iter().position(|other| std::ptr::eq(*other, anomaly));
+    let place = is_it.or_else(|| alike.iter().position(|other| *other == anomaly))?;
     let test = contents.test.as_ref()?;
     let end = test.end.as_ref()?;
     match (anomaly.kind.as_str(), end.not_recovered.get(place)) {

@@ -45,8 +45,10 @@ impl fmt::Display for Vacuity {
         write!(f, "the check {} examined nothing: ", self.check)?;
         match self.ignored_reads {
             0 => f.write_str(&self.reason)?,
-            1 => f.write_str("the only read is eventually consistent")?,
-            reads => write!(f, "all {reads} reads are eventually consistent")?,
+            reads => write!(
+                f,
+                "it ignores eventually consistent reads, and no other read succeeded ({reads} ignored)"
+            )?,
         }
         self.promise.map_or(Ok(()), |promise| write!(f, "; check them with --promise {promise}"))
     }

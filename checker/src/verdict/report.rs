@@ -15,6 +15,10 @@ pub struct Report {
     pub valid: Validity,
     /// The findings, in a deterministic order. Each may rely on what the earlier ones of its key excluded.
     pub findings: Vec<Finding>,
+    /// Further findings. They are diagnosed and counted, and listed only if that gives one a new name.
+    pub unlisted: Vec<Finding>,
+    /// The number of findings, by name, that were only counted although all others of that name got a more specific one.
+    pub undiagnosed: BTreeMap<String, u64>,
     /// What could not be decided, and why.
     pub unknown: Vec<String>,
     /// What users should know, and is no violation.
@@ -87,6 +91,17 @@ impl From<CheckResult> for Report {
             general_names,
             ..Finding::of(anomaly, Facts::Unstated)
         });
-        Self { valid, findings: findings.collect(), unknown, notes, unchecked, stats, facets, reach }
+        Self {
+            valid,
+            findings: findings.collect(),
+            unlisted: Vec::new(),
+            undiagnosed: BTreeMap::new(),
+            unknown,
+            notes,
+            unchecked,
+            stats,
+            facets,
+            reach,
+        }
     }
 }

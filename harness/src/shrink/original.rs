@@ -86,7 +86,8 @@ fn anomalies(results: &Results) -> impl Iterator<Item = &Anomaly> {
 
 /// Whether a run found this anomaly, or a special case of it.
 pub(crate) fn shows(results: &Results, anomaly: &str) -> bool {
-    anomalies(results).any(|found| admits(anomaly, &found.kind))
+    let found = results.checks.keys().flat_map(|check| results.findings_of(check));
+    found.into_iter().any(|finding| finding.names().any(|name| admits(anomaly, name)))
 }
 
 impl Original {

@@ -65,3 +65,12 @@ fn results_have_the_facts_of_each_finding_and_the_anomalies_are_their_view() {
         assert_eq!(&finding[field], value, "{field}");
     }
 }
+
+#[test]
+fn an_allowed_finding_does_not_stand_in_for_the_same_finding_of_another_check() {
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cases/sessions-phantom.jsonl");
+    let allowing =
+        |name| run(&["check", file, "--model", "register", "--promise", "causal", "--allow", name]);
+    let output = allowing("causality-violated");
+    assert!(code(output.status) == 1 && stdout(&output).contains("phantom-value"), "{}", stdout(&output));
+}

@@ -1,6 +1,6 @@
 //! `--allow` and `--expect`.
 
-use growler_checker::finding::Finding;
+use growler_checker::finding::{Finding, Verification};
 
 /// The catalogue of anomalies: whether the first name matches the second, as itself or as a parent.
 pub(super) type Admits<'a> = &'a dyn Fn(&str, &str) -> bool;
@@ -29,6 +29,11 @@ impl Expectations {
     /// Whether a finding is no failure. The other causes that fit it do not count.
     pub(crate) fn permit_finding(&self, finding: &Finding, admits: Admits<'_>) -> bool {
         finding.names().any(|name| self.permit(name, admits))
+    }
+
+    /// Whether a finding is a violation: it is not permitted, and its proof was not refuted.
+    pub(super) fn forbid(&self, finding: &Finding, admits: Admits<'_>) -> bool {
+        finding.verification != Verification::Refuted && !self.permit_finding(finding, admits)
     }
 
     /// Stops requiring the expected anomalies, because they may be in what could not be decided.

@@ -43,13 +43,17 @@ pub(super) fn shorten(report: &mut Report) {
 }
 
 /// The findings without those that another check has too: a value that was never written also breaks linearizability.
-pub(super) fn distinct<'f>(findings: impl Iterator<Item = &'f Finding>) -> Vec<&'f Finding> {
+pub(super) fn distinct<'f>(
+    findings: impl Iterator<Item = &'f Finding>,
+    is_violation: impl Fn(&Finding) -> bool,
+) -> Vec<&'f Finding> {
     let mut all: Vec<_> = findings.enumerate().collect();
     // Of two that are the same, the one with more names is kept, and then the one that explains more.
     all.sort_by_key(|(_, one)| Reverse((one.general_names.len(), one.count, one.anomaly.ops.len())));
     let mut kept: BTreeMap<_, Vec<(usize, &Finding)>> = BTreeMap::new();
     for (at, finding) in all {
-        let alike = kept.entry((finding.name(), &finding.anomaly.key)).or_default();
+        // An allowed or refuted finding must not stand in for a violation.
+        let alike = kept.entry((finding.name(), &finding.anomaly.key, is_violation(finding))).or_default();
         if !alike.iter().any(|(_, other)| is_repeat(finding, other)) {
             alike.push((at, finding));
         }

@@ -20,7 +20,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::finding::{Finding, Verification};
+use growler_checker::finding::Finding;
 use growler_checker::internal::Report;
 use growler_checker::verdict::Validity;
 use serde::{Deserialize, Serialize};
@@ -78,6 +78,11 @@ pub(super) fn reasons(
                 .push(Reason::new(Verdict::Unknown, format!("the check {name} could not decide{what}{why}")));
         }
     }
+    let undiagnosed = reports.values().flat_map(|report| &report.undiagnosed);
+    for (name, more) in undiagnosed.filter(|(name, _)| !expectations.permit(name, admits)) {
+        let why = format!("{} more {name} were too many to be named after their causes", count(*more));
+        reasons.push(Reason::new(Verdict::Unknown, format!("{why}; --allow {name} accepts them")));
+    }
     let refuted = has_expected || reasons.iter().any(|reason| reason.verdict == Verdict::Violation);
     // What did not happen for another reason is not held to anything.
     let is_refused = input.run.as_ref().is_some_and(|run| !run.usage.is_empty());
@@ -116,9 +121,7 @@ fn violations(
     admits: Admits<'_>,
 ) -> Vec<Reason> {
     let expectations = &input.expectations;
-    let is_violation = |finding: &&&Finding| {
-        finding.verification != Verification::Refuted && !expectations.permit_finding(finding, admits)
-    };
+    let is_violation = |finding: &&&Finding| expectations.forbid(finding, admits);
     let mut reasons = Vec::new();
     let mut seen = BTreeSet::new();
     for finding in found.iter().filter(is_violation).filter(|finding| seen.insert(finding.name())) {

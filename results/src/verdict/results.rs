@@ -115,7 +115,9 @@ impl Results {
         let mut reports = input.reports();
         reports.values_mut().for_each(findings::shorten);
         let is_permitted = |finding: &&Finding| input.expectations.permit_finding(finding, admits);
-        let distinct = findings::distinct(reports.values().flat_map(|report| &report.findings));
+        let distinct = findings::distinct(reports.values().flat_map(|report| &report.findings), |finding| {
+            input.expectations.forbid(finding, admits)
+        });
         let found =
             findings::ranked(distinct.into_iter(), |finding| &finding.anomaly, is_permitted, Severity::of);
         let reasons = judge::reasons(input, &reports, &found, admits);

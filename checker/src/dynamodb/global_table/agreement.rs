@@ -75,8 +75,7 @@ fn divergence(key: &Key, reads: &[&Access<'_>], accesses: &[Access<'_>]) -> Find
         let ops = behind.iter().chain([&home, &write]).map(|access| access.index()).collect();
         let facts =
             CopyFacts::WriteNotReplicated { write: write.facts(), home: home.facts(), reads: facts(&behind) };
-        let mut finding = Finding::new(REGIONS_DIVERGED, Some(key), ops, facts);
-        finding.specialise(REPLICATED_WRITE_LOST);
+        let finding = Finding::new(REPLICATED_WRITE_LOST, Some(key), ops, facts);
         Finding { count: behind.len() as u64, ..finding.with_context(indexes) }
     } else {
         Finding::new(

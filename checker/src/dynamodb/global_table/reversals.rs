@@ -110,8 +110,6 @@ impl<'a, 'h> Reversal<'a, 'h> {
             };
             let may_be_lost = all.iter().all(|other| !is_back(other) || is_deleted_again(other));
             finding = finding.named_after_mildest(&[STALE_READ, loss][..=usize::from(may_be_lost)]);
-            // These names say that a region went back, and earlier releases gave them to such reads.
-            finding.general_names.extend((may_be_lost || is_undelete).then(|| loss.to_owned()));
         }
         Finding { count: wrong.len() as u64, ..finding.caused_by(cause.index()) }
     }

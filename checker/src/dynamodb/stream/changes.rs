@@ -89,7 +89,7 @@ impl<'h> Writes<'h> {
         last_poll: Option<&Operation<'h>>,
         findings: &mut Findings,
     ) -> Rest {
-        let (matched, unmatched) = self.match_writes(records, findings);
+        let (matched, phantoms, duplicates) = self.match_writes(records, findings);
         let delivered: BTreeSet<Change> = records.iter().filter_map(|one| one.record.change()).collect();
         // A broken chain of images names the change that has to come just before a record.
         let mut gaps = Vec::new();
@@ -119,7 +119,7 @@ impl<'h> Writes<'h> {
             }
         }
         // Each of the other anomalies breaks the chain too: beside a record that moved, or where one is absent.
-        let misplaced = moved.iter().map(|at| matched[*at].delivery).chain(unmatched);
+        let misplaced = moved.iter().map(|at| matched[*at].delivery).chain(phantoms);
         let left: BTreeSet<_> = misplaced.clone().map(|one| one.record.new.to_string()).collect();
         for (at, previous, _) in gaps {
             let one = &matched[at];
@@ -138,7 +138,7 @@ impl<'h> Writes<'h> {
             }
         }
         matched.iter().for_each(|one| self.check_event_name(one, findings));
-        Rest { pending, misplaced: misplaced.map(|one| one.position).collect() }
+        Rest { pending, misplaced: misplaced.chain(duplicates).map(|one| one.position).collect() }
     }
 
     /// Whether lost changes explain the old image of a record.
@@ -165,21 +165,21 @@ impl<'h> Writes<'h> {
         })
     }
 
-    /// Returns the first record of each change, and the phantoms and duplicates.
+    /// Returns the first record of each change, the phantoms and the duplicates.
     fn match_writes<'a>(
         &'a self,
         records: &[&'a Delivery<'h>],
         findings: &mut Findings,
-    ) -> (Vec<Matched<'a, 'h>>, Vec<&'a Delivery<'h>>) {
-        let (key, mut matched, mut unmatched, mut firsts) =
-            (&self.key, Vec::new(), Vec::new(), BTreeMap::new());
+    ) -> (Vec<Matched<'a, 'h>>, Vec<&'a Delivery<'h>>, Vec<&'a Delivery<'h>>) {
+        let (mut matched, mut phantoms, mut duplicates) = (Vec::new(), Vec::new(), Vec::new());
+        let (key, mut firsts) = (&self.key, BTreeMap::new());
         for &delivery in records {
             let poll = &delivery.poll;
             let found = delivery.record.change().and_then(|change| self.by_change.get_key_value(&change));
             let Some((&change, write)) = found else {
                 let facts = StreamFacts::UnrequestedRecord { record: delivery.facts() };
                 findings.add(finding(PHANTOM_STREAM_RECORD, key, &[poll], facts));
-                unmatched.push(delivery);
+                phantoms.push(delivery);
                 continue;
             };
             let one = Matched { change, write, delivery };
@@ -189,19 +189,20 @@ impl<'h> Writes<'h> {
                     (write, record) if has_failed => StreamFacts::RecordOfFailedWrite { write, record },
                     (write, record) => StreamFacts::RecordBeforeWrite { write, record },
                 };
+                phantoms.push(delivery);
                 finding(PHANTOM_STREAM_RECORD, key, &[write, poll], facts)
             } else if let Some(earlier) = firsts.insert(change, delivery) {
                 let (facts, again) = one.facts();
                 let facts = StreamFacts::DuplicateRecord { write: facts, first: earlier.facts(), again };
+                duplicates.push(delivery);
                 finding(DUPLICATE_STREAM_RECORD, key, &[write, &earlier.poll, poll], facts)
             } else {
                 matched.push(one);
                 continue;
             };
             findings.add(wrong.caused_by(write.index));
-            unmatched.push(delivery);
         }
-        (matched, unmatched)
+        (matched, phantoms, duplicates)
     }
 
     /// Returns the places in `matched` of the records that are out of order. One that overtakes many is one finding.

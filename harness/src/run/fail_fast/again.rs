@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
-use growler_checker::anomaly::{RESURRECTED, admits};
+use growler_checker::anomaly::{DOUBLE_APPLY, LOST_WRITE, RESURRECTED, admits};
 use growler_checker::finding::{Finding, Severity};
 use growler_checker::history::{Event, History};
 use growler_checker::internal::Report;
@@ -116,6 +116,11 @@ impl Again {
         let allows = |allowed: &String| {
             finding.names().any(|name| admits(allowed, name)) || (is_open(allowed) && is_open(finding.name()))
         };
-        self.allow.iter().any(allows)
+        // The monitor of transactions sees a loss or a repeated append only by its consequences.
+        let is_unnamed = |allowed: &String| {
+            matches!(self.judge, Judge::Isolation(_))
+                && [LOST_WRITE, DOUBLE_APPLY].iter().any(|name| admits(allowed, name))
+        };
+        self.allow.iter().any(|allowed| allows(allowed) || is_unnamed(allowed))
     }
 }

@@ -1,0 +1,84 @@
+//! Diagnoses a report's findings, and keeps its list and counts true to their new names.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+
+use crate::dynamodb::diagnosis::diagnose_findings;
+use crate::finding::Finding;
+use crate::history::History;
+use crate::verdict::Report;
+
+pub(super) fn diagnose(history: &History<'_>, report: &mut Report) {
+    let listed = report.findings.len();
+    report.findings.append(&mut report.unlisted);
+    let before = counts(&report.findings);
+    diagnose_findings(history, &mut report.findings);
+    recount(report, &before, listed);
+}
+
+fn counts(findings: &[Finding]) -> BTreeMap<String, u64> {
+    let mut counts = BTreeMap::new();
+    findings.iter().for_each(|finding| *counts.entry(finding.name().to_owned()).or_default() += 1);
+    counts
+}
+
+/// Counts the findings by their new names. Keeps the first `listed`, and the first of each other combination of names.
+fn recount(report: &mut Report, before: &BTreeMap<String, u64>, listed: usize) {
+    let mut after = counts(&report.findings);
+    // A check that lists all of its findings does not count them.
+    if after != *before && before.keys().any(|name| report.stats.contains_key(name)) {
+        for (name, built) in before {
+            let only_counted =
+                report.stats.get(name).and_then(Value::as_u64).unwrap_or(0).saturating_sub(*built);
+            if only_counted > 0 && !after.contains_key(name) {
+                report.undiagnosed.insert(name.clone(), only_counted);
+            }
+            *after.entry(name.clone()).or_default() += only_counted;
+        }
+        report.stats.extend(after.into_iter().map(|(name, count)| (name, count.into())));
+    }
+    let mut seen = BTreeSet::new();
+    let mut place = 0;
+    report.findings.retain(|finding| {
+        place += 1;
+        seen.insert(finding.names().map(str::to_owned).collect::<Vec<_>>()) || place <= listed
+    });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::finding::Facts;
+
+    /// A report on `counted` findings, of which 20 were built, 10 are listed, and the first `renamed` got another name.
+    fn recounted(counted: u64, renamed: usize) -> Report {
+        let mut report = Report::valid();
+        report.findings =
+            (0..20).map(|at| Finding::new("G2-item", None, vec![at], Facts::Unstated)).collect();
+        report.stats.insert("G2-item".to_owned(), counted.into());
+        let before = counts(&report.findings);
+        report.findings[..renamed]
+            .iter_mut()
+            .for_each(|finding| finding.specialise("condition-check-ignored"));
+        recount(&mut report, &before, 10);
+        report
+    }
+
+    #[test]
+    fn a_finding_that_keeps_its_name_is_listed_behind_many_renamed_ones() {
+        let report = recounted(20, 19);
+        assert_eq!((report.findings.len(), report.findings[10].name()), (11, "G2-item"));
+        assert_eq!(
+            (&report.stats["condition-check-ignored"], &report.stats["G2-item"]),
+            (&19.into(), &1.into())
+        );
+        assert!(report.undiagnosed.is_empty());
+    }
+
+    #[test]
+    fn findings_that_were_only_counted_do_not_take_the_name_of_the_others() {
+        assert_eq!(recounted(25, 20).undiagnosed, [("G2-item".to_owned(), 5)].into());
+        assert!(recounted(20, 20).undiagnosed.is_empty());
+    }
+}
