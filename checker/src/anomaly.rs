@@ -223,7 +223,7 @@ const CATALOGUE: &[AnomalyKind] = &[
         ABORTED_READ,
         Some(NONLINEARIZABLE),
         "the value of a failed write was observed: every write of that value invoked by then definitely \
-         failed (G1a); or a failed increment or remove was applied",
+         failed (G1a); or a failed increment, remove or transfer was applied",
     ),
     kind(
         FUTURE_READ,
@@ -247,8 +247,8 @@ const CATALOGUE: &[AnomalyKind] = &[
         DOUBLE_APPLY,
         Some(NONLINEARIZABLE),
         "one write was applied twice: the value of a retried or indeterminate write reappeared \
-         permanently after it was overwritten, or was overwritten twice; or a list holds an append twice; or an increment or set \
-         element counts twice",
+         permanently after it was overwritten, or was overwritten twice; or a list holds an append twice; \
+         or an increment, transfer or set element counts twice",
     ),
     kind(
         CONDITION_REFUSED,

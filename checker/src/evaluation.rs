@@ -12,6 +12,8 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use serde_json::Value;
+
 pub use plan::{EvaluationError, Options, Plan};
 pub use vacuity::Vacuity;
 
@@ -54,6 +56,8 @@ pub struct Evaluation {
     pub model: String,
     /// The consistency model.
     pub promise: String,
+    /// The initial value, if one was given.
+    pub initial: Option<Value>,
     /// The names of the history's checks, the main one first.
     planned: Vec<&'static str>,
     /// Each check's report by name.
@@ -175,6 +179,7 @@ impl Plan {
         let planned = self.checks.iter().map(|check| check.name()).collect();
         Evaluation {
             planned,
+            initial: self.initial.as_ref().map(|(value, _)| value.clone()),
             model: self.model.clone(),
             promise: self.promise.clone(),
             ..Evaluation::default()
@@ -190,7 +195,7 @@ impl Plan {
                 progress.finished(check.name(), outcome);
             }
         };
-        let Some(initial) = &self.initial else {
+        let Some((_, initial)) = &self.initial else {
             return run(&Histories { checked: history, given: history, initial: None }, progress);
         };
         // `History` is invariant in its lifetime, so the given one is paired again beside the other.

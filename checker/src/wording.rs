@@ -27,12 +27,6 @@ pub(crate) fn who(operation: &Operation<'_>) -> String {
     }
 }
 
-/// `PutItem by client 3 (0.951 s to 0.958 s)`.
-pub(crate) fn call(operation: &Operation<'_>) -> String {
-    let api = operation.api().map_or_else(|| format!("`{}`", operation.f()), str::to_owned);
-    format!("{api} by {} {}", who(operation), when(operation, operation.end_ns() != Some(0)))
-}
-
 /// A time on the history's clock: `0.951 s`.
 pub(crate) fn seconds(nanoseconds: u64) -> String {
     let milliseconds = nanoseconds / 1_000_000;

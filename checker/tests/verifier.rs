@@ -4,6 +4,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test's helpers may panic as the test may")]
 
+#[allow(dead_code, reason = "the tests of the models use the rest")]
 #[path = "models/oracle.rs"]
 mod oracle;
 mod simulated;

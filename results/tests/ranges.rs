@@ -16,10 +16,13 @@ use serde_json::{Value, json};
 
 /// The text of each diagram on the page about these results.
 fn diagrams(events: &[Event], judgement: &Judgement) -> Vec<String> {
+    diagrams_of(events, &Results::new(judgement, &|_, _| false))
+}
+
+fn diagrams_of(events: &[Event], results: &Results) -> Vec<String> {
     let out = tempfile::tempdir().unwrap();
     let file = out.path().join("page.html");
-    let results = Results::new(judgement, &|_, _| false);
-    report::page_of(Path::new("history.jsonl"), &History::new(events).unwrap(), &results, &file).unwrap();
+    report::page_of(Path::new("history.jsonl"), &History::new(events).unwrap(), results, &file).unwrap();
     let page = std::fs::read_to_string(file).unwrap();
     let text = |figure: &str| {
         let tags = figure.split("</figure>").next().unwrap().split('<');
@@ -84,10 +87,10 @@ fn two_responses_of_a_counter_contradict_each_other() {
 #[test]
 fn an_unrecorded_initial_value_is_not_taken_for_zero() {
     let events = added([2]).read(1, 8).events();
-    let mut judgement = judged(&events, &checks("counter", "bounded"));
-    assert!(!diagrams(&events, &judgement).is_empty());
-    judgement.notes.push("process 9 represents the initial state (--initial)".to_owned());
-    assert_eq!(diagrams(&events, &judgement), [""; 0]);
+    let mut results = Results::new(&judged(&events, &checks("counter", "bounded")), &|_, _| false);
+    assert!(!diagrams_of(&events, &results).is_empty());
+    results.initial = Some(json!(4));
+    assert_eq!(diagrams_of(&events, &results), [""; 0]);
 }
 
 fn bank() -> (HistoryBuilder, Vec<Box<dyn Check>>) {

@@ -50,7 +50,7 @@ pub struct Plan {
     pub promise: String,
     /// The checks, the main one first.
     pub checks: Vec<Box<dyn Check>>,
-    pub(super) initial: Option<Begun>,
+    pub(super) initial: Option<(Value, Begun)>,
     pub(super) budget: Budget,
 }
 
@@ -67,7 +67,10 @@ impl Plan {
         };
         let promise = options.promise.as_deref().unwrap_or_else(|| default_promise(model));
         let checks = checks_on_terms(model, promise, &options.terms)?;
-        let initial = options.initial.as_ref().map(|initial| Begun::new(model, initial, history.events()));
+        let initial = options
+            .initial
+            .as_ref()
+            .map(|value| Begun::new(model, value, history.events()).map(|begun| (value.clone(), begun)));
         let plan = Self::of_checks(model, promise, checks, history, options.strict_indexes);
         Ok(Self { initial: initial.transpose()?, budget: options.budget, ..plan })
     }

@@ -46,6 +46,9 @@ pub struct Results {
     /// The consistency model that it was checked against.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub promise: String,
+    /// The value that `--initial` gave.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub initial: Option<serde_json::Value>,
     /// The run's folder, for runs only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
@@ -148,6 +151,7 @@ impl Results {
             typed_notes: notes,
             model: input.evaluation.model.clone(),
             promise: input.evaluation.promise.clone(),
+            initial: input.evaluation.initial.clone(),
             run: None,
             seed: None,
             allowed: names(&permitted).difference(&names(&forbidden)).cloned().collect(),

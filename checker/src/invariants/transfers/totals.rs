@@ -81,15 +81,14 @@ fn with_half<'h>(
 
 /// Reports the reads after a total went wrong in several ways. `wrong` has their balances that are outside their bounds.
 fn report_unsearched(lasting: Lasting, wrong: &[Wrong<'_>], findings: &mut Findings) {
-    findings.blind_spot("the totals differ, so the balances were checked only against bounds");
+    findings.undecided(
+        "the totals differ in several ways, so the balances were checked only against bounds".to_owned(),
+    );
     let by_read: Vec<_> = wrong.chunk_by(is_same_read).collect();
     let Some(first) = by_read.first() else { return };
     let for_good = by_read.iter().find(|read| read.iter().any(|wrong| wrong.lasts));
     let Some(proof) = for_good.or(lasting.remains.then_some(first)) else {
-        let read = first[0].read.index;
-        return findings.undecided(format!(
-            "the totals differ, so the reads from event {read} on may hide other anomalies"
-        ));
+        return;
     };
     let (read, facts) =
         (proof[0].read.index, BankFacts::LostTransfer { transfer: None, reading: reading(proof) });

@@ -58,14 +58,16 @@ pub(in super::super) fn may_affect(write: &Operation<'_>, read: &Operation<'_>) 
     write.outcome() != Outcome::Fail && read.ret.is_none_or(|ret| write.call < ret)
 }
 
-/// Whether counters start at 0 and sets empty. Only a note records `check --initial`.
+/// Whether counters start at 0 and sets empty.
 pub(in super::super) fn starts_empty(contents: &Contents<'_>) -> bool {
-    let mut notes = contents.results.iter().flat_map(|results| &results.notes);
-    !notes.any(|note| note.contains("represents the initial state"))
+    contents.results.iter().all(|results| results.initial.is_none())
 }
 
-/// The run's model. A bare history does not record it, so its first operation of a distinctive shape decides.
+/// The model that was checked. If that is not recorded, the first operation of a distinctive shape decides.
 pub(in super::super) fn model<'c>(contents: &'c Contents<'_>) -> Option<&'c str> {
+    if let Some(results) = contents.results.as_ref().filter(|results| !results.model.is_empty()) {
+        return Some(&results.model);
+    }
     if let Some(test) = contents.test.as_ref().filter(|test| !test.model.is_empty()) {
         return Some(&test.model);
     }
