@@ -38,7 +38,7 @@ struct Derived {
 
 fn derive(directory: &Path) -> Derived {
     let folder = RunFolder::open(directory).unwrap();
-    let page = std::fs::read_to_string(report::write(&folder).unwrap()).unwrap();
+    let page = std::fs::read_to_string(report::build(&folder).unwrap()).unwrap();
     let figures =
         page.split("<figure class=").skip(1).map(|rest| rest.split_once("</figure>").unwrap().0.to_owned());
     let script = Repro::of(&folder, 1).unwrap().script.ok();
