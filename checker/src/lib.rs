@@ -41,6 +41,7 @@ pub use promise::{checks_for, default_promise, validate};
 /// What only growler's other crates need. It is no part of the public interface.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::dynamodb::diagnosis::diagnose_findings;
     pub use crate::evaluation::{Finished, Plan, Progress};
     pub use crate::finding::{Op, facts};
     pub use crate::verdict::Report;

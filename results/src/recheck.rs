@@ -3,9 +3,9 @@
 use growler_checker::Options;
 use growler_checker::anomaly::Anomaly;
 use growler_checker::dynamodb::unmerged_findings;
-use growler_checker::finding::Finding;
+use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::{Event, History};
-use growler_checker::internal::Plan;
+use growler_checker::internal::{Op, Plan, diagnose_findings};
 
 use crate::test_file::TestFile;
 use crate::verdict::Results;
@@ -24,7 +24,33 @@ pub(crate) fn findings(events: &[Event], test: Option<&TestFile>, results: &Resu
         .retain(|check| results.checks.get(check.name()).is_some_and(|stored| !stored.anomalies.is_empty()));
     let mut evaluation = plan.begin();
     plan.run(&history, &mut evaluation);
-    evaluation.findings().cloned().chain(unmerged_findings(&history)).collect()
+    let mut found: Vec<_> = evaluation.findings().cloned().chain(unmerged_findings(&history)).collect();
+    let stored = results.checks.keys().flat_map(|check| results.findings_of(check));
+    let mut merged: Vec<_> =
+        stored.filter(|one| matching(&found, &one.check, &one.anomaly).is_none()).collect();
+    merged.iter_mut().for_each(|one| prepare_merged(one, &found));
+    diagnose_findings(&history, &mut merged);
+    found.append(&mut merged);
+    found
+}
+
+/// Prepares a stored finding that today is counted under another with the same cause, so that it can be diagnosed again.
+fn prepare_merged(stored: &mut Finding, found: &[Finding]) {
+    let Anomaly { kind, ops, context, .. } = &mut stored.anomaly;
+    let has_cause = |other: &&Finding| {
+        let cause = other.cause.and_then(Op::index);
+        other.names().any(|name| name == kind)
+            && cause.is_some_and(|at| ops.contains(&at) || context.contains(&at))
+    };
+    // Only the diagrams of transactions need nothing but the facts.
+    if let Some(same) =
+        found.iter().filter(|other| matches!(other.facts, Facts::Isolation(_))).find(has_cause)
+    {
+        stored.facts = same.facts.clone();
+    }
+    if let Some(general) = stored.general_names.pop() {
+        *kind = general;
+    }
 }
 
 /// The finding that has an anomaly's proof. Of several, the one with its name: a later release may have corrected that.

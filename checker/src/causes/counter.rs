@@ -208,7 +208,7 @@ impl<'h> Scan<'_, 'h> {
             };
             let violation = Violation { seen, side, shortfall };
             let before = [sweeps[0].excess(), sweeps[1].excess()];
-            if let Some(faults) = self.transient(at, violation, before[side], last.is_some()) {
+            if let Some(faults) = self.transient(at, violation, before[side], &jumps) {
                 wrong.insert(seen.job);
                 let culprits = Culprits { faults, increments: Vec::new() };
                 let first = *firsts.entry(seen.value).or_insert(seen.job);
@@ -250,7 +250,7 @@ impl<'h> Scan<'_, 'h> {
         at: usize,
         violation: Violation,
         bound: Option<i128>,
-        has_jumped: bool,
+        jumps: &[Jump],
     ) -> Option<Vec<CounterFault>> {
         let Violation { seen, side, shortfall } = violation;
         let after = at + self.observations[at..].partition_point(|later| later.call < seen.ret);
@@ -265,7 +265,11 @@ impl<'h> Scan<'_, 'h> {
         let gap = self.gap(violation, (shortfall.amount, shortfall.amount.max(self.widest(violation))));
         let permanent = may_last.then(|| self.increments.permanent(&gap)).flatten();
         let origin = self.increments.origin(&seen);
-        let once_existed = (origin.is_none() && self.past.had(&seen)) || has_jumped;
+        // After a jump the earlier sums are not known. Only a rise can give one that the increments cannot.
+        let once_existed = match origin {
+            None => !jumps.is_empty() || self.past.had(&seen),
+            Some(_) => jumps.iter().any(|jump| jump.first.side == 1),
+        };
         let mildest = match origin {
             _ if seen.delta == 0
                 && once_existed

@@ -13,6 +13,9 @@ use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY, LOST_WRITE, NONLINEARIZABLE, RE
 use crate::finding::facts::object::{Miss, ObjectFacts};
 use crate::history::Operation;
 
+/// The most pairs of a write and a read that misses it that a scan keeps in memory. The search takes what is left.
+pub(super) const MOST_MISSES: usize = 2_000_000;
+
 /// A read that misses a write.
 #[derive(Debug, Clone)]
 pub(super) struct Read {
@@ -147,6 +150,11 @@ pub(super) fn causes<'h>(operations: &[Operation<'h>], mut all: Vec<Missed<'h>>)
         {
             let cause =
                 transient.entry(read.place).or_insert_with(|| missed.transient(operations, read, is_last));
+            // Any write that it misses can show that its value never existed.
+            if cause.name == STALE_READ && !read.once_existed {
+                let exclusions = std::mem::take(&mut cause.exclusions);
+                *cause = Cause { exclusions, ..missed.transient(operations, read, is_last) };
+            }
             if missed.part.is_some() || cause.exclusions.is_empty() {
                 cause.exclusions.push(missed.exclusion(read));
             }

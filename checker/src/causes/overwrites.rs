@@ -30,7 +30,7 @@ struct Cell<'h> {
     register: Option<&'h Value>,
     /// In order of invocation.
     writes: Vec<Write<'h>>,
-    /// The write that ends last among those that replace the value.
+    /// The acknowledged write that ends last among those that replace the value.
     last_put: Option<usize>,
     /// Each read, the writes that it shows, and the latest invocation among those that its whole response shows.
     reads: Vec<(usize, Vec<usize>, Moment)>,
@@ -42,6 +42,9 @@ impl<'h> Cell<'h> {
     }
 
     fn put(&mut self, operations: &[Operation<'_>], place: usize) {
+        if operations[place].outcome() != Outcome::Ok {
+            return;
+        }
         let is_later = |last: &usize| end(&operations[*last]) > end(&operations[place]);
         self.last_put = self.last_put.filter(is_later).or(Some(place));
     }
@@ -63,6 +66,7 @@ impl<'h> Cell<'h> {
         let known = |write: &Write<'_>| end(&operations[write.proof]);
         let is_put = |write: &Write<'_>| operations[write.place].f() != "append";
         let mut found: BTreeMap<usize, (Vec<Read>, bool)> = BTreeMap::new();
+        let mut total = 0;
         for (place, shown, newest) in &self.reads {
             let (invoked, base) = (call(&operations[*place]), shown.first().map(|&at| &self.writes[at]));
             let base = base.filter(|&base| is_put(base));
@@ -75,6 +79,10 @@ impl<'h> Cell<'h> {
             while let Some(at) = missed.next() {
                 let write = &self.writes[at];
                 let is_acknowledged = end(&operations[write.place]) < invoked;
+                total += 1;
+                if total > misses::MOST_MISSES {
+                    return Vec::new();
+                }
                 let (reads, hides_earlier) = found.entry(at).or_default();
                 reads.push(Read {
                     place: *place,
@@ -90,6 +98,9 @@ impl<'h> Cell<'h> {
                 }
             }
         }
+        // An indeterminate put counts only if a read shows it.
+        let shown_puts = self.writes.iter().filter(|write| is_put(write) && write.proof != write.place);
+        let last_shown = shown_puts.max_by_key(|write| operations[write.proof].call);
         let missed = |(at, (reads, hides_earlier)): (usize, (Vec<Read>, bool))| {
             let Write { place, value, ref seen_by, .. } = self.writes[at];
             let last = reads.last().map(|read| call(&operations[read.place]));
@@ -101,7 +112,10 @@ impl<'h> Cell<'h> {
                 last_seen: seen_by.iter().copied().max_by_key(|&read| operations[read].ret),
                 overwritten_by: self
                     .last_put
-                    .filter(|&put| put != place && Some(end(&operations[put])) > last),
+                    .filter(|&put| put != place && Some(end(&operations[put])) > last)
+                    .or(last_shown
+                        .filter(|put| put.place != place && Some(call(&operations[put.proof])) > last)
+                        .map(|put| put.place)),
                 failed: None,
                 loss: is_exact.then(|| seen_by.iter().copied().chain([place]).collect()),
                 reads,

@@ -63,6 +63,11 @@ struct Scan<'o, 'h> {
 pub(super) fn scan<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
     let scan = Scan::new(operations);
     let missed = (0..).zip(&scan.elements).flat_map(|(symbol, element)| scan.missed(symbol, element));
+    let mut total = 0;
+    let missed = missed.take_while(|missed| {
+        total += missed.reads.len();
+        total <= misses::MOST_MISSES
+    });
     let mut causes = scan.repetitions();
     causes.extend(misses::causes(operations, missed.collect()));
     causes
@@ -88,6 +93,11 @@ impl<'o, 'h> Scan<'o, 'h> {
             .iter_mut()
             .flat_map(|element| &mut element.writes)
             .for_each(|writes| writes.index(operations));
+        let is_removed = |(_, element): &(Symbol, &Element<'_>)| {
+            !element.writes[0].all.is_empty() && !element.writes[1].ended.is_empty()
+        };
+        let removed: Vec<Symbol> =
+            (0..).zip(&elements).filter(is_removed).map(|(symbol, _)| symbol).collect();
         let mut reads = Vec::new();
         for (place, read) in operations.iter().enumerate() {
             let Some(result) = strong_result(read, "read") else { continue };
@@ -100,6 +110,14 @@ impl<'o, 'h> Scan<'o, 'h> {
                 }
                 let added = element.writes[1].all.first().map(|&add| call(&operations[add]));
                 newest = added.filter(|&added| added < end(read)).map_or(newest, |added| newest.max(added));
+            }
+            // The absence of an element that was there by then needs its remove.
+            for &symbol in removed.iter().filter(|&&symbol| !shown.has(symbol)) {
+                let [removes, adds] = &elements[symbol as usize].writes;
+                let (remove, add) = (&operations[removes.all[0]], &operations[adds.ended[0]]);
+                if end(add) < newest && call(remove) < end(read) {
+                    newest = newest.max(call(remove));
+                }
             }
             reads.push(Response { place, call: call(read), ret: end(read), shown, newest });
         }

@@ -65,8 +65,9 @@ impl<'h> Quiet<'h> {
                 written = Some((position.max(operation.ret.unwrap_or(operation.call)), time.max(end_ns)));
             }
         }
+        reads.retain(|read| read.outcome() == Outcome::Ok);
         let is_marked = reads.iter().any(|read| read.is_marked_final());
-        reads.retain(|read| read.outcome() == Outcome::Ok && read.is_marked_final() == is_marked);
+        reads.retain(|read| read.is_marked_final() == is_marked);
         if !is_marked {
             reads = last_reads(reads);
             let quiet_ns = written.map_or(0, |(_, time)| time).max(self.healed_ns);

@@ -112,7 +112,9 @@ pub fn diagnose(history: &History<'_>, result: &mut CheckResult) {
     *result = report.into_result(history);
 }
 
-pub(crate) fn diagnose_findings(history: &History<'_>, findings: &mut [Finding]) {
+/// The same for typed findings.
+#[doc(hidden)]
+pub fn diagnose_findings(history: &History<'_>, findings: &mut [Finding]) {
     if findings.is_empty() {
         return;
     }

@@ -275,7 +275,7 @@ impl Draft {
             Field::Calls => self.calls = map.next_value()?,
             Field::Final => {
                 if map.next_value_seed(Json(&mut names.room))? == true {
-                    self.via = Some(names.name(super::FINAL));
+                    self.via.get_or_insert_with(|| names.name(super::FINAL));
                 }
             }
             Field::Other => drop(map.next_value::<IgnoredAny>()?),

@@ -200,13 +200,14 @@ impl<'h> Operation<'h> {
     /// How it was asked, from whichever of its two events says.
     #[must_use]
     pub fn via(&self) -> Option<&'h str> {
-        let completed = self.completion.and_then(|event| event.via.as_deref());
-        completed.or(self.invocation.via.as_deref())
+        // That a read is final says nothing about how it was asked.
+        let via = |event: &'h Event| event.via.as_deref().filter(|&via| via != FINAL);
+        self.completion.and_then(via).or(via(self.invocation))
     }
 
     /// Whether the test marked it as a final read, on either of its events.
     pub(crate) fn is_marked_final(&self) -> bool {
-        self.invocation.via.as_deref() == Some(FINAL) || self.via() == Some(FINAL)
+        self.completion.into_iter().chain([self.invocation]).any(|event| event.via.as_deref() == Some(FINAL))
     }
 
     /// The node that was asked, from whichever of its two events says.

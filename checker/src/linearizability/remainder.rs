@@ -45,6 +45,8 @@ struct Kinds<'o, 'h> {
     object: &'o Object<'h>,
     /// For each value, when its first write began, and the number of its writes.
     writes: Vec<(Moment, usize)>,
+    /// For each value, when the first response that shows it ended.
+    known: Vec<Moment>,
     /// When the last acknowledged write began.
     last_write: Option<Moment>,
 }
@@ -53,13 +55,18 @@ impl<'o, 'h> Kinds<'o, 'h> {
     fn new(object: &'o Object<'h>) -> Self {
         let (mut writes, mut last_write) = (vec![(END, 0); object.values.len()], None);
         writes[ABSENT as usize] = (Moment::START, 1);
+        let mut known = vec![END; object.values.len()];
+        known[ABSENT as usize] = Moment::START;
         for entry in &object.entries {
+            for value in entry.saw().into_iter().chain(entry.action.wrote()) {
+                known[value as usize] = known[value as usize].min(entry.ret.unwrap_or(END));
+            }
             let Some(new) = entry.action.wrote() else { continue };
             let (first, count) = &mut writes[new as usize];
             (*first, *count) = (entry.call.min(*first), *count + 1);
             last_write = entry.ret.map(|_| entry.call).or(last_write);
         }
-        Self { object, writes, last_write }
+        Self { object, writes, known, last_write }
     }
 
     /// The kind of an entry's observation, unless such observations are never excluded in bulk.
@@ -78,6 +85,8 @@ impl<'o, 'h> Kinds<'o, 'h> {
                 Some(Kind::Contradictory)
             }
             _ if is_unwritten => Some(Kind::Unwritten),
+            // It is the first proof that a write took effect, which other anomalies may need.
+            (Facet::Reads, Action::Read(value)) if entry.ret == Some(self.known[value as usize]) => None,
             (Facet::Reads, _) => {
                 (entry.ret < self.last_write).then(|| Kind::EarlyRead(self.object.ops[entry.op].api()))
             }
@@ -182,6 +191,11 @@ impl<'o, 'h> Remainder<'o, 'h> {
             self.has_fewer_reads &= facet != Facet::Reads;
             self.left = Cow::Owned(self.left.without_all(&[facet]));
             return;
+        }
+        // If a value has several writes, any read of it may be the only proof of one.
+        let is_repeated = |value| value != ABSENT && kinds.writes[value as usize].1 > 1;
+        if facet == Facet::Reads && alike.iter().any(|entry| entry.saw().is_some_and(is_repeated)) {
+            self.unchecked = self.unchecked.or(Some(facet));
         }
         let alike: Vec<usize> = alike.into_iter().map(|entry| entry.op).collect();
         // A read outside a proof does not affect it, so these need no list, and are recorded at the end.

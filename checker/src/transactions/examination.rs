@@ -38,6 +38,10 @@ pub(super) fn examine(level: &'static Level, mut reading: Reading<'_, '_>, budge
     }
     reporter.oddities(prover, &unexplained);
     if let Some(removal) = removal {
+        if may_hide_cycle(&reading, &removal.reads) {
+            let why = "reads of writes that later disappeared could not be checked for further anomalies";
+            reporter.findings.undecided(why.to_owned());
+        }
         reading.remove(&removal.reads, &removal.writes);
         analysis = Analysis::new(level, &reading, removal.exclusions, budget);
         reporter.oddities(Prover { reading: &reading, versions: &analysis.versions }, &analysis.oddities);
@@ -45,6 +49,20 @@ pub(super) fn examine(level: &'static Level, mut reading: Reading<'_, '_>, budge
     reporter.cycles(Prover { reading: &reading, versions: &analysis.versions }, &analysis.cycles);
     reporter.unchecked_keys(&reading, &analysis.versions);
     reporter.report(&analysis)
+}
+
+/// Whether one of the `removed` reads belongs to a transaction with other keys, and so could be in a cycle of its own.
+fn may_hide_cycle(reading: &Reading<'_, '_>, removed: &[bool]) -> bool {
+    let has_other_key = |by: u32, key: u32| {
+        let first = reading.reads.partition_point(|read| read.by < by);
+        reading.reads[first..].iter().take_while(|read| read.by == by).any(|read| read.key != key)
+            || reading.writes_of(by).any(|(write, _)| write.key != key)
+    };
+    reading
+        .reads
+        .iter()
+        .zip(removed)
+        .any(|(read, &is_removed)| is_removed && has_other_key(read.by, read.key))
 }
 
 /// Checks a part of a history that is still running, in which nothing is known to be permanent.

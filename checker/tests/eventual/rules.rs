@@ -41,7 +41,7 @@ pub(crate) fn ending<'o>(
             later(op).all(|next| next.client != op.client)
                 || (!op.node.is_empty() && later(op).all(|next| next.node != op.node))
         };
-        answers = if ops.iter().any(|op| op.is_marked) {
+        answers = if ops.iter().any(|op| op.is_marked && op.is_ok()) {
             ops.iter().filter(|op| op.is_marked && op.is_ok()).collect()
         } else {
             ops.iter().filter(late).filter(is_last).collect()

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use growler_checker::anomaly::admits;
-use growler_checker::finding::Finding;
 use growler_results::Results;
 use serde_json::Value;
 
@@ -23,13 +22,14 @@ fn each_run(test: impl Fn(&str, &str, &Value)) {
     }
 }
 
-/// Names that a release gave to the findings of a run, and that were wrong.
-const CORRECTED: [(&str, &str); 0] = [];
+/// Runs in which a release gave a wrong name: here a dirty write, to a lost record.
+const CORRECTED: [&str; 1] = ["b6563cb/stream+stream-record-lost"];
 
-/// Whether `--allow` and `--expect` with this name match one of the findings.
-fn is_matched(results: &Value, name: &str) -> bool {
+/// Whether `--allow` with these names matches every finding.
+fn is_covered(results: &Value, allowed: &BTreeSet<&str>) -> bool {
     let results: Results = serde_json::from_value(results.clone()).unwrap();
-    results.findings.iter().flat_map(Finding::names).any(|found| admits(name, found))
+    let is_allowed = |name| allowed.iter().any(|allowed| admits(allowed, name));
+    results.findings.iter().all(|finding| finding.names().any(is_allowed))
 }
 
 fn anomaly_types(results: &Value) -> BTreeSet<&str> {
@@ -57,10 +57,9 @@ fn check_keeps_the_verdict_anomalies_and_fields() {
         assert_eq!(results["verdict"], recorded["verdict"], "{label}");
         let (then, now) = (anomaly_types(recorded), anomaly_types(&results));
         assert!(then.is_empty() == now.is_empty(), "{label} had {then:?} and has {now:?}");
-        // The names that the release reported still match the renamed findings.
-        for name in then.iter().filter(|name| !CORRECTED.contains(&(label, name))) {
-            assert!(is_matched(&results, name), "{label}: `--expect {name}` matches none of {now:?}");
-        }
+        // An `--allow` list with the names that the release reported still covers all that is found.
+        let is_corrected = CORRECTED.contains(&label);
+        assert_eq!(is_covered(&results, &then), !is_corrected, "{label} had {then:?} and has {now:?}");
         // What the release's own `check --json` printed.
         let checked = json(&Path::new(directory).join("check.json"));
         assert_eq!(missing_fields(&checked, &results), [""; 0], "{label}");

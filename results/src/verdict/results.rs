@@ -242,6 +242,7 @@ impl Results {
         let mut found =
             self.checks.get(check).map_or_else(Vec::new, |result| Report::from(result.clone()).findings);
         for finding in &mut found {
+            check.clone_into(&mut finding.check);
             // The view has only the first general name.
             if let Some(whole) =
                 self.findings.iter().find(|whole| whole.check == check && whole.anomaly == finding.anomaly)

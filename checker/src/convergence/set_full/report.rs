@@ -139,7 +139,13 @@ impl Audit {
             finding.with_context(seen.map(|seen| seen.index))
         };
         let (element, cited) = (|| element.value.clone(), Op::from(add));
-        match holder.filter(|_| object.final_reads.contains(&absent)) {
+        // A node that was read again may have lost the element since.
+        let is_current = |holder: &ReadId| {
+            let held = operation(*holder);
+            let is_later = |other: &Operation<'_>| other.node() == held.node() && Some(other.call) > held.ret;
+            held.node().is_none() || !object.final_reads.iter().any(|&other| is_later(operation(other)))
+        };
+        match holder.filter(|_| object.final_reads.contains(&absent)).filter(is_current) {
             None => self.findings.add_with(LOST_ELEMENT, || {
                 let (last_seen, read) = (seen.map(Into::into), read.into());
                 let facts = EventualFacts::LostElement { element: element(), add: cited, last_seen, read };

@@ -131,7 +131,9 @@ impl<'a, 'h> Causes<'a, 'h> {
             .into_iter()
             .for_each(|one| by_read.entry(one.read.index).or_default().push(one));
         let (before, mut unproven, mut counted) = (findings.count(), BTreeMap::new(), BTreeSet::new());
+        let losses = self.losses(&by_read);
         for (at, found) in self.found.iter().enumerate() {
+            let found = losses.get(&at).unwrap_or(found);
             let proof = match &found.cause {
                 Cause::Lasting { suspects, .. } => self.proof_of(at, &suspects[0].effect, &remaining),
                 _ => by_read.get(&found.read.index).cloned().unwrap_or_default(),
@@ -159,6 +161,24 @@ impl<'a, 'h> Causes<'a, 'h> {
                  the reads from there on may hide other anomalies"
             ));
         }
+    }
+
+    /// The stale reads that together show a loss, by their place in `found`. Snapshots and other reads are searched apart,
+    /// so each search may see a single miss.
+    fn losses(&self, by_read: &BTreeMap<u64, Vec<Wrong<'h>>>) -> BTreeMap<usize, Found<'a, 'h>> {
+        let as_loss = |(at, found): (usize, &Found<'a, 'h>)| {
+            let Cause::Stale { missed: Some(missed), first, .. } = found.cause else { return None };
+            let cause = Cause::Losses { missed: Some(missed), first };
+            let lasts = by_read.get(&found.read.index)?.iter().any(|wrong| wrong.lasts);
+            lasts.then_some((at, Found { cause, culprit: missed.index, ..*found }))
+        };
+        let mut losses: BTreeMap<_, _> = self.found.iter().enumerate().filter_map(as_loss).collect();
+        let mut reads: BTreeMap<u64, BTreeSet<u64>> = BTreeMap::new();
+        for loss in losses.values() {
+            reads.entry(loss.culprit).or_default().insert(loss.read.index);
+        }
+        losses.retain(|_, loss| reads[&loss.culprit].len() > 1);
+        losses
     }
 
     /// The first balances that are outside their bounds unless a lasting fault is assumed.

@@ -87,7 +87,7 @@ fn report_unsearched(lasting: Lasting, wrong: &[Wrong<'_>], findings: &mut Findi
     let by_read: Vec<_> = wrong.chunk_by(is_same_read).collect();
     let Some(first) = by_read.first() else { return };
     let for_good = by_read.iter().find(|read| read.iter().any(|wrong| wrong.lasts));
-    let Some(proof) = for_good.or(lasting.remains.then_some(first)) else {
+    let Some(proof) = for_good.or(lasting.remains.then_some(first)).filter(|_| by_read.len() > 1) else {
         return;
     };
     let (read, facts) =
