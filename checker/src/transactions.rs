@@ -44,6 +44,7 @@ mod oddity;
 pub mod online;
 mod phenomena;
 mod polygraph;
+mod prefixes;
 mod proof;
 mod reading;
 mod registers;

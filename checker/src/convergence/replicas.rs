@@ -27,7 +27,8 @@
 //! with such a timestamp, since such a write may replace a greater timestamp than its own (`outdone`). Without
 //! clocks, only if nobody can have deleted the item: by version numbers, if those of the end are less; by values,
 //! if the item is absent. Where the writes of an item are ordered ([`Rules::ordered_writes`]), by values also if it
-//! began after the writes of all that is shown had ended (of an absent item: after all deletes had).
+//! began after the writes of all that is shown had ended (of an absent item: after all deletes had; of a value
+//! that only failed writes wrote: after all of those had).
 //!
 //! Where ordinary reads stand in for the replicas, `replica_coverage` is `unknown` in the stats: a replica that
 //! none of them reached may hold something else. The time to convergence of a key (`converged_ms`) runs from
@@ -299,9 +300,10 @@ impl Audit<'_, '_> {
         }
         if counts.undecided > 0 {
             let text = format!(
-                "the final reads of {} keys disagree, but indeterminate writes may have been applied \
-                 between them",
-                counts.undecided
+                "the final reads of {} key{} disagree, but writes that had not been acknowledged when the first of them \
+                 began may have been applied between them",
+                counts.undecided,
+                if counts.undecided == 1 { "" } else { "s" }
             );
             self.findings.undecided(text);
         }

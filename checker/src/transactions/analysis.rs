@@ -1,5 +1,6 @@
 //! Runs the stages of the isolation check, and collects their violations and the state of each level.
 
+use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use super::component::{Component, Searched};
@@ -11,7 +12,7 @@ use super::oddity::Oddity;
 use super::phenomena::{LEVELS, Level, Phenomenon, Strength, Within};
 use super::reading::{self, Reading};
 use super::registers::Registers;
-use super::search::Step;
+use super::search::{Step, culprits};
 use super::subhistory::Case;
 use super::time::{Span, in_time};
 use super::versions::Versions;
@@ -32,8 +33,23 @@ pub(super) struct Cycles {
     pub(super) is_minimal: bool,
     /// More cycles of this kind, which exist in every version order.
     pub(super) others: Vec<Vec<Step>>,
-    /// The number of all, or of the reads to blame where the cycles were not traced.
-    pub(super) count: u64,
+    /// The transaction and the key at fault in each of them, and the reads to blame where the cycles were not traced.
+    blamed: Vec<(u32, u32)>,
+}
+
+impl Cycles {
+    /// The number of wrong responses.
+    pub(super) fn count(&self) -> u64 {
+        self.blamed.iter().map(|&(transaction, _)| transaction).collect::<FxHashSet<u32>>().len().max(1)
+            as u64
+    }
+}
+
+/// The transaction and the key of a cycle's first culprit.
+fn blame(steps: &[Step]) -> Option<(u32, u32)> {
+    let step = culprits(steps).next()?;
+    let is_miss = matches!(step.label.relation(), Relation::Anti | Relation::Update);
+    Some((if is_miss { step.from } else { step.to }, step.label.key()))
 }
 
 /// The violations of one level.
@@ -154,9 +170,10 @@ impl Judgement<'_, '_, '_> {
         for mut kind in kinds {
             self.refute(kind.strength.0, kind.strength.1);
             if wanted.includes(kind.strength) {
-                let (name, count) = (kind.strength.name(), kind.cycles.len() as u64);
+                let name = kind.strength.name();
+                let blamed = kind.cycles.iter().filter_map(|steps| blame(steps)).collect();
                 let cases = vec![Case::of(kind.cycles.remove(0))];
-                self.cycles.push(Cycles { name, cases, is_minimal: true, others: kind.cycles, count });
+                self.cycles.push(Cycles { name, cases, is_minimal: true, others: kind.cycles, blamed });
             }
         }
         if self.cycles.len() > before {
@@ -243,8 +260,10 @@ impl Judgement<'_, '_, '_> {
     fn infer_rest(&mut self, members: &[u32], is_open: &dyn Fn(Strength) -> bool, budget: &Budget) {
         let wanted = self.level.strength();
         let mut found = Vec::new();
-        for _ in 0..(budget.steps / (ROUNDS.1 * members.len().max(1) as u64)).clamp(1, ROUNDS.0) {
-            self.exclude_stale_reads();
+        let rounds = (budget.steps / (ROUNDS.1 * members.len().max(1) as u64)).clamp(1, ROUNDS.0);
+        // A few more rounds give the first stale reads findings of their own.
+        for round in 0..rounds + rounds / 3 {
+            self.exclude_stale_reads(round >= rounds / 3);
             let history = (self.reading, self.versions, self.exclusions.at(wanted));
             let Inferred { refutations, undecided } =
                 inference::infer(history, members, wanted, is_open, budget);
@@ -271,17 +290,32 @@ impl Judgement<'_, '_, '_> {
             self.exclusions.add_cycle(found.strength, &steps);
             let name = Strength(found.phenomenon(), found.strength.1).name();
             let Refutation { cases, is_minimal, .. } = found;
-            self.cycles.push(Cycles { name, cases, is_minimal, others: Vec::new(), count: 1 });
+            let blamed = Vec::from_iter(blame(&steps));
+            self.cycles.push(Cycles { name, cases, is_minimal, others: Vec::new(), blamed });
         }
         strengths
     }
 
-    /// Once a stale read of a register is reported, excludes all, since each would take a search of its own.
-    fn exclude_stale_reads(&mut self) {
-        let reported = self.cycles.iter_mut().find(|found| found.name == Strength::STALE_READ.name());
-        if let (Versions::Registers(registers), Some(reported)) = (self.versions, reported) {
-            for (reader, key) in stale_reads(self.reading, registers) {
-                reported.count += u64::from(self.exclusions.add_read(Strength::STALE_READ, reader, key));
+    /// Adds the stale reads of registers to the reported ones with the same transaction or value, and excludes them. With
+    /// `takes_all`, the first reported one takes all others, since each would need a search of its own.
+    fn exclude_stale_reads(&mut self, takes_all: bool) {
+        let (Versions::Registers(registers), reading) = (self.versions, self.reading) else { return };
+        let is_stale = |found: &Cycles| found.name == Strength::STALE_READ.name();
+        let Some(first) = self.cycles.iter().position(is_stale) else { return };
+        let value =
+            |reader, key| reading.reads_of(reader).iter().find(|read| read.key == key).map(|read| read.seen);
+        let (mut readers, mut values) = (FxHashMap::default(), FxHashMap::default());
+        for (at, found) in self.cycles.iter().enumerate().filter(|(_, found)| is_stale(found)) {
+            readers.extend(found.blamed.iter().map(|&(reader, _)| (reader, at)));
+            values.extend(found.blamed.iter().map(|&(reader, key)| ((key, value(reader, key)), at)));
+        }
+        for (reader, key) in stale_reads(reading, registers) {
+            let same = readers.get(&reader).or(values.get(&(key, value(reader, key)))).copied();
+            if let Some(at) = same.or(takes_all.then_some(first))
+                && self.exclusions.add_read(Strength::STALE_READ, reader, key)
+            {
+                readers.insert(reader, at);
+                self.cycles[at].blamed.push((reader, key));
             }
         }
     }

@@ -14,7 +14,7 @@ pub(super) struct Atom(u32);
 const KEPT: u32 = 1 << 31;
 
 /// The values that are no small integers.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Atoms {
     kept: Vec<Value>,
     texts: FxHashMap<Box<str>, Atom>,

@@ -11,6 +11,7 @@ use super::graph::Relation;
 use super::losses::{Losses, Missing};
 use super::oddity::Oddity;
 use super::phenomena::{Level, Phenomenon, Strength, Within};
+use super::prefixes::Prefixes;
 use super::reading::Reading;
 use super::search::Step;
 use super::step::Objects;
@@ -40,12 +41,13 @@ pub(super) struct Traces {
 }
 
 /// The causes of an analysis's violations.
-pub(super) struct Causes<'a> {
+pub(super) struct Causes<'c, 'a, 'h> {
     /// The lost writes that violate the level.
-    pub(super) lost: Vec<(Missing, Option<Symptom<'a>>)>,
+    pub(super) lost: Vec<(Missing, Option<Symptom<'c>>)>,
     /// The oddities that follow from no other cause.
     pub(super) unexplained: Vec<Oddity>,
     pub(super) removal: Option<Removal>,
+    pub(super) prefixes: Option<Prefixes<'a, 'h>>,
     pub(super) traces: Traces,
 }
 
@@ -64,8 +66,8 @@ impl Traces {
     }
 }
 
-impl<'a> Causes<'a> {
-    pub(super) fn new(level: &Level, reading: &Reading<'_, '_>, analysis: &'a Analysis) -> Self {
+impl<'c, 'a, 'h> Causes<'c, 'a, 'h> {
+    pub(super) fn new(level: &Level, reading: &Reading<'a, 'h>, analysis: &'c Analysis) -> Self {
         let losses = Losses::new(reading, &analysis.versions);
         let outcome = |write: u32| reading.operation(reading.writes[write as usize].by).outcome();
         let mut symptoms = symptoms(reading, analysis, &losses);
@@ -97,6 +99,7 @@ impl<'a> Causes<'a> {
             Oddity::Incompatible { read, longest, .. } => !reads[read as usize] && !reads[longest as usize],
             _ => !oddity.victims(reading).iter().any(|&write| writes[write as usize]),
         });
+        let prefixes = Prefixes::new(reading, &losses, &reads, &writes);
         let mut removal = Removal { reads, writes, exclusions: Exclusions::default() };
         removal.settle_conflicts(reading, &unexplained);
         removal.forget_positions(reading, &losses);
@@ -109,7 +112,7 @@ impl<'a> Causes<'a> {
             unseen: unseen.filter(committed).map(|write| identity(reading, write)).collect(),
             missing: missing.filter(committed).map(|write| identity(reading, write)).collect(),
         };
-        Self { lost, unexplained, removal: is_needed.then_some(removal), traces }
+        Self { lost, unexplained, removal: is_needed.then_some(removal), prefixes, traces }
     }
 }
 

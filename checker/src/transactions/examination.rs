@@ -1,20 +1,22 @@
 //! From the violations that the analysis finds to findings: one for each cause, named after it.
 //!
 //! Lost writes, rolled-back writes and misordered lists cause further anomalies, and keep others from being seen. So they
-//! are reported first and removed, and the rest is analyzed again.
+//! are reported first and removed, and the rest is analyzed again. So are the [`Prefixes`] in which they still existed.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::analysis::{Analysis, Cycles};
-use super::causes::{Causes, Symptom, Traces};
+use super::causes::{Causes, Removal, Symptom, Traces};
 use super::exclusion::Exclusions;
 use super::graph::Relation;
-use super::losses::Missing;
-use super::oddity::{Cause, Oddity};
-use super::phenomena::Level;
+use super::losses::{Missing, completions};
+use super::oddity::{Cause, Oddity, wrong_responses};
+use super::phenomena::{Level, Within};
+use super::prefixes::Prefixes;
 use super::proof::Prover;
-use super::reading::Reading;
+use super::reading::{NONE, Reading};
 use super::search::Step;
+use super::step::Objects;
 use super::subhistory::Case;
 use super::versions::Versions;
 use crate::anomaly::{self, Anomaly};
@@ -30,39 +32,60 @@ pub(super) fn examine(level: &'static Level, mut reading: Reading<'_, '_>, budge
     if analysis.oddities.is_empty() && analysis.cycles.is_empty() {
         return reporter.report(&analysis);
     }
-    let Causes { lost, unexplained, removal, traces } = Causes::new(level, &reading, &analysis);
+    let Causes { lost, unexplained, removal, prefixes, traces } = Causes::new(level, &reading, &analysis);
     reporter.traces = traces;
     let prover = Prover { reading: &reading, versions: &analysis.versions };
     for (missing, symptom) in &lost {
         reporter.findings.add(lost_write(prover, level, missing, symptom.as_ref()));
     }
     reporter.oddities(prover, &unexplained);
-    if let Some(removal) = removal {
-        if may_hide_cycle(&reading, &removal.reads) {
-            let why = "reads of writes that later disappeared could not be checked for further anomalies";
-            reporter.findings.undecided(why.to_owned());
-        }
+    if let Some(key) = overwritten_yet_read(level, &reading, &analysis.oddities) {
+        reporter.findings.undecided(format!(
+            "key {} could not be checked for lost writes and stale reads, because a value that no committed transaction \
+             wrote was read after a later write had completed",
+            reading.name(key)
+        ));
+    }
+    if let Some(removal) = &removal {
         reading.remove(&removal.reads, &removal.writes);
-        analysis = Analysis::new(level, &reading, removal.exclusions, budget);
+        analysis = Analysis::new(level, &reading, removal.exclusions.clone(), budget);
         reporter.oddities(Prover { reading: &reading, versions: &analysis.versions }, &analysis.oddities);
     }
     reporter.cycles(Prover { reading: &reading, versions: &analysis.versions }, &analysis.cycles);
     reporter.unchecked_keys(&reading, &analysis.versions);
+    if let Some((prefixes, removal)) = prefixes.zip(removal) {
+        reporter.prefixes(level, prefixes, &removal, budget);
+    }
     reporter.report(&analysis)
 }
 
-/// Whether one of the `removed` reads belongs to a transaction with other keys, and so could be in a cycle of its own.
-fn may_hide_cycle(reading: &Reading<'_, '_>, removed: &[bool]) -> bool {
-    let has_other_key = |by: u32, key: u32| {
-        let first = reading.reads.partition_point(|read| read.by < by);
-        reading.reads[first..].iter().take_while(|read| read.by == by).any(|read| read.key != key)
-            || reading.writes_of(by).any(|(write, _)| write.key != key)
+/// A register from which an aborted or phantom value was read after a later write had completed. Such values have no place
+/// in the version order, so no cycle shows that the read missed that write.
+fn overwritten_yet_read(level: &Level, reading: &Reading<'_, '_>, oddities: &[Oddity]) -> Option<u32> {
+    if reading.objects == Objects::Lists || level.within == Within::Nothing {
+        return None;
+    }
+    // For each such value, the event by which it was written, and the start of its last read.
+    let mut spans: FxHashMap<_, (u32, u32)> = FxHashMap::default();
+    for &oddity in oddities {
+        let (read, failed) = match oddity {
+            Oddity::Aborted { read, write } => {
+                (read, reading.operation(reading.writes[write as usize].by).ret)
+            }
+            Oddity::Phantom { read, .. } => (read, None),
+            _ => continue,
+        };
+        let read = reading.reads[read as usize];
+        let (written, last) = spans.entry((read.key, read.seen)).or_insert((NONE, 0));
+        let known = failed.map(|end| end as u32).into_iter().chain(reading.acknowledged(read.by));
+        (*written, *last) = (known.fold(*written, u32::min), reading.began(read.by).max(*last));
+    }
+    let writes = completions(reading);
+    let is_overwritten = |key: u32, (written, last): (u32, u32)| {
+        let later = writes.get(writes.partition_point(|&(other, began, _)| (other, began) <= (key, written)));
+        later.is_some_and(|&(other, _, end)| other == key && end < last)
     };
-    reading
-        .reads
-        .iter()
-        .zip(removed)
-        .any(|(read, &is_removed)| is_removed && has_other_key(read.by, read.key))
+    spans.into_iter().filter(|&((key, _), span)| is_overwritten(key, span)).map(|((key, _), _)| key).min()
 }
 
 /// Checks a part of a history that is still running, in which nothing is known to be permanent.
@@ -97,8 +120,7 @@ impl Reporter {
     fn oddities(&mut self, prover: Prover<'_, '_, '_>, oddities: &[Oddity]) {
         let reading = prover.reading;
         let causes: Vec<Cause> = oddities.iter().map(|oddity| oddity.cause(reading)).collect();
-        let mut counts: FxHashMap<Cause, u64> = FxHashMap::default();
-        causes.iter().for_each(|&cause| *counts.entry(cause).or_default() += 1);
+        let counts = wrong_responses(reading, oddities);
         for (&oddity, cause) in oddities.iter().zip(causes).filter(|&(_, cause)| self.reported.insert(cause))
         {
             let facts = prover.oddity(oddity);
@@ -134,12 +156,42 @@ impl Reporter {
                 let vanished = || missed().filter(|&write| self.traces.is_missing(reading, write));
                 let unseen = vanished().chain(missed()).find(|&write| self.traces.is_unseen(reading, write));
                 let (anomaly, facts) = cycle(prover, found, &found.cases, unseen);
-                let mut finding = Finding { count: found.count, ..Finding::of(anomaly, facts) };
+                let mut finding = Finding { count: found.count(), ..Finding::of(anomaly, facts) };
                 // A cycle keeps its name, which says what level it violates.
                 finding.also_fits.extend(is_stale_read(steps).then(|| anomaly::STALE_READ.to_owned()));
                 finding.also_fits.extend(vanished().next().map(|_| anomaly::LOST_WRITE.to_owned()));
                 finding
             });
+        }
+    }
+
+    /// Reports the anomalies that only the removed reads show.
+    fn prefixes(
+        &mut self,
+        level: &'static Level,
+        mut prefixes: Prefixes<'_, '_>,
+        removal: &Removal,
+        budget: &Budget,
+    ) {
+        let mut is_open = false;
+        while let Some(reading) = prefixes.next_prefix(&removal.reads) {
+            let Analysis { versions, mut oddities, mut cycles, unknown, .. } =
+                Analysis::new(level, &reading, removal.exclusions.clone(), budget);
+            oddities.retain(|oddity| {
+                !oddity.victims(&reading).iter().any(|&write| self.traces.is_missing(&reading, write))
+            });
+            // The prefixes overlap each other and the rest, so a cycle of a reported kind may be the same one.
+            cycles.retain(|found| !self.findings.has(found.name));
+            let prover = Prover { reading: &reading, versions: &versions };
+            self.oddities(prover, &oddities);
+            self.cycles(prover, &cycles);
+            is_open |=
+                !unknown.is_empty() || (0..reading.keys.len() as u32).any(|key| !versions.is_clear(key));
+        }
+        if is_open || prefixes.may_hide_cycle() {
+            let why =
+                "some reads of writes that later disappeared could not be checked for further anomalies";
+            self.findings.undecided(why.to_owned());
         }
     }
 

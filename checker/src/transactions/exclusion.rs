@@ -10,7 +10,7 @@ use super::phenomena::{Phenomenon, Strength, Within};
 use super::search::{Step, culprits};
 
 /// For a transaction and a key, the strengths at which its reads or writes are explained, as bits.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Exclusions {
     reads: FxHashMap<(u32, u32), u32>,
     writes: FxHashMap<(u32, u32), u32>,

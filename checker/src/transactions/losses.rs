@@ -252,9 +252,8 @@ impl Search<'_, '_, '_> {
     }
 }
 
-/// The reads of registers that returned a value although a later write had completed, as a transaction and a key.
-pub(super) fn stale_reads(reading: &Reading<'_, '_>, registers: &Registers) -> Vec<(u32, u32)> {
-    // The key of each acknowledged write, when it began, and when the first of it and its successors completed.
+/// The key of each acknowledged write, when it began, and when the first of it and its successors completed. Sorted.
+pub(super) fn completions(reading: &Reading<'_, '_>) -> Vec<(u32, u32, u32)> {
     let spans = reading
         .writes
         .iter()
@@ -266,6 +265,12 @@ pub(super) fn stale_reads(reading: &Reading<'_, '_>, registers: &Registers) -> V
             writes[at - 1].2 = writes[at - 1].2.min(writes[at].2);
         }
     }
+    writes
+}
+
+/// The reads of registers that returned a value although a later write had completed, as a transaction and a key.
+pub(super) fn stale_reads(reading: &Reading<'_, '_>, registers: &Registers) -> Vec<(u32, u32)> {
+    let writes = completions(reading);
     let search = Search { reading, sightings: Vec::new() };
     let is_stale = |&(read, at): &(&Read, u32)| {
         let age = (read.key, search.age(registers, at));

@@ -2,6 +2,8 @@
 
 use std::mem::{Discriminant, discriminant};
 
+use rustc_hash::{FxHashMap, FxHashSet};
+
 use super::atom::Atom;
 use super::phenomena::Phenomenon;
 use super::reading::{Reading, Write};
@@ -117,6 +119,45 @@ impl Oddity {
             _ => Vec::new(),
         }
     }
+}
+
+/// For each cause of these oddities, the number of transactions whose responses show it.
+pub(super) fn wrong_responses(reading: &Reading<'_, '_>, oddities: &[Oddity]) -> FxHashMap<Cause, u64> {
+    // A wrong element of a list is one oddity, however many reads return it. A duplicate is wrong only at its position.
+    let mut elements: FxHashMap<(u32, Atom, Option<u32>), Cause> = FxHashMap::default();
+    let mut responses: FxHashSet<(Cause, u32)> = FxHashSet::default();
+    for &oddity in oddities {
+        let (cause, transactions) = (oddity.cause(reading), oddity.transactions(reading));
+        responses.insert((cause, transactions[usize::from(matches!(oddity, Oddity::LostUpdate { .. }))]));
+        let (read, value, place) = match oddity {
+            _ if reading.objects == Objects::Registers => continue,
+            Oddity::Aborted { read, write } => (read, reading.writes[write as usize].value, None),
+            Oddity::Phantom { read, place } => (read, Oddity::value(reading, read, place), None),
+            Oddity::Duplicate { read, write, place, .. } => {
+                (read, reading.writes[write as usize].value, Some(place))
+            }
+            _ => continue,
+        };
+        elements.insert((reading.reads[read as usize].key, value, place), cause);
+    }
+    let mut counts: FxHashMap<Cause, u64> = FxHashMap::default();
+    responses.iter().for_each(|&(cause, _)| *counts.entry(cause).or_default() += 1);
+    let keys: FxHashSet<u32> = elements.keys().map(|&(key, ..)| key).collect();
+    let mut last_reader: FxHashMap<Cause, u32> = FxHashMap::default();
+    for read in reading.reads.iter().filter(|read| keys.contains(&read.key)) {
+        for (&value, place) in reading.others(read).iter().zip(read.skipped..) {
+            for &cause in
+                [None, Some(place)].iter().filter_map(|&place| elements.get(&(read.key, value, place)))
+            {
+                if last_reader.insert(cause, read.by) != Some(read.by)
+                    && !responses.contains(&(cause, read.by))
+                {
+                    *counts.entry(cause).or_default() += 1;
+                }
+            }
+        }
+    }
+    counts
 }
 
 /// Keys to which a transaction wrote that failed and took place all the same, and to which somebody else wrote the same value:

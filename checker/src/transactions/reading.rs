@@ -97,6 +97,7 @@ pub(super) struct Past {
 }
 
 /// All steps of a history.
+#[derive(Clone)]
 pub(super) struct Reading<'a, 'h> {
     pub(super) objects: Objects,
     pub(super) past: Past,

@@ -9,7 +9,7 @@ use super::atom::Atom;
 const ALIKE: u32 = u32::MAX;
 
 /// All lists that were shown.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Shown {
     /// Of each key, the longest list that goes on where the first one ended.
     longest: Vec<Vec<Atom>>,

@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 use super::atom::Atom;
 
 /// The writes of a history, by key and value.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Writers {
     /// Of each small integer the first key that it was written to, and one more than the place of that write.
     near: Vec<(u32, u32)>,

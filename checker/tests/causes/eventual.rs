@@ -243,3 +243,25 @@ fn a_missed_write_of_ones_own_has_one_name_under_causal_consistency() {
     let name = "read-your-writes-violated";
     assert_eq!(found, [("causal", name, 2), ("sessions", name, 2)]);
 }
+
+fn final_read(history: HistoryBuilder, client: u64, value: u64) -> HistoryBuilder {
+    history.read(client, value).edit(|event| event.via = Some("final".into()))
+}
+
+#[test]
+fn a_failed_write_that_took_effect_does_not_hide_the_loss_of_a_later_one() {
+    let history = HistoryBuilder::new().invoke(0, "write", 2).fail(0).read(0, 2).write(0, 3);
+    let evaluation = Store::Register.evaluate(&final_read(final_read(history, 1, 2), 2, 2).events());
+    let mut names: Vec<&str> = evaluation.findings().map(Finding::name).collect();
+    names.sort_unstable();
+    assert_eq!(names, ["aborted-read", "lost-write"]);
+}
+
+#[test]
+fn an_acknowledged_write_between_final_reads_is_not_called_indeterminate() {
+    let history = final_read(HistoryBuilder::new().write(0, 1), 1, 1).write(0, 2);
+    let evaluation = Store::Register.evaluate(&final_read(history, 2, 2).events());
+    let reason = "the final reads of 1 key disagree, but writes that had not been acknowledged when the first of \
+                  them began may have been applied between them";
+    assert_eq!(evaluation.reports["convergence"].unknown, [reason]);
+}

@@ -1,5 +1,7 @@
 //! Planted causes: transactions.
 
+mod examples;
+
 use std::collections::BTreeMap;
 
 use growler_checker::history::{Event, EventType, Process};

@@ -226,7 +226,7 @@ fn a_write_that_may_take_effect_between_two_answers_leaves_it_undecided() {
     let once = holds(once, "n2", 5, "n2/1:1", json!({"n2/1": 1}), 0);
     let result = judge(&convergence(), once.clone());
     assert_eq!(result.valid, Validity::Unknown);
-    assert!(result.unknown[0].contains("indeterminate"), "{:?}", result.unknown);
+    assert!(result.unknown[0].contains("writes that had not been acknowledged"), "{:?}", result.unknown);
     // Two rounds later it had been seen before, and one replica still lacks it. (Nothing but the open write is
     // known to have replaced anything, and an empty replica is no sign of a delete.)
     let twice = holds(once, "n1", (), "", json!({}), 0);

@@ -209,11 +209,14 @@ pub(crate) fn lost_writes(ops: &[Op], end: &End<'_>, told: Rules) -> u64 {
     }
     let bare = |op: &&Op| op.dots.is_none() && op.number.is_none();
     let writers = |answer: &Op| -> Vec<&Op> {
-        ops.iter().filter(|op| op.out != Out::Fail && op.written().as_ref() == Some(&answer.result)).collect()
+        let all = ops.iter().filter(|op| op.written().as_ref() == Some(&answer.result));
+        let (failed, others): (Vec<&Op>, Vec<&Op>) = all.partition(|op| op.out == Out::Fail);
+        if others.is_empty() && !answer.result.is_null() { failed } else { others }
     };
-    let is_told = |answer: &&Op| match writers(answer).len() {
-        0 => false,
-        1 => true,
+    let is_told = |answer: &&Op| match writers(answer)[..] {
+        [] => false,
+        [_] => true,
+        [first, ..] if first.out == Out::Fail => true,
         _ => answer.result.is_null(),
     };
     if told.ordered_writes && !lww && end.answers.iter().all(|op| bare(op) && is_told(op)) {

@@ -95,17 +95,20 @@ impl<'h> Remains<'h> {
 /// When the last of the writes had ended that an answer of the end shows: of a value its only
 /// writer, of an absent item any delete. None where the answers say more of versions, where that cannot be told,
 /// or where there was no such write.
-fn shown_last(book: &Book<'_>, places: &[Place], end: &End) -> Option<Moment> {
-    let ended = |place: Place, value: &Value| {
-        let is_it = written(book.operation(place)) == Some(value);
-        (is_it && book.entry_at(place).outcome != Outcome::Fail).then(|| book.entry_at(place).end)
+fn shown_last<'h>(book: &Book<'h>, places: &[Place], end: &End) -> Option<Moment> {
+    let ends = |value: &'h Value, is_failed: bool| {
+        let writers = places.iter().filter(move |&&place| written(book.operation(place)) == Some(value));
+        let entries = writers.map(move |&place| book.entry_at(place));
+        entries.filter(move |entry| (entry.outcome == Outcome::Fail) == is_failed).map(|entry| entry.end)
     };
     let mut latest = Moment::START;
     for &answer in &end.answers {
         let entry = book.entry_at(answer);
         let value = book.operation(answer).result().unwrap_or(&Value::Null);
-        let mut writers = places.iter().filter_map(|&place| ended(place, value));
-        let (first, others) = (writers.next()?, writers.max());
+        let mut writers = ends(value, false);
+        // A failed write that took effect replaces no later write either.
+        let aborted = || ends(value, true).max().filter(|_| !value.is_null());
+        let (first, others) = (writers.next().or_else(aborted)?, writers.max());
         if entry.number.is_some() || book.dots(answer).is_some() || (others.is_some() && !value.is_null()) {
             return None;
         }

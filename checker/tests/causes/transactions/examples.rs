@@ -1,0 +1,109 @@
+//! Small histories of transactions: what an allowed cause must not hide, and how many responses it explains.
+
+use growler_checker::Evaluation;
+use growler_checker::history::{Event, EventType};
+use serde_json::{Value, json};
+
+use super::{names, sequential};
+use crate::support::evaluated;
+
+/// Sequential transactions, of which the first fails.
+fn after_failure(transactions: &Value) -> Vec<Event> {
+    let mut events = sequential(transactions);
+    events[1].kind = EventType::Fail;
+    events
+}
+
+fn counts(evaluation: &Evaluation) -> Vec<(&str, u64)> {
+    evaluation.findings().map(|finding| (finding.name(), finding.count)).collect()
+}
+
+#[test]
+fn an_aborted_or_phantom_value_does_not_hide_the_loss_of_a_later_write() {
+    for (value, name) in [(1, "aborted-read"), (9, "phantom-value")] {
+        let check = |last: u64| {
+            let (read, last) = (json!([["r", "x", value]]), json!([["r", "x", last]]));
+            let events = after_failure(&json!([[["w", "x", 1]], read, [["w", "x", 2]], last, last]));
+            evaluated("rw-register", "dynamodb-region", &events)
+        };
+        assert_eq!(counts(&check(value)), [(name, 3)]);
+        assert!(!check(value).passes(&[name]), "{name}");
+        assert!(check(2).passes(&[name]), "{name}");
+    }
+}
+
+#[test]
+fn a_loss_does_not_hide_an_earlier_fractured_read_of_the_lost_write() {
+    let check = |y: Value| {
+        let events = sequential(&json!([
+            [["append", "x", 1]],
+            [["append", "x", 2], ["append", "y", 1]],
+            [["r", "x", [1, 2]], ["r", "y", y]],
+            [["r", "y", [1]]],
+            [["append", "x", 3]],
+            [["r", "x", [3]]],
+            [["r", "x", [3]]]
+        ]));
+        evaluated("list-append", "serializable", &events)
+    };
+    assert!(check(json!([])).findings().any(|finding| finding.name() == "fractured-read"));
+    assert!(!check(json!([])).passes(&["lost-write"]));
+    assert!(check(json!([])).passes(&["lost-write", "fractured-read"]));
+    assert!(check(json!([1])).passes(&["lost-write"]));
+}
+
+#[test]
+fn the_reads_before_each_of_two_losses_are_checked() {
+    let check = |y: Value| {
+        let events = sequential(&json!([
+            [["append", "x", 1]],
+            [["r", "x", [1]], ["r", "y", []]],
+            [["append", "x", 2], ["append", "y", 1]],
+            [["r", "x", [2]], ["r", "y", y]],
+            [["append", "x", 3]],
+            [["r", "x", [3]], ["r", "y", [1]]],
+            [["r", "x", [3]]]
+        ]));
+        evaluated("list-append", "strict-serializable", &events)
+    };
+    let fractured = check(json!([]));
+    let mut found = names(&fractured);
+    found.sort_unstable();
+    // The fractured read began after the append that it missed had completed, so it is stale too.
+    assert_eq!(found, ["G-single-key-realtime", "fractured-read", "lost-write", "lost-write"]);
+    assert!(check(json!([1])).passes(&["lost-write"]));
+}
+
+#[test]
+fn every_read_of_a_wrong_element_is_counted() {
+    let history = |list: Value| {
+        let read = json!([["r", "x", list]]);
+        json!([[["append", "x", 1]], read, read, read])
+    };
+    for (events, name) in [
+        (after_failure(&history(json!([1]))), "aborted-read"),
+        (sequential(&history(json!([1, 1]))), "double-apply"),
+        (sequential(&history(json!([1, 9]))), "phantom-value"),
+    ] {
+        assert_eq!(counts(&evaluated("list-append", "dynamodb-region", &events)), [(name, 3)]);
+    }
+}
+
+#[test]
+fn stale_reads_are_counted_by_response_and_grouped_by_cause() {
+    let read = |x: Option<u64>, y: Option<u64>| json!([["r", "x", x], ["r", "y", y]]);
+    let check = |transactions: Value| evaluated("rw-register", "dynamodb-region", &sequential(&transactions));
+    let stale = ("G-single-key-realtime", 1);
+    let one = check(json!([[["w", "x", 1], ["w", "y", 1]], read(None, None), read(Some(1), Some(1))]));
+    assert_eq!(counts(&one), [stale]);
+    let two = check(json!([
+        [["w", "x", 1]],
+        read(None, None),
+        [["w", "x", 2], ["w", "y", 2]],
+        read(Some(2), Some(2)),
+        [["w", "y", 3]],
+        read(Some(2), Some(2)),
+        read(Some(2), Some(3))
+    ]));
+    assert_eq!(counts(&two), [stale, stale]);
+}
