@@ -26,6 +26,9 @@ use crate::model::counter::CounterOp;
 /// Violations of one fault that get a proof, which may have all increments. Only the first few are listed.
 const MOST_PROOFS: usize = 128;
 
+/// Later responses among which one must agree with the old sum, for a wrong sum to have been temporary.
+const LOOKAHEAD: usize = 64;
+
 /// An integer. A counter that does not exist is 0.
 pub(crate) fn sum(value: &Value) -> Option<i128> {
     match value {
@@ -208,7 +211,7 @@ impl<'h> Scan<'_, 'h> {
             };
             let violation = Violation { seen, side, shortfall };
             let before = [sweeps[0].excess(), sweeps[1].excess()];
-            if let Some(faults) = self.transient(at, violation, before[side], &jumps) {
+            if let Some(faults) = self.transient(at, violation, before, &jumps) {
                 wrong.insert(seen.job);
                 let culprits = Culprits { faults, increments: Vec::new() };
                 let first = *firsts.entry(seen.value).or_insert(seen.job);
@@ -249,13 +252,13 @@ impl<'h> Scan<'_, 'h> {
         &self,
         at: usize,
         violation: Violation,
-        bound: Option<i128>,
+        before: [Option<i128>; 2],
         jumps: &[Jump],
     ) -> Option<Vec<CounterFault>> {
         let Violation { seen, side, shortfall } = violation;
         let after = at + self.observations[at..].partition_point(|later| later.call < seen.ret);
         let (floor, future) = (&self.floors[side], &self.futures[side].0);
-        let (least, most) = future[after].highest;
+        let (bound, (least, most)) = (before[side], future[after].highest);
         let recovers = least > floor.most_excess(&seen) && Some(most) >= bound;
         let is_single = Some(future[at + 1].lowest) >= bound;
         if !recovers && !is_single {
@@ -264,7 +267,12 @@ impl<'h> Scan<'_, 'h> {
         let may_last = self.futures[1 - side].0[after].lowest >= self.floors[1 - side].least_excess(&seen);
         let gap = self.gap(violation, (shortfall.amount, shortfall.amount.max(self.widest(violation))));
         let permanent = may_last.then(|| self.increments.permanent(&gap)).flatten();
-        let origin = self.increments.origin(&seen);
+        let origin = self.increments.origin(&gap).map(|culprits| culprits.faults[0]);
+        // A response that is wrong in the other direction is no recovery.
+        let later = &self.observations[after..];
+        let agrees =
+            |later: &Span| (0..2).all(|side| Some(self.floors[side].most_excess(later)) >= before[side]);
+        let lasts = || !later.is_empty() && !later.iter().take(LOOKAHEAD).any(agrees);
         // After a jump the earlier sums are not known. Only a rise can give one that the increments cannot.
         let once_existed = match origin {
             None => !jumps.is_empty() || self.past.had(&seen),
@@ -280,6 +288,7 @@ impl<'h> Scan<'_, 'h> {
             }
             Some(CounterFault::FutureRead) => CounterFault::FutureRead,
             _ if permanent.is_some() && !recovers => return None,
+            Some(_) if lasts() && self.increments.permanent(&gap).is_some() => return None,
             origin => origin.unwrap_or(CounterFault::Unknown),
         };
         let others =
@@ -325,7 +334,7 @@ impl<'h> Scan<'_, 'h> {
         let Jump { first, size, responses, .. } = jump;
         let (gap, seen) = (self.gap(first, size), first.seen);
         let Some(culprits) = self.increments.permanent(&gap) else {
-            let fault = self.increments.origin(&seen).unwrap_or(CounterFault::Unknown);
+            let fault = self.increments.origin(&gap).map_or(CounterFault::Unknown, |origin| origin.faults[0]);
             let later = self.observations.iter().filter(|later| later.call >= seen.call);
             let exclusions = later.map(|later| Exclusion::Whole(later.job)).collect();
             let cause = self.cause(first, &Culprits::of(fault));

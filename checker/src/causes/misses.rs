@@ -53,7 +53,17 @@ impl<'h> Missed<'h> {
     /// The reads before the write was last seen, and those after.
     fn split(&self, operations: &[Operation<'_>]) -> (&[Read], &[Read]) {
         let seen = self.last_seen.map(|read| end(&operations[read]));
-        self.reads.split_at(self.reads.partition_point(|read| Some(call(&operations[read.place])) < seen))
+        let mut at = self.reads.partition_point(|read| Some(call(&operations[read.place])) < seen);
+        // A failed write that undid it for good also explains the reads that overlap the last one to show it.
+        if let (Some(failed), Some(seen)) = (self.failed, self.last_seen)
+            && at < self.reads.len()
+            && !self.may_be_stale(&self.reads[at..])
+        {
+            let since = call(&operations[failed]).max(call(&operations[seen]));
+            at -=
+                self.reads[..at].iter().rev().take_while(|read| end(&operations[read.place]) > since).count();
+        }
+        self.reads.split_at(at)
     }
 
     fn may_be_stale(&self, last: &[Read]) -> bool {

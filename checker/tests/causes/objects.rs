@@ -1,5 +1,7 @@
 //! Planted causes: counters, sets, strings, queues and registers of transactions.
 
+mod by_hand;
+
 use std::collections::BTreeMap;
 
 use growler_checker::Evaluation;

@@ -1,6 +1,7 @@
 //! Matches a wrong sum with the increments that can explain it.
 
-use std::collections::BTreeMap;
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::sums::Sums;
 use super::super::{Cause, call, cite, end};
@@ -16,7 +17,7 @@ const SUMS: usize = 1024;
 /// Increments that the facts of a finding list.
 const LISTED: usize = 8;
 
-/// By how much a response is wrong.
+/// By how much a response is wrong. `least` is not positive if the sum is between two possible ones.
 pub(super) struct Gap {
     pub(super) seen: Span,
     /// Until this moment the counter was right.
@@ -45,7 +46,14 @@ impl Culprits {
     pub(super) fn facts(&self, operations: &[Operation<'_>]) -> CounterCause {
         let increments = self.increments.iter().take(LISTED).map(|&add| cite(operations, add)).collect();
         let amount = number(self.increments.iter().filter_map(|&add| sum(operations[add].argument())).sum());
-        CounterCause { fault: self.faults[0], increments, total: self.increments.len(), amount }
+        CounterCause {
+            fault: self.faults[0],
+            increments,
+            total: self.increments.len(),
+            amount,
+            failed: None,
+            other_read: None,
+        }
     }
 
     pub(super) fn cause<'h>(&self, facts: ObjectFacts, response: usize) -> Cause<'h> {
@@ -65,6 +73,8 @@ pub(super) struct Increments<'o, 'h> {
     by_outcome: [[Vec<Increment>; 2]; 3],
     applied: Sums,
     failed: Sums,
+    /// The sums of all selections of all increments, if they are few.
+    selections: OnceCell<Option<BTreeSet<i128>>>,
 }
 
 impl<'o, 'h> Increments<'o, 'h> {
@@ -74,6 +84,7 @@ impl<'o, 'h> Increments<'o, 'h> {
             by_outcome: Default::default(),
             applied: Sums::default(),
             failed: Sums::default(),
+            selections: OnceCell::new(),
         };
         for (place, add) in operations.iter().enumerate().filter(|(_, add)| add.f() == "add") {
             let Some(delta) = sum(add.argument()) else { continue };
@@ -93,15 +104,65 @@ impl<'o, 'h> Increments<'o, 'h> {
         self.applied.bounds(end)
     }
 
-    /// The fault of a sum that no selection of the increments invoked by then can have.
-    pub(super) fn origin(&self, seen: &Span) -> Option<CounterFault> {
-        let none = Sums::default();
-        Some(match seen.value {
-            sum if self.applied.explain(&none, seen.ret, sum) => return None,
-            sum if self.applied.explain(&self.failed, seen.ret, sum) => CounterFault::FailedIncrement,
-            sum if self.applied.explain(&none, Moment::END, sum) => CounterFault::FutureRead,
+    /// The fault of a sum that no selection of the increments invoked by then can have. Failed or later increments are
+    /// blamed only if their amounts close the gap. If they explain just a part of it, the fault is unknown.
+    pub(super) fn origin(&self, gap: &Gap) -> Option<Culprits> {
+        let (seen, none) = (gap.seen, Sums::default());
+        if self.applied.explain(&none, seen.ret, seen.value) {
+            return None;
+        }
+        if self.applied.explain(&self.failed, seen.ret, seen.value)
+            && let Some(increments) = self.closing(gap, |sign| self.before(2, sign, seen))
+        {
+            return Some(Culprits { faults: vec![CounterFault::FailedIncrement], increments });
+        }
+        let later = |sign| self.after(0, sign, seen).chain(self.after(1, sign, seen));
+        let is_early =
+            self.applied.explain(&none, Moment::END, seen.value) && self.closing(gap, later).is_some();
+        Some(Culprits::of(match seen.value {
+            _ if is_early => CounterFault::FutureRead,
+            sum if self.may_sum_to(sum) => CounterFault::Unknown,
             _ => CounterFault::Phantom,
-        })
+        }))
+    }
+
+    /// Increments that close a gap, among the `candidates` of each sign.
+    fn closing<I>(&self, gap: &Gap, candidates: impl Fn(i128) -> I) -> Option<Vec<usize>>
+    where
+        I: Iterator<Item = Increment> + Clone,
+    {
+        let one = |sign: i128| {
+            candidates(sign).take(SUMS).find(|&(_, size)| {
+                (gap.least..=gap.most).contains(&(gap.sign * sign * size))
+                    && (gap.least > 0
+                        || self.applied.explain(&Sums::default(), gap.seen.ret, gap.seen.value - sign * size))
+            })
+        };
+        let most = usize::try_from(gap.least).ok().filter(|&least| least > 0);
+        let several = || selection(candidates(gap.sign).take(most?.saturating_add(COMBINED)), gap);
+        [1, -1].into_iter().find_map(one).map(|(add, _)| vec![add]).or_else(several)
+    }
+
+    /// False if no selection of all increments, failed ones included, has this sum.
+    fn may_sum_to(&self, total: i128) -> bool {
+        let selections = self.selections.get_or_init(|| {
+            let adds = self.operations.iter().filter(|add| add.f() == "add");
+            let mut deltas = adds.filter_map(|add| sum(add.argument())).filter(|&delta| delta != 0);
+            deltas.try_fold(BTreeSet::from([0]), |sums, delta| {
+                (sums.len() <= SUMS).then(|| sums.iter().flat_map(|&sum| [sum, sum + delta]).collect())
+            })
+        });
+        match selections {
+            Some(sums) => sums.contains(&total),
+            None => self.applied.explain(&self.failed, Moment::END, total),
+        }
+    }
+
+    /// The first increments with one outcome and sign that were invoked after a response.
+    fn after(&self, list: usize, sign: i128, seen: Span) -> impl Iterator<Item = Increment> + Clone {
+        let all = &self.by_outcome[list][usize::from(sign > 0)];
+        let invoked = all.partition_point(|&(add, _)| call(&self.operations[add]) < seen.ret);
+        all[invoked..].iter().copied().take(SUMS)
     }
 
     /// The increments with one outcome and sign that were invoked before a response, the latest first.

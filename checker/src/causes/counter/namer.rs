@@ -2,7 +2,7 @@
 
 use rustc_hash::FxHashMap;
 
-use super::super::{Cause, call, end};
+use super::super::{Cause, call, cite, end};
 use super::bounds::Span;
 use super::culprits::{Culprits, Gap, Increments};
 use super::{scan, sum};
@@ -25,8 +25,9 @@ pub(crate) struct WrongSum {
 pub(crate) enum Rule {
     /// It includes the increments acknowledged before it, and none invoked after it.
     Bounds,
-    /// It shows the final sum.
-    Final,
+    /// It shows the final sum. It `is_selection` if some increments may have its sum. `rival` is a final read that may
+    /// have the increments that it lacks.
+    Final { is_selection: bool, rival: Option<usize> },
     /// It is the sum of some increments.
     Origin,
 }
@@ -35,7 +36,9 @@ impl Rule {
     fn admits(self, fault: CounterFault) -> bool {
         match fault {
             CounterFault::StaleRead | CounterFault::Unknown => self == Self::Bounds,
-            CounterFault::LostIncrement => self != Self::Origin,
+            CounterFault::LostIncrement => {
+                matches!(self, Self::Bounds | Self::Final { is_selection: true, .. })
+            }
             _ => true,
         }
     }
@@ -48,6 +51,20 @@ struct Known {
     cause: CounterCause,
     also_fits: Vec<&'static str>,
     culprit: usize,
+}
+
+impl WrongSum {
+    /// Whether it would be within its bounds, had the counter not been off by this much.
+    fn is_explained_by(&self, size: i128, is_minimum: bool) -> bool {
+        let sum = if is_minimum { self.sum + size } else { self.sum - size };
+        (self.expected.0..=self.expected.1).contains(&sum)
+    }
+}
+
+impl Known {
+    fn size(&self) -> i128 {
+        sum(&self.cause.amount).map_or(0, i128::abs)
+    }
 }
 
 /// The permanent causes in one direction, each with the total size of those so far.
@@ -92,8 +109,7 @@ impl<'o, 'h> Namer<'o, 'h> {
     fn remember(&mut self, known: Known) {
         if known.cause.total > 0 {
             let shifts = &mut self.shifts[usize::from(known.is_minimum)];
-            let size = sum(&known.cause.amount).map_or(0, i128::abs);
-            shifts.push((shifts.last().map_or(0, |&(total, _)| total) + size, self.known.len()));
+            shifts.push((shifts.last().map_or(0, |&(total, _)| total) + known.size(), self.known.len()));
         }
         self.known.push(known);
     }
@@ -104,7 +120,14 @@ impl<'o, 'h> Namer<'o, 'h> {
         wrong: WrongSum,
         facts: impl FnOnce(CounterCause) -> ObjectFacts,
     ) -> Cause<'h> {
-        let Known { cause, also_fits, culprit, .. } = self.find(wrong);
+        let Known { mut cause, mut also_fits, mut culprit, .. } = self.find(wrong);
+        if let Rule::Final { rival: Some(rival), .. } = wrong.rule
+            && cause.fault == CounterFault::LostIncrement
+        {
+            cause = Culprits::of(CounterFault::Diverged).facts(self.operations);
+            cause.other_read = Some(cite(self.operations, rival));
+            (also_fits, culprit) = (Vec::new(), *self.firsts.entry(wrong.sum).or_insert(wrong.place));
+        }
         Cause { also_fits, ..Cause::new(cause.fault.name(), facts(cause), culprit, wrong.place) }
     }
 
@@ -115,10 +138,21 @@ impl<'o, 'h> Namer<'o, 'h> {
             rule.admits(known.cause.fault) && (distance <= 0 || known.is_minimum == is_minimum)
         };
         let own = self.by_response.get(&place).map(|&at| &self.known[at]).filter(fits);
-        // Otherwise, the first permanent cause that is large enough together with those before it.
+        if matches!(rule, Rule::Final { .. }) {
+            // No other response is checked, so one cause must explain the whole difference.
+            let others = self.known.iter().filter(|_| distance > 0).filter(fits);
+            let is_exact =
+                |known: &&Known| known.size() > 0 && wrong.is_explained_by(known.size(), known.is_minimum);
+            let known = own.into_iter().chain(others).find(is_exact).cloned();
+            return known.unwrap_or_else(|| self.by_itself(wrong, 0));
+        }
+        // Otherwise, the first permanent cause that is large enough together with those before it. Only a read that may
+        // lag can show less than their total.
         let shifts = &self.shifts[usize::from(is_minimum)];
         let shift =
-            shifts.get(shifts.partition_point(|&(total, _)| total < distance)).filter(|_| distance > 0);
+            shifts.get(shifts.partition_point(|&(total, _)| total < distance)).filter(|&&(total, _)| {
+                distance > 0 && (rule == Rule::Origin || wrong.is_explained_by(total, is_minimum))
+            });
         let is_in_time =
             |known: &&Known| call(&self.operations[known.culprit]) < end(&self.operations[place]);
         if let Some(known) = own.or(shift.map(|&(_, at)| &self.known[at]).filter(fits).filter(is_in_time)) {
@@ -126,39 +160,60 @@ impl<'o, 'h> Namer<'o, 'h> {
         }
         let explained = shifts.last().map_or(0, |&(total, _)| total);
         let known = self.by_itself(wrong, if explained < distance { explained } else { 0 });
-        self.remember(known.clone());
+        if distance > 0 {
+            self.remember(known.clone());
+        }
         known
     }
 
     /// The cause of a response that the scan does not explain, such as an eventually consistent read. Known causes have
     /// `explained` a part of its distance from the bounds.
-    fn by_itself(
-        &mut self,
-        WrongSum { place, sum, expected: (low, high), rule }: WrongSum,
-        explained: i128,
-    ) -> Known {
+    fn by_itself(&mut self, wrong: WrongSum, explained: i128) -> Known {
+        let WrongSum { place, sum, expected, rule } = wrong;
         let response = &self.operations[place];
         let seen = Span { job: place, call: call(response), ret: end(response), value: sum, delta: 0 };
-        let (sign, least, most) = match sum {
-            _ if sum < low => (-1, low - sum - explained, high - sum),
-            _ if sum > high => (1, sum - high - explained, sum - low),
-            _ => (1, 0, 0),
+        let mut gap = gap(seen, expected);
+        gap.least -= explained;
+        gap.most -= if rule == Rule::Origin { 0 } else { explained };
+        let origin = self.increments.origin(&gap);
+        gap.may_be_loss = origin.is_none() && rule.admits(CounterFault::LostIncrement);
+        let otherwise =
+            origin.filter(|origin| rule.admits(origin.faults[0])).unwrap_or(Culprits::of(match rule {
+                Rule::Bounds => CounterFault::Unknown,
+                _ if gap.may_be_loss => CounterFault::LostIncrement,
+                _ => CounterFault::Phantom,
+            }));
+        let may_last = gap.least > 0 && otherwise.faults[0] != CounterFault::FutureRead;
+        let culprits = may_last.then(|| self.increments.permanent(&gap)).flatten().unwrap_or(otherwise);
+        let is_open = culprits.faults[0] == CounterFault::Phantom && matches!(rule, Rule::Final { .. });
+        let (culprits, failed) = match is_open.then(|| self.loss_beside_failure(seen, expected)).flatten() {
+            Some((lost, failed)) => (lost, Some(cite(self.operations, failed))),
+            None => (culprits, None),
         };
-        let origin = self.increments.origin(&seen);
-        let may_be_loss = origin.is_none() && rule != Rule::Origin;
-        let gap = Gap { seen, since: Moment::START, sign, least, most, may_be_loss };
-        let permanent = (least > 0).then(|| self.increments.permanent(&gap)).flatten();
-        let otherwise = origin.unwrap_or(match rule {
-            Rule::Bounds => CounterFault::Unknown,
-            Rule::Final => CounterFault::LostIncrement,
-            Rule::Origin => CounterFault::Phantom,
-        });
-        let culprits = permanent
-            .filter(|_| otherwise != CounterFault::FutureRead)
-            .unwrap_or_else(|| Culprits::of(otherwise));
         let also_fits = culprits.faults[1..].iter().map(|fault| fault.name()).collect();
         let culprit =
             culprits.increments.first().copied().unwrap_or(*self.firsts.entry(sum).or_insert(place));
-        Known { is_minimum: sum < low, cause: culprits.facts(self.operations), also_fits, culprit }
+        let cause = CounterCause { failed, ..culprits.facts(self.operations) };
+        Known { is_minimum: sum < expected.0, cause, also_fits, culprit }
     }
+
+    /// The increments that a sum lacks although it includes failed ones, and the first of those. The check of provenance
+    /// reports the failed ones.
+    fn loss_beside_failure(&self, seen: Span, expected: (i128, i128)) -> Option<(Culprits, usize)> {
+        let failed = self.increments.origin(&gap(seen, self.increments.range(seen.ret)))?.increments;
+        let &first = failed.first()?;
+        let amount: i128 = failed.iter().filter_map(|&add| sum(self.operations[add].argument())).sum();
+        let rest =
+            Some(gap(Span { value: seen.value - amount, ..seen }, expected)).filter(|rest| rest.least > 0)?;
+        let lost = self.increments.permanent(&rest)?;
+        (lost.faults[0] == CounterFault::LostIncrement).then_some((lost, first))
+    }
+}
+
+/// By how much a response differs from the sums in a range.
+fn gap(seen: Span, (low, high): (i128, i128)) -> Gap {
+    let sum = seen.value;
+    let (sign, least, most) =
+        if sum < low { (-1, low - sum, high - sum) } else { (1, sum - high, sum - low) };
+    Gap { seen, since: Moment::START, sign, least, most, may_be_loss: true }
 }

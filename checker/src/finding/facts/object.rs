@@ -48,9 +48,11 @@ facts! {
         DoubleDequeue { dequeue: Op, proof: Proof },
         /// An element was never dequeued, although the queue was found empty or returned a later one. Indeterminate
         /// dequeues may have removed all but one of the `candidates`.
-        LostEnqueue { enqueue: Op, candidates: usize, proof: Proof },
+        LostEnqueue { enqueue: Op, element: Value, candidates: usize, proof: Proof },
         OutOfOrderDequeue { proof: Proof },
         FalseEmpty { dequeue: Op, proof: Proof },
+        /// The lock was acquired twice, and no release can have come between.
+        TwoHolders { proof: Proof },
         /// A fencing token is not greater than an earlier one.
         TokenNotIncreasing { acquire: Op, proof: Proof },
         /// No order of the operations explains their results.
@@ -64,18 +66,33 @@ facts! {
     struct Miss { write: Op, value: Value, register: Option<Value>, earlier_read: Option<Op>, read: Op }
 
     /// The last operations of a counterexample, how many come before them, and the elements or registers that a response
-    /// is wrong about.
-    struct Proof { operations: Vec<Op>, omitted: usize, about: Vec<Value> }
+    /// is wrong about. In a queue, `enqueued` has the element that each of these operations enqueued, or null.
+    struct Proof {
+        operations: Vec<Op>,
+        omitted: usize,
+        about: Vec<Value>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        enqueued: Vec<Value>,
+    }
 }
 
 impl Proof {
     pub(crate) fn new(indexes: &[u64], about: Vec<Value>) -> Self {
         let omitted = indexes.len().saturating_sub(MOST_DESCRIBED);
-        Self { operations: indexes[omitted..].iter().copied().map(Op::Index).collect(), omitted, about }
+        Self {
+            operations: indexes[omitted..].iter().copied().map(Op::Index).collect(),
+            omitted,
+            about,
+            enqueued: Vec::new(),
+        }
+    }
+
+    fn clauses(&self, text: &Narrator<'_, '_>) -> String {
+        quoting::clauses(text, &self.operations, self.omitted, &self.about, &self.enqueued)
     }
 
     fn explain(&self, text: &Narrator<'_, '_>, conclusion: &str) -> String {
-        format!("{}. {conclusion}.", quoting::clauses(text, &self.operations, self.omitted, &self.about))
+        format!("{}. {conclusion}.", self.clauses(text))
     }
 }
 
@@ -150,8 +167,7 @@ impl ObjectFacts {
         if rest.is_empty() {
             return String::new();
         }
-        let Proof { operations, omitted, .. } = Proof::new(&rest, Vec::new());
-        format!(" Also in the proof: {}.", quoting::clauses(text, &operations, omitted, &[]))
+        format!(" Also in the proof: {}.", Proof::new(&rest, Vec::new()).clauses(text))
     }
 
     fn about_write(&self, text: &Narrator<'_, '_>) -> Option<String> {
@@ -234,10 +250,8 @@ impl ObjectFacts {
             Self::DoubleDequeue { proof, .. } => {
                 proof.explain(text, "An element was dequeued more often than it had been enqueued")
             }
-            Self::LostEnqueue { enqueue, candidates, proof } => {
-                let element = text
-                    .find(*enqueue)
-                    .map_or_else(|| "an initial element".to_owned(), |op| quoting::value(op.argument()));
+            Self::LostEnqueue { element, candidates, proof, .. } => {
+                let element = quoting::value(element);
                 let conclusion = if *candidates <= 1 {
                     format!("No dequeue ever returned {element}, so it is lost")
                 } else {
@@ -253,6 +267,9 @@ impl ObjectFacts {
             Self::FalseEmpty { proof, .. } => {
                 proof.explain(text, "The queue was reported empty, although it held an element throughout")
             }
+            Self::TwoHolders { proof } => {
+                proof.explain(text, "The lock had two holders: no release can have freed it in between")
+            }
             Self::TokenNotIncreasing { proof, .. } => {
                 proof.explain(text, "Each fencing token must be greater than all earlier ones")
             }
@@ -262,7 +279,7 @@ impl ObjectFacts {
             Self::NoOrder { proof } => proof
                 .explain(text, "No order of these operations agrees with both real time and their results"),
             Self::Custom { why, proof } => {
-                format!("{why}: {}.", quoting::clauses(text, &proof.operations, proof.omitted, &proof.about))
+                format!("{why}: {}.", proof.clauses(text))
             }
             _ => return None,
         })

@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::super::minimise::Core;
 use super::{Fault, Object};
+use crate::anomaly::dynamodb::LOCK_HELD_TWICE;
 use crate::anomaly::{
     ABORTED_READ, DOUBLE_APPLY, DOUBLE_DEQUEUE, FALSE_EMPTY, LOST_ENQUEUE, NONLINEARIZABLE,
     OUT_OF_ORDER_DEQUEUE,
@@ -28,18 +29,29 @@ impl<O> Object<'_, O> {
         about: Vec<Value>,
     ) -> Finding {
         let indexes = self.indexes(certificate);
-        let proof = Proof::new(&indexes, about);
+        let members: Vec<&Operation<'_>> = certificate.members.iter().map(|&at| self.operation(at)).collect();
+        let mut proof = Proof::new(&indexes, about);
+        if matches!(model, "queue" | "unordered-queue") {
+            let element =
+                |op: &&Operation<'_>| if op.f() == "enqueue" { op.argument().clone() } else { Value::Null };
+            proof.enqueued = members[proof.omitted..].iter().map(element).collect();
+        }
         let Some(Fault { kind, why, denied }) = fault else {
+            // The diagnosis of API calls gives the same name, and also says which call is at fault.
+            if model == "mutex" && are_two_holders(&members) && members.iter().all(|op| op.api().is_none()) {
+                let mut finding =
+                    Finding::new(NONLINEARIZABLE, self.key, indexes, ObjectFacts::TwoHolders { proof });
+                finding.specialise(LOCK_HELD_TWICE);
+                return finding;
+            }
             return Finding::new(NONLINEARIZABLE, self.key, indexes, ObjectFacts::NoOrder { proof });
         };
-        let (culprit, members) =
-            (self.operation(denied), certificate.members.iter().map(|&at| self.operation(at)));
+        let culprit = self.operation(denied);
         let op = Op::from(culprit);
         let (facts, also_fits) = match (model, kind) {
             _ if model::find(model).is_none() => (ObjectFacts::Custom { why: why.to_owned(), proof }, None),
             (_, DOUBLE_DEQUEUE) => (ObjectFacts::DoubleDequeue { dequeue: op, proof }, Some(DOUBLE_APPLY)),
             (_, LOST_ENQUEUE) => {
-                let members: Vec<&Operation<'_>> = members.collect();
                 let is_left = |enqueue: &&&Operation<'_>| {
                     enqueue.f() == "enqueue" && !members.iter().any(|member| took(member, enqueue.argument()))
                 };
@@ -52,7 +64,15 @@ impl<O> Object<'_, O> {
                         && Some(op.call) < last
                 };
                 let failed = self.ops.iter().any(has_failed).then_some(ABORTED_READ);
-                (ObjectFacts::LostEnqueue { enqueue: op, candidates, proof }, failed)
+                (
+                    ObjectFacts::LostEnqueue {
+                        enqueue: op,
+                        element: culprit.argument().clone(),
+                        candidates,
+                        proof,
+                    },
+                    failed,
+                )
             }
             (_, OUT_OF_ORDER_DEQUEUE) => (ObjectFacts::OutOfOrderDequeue { proof }, None),
             (_, FALSE_EMPTY) => (ObjectFacts::FalseEmpty { dequeue: op, proof }, None),
@@ -64,6 +84,45 @@ impl<O> Object<'_, O> {
         finding.also_fits.extend(also_fits.map(str::to_owned));
         finding
     }
+}
+
+fn are_two_holders(proof: &[&Operation<'_>]) -> bool {
+    proof.len() == 2 && proof.iter().all(|op| op.f() == "acquire" && op.outcome() == Outcome::Ok)
+}
+
+/// Whether the proof of a lock's violation shows only a further effect of the `earlier` one: another acquire that was
+/// rejected after the same release, or the end of two holders' time. Both are given as places in `operations`.
+pub(super) fn is_same_lock_fault(operations: &[Operation<'_>], earlier: &[usize], proof: &[usize]) -> bool {
+    let is_rejected = |place: usize| operations[place].condition_failed();
+    let holders: Vec<&Operation<'_>> = earlier.iter().map(|&place| &operations[place]).collect();
+    if !are_two_holders(&holders) {
+        let [before, now] = [earlier, proof].map(|all| all.iter().filter(|&&place| !is_rejected(place)));
+        return [earlier, proof].iter().all(|all| all.iter().any(|&place| is_rejected(place)))
+            && before.eq(now);
+    }
+    let release = |acquire: usize| {
+        let holder = &operations[acquire];
+        (acquire..operations.len()).find(|&place| {
+            let op = &operations[place];
+            let is_own = match op.argument() {
+                Value::Null => op.invocation.process == holder.invocation.process,
+                token => Some(token) == holder.result(),
+            };
+            op.f() == "release" && op.outcome() != Outcome::Fail && is_own
+        })
+    };
+    let releases = [earlier[0], earlier[1]].map(release);
+    let is_held = |op: &Operation<'_>| {
+        let is_before = |release: &Option<usize>| {
+            release.and_then(|place| operations[place].ret).is_none_or(|end| op.call < end)
+        };
+        holders.iter().all(|holder| op.ret > Some(holder.call)) && releases.iter().any(is_before)
+    };
+    proof.iter().all(|&place| {
+        earlier.contains(&place)
+            || releases.contains(&Some(place))
+            || (is_rejected(place) && is_held(&operations[place]))
+    })
 }
 
 /// Whether a dequeue or drain returned this element.

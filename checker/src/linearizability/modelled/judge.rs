@@ -22,6 +22,7 @@ use super::super::merge::ObjectReport;
 use super::super::minimise::{Core, Minimiser};
 use super::super::unexplained::Unexplained;
 use super::exclude::{Rest, indeterminate};
+use super::explain::is_same_lock_fault;
 use super::listing::{Listing, Tally};
 use super::{Fault, Modelled, Object, Vocabulary, Weak, certificate};
 use crate::anomaly::PHANTOM_VALUE;
@@ -46,14 +47,21 @@ struct Inquiry<'a, V> {
     course: Course,
     listing: Listing,
     attempts_left: usize,
+    /// The places of the last proof that the search found.
+    last_proof: Vec<usize>,
 }
 
 impl<V: Vocabulary> Modelled<V> {
     /// Checks one object.
     pub(super) fn judge(&self, object: &Object<'_, V::Op>, limits: Limits) -> (ObjectReport, Tally) {
         let course = Course::new(limits, object.entries.len());
-        let mut inquiry =
-            Inquiry { check: self, course, listing: Listing::default(), attempts_left: FAILED_ATTEMPTS };
+        let mut inquiry = Inquiry {
+            check: self,
+            course,
+            listing: Listing::default(),
+            attempts_left: FAILED_ATTEMPTS,
+            last_proof: Vec::new(),
+        };
         let mut rest = inquiry.solve(object);
         if matches!(rest, Answer::Not { .. }) {
             rest = inquiry.explain(object, rest, limits);
@@ -245,10 +253,17 @@ impl<V: Vocabulary> Inquiry<'_, V> {
             Some((_, cause)) => cause.finding(&object.ops, object.indexes(&certificate)),
             None => object.finding(vocabulary.name(), &certificate, fault, about.into_iter().collect()),
         };
+        let proof: Vec<usize> = certificate.members.iter().map(|&at| object.entries[at].op).collect();
         let dropped = self.deny(object, denied, part);
         if self.listing.extends(finding.name(), &dropped) {
             return true;
         }
+        let is_of_lock = vocabulary.name() == "mutex" && matches!(finding.facts, Facts::Object(_));
+        if is_of_lock && is_same_lock_fault(&object.ops, &self.last_proof, &proof) {
+            self.listing.recurs(dropped);
+            return true;
+        }
+        self.last_proof = if is_of_lock { proof } else { Vec::new() };
         if self.listing.is_full(finding.name()) {
             self.listing.count(finding.name(), vec![dropped]);
         } else {

@@ -71,6 +71,14 @@ impl Listing {
         }
     }
 
+    /// Takes in one more wrong response of the last cause.
+    pub(super) fn recurs(&mut self, dropped: Dropped) {
+        if let Some(last) = self.findings.last_mut().filter(|_| self.unlisted.is_empty()) {
+            last.count += 1;
+        }
+        self.absorb(dropped);
+    }
+
     /// Extends the last finding, if the same response is wrong in the same way about one more part.
     pub(super) fn extends(&mut self, name: &str, dropped: &Dropped) -> bool {
         let is_last = self.ends_with(name) && self.unlisted.is_empty() && !dropped.about.is_empty();

@@ -9,11 +9,21 @@ use crate::finding::op::{Op, facts};
 
 facts! {
     /// Why a sum is wrong. Increments of one size cannot be told apart, so `increments` are a selection that fits. They are
-    /// the first few of `total`, which add up to `amount`.
-    struct CounterCause { fault: CounterFault, increments: Vec<Op>, total: usize, amount: Value }
+    /// the first few of `total`, which add up to `amount`. They may fit only because a `failed` increment was applied too.
+    /// If replicas diverged, `other_read` returned another sum.
+    struct CounterCause {
+        fault: CounterFault,
+        increments: Vec<Op>,
+        total: usize,
+        amount: Value,
+        failed: Option<Op>,
+        other_read: Option<Op>,
+    }
 
     /// In the order in which findings are proved.
-    choice CounterFault { FailedIncrement, RepeatedIncrement, FutureRead, Phantom, Unknown, StaleRead, LostIncrement }
+    choice CounterFault {
+        FailedIncrement, RepeatedIncrement, FutureRead, Phantom, Unknown, StaleRead, Diverged, LostIncrement
+    }
 }
 
 /// An integer as JSON. One beyond 64 bits is rounded.
@@ -34,6 +44,7 @@ impl CounterFault {
             Self::FutureRead => anomaly::FUTURE_READ,
             Self::StaleRead => anomaly::STALE_READ,
             Self::LostIncrement => dynamodb::LOST_INCREMENT,
+            Self::Diverged => anomaly::DIVERGED,
             Self::Phantom => anomaly::PHANTOM_VALUE,
             Self::Unknown => anomaly::NONLINEARIZABLE,
         }
@@ -43,6 +54,12 @@ impl CounterFault {
 impl CounterCause {
     /// The sentence that follows the violated rule, with a space before it.
     pub(super) fn explain(&self, text: &Narrator<'_, '_>) -> String {
+        let failed =
+            self.failed.map(|add| format!(" The sum includes a failed increment: {}.", text.noun(add)));
+        failed.unwrap_or_default() + &self.conclusion(text)
+    }
+
+    fn conclusion(&self, text: &Narrator<'_, '_>) -> String {
         let (one, many) = match self.fault {
             CounterFault::FailedIncrement => {
                 ("A failed increment was applied", "failed increments were applied")
@@ -58,6 +75,11 @@ impl CounterCause {
                 return " Only increments invoked after the response give that sum.".to_owned();
             }
             CounterFault::Phantom => return " No selection of the increments gives that sum.".to_owned(),
+            CounterFault::Diverged => {
+                let other =
+                    self.other_read.map(|read| format!(": in another, {}", quoting::clause(text, read, &[])));
+                return format!(" The final reads disagree{}.", other.unwrap_or_default());
+            }
             CounterFault::Unknown => return String::new(),
         };
         match (self.increments.first(), self.total) {

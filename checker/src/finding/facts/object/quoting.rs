@@ -73,15 +73,25 @@ fn excerpt(string: &str, matter: &[Value]) -> String {
     format!("{}{}{}", mark(from > 0), Value::from(&string[from..to]), mark(to < string.len()))
 }
 
-/// The clauses of these operations, of which `omitted` earlier ones are only counted.
-pub(super) fn clauses(text: &Narrator<'_, '_>, operations: &[Op], omitted: usize, about: &[Value]) -> String {
+/// The clauses of the operations of a proof, of which the omitted ones are only counted.
+pub(super) fn clauses(
+    text: &Narrator<'_, '_>,
+    operations: &[Op],
+    omitted: usize,
+    about: &[Value],
+    enqueued: &[Value],
+) -> String {
     let written =
         operations.iter().filter_map(|&op| text.find(op)).filter_map(|operation| match operation.f() {
             "dequeue" => operation.result(),
             _ => Some(operation.argument()),
         });
     let matter: Vec<Value> = about.iter().chain(written.filter(|value| !value.is_null())).cloned().collect();
-    let mut clauses: Vec<String> = operations.iter().map(|&op| clause(text, op, &matter)).collect();
+    let describe = |(at, &op): (usize, &Op)| match enqueued.get(at) {
+        Some(element) if op == Op::Initial => format!("the queue initially held {}", value(element)),
+        _ => clause(text, op, &matter),
+    };
+    let mut clauses: Vec<String> = operations.iter().enumerate().map(describe).collect();
     clauses.dedup();
     match omitted {
         0 => clauses.join("; "),

@@ -163,6 +163,22 @@ impl Check for EventualCounter {
     }
 }
 
+/// The sum of the increments acknowledged before a position. With it, how many of each amount there are among the others
+/// that did not fail, and among both.
+fn increments(operations: &[Operation<'_>], before: usize) -> (i128, [BTreeMap<i128, usize>; 2]) {
+    let (mut certain, mut optional, mut all) = (0, BTreeMap::new(), BTreeMap::new());
+    for add in operations.iter().filter(|add| add.f() == "add" && add.outcome() != Outcome::Fail) {
+        let Some(delta) = whole(add.argument()).filter(|&delta| delta != 0) else { continue };
+        *all.entry(delta).or_default() += 1;
+        if add.outcome() == Outcome::Ok && add.ret < Some(before) {
+            certain += delta;
+        } else {
+            *optional.entry(delta).or_default() += 1;
+        }
+    }
+    (certain, [optional, all])
+}
+
 /// Checks one counter, and returns the number of its final reads.
 fn check_final(
     key: Option<&Key>,
@@ -176,24 +192,19 @@ fn check_final(
         findings.undecided(format!("no final read of {name} succeeded after its last increment"));
         return 0;
     };
-    let (mut certain, mut optional, mut all) = (0, BTreeMap::new(), BTreeMap::new());
-    for add in operations.iter().filter(|add| add.f() == "add" && add.outcome() != Outcome::Fail) {
-        let Some(delta) = whole(add.argument()).filter(|&delta| delta != 0) else { continue };
-        *all.entry(delta).or_default() += 1;
-        if add.outcome() == Outcome::Ok && add.ret < Some(first) {
-            certain += delta;
-        } else {
-            *optional.entry(delta).or_default() += 1;
-        }
-    }
+    let (certain, [optional, all]) = increments(operations, first);
     let value = |read: &Operation<'_>| read.result().and_then(whole).unwrap_or_default();
     let values: BTreeSet<i128> = reads.iter().map(|read| value(read)).collect();
     let totals = || optional.iter().map(|(&delta, &count)| delta * count as i128);
     let [low, high] =
         [i128::min, i128::max].map(|part| certain + totals().map(|total| part(total, 0)).sum::<i128>());
+    let place = |read: &Operation<'_>| operations.partition_point(|other| other.index < read.index);
+    let verdicts: BTreeMap<i128, Option<bool>> =
+        values.iter().map(|&sum| (sum, can_sum_to(sum - certain, &optional))).collect();
+    let right = reads.iter().find(|read| verdicts[&value(read)] == Some(true));
     let mut wrong = Vec::new();
-    for &sum in &values {
-        match (can_sum_to(sum - certain, &optional), timing) {
+    for (&sum, &is_right) in &verdicts {
+        match (is_right, timing) {
             (Some(true), _) => {}
             (None, _) => findings.undecided(format!(
                 "{name} ended at {sum}, which is within the bounds, but its indeterminate increments have too many \
@@ -207,13 +218,19 @@ fn check_final(
                 "{name} was last read as {sum}, which is not its final sum, but the fault at event {fault} was still active"
             )),
             (Some(false), Timing::Settled) => {
-                let rule = if can_sum_to(sum, &all) == Some(false) { Rule::Origin } else { Rule::Final };
-                wrong.extend(reads.iter().filter(|read| value(read) == sum).map(|read| {
-                    let place = operations.partition_point(|other| other.index < read.index);
-                    WrongSum { place, sum, expected: (low, high), rule }
-                }));
+                // An increment that another final read may include is not known to be lost.
+                let other = || reads.iter().find(|read| optional.is_empty() && value(read) != sum);
+                let rival = right.or_else(other).map(|read| place(read));
+                let rule = Rule::Final { is_selection: can_sum_to(sum, &all) != Some(false), rival };
+                let own = reads.iter().filter(|read| value(read) == sum);
+                wrong.extend(own.map(|read| WrongSum { place: place(read), sum, expected: (low, high), rule }));
             }
         }
+    }
+    if right.is_none() && wrong.iter().any(|wrong| matches!(wrong.rule, Rule::Final { rival: Some(_), .. })) {
+        findings.undecided(format!(
+            "the final reads of {name} disagree and none is right, so an increment may be lost"
+        ));
     }
     report(operations, wrong, findings, |read, WrongSum { sum, .. }, cause| {
         let (observed, expected) = (number(sum), number(certain));
