@@ -151,5 +151,7 @@ fn a_certificate_of_strings_is_confirmed_however_many_appends_there_are() {
     let events = history.events();
     let check = checks_for("kv", "linearizable").unwrap().remove(0);
     let result = check.check(&events, &Budget::default());
-    assert_eq!(verify_all(&events, "kv", &result.anomalies), [Ok(()), Ok(())], "{result:?}");
+    // One stale read, and the first ten of the lost appends.
+    assert_eq!(verify_all(&events, "kv", &result.anomalies), vec![Ok(()); 11], "{result:?}");
+    assert_eq!(result.stats["lost-write"], 56);
 }

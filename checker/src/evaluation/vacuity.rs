@@ -44,7 +44,7 @@ impl fmt::Display for Vacuity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "the check {} examined nothing: ", self.check)?;
         match self.ignored_reads {
-            0 => f.write_str(&self.reason)?,
+            0 => write!(f, "{}; a test needs writes, and reads that succeed", self.reason)?,
             reads => write!(
                 f,
                 "it ignores eventually consistent reads, and no other read succeeded ({reads} ignored)"

@@ -62,10 +62,10 @@ fn each_anomaly_has_its_name() {
 }
 
 #[test]
-fn a_finding_keeps_the_other_names_that_are_true_of_it() {
+fn a_loss_matches_no_milder_name_and_a_stale_read_no_loss() {
     let all = |text| run(text).names(0).collect::<Vec<_>>().join(" ");
-    assert_eq!(all("Aw1 Aw2 AF2 BF1"), "replicated-write-lost regions-diverged");
-    assert_eq!(all("Aw1 A?- Br1 Br- Br1"), "stale-read replicated-delete-undone");
+    assert_eq!(all("Aw1 Aw2 AF2 BF1"), "replicated-write-lost");
+    assert_eq!(all("Aw1 A?- Br1 Br- Br1"), "stale-read");
     assert_eq!(all("Aw1 Aw2 Ar1 Af2 Bf2"), "stale-read");
     assert_eq!(all("Aw1 Aw2 Af1 Bf1"), "replicated-write-lost");
 }

@@ -100,7 +100,12 @@ fn push_once(sentences: &mut Vec<String>, sentence: String) {
 /// Runs the checks. When the time for the end of the run is over, or the user insists, those that have not answered are
 /// *unknown*.
 async fn check(run: &Run, history: &'static History<'static>, pace: &Pace) -> Evaluation {
-    let Some(driver) = &run.driver else { return Evaluation::default() };
+    let Some(driver) = &run.driver else {
+        let mut unchecked = Evaluation::default();
+        run.spec.workload.model.clone_into(&mut unchecked.model);
+        unchecked.promise.clone_from(&run.spec.promise);
+        return unchecked;
+    };
     let checks = Checks {
         plan: plan_checks(run, &**driver, history),
         memory: None,

@@ -147,6 +147,8 @@ fn a_history_whose_last_line_was_cut_off_is_checked_with_a_warning() {
     let mut file = tempfile::NamedTempFile::new().unwrap();
     writeln!(file, r#"{{"process":0,"type":"invoke","f":"write","key":"a","value":1}}"#).unwrap();
     writeln!(file, r#"{{"process":0,"type":"ok","f":"write","key":"a","value":1}}"#).unwrap();
+    writeln!(file, r#"{{"process":0,"type":"invoke","f":"read","key":"a","value":null}}"#).unwrap();
+    writeln!(file, r#"{{"process":0,"type":"ok","f":"read","key":"a","value":1}}"#).unwrap();
     write!(file, r#"{{"process":0,"type":"inv"#).unwrap();
     let output = run(&["check", file.path().to_str().unwrap()]);
     assert_eq!(code(output.status), 0, "{}", stderr(&output));

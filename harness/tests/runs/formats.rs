@@ -132,7 +132,8 @@ fn a_failed_compare_and_set_of_another_tool_says_nothing() {
     // The condition held, and yet it failed: of ours this would be a violation.
     let text = "{:process 0 :type :invoke :f :write :value 1}\n{:process 0 :type :ok :f :write :value 1}\n\
         {:process 0 :type :invoke :f :cas :value [1 2]}\n\
-        {:process 0 :type :fail :f :cas :value [1 2] :error \"condition-failed\" :observed 1}\n";
+        {:process 0 :type :fail :f :cas :value [1 2] :error \"condition-failed\" :observed 1}\n\
+        {:process 0 :type :invoke :f :read :value nil}\n{:process 0 :type :ok :f :read :value 1}\n";
     assert_eq!(check(&file(&folder, "h.edn", text), &[]), 0);
 }
 
@@ -194,7 +195,7 @@ fn what_operations_observed_survives_the_way_to_knossos() {
         ["export", source.to_str().unwrap(), "--format", "jepsen-edn", "--out", to.to_str().unwrap()];
     assert_eq!(check(&source, &[]), 1);
     assert_eq!(code(run(&export).status), 0);
-    assert_eq!(check(&to, &[]), 0, "plain operations do not show it");
+    assert_eq!(check(&to, &[]), 3, "plain writes show nothing");
     assert_eq!(code(run(&[&export[..], &["--for", "knossos", "--key", "a"]].concat()).status), 0);
     assert_eq!(check(&to, &[]), 1, "{}", fs::read_to_string(&to).unwrap());
 }

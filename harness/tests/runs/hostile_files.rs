@@ -75,7 +75,8 @@ fn there_are_many_of_them_and_an_honest_history_passes_within_the_same_bounds() 
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("history.jsonl");
     let line = |n: u64, kind: &str| format!(r#"{{"process":0,"type":"{kind}","f":"write","value":{n}}}"#);
-    let lines: Vec<_> = (0..20_000).map(|n| [line(n, "invoke"), line(n, "ok")].join("\n")).collect();
+    let mut lines: Vec<_> = (0..20_000).map(|n| [line(n, "invoke"), line(n, "ok")].join("\n")).collect();
+    lines.extend(["invoke", "ok"].map(|kind| line(19_999, kind).replace("write", "read")));
     fs::write(&path, lines.join("\n")).unwrap();
     let (code, said) = outcome("check", &path, 0);
     assert_eq!(code, 0, "{said}");

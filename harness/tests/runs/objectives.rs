@@ -57,8 +57,12 @@ fn a_bare_history_with_times_is_held_to_objectives() {
     let write = |name: &str, ms: u64| {
         let event = |at: u64| {
             let kind = ["invoke", "ok"][at as usize % 2];
-            json!({"process": 0, "type": kind, "f": "write", "value": at / 2, "time": at * ms * 1_000_000})
-                .to_string()
+            let mut event = json!({"process": 0, "type": kind, "f": "write", "value": at / 2, "time": at * ms * 1_000_000});
+            // An old image gives the check of linearizability something to examine.
+            if at == 3 {
+                event["observed"] = 0.into();
+            }
+            event.to_string()
         };
         std::fs::write(folder.path().join(name), (0..200).map(|at| event(at) + "\n").collect::<String>())
             .unwrap();

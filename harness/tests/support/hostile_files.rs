@@ -81,7 +81,9 @@ fn edn_line(process: u64, kind: &str, f: &str, value: &str) -> String {
 
 /// The same in EDN.
 fn edn(value: &str) -> Vec<u8> {
-    let said = [("invoke", "write", "1"), ("ok", "write", "1")].map(|(kind, f, v)| edn_line(0, kind, f, v));
+    let said =
+        [("invoke", "write", "1"), ("ok", "write", "1"), ("invoke", "read", "nil"), ("ok", "read", "1")]
+            .map(|(kind, f, v)| edn_line(0, kind, f, v));
     (said.concat() + &edn_line(1, "invoke", "write", value) + &edn_line(0, "invoke", "read", "nil"))
         .into_bytes()
 }
@@ -424,7 +426,8 @@ pub(crate) const RUNS: &[Case] = &[
     ),
     judged(
         "many nodes for a long time",
-        &[0],
+        // It has only writes.
+        &[3],
         &[
             ("history.jsonl", || {
                 let on = |n: u64, time: u64, line: String| {

@@ -21,10 +21,10 @@ use super::axis::Axis;
 use crate::plan::{FaultEntry, PlanFile};
 use crate::story::clipped;
 use crate::words::{join_and, seconds};
-use cells::Cells;
+use cells::{Cells, Held};
 use growler_checker::history::{Event, Operation, Outcome};
 use missing::Missing;
-use picture::{Held, KeyPicture};
+use picture::KeyPicture;
 
 /// The error of a node that has no part in a key.
 const NOT_A_REPLICA: &str = "not-a-replica";

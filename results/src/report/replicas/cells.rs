@@ -11,7 +11,6 @@ use growler_checker::history::{Event, Extra, Timestamp, Version};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::picture::Held;
 use crate::story::clipped;
 use crate::words::{count, counted_up};
 use growler_checker::history::{Operation, Outcome};
@@ -84,6 +83,13 @@ pub(super) fn side_by_side(answers: &[Operation<'_>]) -> Vec<Cells> {
         siblings,
     });
     cells.collect()
+}
+
+/// What one answer shows, in a few words.
+pub(super) struct Held {
+    pub(super) text: String,
+    /// Whether it is not what most show.
+    pub(super) differs: bool,
 }
 
 /// The node that an operation went through, or else its client.

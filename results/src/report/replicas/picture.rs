@@ -8,6 +8,7 @@
 
 use serde::Serialize;
 
+use super::cells::Held;
 use super::missing::{Missing, writes};
 use crate::plan::FaultEntry;
 use crate::report::axis::{round_moments, rounded};
@@ -109,13 +110,6 @@ impl Scale {
         let part = ns.clamp(self.from_ns, self.to_ns) - self.from_ns;
         rounded(GUTTER + part as f64 / span * (WIDTH - GUTTER - HELD))
     }
-}
-
-/// What one answer shows, in a few words.
-pub(super) struct Held {
-    pub(super) text: String,
-    /// Whether it is not what most show.
-    pub(super) differs: bool,
 }
 
 /// Draws the key between two moments. `answers` are what its replicas show in the end, with `held` in words.
