@@ -250,7 +250,10 @@ impl Case<'_, '_> {
         let instead = || {
             let back = matches!(shape, Shape::HeldOnOld { .. })
                 .then(|| self.return_after(&[read], self.members))??;
-            Some(self.shape_of_return(back)).filter(|shape| matches!(shape, Shape::Stale(_)))
+            // A value whose write began only after the other had completed is not the older one.
+            let is_in_time = |at| Some(self.entry(at).call) < self.entry(back.newer).ret;
+            let may_be_older = back.old == ABSENT || self.writers(back.old).any(is_in_time);
+            Some(self.shape_of_return(back)).filter(|shape| may_be_older && matches!(shape, Shape::Stale(_)))
         };
         of_the_read.or_else(instead).unwrap_or(shape)
     }
