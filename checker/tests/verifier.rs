@@ -154,7 +154,7 @@ fn what_is_found_in_long_histories_is_confirmed() {
             (1_000, Some(50), 0.05),
         ] {
             let run = Simulated { model, ops, clients: 5, values, indeterminate, wrong: 1.5 / ops as f64 };
-            for seed in 0..2 {
+            for seed in 0..3 {
                 let events = run.events(seed);
                 let anomalies = check(model, &events).anomalies;
                 found += anomalies.len();

@@ -123,12 +123,13 @@ fn a_torn_read_shows_both_sides_of_its_transfer() {
 }
 
 #[test]
-fn a_lost_credit_shows_in_the_total_and_in_its_account() {
+fn a_lost_credit_shows_in_the_total_and_a_lost_transfer_in_an_account() {
     let history =
         || write(bank().0, "transfer", transfer(4)).read(1, balances(6, 10)).read(1, balances(6, 10));
     let row = "a 10 ✗ -4 to b included 6 6 b 10 ✗ +4 from a acknowledged, but not included 14 10 ✗ 4 too low";
     assert_shows(history(), &bank().1, &["add up to 26, not 30", row, "1 other account"]);
-    assert_shows(history(), &bank().1, &["returned 10 for account b, 4 less", "Possible 14"]);
+    let lost = write(bank().0, "transfer", transfer(4)).read(1, balances(10, 10)).read(1, balances(10, 10));
+    assert_shows(lost, &bank().1, &["returned 10 for account a, 4 more", "Possible 6"]);
 }
 
 #[test]
