@@ -139,7 +139,7 @@ impl Begun {
             self.renumber(&mut finding.anomaly);
             self.swapped.iter().for_each(|initial| registers::swap_finding(finding, initial));
             finding.each_cited(&mut |op| {
-                *op = op.index().and_then(|at| self.own(at)).map_or(Op::Initial, Op::Index)
+                *op = op.index().and_then(|at| self.own(at)).map_or(Op::Initial, Op::Index);
             });
         }
         for reach in &mut report.reach {

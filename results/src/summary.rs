@@ -182,6 +182,10 @@ fn table(text: &mut String, contents: &Contents<'_>, results: &Results) {
             exposure.words()
         );
     }
+    sensitivity_rows(text, results);
+}
+
+fn sensitivity_rows(text: &mut String, results: &Results) {
     for (kind, tally) in by_kind(&results.sensitivity_details) {
         let rest: Vec<_> =
             tally.rest.iter().map(|(reason, n)| format!("{} {}", count(*n), escaped(reason))).collect();

@@ -209,7 +209,7 @@ fn check_convergence<'h>(history: &History<'h>, table: &Table<'h>, findings: &mu
                     .undecided(format!("the final read of index {index} failed: {}", shown(read.error())));
             }
             None => {
-                findings.not_tested(format!("the convergence of index {index}, because the run ended first"))
+                findings.not_tested(format!("the convergence of index {index}, because the run ended first"));
             }
         }
     }

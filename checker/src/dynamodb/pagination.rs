@@ -91,7 +91,7 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) {
             let again = Place { call: inspection.current, segment, page, position };
             match seen.insert((item.key(), version), again.clone()) {
                 Some(first) => {
-                    inspection.violation(REPEATED_ITEM, Some(item), Rule::RepeatedItem { first, again })
+                    inspection.violation(REPEATED_ITEM, Some(item), Rule::RepeatedItem { first, again });
                 }
                 None => fresh.push((position, item)),
             }

@@ -20,8 +20,8 @@ use super::step::Objects;
 use super::subhistory::Case;
 use super::versions::Versions;
 use crate::anomaly::{self, Anomaly};
-use crate::finding::Finding;
 use crate::finding::facts::isolation::{IsolationFacts, Loss};
+use crate::finding::{Finding, Op};
 use crate::findings::Findings;
 use crate::verdict::{Budget, Report};
 
@@ -264,7 +264,7 @@ fn lost_write(
     };
     let reads = loss.last_seen.iter().chain([&loss.read]).map(|read| read.op);
     let writes = loss.older.iter().chain(&loss.successor).chain([&loss.write]).map(|write| write.op);
-    proof.ops.extend(reads.chain(writes).filter_map(|op| op.index()));
+    proof.ops.extend(reads.chain(writes).filter_map(Op::index));
     proof.ops.sort_unstable();
     proof.ops.dedup();
     anomaly::LOST_WRITE.clone_into(&mut proof.kind);

@@ -167,7 +167,7 @@ impl Search<'_, '_, '_> {
         }
         let tail = reading.others(read).iter().rev().take(TAIL);
         let appends = tail.filter_map(|&element| reading.writer(read.key, element));
-        missing.successor = appends.filter(|&other| self.began(other) > missing.since).last();
+        missing.successor = appends.rev().find(|&other| self.began(other) > missing.since);
         missing.is_lost |= missing.successor.is_some() && until.is_none();
         Some(missing)
     }

@@ -181,11 +181,6 @@ fn one_cause_has_one_name_in_all_checks_and_one_finding_in_each() {
                 let mut blamed = findings.iter().filter_map(|finding| finding.cause);
                 let first = blamed.next();
                 assert!(blamed.all(|other| Some(other) == first), "{label}: {findings:#?}");
-                if seed == 0 && at < STEPS {
-                    findings
-                        .iter()
-                        .for_each(|one| println!("{label}: {}: {}", one.check, one.anomaly.explanation));
-                }
             }
         }
     }

@@ -31,8 +31,10 @@ enum Fault {
 
 use Fault::{Dropped, Failed, FailedRemove, Resurrected, RolledBack, Stale, Twice};
 
+type Case = (&'static str, &'static str, Vec<(Fault, &'static str)>);
+
 /// Each model and consistency model, with the name of each fault that applies to it.
-fn cases() -> Vec<(&'static str, &'static str, Vec<(Fault, &'static str)>)> {
+fn cases() -> Vec<Case> {
     let lost = |name| vec![(Dropped, name), (RolledBack, name), (Failed, "aborted-read")];
     let (stale, twice) = ((Stale, "stale-read"), (Twice, "double-apply"));
     let removes = [(Resurrected, "resurrected"), (FailedRemove, "aborted-read")];

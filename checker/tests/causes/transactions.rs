@@ -4,6 +4,7 @@ mod examples;
 
 use std::collections::BTreeMap;
 
+use growler_checker::finding::Finding;
 use growler_checker::history::{Event, EventType, Process};
 use growler_checker::{Evaluation, Options};
 use rand::rngs::ChaCha8Rng;
@@ -284,7 +285,7 @@ fn history(model: Model, seed: u64, causes: [Option<Cause>; 2], is_at_end: bool)
 }
 
 fn names(evaluation: &Evaluation) -> Vec<&str> {
-    evaluation.findings().map(|finding| finding.name()).collect()
+    evaluation.findings().map(Finding::name).collect()
 }
 
 #[test]

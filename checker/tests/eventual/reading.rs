@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use growler_checker::history::{CausalContext, Event, EventType, Process, Timestamp, Version};
+use growler_checker::history::{CausalContext, Event, EventType, Number, Process, Timestamp, Version};
 use serde_json::Value;
 
 pub(crate) type Dot = (String, u64);
@@ -131,7 +131,7 @@ pub(crate) fn keys(events: &[Event]) -> BTreeMap<String, Vec<Op>> {
                 observed: None,
                 error: None,
                 node: event.node.as_deref().unwrap_or_default().to_owned(),
-                client: event.client.map_or(process, |client| client.get()),
+                client: event.client.map_or(process, Number::get),
                 is_marked: event.via.as_deref() == Some("final"),
                 dots: None,
                 number: None,

@@ -113,6 +113,9 @@ impl Reading {
     }
 }
 
+const LOST: &str =
+    "Later reads do not put this right, as if acknowledged transfers were lost, wholly or in part.";
+const NOT_RESTORED: &str = "The balances lack that transfer, and no later read restores it.";
 const CONSERVED: &str = "Transfers never change the total.";
 
 impl BankFacts {
@@ -157,17 +160,9 @@ impl BankFacts {
                 observed.0.abs_diff(expected.0),
                 if observed < expected { "lost" } else { "created" }
             ),
-            Self::LostTransfer { transfer: None, reading } => {
-                format!(
-                    "{} Later reads do not put this right, as if acknowledged transfers were lost, wholly or in part.",
-                    reading.after(None, text)
-                )
-            }
+            Self::LostTransfer { transfer: None, reading } => format!("{} {LOST}", reading.after(None, text)),
             Self::LostTransfer { transfer, reading } => {
-                format!(
-                    "{} The balances lack that transfer, and no later read restores it.",
-                    reading.after(*transfer, text)
-                )
+                format!("{} {NOT_RESTORED}", reading.after(*transfer, text))
             }
             Self::RepeatedTransfer { transfer, reading } => {
                 format!("{} The balances include that transfer twice.", reading.after(Some(*transfer), text))

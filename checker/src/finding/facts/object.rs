@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Cites, Op, facts};
-use crate::history::Outcome;
+use crate::history::{Operation, Outcome};
 use crate::wording::capitalised;
 
 /// A sentence describes no more operations of a proof than this: the last ones.
@@ -121,7 +121,7 @@ impl Miss {
             .earlier_read
             .map(|read| format!(", and {}", self.read_clause(text, read)))
             .unwrap_or_default();
-        let lack = match (write.map(|write| write.f()), &self.register) {
+        let lack = match (write.map(Operation::f), &self.register) {
             (Some("remove"), _) => format!(", which contains {value}"),
             (Some("put"), _) | (_, Some(_)) => ", which that write had replaced".to_owned(),
             _ => format!(", which lacks {value}"),

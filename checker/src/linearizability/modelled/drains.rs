@@ -243,7 +243,7 @@ impl Plain {
             match op {
                 &Call::Single(op) | &Call::Step { op, .. } => push(Job { op, call, ret, must }, None),
                 Call::DrainAny => {
-                    (0..enqueues).for_each(|_| push(Job { op: QueueOp::DequeueAny, call, ret, must }, None))
+                    (0..enqueues).for_each(|_| push(Job { op: QueueOp::DequeueAny, call, ret, must }, None));
                 }
                 Call::Drain { steps, loose } => {
                     steps

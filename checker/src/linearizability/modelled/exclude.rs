@@ -94,7 +94,7 @@ fn apply<V: Vocabulary>(vocabulary: &V, object: &mut Object<'_, V::Op>, exclusio
             Exclusion::Whole(place) | Exclusion::Failure(place) => _ = whole.insert(place),
             Exclusion::Part(place, part) => parts.entry(place).or_default().extend(symbols.get(&part.into())),
             Exclusion::Once(place) => {
-                again.extend(object.entry_of(place).and_then(|at| object.entries[at].repeated(&object.ops)))
+                again.extend(object.entry_of(place).and_then(|at| object.entries[at].repeated(&object.ops)));
             }
             Exclusion::Repetitions(..) => {}
         }

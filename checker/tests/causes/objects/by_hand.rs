@@ -1,5 +1,6 @@
 //! Small histories with two causes, or with a cause that only seems to fit.
 
+use growler_checker::finding::Finding;
 use growler_checker::history::HistoryBuilder;
 use growler_checker::{Evaluation, Options};
 use serde_json::json;
@@ -28,7 +29,7 @@ fn counter(promise: &str, steps: &[Step]) -> Evaluation {
 
 /// The names of the findings, sorted, each once.
 fn names(evaluation: &Evaluation) -> Vec<&str> {
-    let mut names: Vec<&str> = evaluation.findings().map(|finding| finding.name()).collect();
+    let mut names: Vec<&str> = evaluation.findings().map(Finding::name).collect();
     names.sort_unstable();
     names.dedup();
     names
@@ -134,7 +135,7 @@ fn a_planted_fault_of_a_lock_is_one_finding() {
         ] {
             let evaluation =
                 evaluated("mutex", "linearizable", &(20..20 + after).fold(history, turn).events());
-            let found: Vec<&str> = evaluation.findings().map(|finding| finding.name()).collect();
+            let found: Vec<&str> = evaluation.findings().map(Finding::name).collect();
             assert_eq!(found, [name], "{fault} after {before}: {:#?}", sentences(&evaluation));
             assert!(evaluation.passes(&[name]) && evaluation.passes(&["nonlinearizable"]), "{fault}");
         }

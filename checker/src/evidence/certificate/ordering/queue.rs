@@ -49,7 +49,7 @@ pub(in super::super) fn can_be_ordered(
             }
             // It is needed only for elements that members put in.
             Act::AnyNumber => {
-                all.extend(vec![(Job { op: QueueOp::DequeueAny, call, ret, must }, false); strong.len()])
+                all.extend(vec![(Job { op: QueueOp::DequeueAny, call, ret, must }, false); strong.len()]);
             }
         }
     }

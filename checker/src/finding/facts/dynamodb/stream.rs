@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
-use crate::history::Outcome;
+use crate::history::{Operation, Outcome};
 use crate::wording::{capitalised, shown};
 
 facts! {
@@ -51,7 +51,7 @@ impl Write {
             ("write", "wrote", format!("{} to {item}", self.value))
         };
         let call = text.call(self.operation);
-        match text.find(self.operation).map_or(Outcome::Ok, |write| write.outcome()) {
+        match text.find(self.operation).map_or(Outcome::Ok, Operation::outcome) {
             Outcome::Ok => format!("{call} {past} {object}"),
             Outcome::Fail => format!("{call} failed to {verb} {object}"),
             Outcome::Info => format!("{call} tried to {verb} {object}, with an unknown outcome"),

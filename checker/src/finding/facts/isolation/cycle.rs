@@ -4,7 +4,7 @@ use super::step::{Read, Visitor, Write, quoted};
 use crate::anomaly::{Dependency, DependencyKind};
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
-use crate::history::Outcome;
+use crate::history::{Operation, Outcome};
 use serde_json::Value;
 
 facts! {
@@ -126,7 +126,7 @@ impl Cycle {
 
     pub(super) fn explain(&self, text: &Narrator<'_, '_>) -> String {
         let introduce = |(&op, number): (&Op, usize)| {
-            let outcome = match text.find(op).map(|operation| operation.outcome()) {
+            let outcome = match text.find(op).map(Operation::outcome) {
                 Some(Outcome::Fail) => ", which failed but was observed",
                 Some(Outcome::Info) => ", which was not acknowledged but was observed",
                 Some(Outcome::Ok) | None => "",
