@@ -5,7 +5,8 @@ use growler_checker::anomaly::Anomaly;
 use growler_checker::dynamodb::unmerged_findings;
 use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::{Event, History};
-use growler_checker::internal::{Op, Plan, diagnose_findings};
+use growler_checker::internal::facts::isolation::IsolationFacts;
+use growler_checker::internal::{Plan, diagnose_findings};
 
 use crate::test_file::TestFile;
 use crate::verdict::Results;
@@ -36,16 +37,13 @@ pub(crate) fn findings(events: &[Event], test: Option<&TestFile>, results: &Resu
 
 /// Prepares a stored finding that today is counted under another with the same cause, so that it can be diagnosed again.
 fn prepare_merged(stored: &mut Finding, found: &[Finding]) {
-    let Anomaly { kind, ops, context, .. } = &mut stored.anomaly;
-    let has_cause = |other: &&Finding| {
-        let cause = other.cause.and_then(Op::index);
-        other.names().any(|name| name == kind)
-            && cause.is_some_and(|at| ops.contains(&at) || context.contains(&at))
+    let Anomaly { kind, context, .. } = &mut stored.anomaly;
+    // Reads that repeat one append were a finding each, and that diagram needs nothing but the facts.
+    let is_same_append = |other: &&Finding| {
+        matches!(&other.facts, Facts::Isolation(IsolationFacts::RepeatedElement { write, .. })
+            if other.names().any(|name| name == kind) && write.op.index().is_some_and(|at| context.contains(&at)))
     };
-    // Only the diagrams of transactions need nothing but the facts.
-    if let Some(same) =
-        found.iter().filter(|other| matches!(other.facts, Facts::Isolation(_))).find(has_cause)
-    {
+    if let Some(same) = found.iter().find(is_same_append) {
         stored.facts = same.facts.clone();
     }
     if let Some(general) = stored.general_names.pop() {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use growler_checker::anomaly::admits;
+use growler_checker::anomaly::{admits, find};
 use growler_results::Results;
 use serde_json::Value;
 
@@ -38,13 +38,23 @@ fn anomaly_types(results: &Value) -> BTreeSet<&str> {
     anomalies.map(|anomaly| anomaly["type"].as_str().unwrap()).collect()
 }
 
+/// Whether a field is there only with certain findings, or if something is undecided. A better check may have neither.
+fn depends_on_findings(name: &str) -> bool {
+    ["general_names", "also", "unknown"].contains(&name) || find(name).is_some()
+}
+
 /// The paths of the object fields that `old` has and `new` lacks.
 fn missing_fields(old: &Value, new: &Value) -> Vec<String> {
     let missing = |(name, old): (&String, &Value)| match new.get(name) {
         None => vec![name.clone()],
         Some(new) => missing_fields(old, new).iter().map(|path| format!("{name}.{path}")).collect(),
     };
-    old.as_object().into_iter().flatten().flat_map(missing).collect()
+    old.as_object()
+        .into_iter()
+        .flatten()
+        .filter(|(name, _)| !depends_on_findings(name))
+        .flat_map(missing)
+        .collect()
 }
 
 #[test]

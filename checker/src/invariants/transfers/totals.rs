@@ -82,7 +82,7 @@ fn with_half<'h>(
 /// Reports the reads after a total went wrong in several ways. `wrong` has their balances that are outside their bounds.
 fn report_unsearched(lasting: Lasting, wrong: &[Wrong<'_>], findings: &mut Findings) {
     findings.undecided(
-        "the totals differ in several ways, so the balances were checked only against bounds".to_owned(),
+        "no one transfer explains the totals, so the balances were checked only against bounds".to_owned(),
     );
     let by_read: Vec<_> = wrong.chunk_by(is_same_read).collect();
     let Some(first) = by_read.first() else { return };
