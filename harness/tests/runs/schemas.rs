@@ -89,7 +89,8 @@ fn be_strict(schema: &mut schemars::Schema) {
             }
         }
     }
-    object.insert("additionalProperties".to_owned(), false.into());
+    // Only the facts of a finding leave it open, because their fields depend on the rule.
+    object.entry("additionalProperties").or_insert(false.into());
 }
 
 /// The value is what the schema says. One field more is refused, and so is one that is missing.
