@@ -28,7 +28,7 @@
 //! clocks, only if nobody can have deleted the item: by version numbers, if those of the end are less; by values,
 //! if the item is absent. Where the writes of an item are ordered ([`Rules::ordered_writes`]), by values also if it
 //! began after the writes of all that is shown had ended (of an absent item: after all deletes had; of a value
-//! that only failed writes wrote: after all of those had).
+//! that only failed writes wrote: after all of those had; of a value that nobody wrote: after it was first seen).
 //!
 //! Where ordinary reads stand in for the replicas, `replica_coverage` is `unknown` in the stats: a replica that
 //! none of them reached may hold something else. The time to convergence of a key (`converged_ms`) runs from

@@ -10,7 +10,8 @@
 //! 3. Where there are no dots: in the end all show a value that one write alone can have written, and an
 //!    acknowledged delete replaced it: the delete itself said so (`observed`); or the write had ended before
 //!    the delete was invoked, in a store whose writes of an item are linearizable ([`Rules::ordered_writes`])
-//!    or whose greatest timestamp wins, the delete's being the greater.
+//!    or whose greatest timestamp wins, the delete's being the greater. A value that nobody wrote, or only failed
+//!    writes, counts as written when it was first seen.
 //!
 //! **What is sound.** A read of a replica that does not know of the delete yet is stale, and no resurrection;
 //! so is a difference between replicas in the end (that is `diverged`). A write that was never answered has a
@@ -36,7 +37,7 @@ use serde_json::Value;
 use super::faults::faults;
 use super::final_state::causes;
 use super::final_state::ending::{End, Quiet};
-use super::final_state::holding::{Agreement, agreement, shows, written, written_twice};
+use super::final_state::holding::{Agreement, agreement, first_seen, shows, written, written_twice};
 use super::proof::{Tally, final_reads, finding, op, state};
 use super::replicas::SETTLE;
 use super::sensitivity::{FaultKind, Scope, measure};
@@ -286,25 +287,32 @@ impl Audit<'_, '_> {
         {
             return;
         }
-        let is_writer = |&&place: &&Place| {
+        let is_writer = |&place: &Place| {
             book.entry_at(place).outcome != Outcome::Fail && written(book.operation(place)) == Some(shown)
         };
-        let Some(&writer) = places.iter().find(is_writer) else { return };
-        if book.own_dot(writer).is_some_and(|version| back.has(&version)) {
+        let writer = places.iter().copied().find(is_writer);
+        if writer.and_then(|writer| book.own_dot(writer)).is_some_and(|version| back.has(&version)) {
+            return;
+        }
+        let (stored, stamp) = match writer.map(|writer| book.entry_at(writer)) {
+            Some(wrote) => (wrote.is_ok().then_some(wrote.end), wrote.stamp),
+            None => (first_seen(book, places, shown), None),
+        };
+        if writer.is_none() && stored.is_none() {
             return;
         }
         let did_it = |&&delete: &&Place| {
-            let (wrote, deleted) = (book.entry_at(writer), book.entry_at(delete));
-            let came_after = wrote.is_ok() && wrote.end < deleted.call;
+            let deleted = book.entry_at(delete);
+            let came_after = stored.is_some_and(|stored| stored < deleted.call);
             let outdid = if book.order(answer) == Order::Timestamp {
-                wrote.stamp.zip(deleted.stamp).is_some_and(|(wrote, deleted)| wrote < deleted)
+                stamp.zip(deleted.stamp).is_some_and(|(wrote, deleted)| wrote < deleted)
             } else {
                 self.rules.ordered_writes && matches!(book.order(answer), Order::RealTime | Order::Integer)
             };
             book.operation(delete).observed() == Some(shown) || (came_after && outdid)
         };
         if let Some(&delete) = deletes.iter().find(did_it) {
-            let finding = self.finding(Some(writer), delete, answer, Basis::FinalReads, Some(end));
+            let finding = self.finding(writer, delete, answer, Basis::FinalReads, Some(end));
             self.findings.add(finding);
         }
     }

@@ -253,6 +253,27 @@ fn a_failed_write_that_took_effect_does_not_hide_the_loss_of_a_later_one() {
 }
 
 #[test]
+fn a_final_value_without_a_write_hides_no_later_loss_or_resurrection() {
+    let names = |history| {
+        let evaluation = Store::Register.evaluate(&final_read(final_read(history, 1, 9), 2, 9).events());
+        let mut names: Vec<String> = evaluation.findings().map(|found| found.name().to_owned()).collect();
+        names.sort_unstable();
+        names
+    };
+    let written = || HistoryBuilder::new().write(0, 1);
+    assert_eq!(names(written().read(1, 9).write(0, 2)), ["lost-write", "phantom-value"]);
+    assert_eq!(names(written().read(1, 9).write(0, ())), ["phantom-value", "resurrected"]);
+    let failed = written().invoke(0, "write", 9).fail(0);
+    assert_eq!(names(failed.read(1, 9).write(0, ())), ["aborted-read", "resurrected"]);
+    let replaced = written().invoke(0, "write", 2).ok_observed(0, 9);
+    assert_eq!(names(replaced.write(0, 3)), ["lost-write", "phantom-value"]);
+    // The phantom may have replaced whatever began before it was first seen.
+    assert_eq!(names(written().write(0, 2)), ["phantom-value"]);
+    assert_eq!(names(written().write(0, ())), ["phantom-value"]);
+    assert_eq!(names(written().invoke(0, "write", 2).read(1, 9).ok(0, 2)), ["phantom-value"]);
+}
+
+#[test]
 fn an_acknowledged_write_between_final_reads_is_not_called_indeterminate() {
     let history = final_read(HistoryBuilder::new().write(0, 1), 1, 1).write(0, 2);
     let evaluation = Store::Register.evaluate(&final_read(history, 2, 2).events());

@@ -214,13 +214,16 @@ pub(crate) fn lost_writes(ops: &[Op], end: &End<'_>, told: Rules) -> u64 {
         if others.is_empty() && !answer.result.is_null() { failed } else { others }
     };
     let is_told = |answer: &&Op| match writers(answer)[..] {
-        [] => false,
+        [] => !answer.result.is_null() && is_register(ops),
         [_] => true,
         [first, ..] if first.out == Out::Fail => true,
         _ => answer.result.is_null(),
     };
     if told.ordered_writes && !lww && end.answers.iter().all(|op| bare(op) && is_told(op)) {
-        let is_older = |victim: &Op, answer: &Op| writers(answer).iter().all(|op| op.end < victim.call);
+        let is_older = |victim: &Op, answer: &Op| match &writers(answer)[..] {
+            [] => was_seen(ops, &answer.result, victim),
+            writers => writers.iter().all(|op| op.end < victim.call),
+        };
         return victims.filter(|op| end.answers.iter().all(|answer| is_older(op, answer))).count() as u64;
     }
     if !deletes.is_empty() {
@@ -235,6 +238,16 @@ pub(crate) fn lost_writes(ops: &[Op], end: &End<'_>, told: Rules) -> u64 {
     }
     let emptied = ops.iter().any(|op| op.f == "remove" && op.out != Out::Fail);
     victims.filter(|op| op.written().is_some() || (op.f == "add" && !emptied)).count() as u64
+}
+
+fn is_register(ops: &[Op]) -> bool {
+    ops.iter().all(|op| !(op.is_write() || op.is_delete()) || op.written().is_some())
+}
+
+/// Whether a response had shown the value before this operation began.
+fn was_seen(ops: &[Op], value: &Value, before: &Op) -> bool {
+    let has_it = |op: &&Op| (op.shows() && op.result == *value) || op.observed.as_ref() == Some(value);
+    ops.iter().filter(has_it).any(|op| op.end < before.call)
 }
 
 fn is_value(ops: &[Op], answer: &Op, dot: &Dot) -> bool {
@@ -270,12 +283,18 @@ pub(crate) fn resurrected(ops: &[Op], end: Option<&End<'_>>, told: Rules) -> u64
     let shown = &last.result;
     let writers: Vec<&Op> =
         ops.iter().filter(|op| op.out != Out::Fail && op.written().as_ref() == Some(shown)).collect();
-    if shown.is_null() || diverged(ops, end, told.lww) != Some(false) || writers.len() != 1 {
+    if shown.is_null() || diverged(ops, end, told.lww) != Some(false) || writers.len() > 1 {
         return found;
     }
-    let wrote = writers[0];
     let stamps = told.lww && ops.iter().any(|op| op.stamp.is_some());
     let clocks = ops.iter().any(|op| op.clock.is_some());
+    let Some(wrote) = writers.first() else {
+        let is_ordered = told.ordered_writes && !stamps && !clocks;
+        let by_delete = deletes.iter().any(|delete| {
+            delete.observed.as_ref() == Some(shown) || (is_ordered && was_seen(ops, shown, delete))
+        });
+        return found + u64::from(by_delete && is_register(ops));
+    };
     let by_delete = deletes.iter().any(|delete| {
         let after = wrote.is_ok() && wrote.end < delete.call;
         let outdid = if stamps {

@@ -7,7 +7,7 @@ use rustc_hash::FxHashSet;
 use serde_json::Value;
 
 use super::ending::End;
-use crate::history::book::{Act, Book, Dot, Place};
+use crate::history::book::{Act, Book, Dot, Moment, Place};
 use crate::history::{Operation, Outcome};
 
 /// Whether this is an answer that shows what somebody holds.
@@ -286,6 +286,20 @@ pub(in crate::convergence) fn written<'h>(operation: &Operation<'h>) -> Option<&
         "cas" => operation.argument().get(1),
         _ => None,
     }
+}
+
+/// When the first response ended that shows this value of a register, as a result or an old image. It was stored by then,
+/// even if no write accounts for it.
+pub(in crate::convergence) fn first_seen(book: &Book<'_>, places: &[Place], value: &Value) -> Option<Moment> {
+    let is_whole =
+        |&place: &Place| !book.entry_at(place).act.writes() || written(book.operation(place)).is_some();
+    let has_it = |&&place: &&Place| {
+        let operation = book.operation(place);
+        (shows(book, place) && operation.result() == Some(value)) || operation.observed() == Some(value)
+    };
+    // Different adds and removes can lead to the same set.
+    places.iter().all(is_whole).then_some(())?;
+    places.iter().filter(has_it).map(|&place| book.entry_at(place).end).min()
 }
 
 /// The values, and elements of lists, that more than one write of these, failed ones aside, may have left: they tell

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::causes::{self, Causes};
 use super::ending::End;
-use super::holding::written;
+use super::holding::{first_seen, written};
 use super::outdone::{Newest, Outdone};
 use crate::history::Outcome;
 use crate::history::book::{Act, Book, Dot, Moment, Place, Rules};
@@ -94,7 +94,7 @@ impl<'h> Remains<'h> {
 
 /// When the last of the writes had ended that an answer of the end shows: of a value its only
 /// writer, of an absent item any delete. None where the answers say more of versions, where that cannot be told,
-/// or where there was no such write.
+/// or where the item is absent without a delete.
 fn shown_last<'h>(book: &Book<'h>, places: &[Place], end: &End) -> Option<Moment> {
     let ends = |value: &'h Value, is_failed: bool| {
         let writers = places.iter().filter(move |&&place| written(book.operation(place)) == Some(value));
@@ -106,9 +106,11 @@ fn shown_last<'h>(book: &Book<'h>, places: &[Place], end: &End) -> Option<Moment
         let entry = book.entry_at(answer);
         let value = book.operation(answer).result().unwrap_or(&Value::Null);
         let mut writers = ends(value, false);
-        // A failed write that took effect replaces no later write either.
-        let aborted = || ends(value, true).max().filter(|_| !value.is_null());
-        let (first, others) = (writers.next().or_else(aborted)?, writers.max());
+        // A failed write that took effect replaces no later write either, and nor does a value that nobody wrote.
+        let unwritten = || {
+            (!value.is_null()).then(|| ends(value, true).max().or_else(|| first_seen(book, places, value)))?
+        };
+        let (first, others) = (writers.next().or_else(unwritten)?, writers.max());
         if entry.number.is_some() || book.dots(answer).is_some() || (others.is_some() && !value.is_null()) {
             return None;
         }
