@@ -55,3 +55,9 @@ pub use timestamp::Timestamp;
 pub(crate) use value_key::ValueKey;
 pub use version::Version;
 pub use whole::History;
+
+/// For growler's other crates.
+#[doc(hidden)]
+pub mod internal {
+    pub use super::line::numbers::{as_given, unmarked};
+}

@@ -206,3 +206,26 @@ fn what_a_transaction_of_unknown_outcome_had_asked_to_meet_is_no_read() {
         text.lines().map(|line| line.split("[:r ").nth(1).unwrap().split(']').next().unwrap()).collect();
     assert_eq!(reads, [r#""x" nil"#, r#""x" nil"#, r#""x" nil"#, r#""x" 1"#]);
 }
+
+#[test]
+fn integers_beyond_64_bits_equal_no_string_and_are_exported_as_given() {
+    let read = |value: &str| {
+        let line = format!(r#"{{"process":0,"type":"invoke","f":"write","value":{value}}}"#);
+        growler_checker::history::Names::default().event(line.as_bytes()).unwrap()
+    };
+    let great = "18446744073709551617";
+    let given = [great.to_owned(), format!("\"{great}\""), format!("\"{great}N\""), format!("\"{great}NN\"")];
+    for (before, after) in [("", ""), ("[1,", "]"), ("[[\"w\",1,", "]]"), ("{\"a\\\"N\":", "}")] {
+        let values = given.clone().map(|value| format!("{before}{value}{after}"));
+        for (at, value) in values.iter().enumerate() {
+            assert!(values[..at].iter().all(|other| read(other) != read(value)), "{value}");
+            let mut out = Vec::new();
+            export(&[read(value)], &options(Format::Jsonl), &mut out).unwrap();
+            let line = String::from_utf8(out).unwrap();
+            assert!(line.contains(&format!("\"value\":{value}")), "{line}");
+        }
+    }
+    assert_eq!(read(&format!("\"\\u0031{}\\u004e\"", &great[1..])), read(&given[2]));
+    assert!(edn(&[read(great)]).contains(&format!(":value {great}N}}")));
+    assert!(edn(&[read(&given[2])]).contains(&format!(":value \"{great}N\"}}")));
+}

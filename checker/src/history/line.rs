@@ -5,7 +5,7 @@
 //! costs nothing when it is absent. The order of the fields in what is written is part of the format:
 //! recorded histories are compared byte for byte.
 
-mod numbers;
+pub(super) mod numbers;
 mod parts;
 mod scanner;
 
@@ -112,7 +112,7 @@ impl<'de> Deserialize<'de> for Event {
 
 impl Names {
     /// Reads an event from one line of JSON; its text is shared with that of the events before. Of an integer
-    /// that 64 bits cannot hold it keeps every digit, as a text that ends in `N`.
+    /// that 64 bits cannot hold it keeps every digit, as a text that ends in `N`. A text of that form gets another `N`.
     ///
     /// # Errors
     ///

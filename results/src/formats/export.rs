@@ -23,6 +23,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
 use std::io::{self, Write};
 
+use growler_checker::history::internal::as_given;
 use growler_checker::history::{
     Event, EventType, FINAL, Key, PairError, Process, TRANSACTION, has_only_completions, pair,
     with_invocations,
@@ -190,7 +191,7 @@ fn of_key(events: &[Event], asked: &str) -> Result<Vec<Event>, ExportError> {
 
 fn write_json(events: &[Event], mut out: impl Write) -> io::Result<()> {
     for event in events {
-        serde_json::to_writer(&mut out, event).map_err(io::Error::from)?;
+        out.write_all(as_given(&serde_json::to_string(event)?).as_bytes())?;
         out.write_all(b"\n")?;
     }
     out.flush()

@@ -5,14 +5,18 @@
 //! such a number, so that none is taken for a text with the same digits. They can be compared, and that is all
 //! that most checks ask of a value.
 //!
+//! A string that already looks like that gets one more `N`, so no string equals an integer. [`as_given`] undoes both.
+//!
 //! Most lines have no such number, and to know that costs a look at one byte in twenty.
+
+use std::borrow::Cow;
 
 /// So many digits an integer of 64 bits may have and not fit.
 const DIGITS: usize = 19;
 
-/// The line with its great integers in quotes; none where it has none.
+/// The line with its great integers in quotes, and the strings that look like them marked; none where it has neither.
 pub(super) fn exact(line: &[u8]) -> Option<Vec<u8>> {
-    if !has_long_digits(line) {
+    if !has_long_digits(line) && !line.contains(&b'\\') {
         return None;
     }
     let mut out: Vec<u8> = Vec::new();
@@ -20,7 +24,15 @@ pub(super) fn exact(line: &[u8]) -> Option<Vec<u8>> {
     let mut at = 0;
     while at < line.len() {
         match line[at] {
-            b'"' => at = end_of_text(line, at),
+            b'"' => {
+                let end = end_of_text(line, at);
+                if is_marked_literal(&line[at..end]) {
+                    out.extend_from_slice(&line[copied..end - 1]);
+                    out.extend_from_slice(b"N\"");
+                    copied = end;
+                }
+                at = end;
+            }
             b'-' | b'0'..=b'9' => {
                 let end = end_of_number(line, at);
                 if is_great(&line[at..end]) {
@@ -39,6 +51,48 @@ pub(super) fn exact(line: &[u8]) -> Option<Vec<u8>> {
         out.extend_from_slice(&line[copied..]);
         out
     })
+}
+
+/// JSON text of values from a history, with its great integers and its strings as the file had them.
+#[must_use]
+pub fn as_given(json: &str) -> Cow<'_, str> {
+    if !json.contains("N\"") {
+        return Cow::Borrowed(json);
+    }
+    let (mut out, mut rest) = (String::new(), json);
+    while let Some(start) = rest.find('"') {
+        let (before, after) = rest.split_at(end_of_text(rest.as_bytes(), start));
+        match before[start + 1..].strip_suffix('"').and_then(unmarked) {
+            Some(text) if text.ends_with('N') || after.starts_with(':') => {
+                out.extend([&before[..=start], text, "\""]);
+            }
+            Some(integer) => out.extend([&before[..start], integer]),
+            None => out.push_str(before),
+        }
+        rest = after;
+    }
+    Cow::Owned(out + rest)
+}
+
+/// What a marked string stands for: a great integer's digits, or a string that ends in `N`.
+#[must_use]
+pub fn unmarked(text: &str) -> Option<&str> {
+    text.strip_suffix('N').filter(|_| is_marked(text.as_bytes()))
+}
+
+/// Whether it is a great integer followed by one or more `N`.
+#[inline]
+pub(super) fn is_marked(text: &[u8]) -> bool {
+    text.last() == Some(&b'N')
+        && text.iter().rposition(|&byte| byte != b'N').is_some_and(|end| is_great(&text[..=end]))
+}
+
+/// The same of a string as JSON spells it.
+fn is_marked_literal(literal: &[u8]) -> bool {
+    if literal.contains(&b'\\') {
+        return serde_json::from_slice::<String>(literal).is_ok_and(|text| is_marked(text.as_bytes()));
+    }
+    matches!(literal, [b'"', text @ .., b'"'] if is_marked(text))
 }
 
 /// Whether so many digits follow one another anywhere: of each row of them one stands at a multiple.

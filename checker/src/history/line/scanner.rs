@@ -99,7 +99,7 @@ impl<'t> Scanner<'t> {
         })
     }
 
-    /// A string without escapes.
+    /// A string without escapes that does not look like a great integer.
     #[inline(always)]
     fn text(&mut self) -> Option<&'t str> {
         if self.peek() != b'"' {
@@ -109,7 +109,11 @@ impl<'t> Scanner<'t> {
         let rest = self.line.as_bytes().get(start..)?;
         let length = rest.iter().position(|&byte| byte == b'"' || byte == b'\\' || byte < b' ')?;
         self.at = start + length + 1;
-        if rest[length] == b'"' { self.line.get(start..start + length) } else { None }
+        if rest[length] == b'"' && !numbers::is_marked(&rest[..length]) {
+            self.line.get(start..start + length)
+        } else {
+            None
+        }
     }
 
     #[inline(always)]
@@ -237,7 +241,7 @@ fn one_value(text: &str, field: Field, draft: &mut Draft, names: &mut Names) -> 
     let mut json = serde_json::Deserializer::from_str(text);
     draft.take(field, &mut OneValue(&mut json), names).ok()?;
     let length = json.into_iter::<IgnoredAny>().byte_offset();
-    // An integer beyond 64 bits was rounded.
+    // An integer beyond 64 bits was rounded, or a string looks like one.
     numbers::exact(text.as_bytes().get(..length)?).is_none().then_some(length)
 }
 

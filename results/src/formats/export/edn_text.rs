@@ -1,5 +1,6 @@
 //! Values as EDN, so that reading them back gives the same values.
 
+use growler_checker::history::internal::unmarked;
 use serde_json::Value;
 
 /// A name: a keyword where it can be one, else a text.
@@ -37,7 +38,11 @@ fn plain(out: &mut String, value: &Value) {
                 out.push('N');
             }
         }
-        Value::String(word) => text(out, word),
+        // An integer beyond 64 bits is held as EDN spells it.
+        Value::String(word) if unmarked(word).is_some_and(|given| !given.ends_with('N')) => {
+            out.push_str(word)
+        }
+        Value::String(word) => text(out, unmarked(word).unwrap_or(word)),
         Value::Array(items) => sequence(out, items, plain),
         Value::Object(entries) => {
             out.push('{');
@@ -48,7 +53,7 @@ fn plain(out: &mut String, value: &Value) {
                 // A number as a key comes back as the same text.
                 match key.parse::<i64>() {
                     Ok(n) if n.to_string() == *key => out.push_str(key),
-                    _ => name(out, key),
+                    _ => name(out, unmarked(key).unwrap_or(key)),
                 }
                 out.push(' ');
                 plain(out, value);
