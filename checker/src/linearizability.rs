@@ -26,6 +26,7 @@ mod elsewhere;
 pub mod general;
 pub mod item;
 mod judge;
+mod lag;
 mod lifetimes;
 mod merge;
 mod minimise;

@@ -24,6 +24,8 @@
 //! Which observation is denied ([`denied`]) decides one name more: where that is an image, 5 and the first sort of
 //! `stale-read` are a `stale-image`. Either it was looked at apart from the write, or a write was lost.
 //!
+//! Whatever the certificate shows, it is a `stale-read` if [stale reads](super::lag) explain the whole history.
+//!
 //! [`cause`] adds the other causes that fit, and all responses that the same fault explains.
 
 mod aftermath;
@@ -150,23 +152,30 @@ pub(super) struct Classified {
     pub(super) is_local: bool,
 }
 
-/// The finding that a certificate shows. It denies one of the `cures`, by entry, if there are any. `recorded` is the
-/// object before anything was excluded.
+/// The finding that a certificate shows. It denies one of the cures, by entry, if there are any, and one of this `sort` if
+/// it can. `recorded` is the object before anything was excluded. It `lags` if stale reads explain all of it.
 pub(super) fn finding(
     recorded: &Object<'_>,
     history: &Weakening<'_, '_>,
     certificate: &Core,
-    cures: &[(usize, Facet)],
+    all_cures: &[(usize, Facet)],
+    sort: Facet,
+    lags: bool,
 ) -> Classified {
     let (object, members) = (history.object, &certificate.members);
     let case = Case { recorded, object, writers: &history.writers, members };
+    let of_sort: Vec<_> = all_cures.iter().copied().filter(|&(_, facet)| facet == sort).collect();
+    let cures = if of_sort.is_empty() { all_cures } else { &of_sort };
     let shape = case.shape_with(cures);
     let denied = case.denied(&shape, cures);
+    let stale = lags.then(|| case.as_stale_read(&shape, denied, all_cures)).flatten();
+    let (shape, denied, fitting) = stale.unwrap_or((shape, denied, Vec::new()));
     let context = case.helpful(&shape);
     let (others, count) = if denied == case.named(&shape) { case.explained(&shape) } else { (Vec::new(), 1) };
     let (name, shape) = case.name(shape, denied);
     let ops = members.iter().map(|&entry| object.operation(entry).index).collect();
-    let causes: Vec<&str> = std::iter::once(name).chain(case.also_fits(&shape, denied)).collect();
+    let name = if fitting.is_empty() { name } else { anomaly::STALE_READ };
+    let causes = [vec![name], case.also_fits(&shape, denied), fitting].concat();
     let mut finding = Finding::new(name, object.key, ops, case.facts(&shape, denied))
         .with_context(context)
         .named_after_mildest(&causes);
@@ -287,14 +296,46 @@ impl Case<'_, '_> {
         if is_about_it {
             return (shape.name(denied.facet), shape);
         }
-        let name = match denied.facet {
+        (self.plain_name(denied), Shape::Other)
+    }
+
+    /// The name that says only that this observation is wrong.
+    fn plain_name(&self, denied: Denied) -> &'static str {
+        let was_refused = self.object.ops[denied.op].outcome() == Outcome::Fail;
+        match denied.facet {
             Facet::Reads => anomaly::STALE_READ,
             Facet::Images => anomaly::STALE_IMAGE,
             Facet::Conditions if was_refused => anomaly::CONDITION_REFUSED,
             Facet::Conditions => anomaly::CONDITION_ACCEPTED,
             Facet::Acknowledgements => anomaly::LOST_WRITE,
-        };
-        (name, Shape::Other)
+        }
+    }
+
+    /// Where stale reads explain the whole object: the shape that blames a read, that read, and all causes that fit. None if
+    /// no read is among the `cures`.
+    fn as_stale_read(
+        &self,
+        shape: &Shape,
+        denied: Denied,
+        cures: &[(usize, Facet)],
+    ) -> Option<(Shape, Denied, Vec<&'static str>)> {
+        let of = |&(at, facet): &(usize, Facet)| Denied { op: self.entry(at).op, facet };
+        let (name, _) = self.name(shape.clone(), denied);
+        let all = cures.iter().map(|cure| self.plain_name(of(cure)));
+        let fitting =
+            [name].into_iter().chain(all).filter(|&name| name != anomaly::NONLINEARIZABLE).collect();
+        if name == anomaly::STALE_READ {
+            return Some((shape.clone(), denied, fitting));
+        }
+        let reads = cures.iter().filter(|&&(_, facet)| facet == Facet::Reads).map(|cure| {
+            let shape = self.return_after(&[cure.0], self.members).map(|back| self.shape_of_return(back));
+            (
+                shape.filter(|shape| matches!(shape, Shape::Stale(stale) if stale.back.seer == cure.0)),
+                of(cure),
+            )
+        });
+        let (shape, read) = reads.max_by_key(|(shape, read)| (shape.is_some(), *read == denied))?;
+        Some((shape.unwrap_or(Shape::Other), read, fitting))
     }
 
     fn contradiction(&self) -> Option<Shape> {

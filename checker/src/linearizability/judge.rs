@@ -11,12 +11,16 @@
 //! of the sort that came with it: without that, all could be explained. Where each sort by itself is right and only
 //! together they are not, this key does not tell which is wrong. Others may ([`judge_all`]).
 //!
+//! Unless other keys point at conditions or images, reads come last if [stale reads](super::lag) explain everything, since
+//! that is the mildest cause.
+//!
 //! A server may be wrong in every answer of a sort. Then [`Remainder`] excludes many at once. What comes after the first
 //! finding has a small budget of its own ([`GOING_ON`]).
 
 use super::certificate;
 use super::classify::{self, Classified, Denied};
 use super::general::{Answer, END, Exhausted, Limits};
+use super::lag;
 use super::merge::{Apart, ObjectReport, Observed};
 use super::minimise::Core;
 use super::object::Object;
@@ -88,11 +92,18 @@ fn judge(object: &Object<'_>, engine: Engine, limits: Limits, suspected: Option<
     let (mut sorts, mut stages) = (FACETS, 0..0);
     if matches!(rest, Answer::Not { .. }) {
         alone = course.judge_each(object, engine, |sort, other| other != sort);
-        let mut order = [0, 1, 2].map(|at| (alone[at] != Validity::Valid, Some(FACETS[at]) == suspected, at));
+        let are_writes_right = alone[1..].iter().all(|&sort| !is_refuted(sort));
+        if are_writes_right && suspected.is_none_or(|sort| sort == Facet::Reads) {
+            course.look_for_lag(object, engine);
+        }
+        let mut order = [0, 1, 2].map(|at| {
+            let is_stale = course.lags && FACETS[at] == Facet::Reads;
+            (is_stale, alone[at] != Validity::Valid, Some(FACETS[at]) == suspected, at)
+        });
         order.sort_unstable();
         sorts = order.map(|(.., at)| FACETS[at]);
         // Of the first stage it is known whether there is anything to find.
-        let (is_refuted, ..) = order[0];
+        let (_, is_refuted, ..) = order[0];
         stages = usize::from(!is_refuted)..FACETS.len();
     }
     'stages: for stage in stages {
@@ -160,6 +171,8 @@ pub(super) struct Course {
     pub(super) certificate_steps: u64,
     /// What each finding denied.
     denied: Vec<Facet>,
+    /// Whether stale reads explain everything.
+    lags: bool,
     /// What had ended before this moment is as it was, whatever was denied.
     pub(super) same_until: Option<Moment>,
 }
@@ -175,6 +188,7 @@ impl Course {
             steps: 0,
             certificate_steps: 0,
             denied: Vec::new(),
+            lags: false,
             same_until: Some(END),
         }
     }
@@ -234,6 +248,22 @@ impl Course {
         solution
     }
 
+    /// What a search may cost that only tells which sort is wrong.
+    fn to_blame(&self, object: &Object<'_>) -> Limits {
+        let most = (SORT_EACH * object.entries.len() as u64).max(SORT_MOST);
+        Limits { steps: (self.to_order / SORT_SHARE).min(most), ..self.limits }
+    }
+
+    /// Finds out whether the object [lags](Self::lags).
+    fn look_for_lag(&mut self, object: &Object<'_>, engine: Engine) {
+        self.lags = object.entries.iter().any(|entry| entry.says(Facet::Reads))
+            && lag::problems(object).any(|problem| {
+                let Solution { answer, steps, .. } = problem.solve(engine, self.to_blame(object));
+                self.ordered(steps);
+                answer == Answer::Linearizable
+            });
+    }
+
     /// Judges the history three times: for each sort of observation without those that `is_untold` beside it. To know which sort is
     /// wrong is worth a part of what is left of the budget.
     fn judge_each(
@@ -242,8 +272,7 @@ impl Course {
         engine: Engine,
         is_untold: impl Fn(Facet, Facet) -> bool + Sync,
     ) -> [Validity; 3] {
-        let most = (SORT_EACH * object.entries.len() as u64).max(SORT_MOST);
-        let part = Limits { steps: (self.to_order / SORT_SHARE).min(most), ..self.limits };
+        let part = self.to_blame(object);
         let judged = in_parallel(FACETS.iter(), |&sort| {
             let (untold, told): (Vec<Facet>, Vec<Facet>) =
                 FACETS.iter().partition(|&&other| is_untold(sort, other));
@@ -282,10 +311,7 @@ impl Course {
                 cures.extend(matches!(answer, Answer::Linearizable).then_some((member, facet)));
             }
         }
-        if cures.iter().any(|&(_, facet)| facet == sort) {
-            cures.retain(|&(_, facet)| facet == sort);
-        }
-        Some(classify::finding(recorded, &history, &certificate, &cures))
+        Some(classify::finding(recorded, &history, &certificate, &cures, sort, self.lags))
     }
 
     /// Which sorts of observation are wrong: those that are refuted `alone`; where there is none, those that two

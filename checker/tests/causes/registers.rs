@@ -304,6 +304,85 @@ fn of_concurrent_writes_the_one_that_stays_is_the_newer() {
 }
 
 #[test]
+fn a_read_that_only_a_condition_or_an_image_refutes_is_stale_if_that_fits() {
+    // Only the image of the second write shows that 1 came first.
+    let imaged = || new().invoke(0, "write", 1).invoke(1, "write", 2).ok_observed(1, 1).read(2, 1);
+    assert_eq!(summary(imaged().ok(0, 1)), ["stale-read × 1 (lost-write stale-image)"]);
+    let both = || new().invoke(0, "write", 1).write(1, 2).ok(0, 1);
+    let changed = both().read(2, 2).cas(1, 1, 3);
+    assert_eq!(summary(changed), [format!("stale-read × 1 ({LOST} {ACCEPTED})")]);
+
+    let is_stale = |history: HistoryBuilder| {
+        evaluated("cas-register", "linearizable", &history.events()).passes(&[STALE])
+    };
+    // The write of 2 is missed to the end.
+    assert!(!is_stale(imaged().read(2, 1).ok(0, 1)));
+    // The images show that 2 had not existed when it was read.
+    let early = new().write(0, 1).invoke(1, "write", 2).read(2, 2).invoke(0, "write", 3).ok_observed(0, 1);
+    assert!(!is_stale(early.ok_observed(1, 3)));
+}
+
+/// Overlapping operations of a correct store, except that one read returns the value before the current one.
+fn with_one_stale_read(features: Features, seed: u64) -> HistoryBuilder {
+    let (mut rng, mut history) = (ChaCha8Rng::seed_from_u64(seed), new());
+    let (mut values, mut left, mut is_planted) = (vec![Value::Null], rng.random_range(4..10), false);
+    // Each process's call, and what it found once it took effect.
+    let mut open: [Option<(&str, Value, Option<Value>)>; 3] = [None, None, None];
+    while left > 0 || open.iter().any(Option::is_some) {
+        let (slot, current) = (rng.random_range(0..3), values[values.len() - 1].clone());
+        let process = slot as u64;
+        match open[slot].take() {
+            None if left == 0 => {}
+            None => {
+                let (f, argument) = match rng.random_range(0..12) {
+                    0..4 => ("read", Value::Null),
+                    4 => ("write", Value::Null),
+                    5..8 if features.conditions => ("cas", json!([current, left])),
+                    _ => ("write", json!(left)),
+                };
+                (history, left) = (history.invoke(process, f, argument.clone()), left - 1);
+                open[slot] = Some((f, argument, None));
+            }
+            Some((f, argument, None)) => {
+                let is_stale = f == "read" && values.len() > 1 && !std::mem::replace(&mut is_planted, true);
+                let found = if is_stale { values[values.len() - 2].clone() } else { current };
+                values.extend((f == "write").then(|| argument.clone()));
+                values.extend((f == "cas" && argument[0] == found).then(|| argument[1].clone()));
+                open[slot] = Some((f, argument, Some(found)));
+            }
+            Some((f, argument, Some(found))) => {
+                history = match (f, f == "cas" && argument[0] != found, features.images) {
+                    ("read", ..) => history.ok(process, found),
+                    (_, true, true) => history.condition_met(process, found),
+                    (_, true, false) => history.condition_failed(process),
+                    (_, false, true) => history.ok_observed(process, found),
+                    (_, false, false) => history.ok(process, argument),
+                };
+            }
+        }
+    }
+    history
+}
+
+#[test]
+fn one_stale_read_amid_overlapping_writes_is_named_so() {
+    let mut wrong = Vec::new();
+    for features in STORES {
+        let mut found = 0;
+        for seed in 0..1_500 {
+            let evaluation = features.evaluate(&with_one_stale_read(features, seed).events());
+            found += evaluation.findings().count();
+            let others = evaluation.findings().filter(|finding| finding.name() != STALE);
+            wrong.extend(others.map(|other| {
+                format!("{features:?}, {seed}: {} {}", other.name(), other.anomaly.explanation)
+            }));
+        }
+        assert!(found > 100, "{features:?}: {found}");
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
 fn a_write_on_the_losing_side_of_a_split_brain_is_one_finding() {
     let over = |history: HistoryBuilder, new, old: i64| history.invoke(0, "write", new).ok_observed(0, old);
     let majority = over(over(new().write(0, 1), 2, 1), 3, 2);

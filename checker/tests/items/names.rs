@@ -304,6 +304,14 @@ impl<'h> Found<'h> {
         orderable(&lossy)
     }
 
+    /// Whether all would be right if reads could take effect before they began.
+    fn lag_explains(&self) -> bool {
+        let early = |op: &Op| {
+            as_recorded(op).map(|it| if op.call == Call::Read { Meaning { start: 0, ..it } } else { it })
+        };
+        orderable(&self.recorded.iter().filter_map(early).collect::<Vec<_>>())
+    }
+
     fn came_back(&self, holds: impl Fn(&Op, &Op) -> bool) -> bool {
         self.returns().into_iter().any(|(seer, newer)| holds(seer, newer))
     }
@@ -399,7 +407,7 @@ impl<'h> Found<'h> {
                 // Or a read against an image, and elsewhere it is reads that are wrong.
                 let is_read = |op: &Op| op.call == Call::Read;
                 let is_wrong = |read: bool| member(&|op| is_read(op) == read && self.rests_on_what_saw(op));
-                self.came_back(is_old) || is_wrong(true) && is_wrong(false)
+                self.came_back(is_old) || is_wrong(true) && (is_wrong(false) || self.lag_explains())
             }
             "lost-write" | "resurrected" => self.came_back(|seer, newer| {
                 (leaves(newer) == Some(ABSENT)) == (name == "resurrected")
