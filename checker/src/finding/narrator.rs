@@ -14,6 +14,9 @@ const NEIGHBOURS: usize = 2;
 /// A list of at most this length is quoted whole.
 const SHORT_LIST: usize = 8;
 
+/// Steps of a transaction that are quoted.
+const MOST_STEPS: usize = 16;
+
 /// Describes the operations of one history.
 pub(crate) struct Narrator<'a, 'h> {
     operations: &'a [Operation<'h>],
@@ -122,14 +125,20 @@ fn action(operation: &Operation<'_>) -> (&'static str, &'static str, String) {
         ("acquire", _) => ("acquire", "acquired", "the lock".to_owned()),
         ("release", _) => ("release", "released", "the lock".to_owned()),
         ("transfer", _) => ("transfer", "transferred", transfer(argument)),
-        ("txn", _) => (
-            "commit",
-            "committed",
-            shown(operation.result().filter(|steps| steps.is_array()).or(Some(argument))),
-        ),
+        ("txn", _) => ("commit", "committed", quoted_steps(operation)),
         (f, Value::Null) => ("call", "called", format!("`{f}`")),
         (f, _) => ("call", "called", format!("`{f}` with {}", value())),
     }
+}
+
+/// A transaction's steps. Any of them may be the one concerned, so only long values are shortened.
+fn quoted_steps(operation: &Operation<'_>) -> String {
+    let steps = operation.result().filter(|steps| steps.is_array()).unwrap_or(operation.argument());
+    let Some(steps) = steps.as_array() else { return shown(Some(steps)) };
+    let mut quoted: Vec<String> =
+        steps.iter().take(MOST_STEPS).map(|step| clipped(&step.to_string())).collect();
+    quoted.extend((steps.len() > MOST_STEPS).then(|| "…".to_owned()));
+    format!("[{}]", quoted.join(","))
 }
 
 fn transfer(argument: &Value) -> String {
@@ -162,6 +171,9 @@ fn predicate(operation: &Operation<'_>) -> String {
     let observed = operation.observed().map(|old| shown(Some(old)));
     let is_as_required = operation.f() == "cas" && operation.observed() == operation.argument().get(0);
     match (outcome, observed) {
+        (Outcome::Ok, Some(_)) if verb == "delete" && operation.observed() == Some(&Value::Null) => {
+            format!("{past} {object}, finding it absent")
+        }
         (Outcome::Ok, Some(old)) if !is_as_required => format!("{past} {object}, replacing {old}"),
         (Outcome::Ok, _) => format!("{past} {object}"),
         (Outcome::Info, _) => format!("tried to {verb} {object}, with an unknown outcome"),
@@ -176,9 +188,11 @@ fn noun(operation: &Operation<'_>) -> String {
         _ if is_read(operation) => "read".to_owned(),
         ("txn", _) => "transaction".to_owned(),
         ("write" | "put", Value::Null) => "delete".to_owned(),
-        ("cas", Value::Array(pair)) if pair.len() == 2 => {
-            format!("change from {} to {}", shown(pair.first()), shown(pair.get(1)))
-        }
+        ("cas", Value::Array(pair)) if pair.len() == 2 => match (&pair[0], &pair[1]) {
+            (_, Value::Null) => "conditional delete".to_owned(),
+            (Value::Null, new) => format!("conditional write of {}", shown(Some(new))),
+            (old, new) => format!("change from {} to {}", shown(Some(old)), shown(Some(new))),
+        },
         ("transfer", _) => format!("transfer of {}", transfer(argument)),
         (f @ ("dequeue" | "drain" | "acquire" | "release"), _) | (f, Value::Null) => f.to_owned(),
         (f, _) => format!("{f} of {}", shown(Some(argument))),

@@ -10,5 +10,6 @@ mod copies;
 mod eventual;
 mod objects;
 mod registers;
+mod sentences;
 mod support;
 mod transactions;

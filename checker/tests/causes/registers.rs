@@ -424,7 +424,7 @@ fn the_initial_state_is_cited_as_such() {
     assert_eq!(
         of_linearizable(&evaluation)[0].anomaly.explanation,
         "The initial state was 0, and then process 0 wrote 1 (0.000 s to 0.001 s). After that, process 0 read 0 \
-         (0.002 s to 0.003 s), although 0 had been overwritten. One such response may only be stale, and does not \
+         (0.002 s to 0.003 s), although 0 had been overwritten. One such response may be merely stale, and does not \
          prove a loss."
     );
 }

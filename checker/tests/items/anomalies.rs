@@ -117,7 +117,7 @@ fn lost_write_the_newer_value_is_gone_for_good() {
         found.explanation,
         "Process 0 wrote 1 (0.000 s to 0.001 s), and then process 0 wrote 2 (0.002 s to 0.003 s). After that, \
          process 2 read 1 (0.006 s to 0.007 s), although 1 had been overwritten. In addition, process 1 read 1 \
-         (0.004 s to 0.005 s). Nothing shows that 2 was still stored afterwards, so that write was lost."
+         (0.004 s to 0.005 s). Nothing shows that 2 was still stored afterwards, so the write of 2 was lost."
     );
     let image = new().write(0, 1).write(0, 2).invoke(1, "write", 3).ok_observed(1, 1).read(0, 3);
     assert_eq!(anomaly(image).kind, "stale-image", "one image by itself shows no loss");

@@ -8,6 +8,7 @@ use serde_json::Value;
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Cites, Op, facts};
+use crate::history::Outcome;
 use crate::wording::{capitalised, clipped, shown};
 
 facts! {
@@ -111,6 +112,28 @@ impl Reading {
         let link = if is_later { "Later," } else { "Meanwhile," };
         format!("{}. {link} {}.", capitalised(&text.clause(earlier)), self.clause(text))
     }
+
+    /// The same after a transfer that it lacks. Unless that was acknowledged, only an earlier read makes that wrong.
+    fn lacking(&self, transfer: Option<Op>, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
+        let sentence = self.after(transfer, text);
+        if transfer.and_then(|op| text.find(op)).is_some_and(|found| found.outcome() == Outcome::Ok) {
+            return sentence;
+        }
+        let began = text.find(self.read).map(|read| read.call);
+        let context = anomaly.context.iter().filter_map(|&index| text.find(Op::Index(index)));
+        let earlier = context.filter(|op| op.f() == "read" && op.ret < began).max_by_key(|read| read.call);
+        let Some(earlier) = earlier else { return sentence };
+        let held = |one: &Balance| {
+            let balance = earlier.result()?.get(&one.account)?;
+            Some(format!("{} in account {}", shown(Some(balance)), clipped(&one.account)))
+        };
+        let held: Vec<String> = self.balances.iter().filter_map(held).collect();
+        let clause = match held.as_slice() {
+            [] => text.clause(earlier.into()),
+            held => text.did(earlier.into(), &format!("read {}", held.join(" and "))),
+        };
+        format!("{sentence} That read began after {clause}.")
+    }
 }
 
 const LOST: &str =
@@ -119,7 +142,7 @@ const NOT_RESTORED: &str = "The balances lack that transfer, and no later read r
 const CONSERVED: &str = "Transfers never change the total.";
 
 impl BankFacts {
-    pub(super) fn explain(&self, text: &Narrator<'_, '_>, _anomaly: &Anomaly) -> String {
+    pub(super) fn explain(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
         let read_in = |read: &Op, value: &dyn fmt::Display, account: &str| {
             text.did(*read, &format!("read {value} in account {}", clipped(account)))
         };
@@ -162,7 +185,7 @@ impl BankFacts {
             ),
             Self::LostTransfer { transfer: None, reading } => format!("{} {LOST}", reading.after(None, text)),
             Self::LostTransfer { transfer, reading } => {
-                format!("{} {NOT_RESTORED}", reading.after(*transfer, text))
+                format!("{} {NOT_RESTORED}", reading.lacking(*transfer, text, anomaly))
             }
             Self::RepeatedTransfer { transfer, reading } => {
                 format!("{} The balances include that transfer twice.", reading.after(Some(*transfer), text))
@@ -172,10 +195,10 @@ impl BankFacts {
                 reading.after(Some(*transfer), text)
             ),
             Self::StaleBalances { missed, reading } => format!(
-                "{} That is {}, but a strongly consistent read must include every transfer that was acknowledged or \
+                "{} The balances are {}, but a strongly consistent read must include every transfer that was acknowledged or \
                  read before it began.",
-                reading.after(*missed, text),
-                if missed.is_some() { "a state from before that transfer" } else { "an earlier state" }
+                reading.lacking(*missed, text, anomaly),
+                if missed.is_some() { "from before that transfer" } else { "those of an earlier state" }
             ),
             Self::UnexplainedBalances { earlier, reading } => format!(
                 "{} No order of the transfers explains this read together with the earlier ones.",

@@ -123,7 +123,7 @@ impl Miss {
             .unwrap_or_default();
         let lack = match (write.map(Operation::f), &self.register) {
             (Some("remove"), _) => format!(", which contains {value}"),
-            (Some("put"), _) | (_, Some(_)) => ", which that write had replaced".to_owned(),
+            (Some("put"), _) | (_, Some(_)) => ", although that write had replaced that value".to_owned(),
             _ => format!(", which lacks {value}"),
         };
         format!("{wrote}{seen}. Later, {}{lack}. {conclusion}.", self.read_clause(text, self.read))
@@ -218,7 +218,7 @@ impl ObjectFacts {
             }
             Self::ImpossibleSum { read, min, max, cause, .. } => {
                 let rule = format!(
-                    "{}, but the increments invoked by then allow only {min} to {max}, in steps of their amounts.",
+                    "{}, but no selection of the increments invoked by then has that sum. Their sums range from {min} to {max}.",
                     clause(read)
                 );
                 (rule, cause)

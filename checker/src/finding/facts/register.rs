@@ -146,9 +146,7 @@ impl Account<'_, '_, '_> {
                 self.clause(*write)
             ),
             RegisterFacts::RejectedWhileTrue { write, expected } => {
-                let (write, condition, rest) = (self.clause(*write), state(expected), self.rest());
-                let why = if rest.is_empty() { String::new() } else { format!(": {}", listed(&rest)) };
-                format!("{write}. Its condition was reported false, but {condition} throughout{why}.")
+                self.rejected_while_true(*write, expected)
             }
             RegisterFacts::AppliedOnOtherValue { write, value, expected, observed } => {
                 let verb = match value {
@@ -203,6 +201,23 @@ impl Account<'_, '_, '_> {
                 format!("No order of the operations explains this: {all}. One would if {culprit} {change}.")
             }
         }
+    }
+
+    /// Whether `later` began after `earlier` had completed.
+    fn precedes(&self, earlier: Op, later: Op) -> bool {
+        let both = self.text.find(earlier).zip(self.text.find(later));
+        both.is_some_and(|(earlier, later)| earlier.ret.is_some_and(|ret| ret < later.call))
+    }
+
+    fn rejected_while_true(&self, write: Op, expected: &Value) -> String {
+        let later = self.proof.iter().copied().map(Op::Index).filter(|&op| self.precedes(write, op));
+        let later: Vec<String> = later.map(|op| self.clause(op)).collect();
+        let (write, condition, rest) = (self.clause(write), state(expected), self.rest());
+        let part = |lead: &str, clauses: &[String]| {
+            if clauses.is_empty() { String::new() } else { format!("{lead}{}", listed(clauses)) }
+        };
+        let (why, later) = (part(": ", &rest), part(". Only afterwards, ", &later));
+        format!("{write}. Its condition was reported false, but {condition} throughout{why}{later}.")
     }
 
     fn unwritten(&self, read: Op, response: Response, values: (&Value, &Value), source: &Source) -> String {
@@ -267,23 +282,28 @@ impl Account<'_, '_, '_> {
     fn missed(&self, missed: &Missed) -> String {
         let Missed { read, observed, newer, expected, order } = missed;
         let (read, newest) = (self.clause(*read), self.showed(*newer, expected));
-        let (old, new) = (shown(Some(observed)), shown(Some(expected)));
-        let gone = if expected.is_null() { "deleted" } else { "overwritten" };
+        let (old, new) = (version(observed), version(expected));
+        let gone = match (observed, expected) {
+            (Value::Null, _) => "the item had been created".to_owned(),
+            (_, Value::Null) => format!("{old} had been deleted"),
+            _ => format!("{old} had been overwritten"),
+        };
         match order {
+            Order::Replaced {} if observed.is_null() || expected.is_null() => {
+                format!("{newest}. After that, {read}, although {gone}.")
+            }
             Order::Replaced {} => {
                 format!("{newest}. After that, {read}, although {new} had superseded {old}.")
             }
             Order::RealTime { first, first_value, second, second_value } => {
                 let earlier = self.showed(*first, first_value);
                 let links = [(first_value, observed), (second_value, expected)].map(|(one, other)| {
-                    let (a, b) = (shown(Some(one)), shown(Some(other)));
+                    let (a, b) = (version(one), version(other));
                     (one != other).then(|| format!(" One unbroken chain of writes links {a} and {b}."))
                 });
                 let links: String = links.into_iter().flatten().collect();
                 if second == newer {
-                    format!(
-                        "{earlier}, and then {newest}. After that, {read}, although {old} had been {gone}.{links}"
-                    )
+                    format!("{earlier}, and then {newest}. After that, {read}, although {gone}.{links}")
                 } else {
                     let later = self.showed(*second, second_value);
                     format!(
@@ -302,7 +322,7 @@ impl Account<'_, '_, '_> {
                 )
             }
             Order::NeverDeleted {} => {
-                format!("{newest}. After that, {read}, although nothing had deleted the item.")
+                format!("{newest}. After that, {read}, although no earlier operation had deleted the item.")
             }
             Order::NotRestored {} if observed.is_null() => {
                 format!("{newest}. After that, {read}, although no delete can have been applied in between.")
@@ -315,30 +335,29 @@ impl Account<'_, '_, '_> {
 
     /// Why a response that missed a write does not prove a loss.
     fn stale(&self, read: Op, seen_later: Option<Op>, overwritten: Option<Op>) -> String {
-        let follows = |later: Op| {
-            let both = self.text.find(read).zip(self.text.find(later));
-            both.is_some_and(|(read, later)| read.ret < Some(later.call))
-        };
         match (seen_later, overwritten) {
-            (Some(later), _) if follows(later) => {
+            (Some(later), _) if self.precedes(read, later) => {
                 format!("That response appears to be stale, because later {}.", self.clause(later))
             }
             (Some(later), _) => {
-                format!("That response may only be stale, because meanwhile {}.", self.clause(later))
+                format!("That response may be merely stale, because meanwhile {}.", self.clause(later))
             }
             (None, Some(write)) => format!(
-                "That response may only be stale, because the item changed again: {}.",
+                "That response may be merely stale, because the item changed again: {}.",
                 self.clause(write)
             ),
-            (None, None) => "One such response may only be stale, and does not prove a loss.".to_owned(),
+            (None, None) => "One such response may be merely stale, and does not prove a loss.".to_owned(),
         }
     }
 
     fn rolled_back(&self, missed: &Missed, again: Op, seen_before: Option<Op>, writes: u64) -> String {
         let (lead, again) = (self.missed(missed), self.clause(again));
         let (kept, undone) = match &missed.expected {
-            Value::Null => ("the item was still absent".to_owned(), "the delete was undone"),
-            new => (format!("{} was still stored", shown(Some(new))), "that write was lost"),
+            Value::Null => ("the item was still absent".to_owned(), "the delete was undone".to_owned()),
+            new => {
+                let new = shown(Some(new));
+                (format!("{new} was still stored"), format!("the write of {new} was lost"))
+            }
         };
         let lead = format!("{lead} In addition, {again}. Nothing shows that {kept} afterwards");
         let all = if writes > 1 {
@@ -363,9 +382,13 @@ fn state(value: &Value) -> String {
     }
 }
 
+/// A value as a noun. "Nothing" would negate the sentence.
+fn version(value: &Value) -> String {
+    if value.is_null() { "the item's absence".to_owned() } else { shown(Some(value)) }
+}
+
 fn applied_twice(value: &Value) -> String {
-    format!(
-        "The write of {} was indeterminate or retried, and appears to have been applied twice.",
-        shown(Some(value))
-    )
+    let write =
+        if value.is_null() { "delete".to_owned() } else { format!("write of {}", shown(Some(value))) };
+    format!("The {write} was indeterminate or retried, and appears to have been applied twice.")
 }

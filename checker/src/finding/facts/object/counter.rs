@@ -72,9 +72,11 @@ impl CounterCause {
                 return " The read returned an earlier value of the counter.".to_owned();
             }
             CounterFault::FutureRead => {
-                return " Only increments invoked after the response give that sum.".to_owned();
+                return " That sum needs increments that were invoked after the response.".to_owned();
             }
-            CounterFault::Phantom => return " No selection of the increments gives that sum.".to_owned(),
+            CounterFault::Phantom => {
+                return " No selection of all the increments in the history gives that sum.".to_owned();
+            }
             CounterFault::Diverged => {
                 let other =
                     self.other_read.map(|read| format!(": in another, {}", quoting::clause(text, read, &[])));

@@ -58,19 +58,25 @@ fn lock(text: &Narrator<'_, '_>, operation: &Operation<'_>) -> String {
     }
 }
 
-/// A string, shortened around the last part that matters, or else to its end.
+/// A string, shortened around the first and last occurrence of a part that matters, or else to its end.
 fn excerpt(string: &str, matter: &[Value]) -> String {
-    let found =
-        matter.iter().filter_map(Value::as_str).find_map(|part| Some((string.rfind(part)?, part.len())));
-    let (start, length) = found.unwrap_or((string.len(), 0));
-    let before = if found.is_some() { MARGIN } else { 2 * MARGIN };
-    let from = string[..start].char_indices().rev().nth(before).map_or(0, |(at, _)| at);
-    let to = string[start..]
-        .char_indices()
-        .nth(length.min(2 * MARGIN) + MARGIN)
-        .map_or(string.len(), |(at, _)| start + at);
+    let part = matter.iter().filter_map(Value::as_str).find(|part| string.contains(part));
+    let (before, length) = part.map_or((2 * MARGIN, 0), |part| (MARGIN, part.len().min(2 * MARGIN)));
+    let around = |start: Option<usize>| {
+        let start = start.unwrap_or(string.len());
+        let from = string[..start].char_indices().rev().nth(before).map_or(0, |(at, _)| at);
+        (from, string[start..].char_indices().nth(length + MARGIN).map_or(string.len(), |(at, _)| start + at))
+    };
+    let (from, pause) = around(part.and_then(|part| string.find(part)));
+    let (resume, to) = around(part.and_then(|part| string.rfind(part)));
+    let quote = |from: usize, to: usize| Value::from(&string[from..to]).to_string();
+    let quoted = if pause < resume {
+        format!("{}…{}", quote(from, pause), quote(resume, to))
+    } else {
+        quote(from, to)
+    };
     let mark = |is_cut: bool| if is_cut { "…" } else { "" };
-    format!("{}{}{}", mark(from > 0), Value::from(&string[from..to]), mark(to < string.len()))
+    format!("{}{quoted}{}", mark(from > 0), mark(to < string.len()))
 }
 
 /// The clauses of the operations of a proof, of which the omitted ones are only counted.
