@@ -56,7 +56,7 @@ pub fn account(check: &str, model: &str, history: &History<'_>, result: &mut Che
 }
 
 pub(crate) fn account_for(check: &str, model: &str, history: &History<'_>, result: &mut Report) {
-    let role = roles::of(check);
+    let role = roles::of(check, model);
     let (mut examined, mut context, mut ignored) = (0_u64, 0_u64, BTreeMap::<_, u64>::new());
     for operation in history.operations() {
         match role(operation) {
@@ -78,7 +78,7 @@ pub(crate) fn account_for(check: &str, model: &str, history: &History<'_>, resul
         return;
     }
     let nothing = (examined == 0).then_some("no response in this history could fail it");
-    match summary::why_unchecked(check, history, result).or(nothing) {
+    match summary::why_unchecked(check, model, history, result).or(nothing) {
         Some(why) => result.unchecked = Some(why.to_owned()),
         None => {
             let spots = summary::blind_spots(check, model, result).into_iter();

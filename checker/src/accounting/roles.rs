@@ -3,7 +3,7 @@
 use crate::dynamodb::global_table::FINAL_READ;
 use crate::dynamodb::pagination::is_paged;
 use crate::dynamodb::restore::{RESTORE, RESTORE_STEP};
-use crate::history::{INDEX_READ, Operation, Outcome, POLL, REPLICA_READ, TRANSACTION};
+use crate::history::{INDEX_READ, Operation, Outcome, POLL, REPLICA_READ, TRANSACTION, objects_of};
 use crate::initial::is_initial;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,8 +26,15 @@ const INDEX: Role = Ignored("index_operations");
 const OTHER: Role = Ignored("other_requests");
 
 /// The rule of a check. One that is not listed uses every response.
-pub(super) fn of(check: &str) -> fn(&Operation<'_>) -> Role {
+pub(super) fn of(check: &str, model: &str) -> fn(&Operation<'_>) -> Role {
     match check {
+        // These models do not use what a write observed.
+        "linearizable" if matches!(model, "set" | "kv" | "queue" | "unordered-queue") => {
+            |op| match strong(op) {
+                Examined if !is_read(op) && !is_removal(op) => Context,
+                role => role,
+            }
+        }
         "linearizable" | "transfers" => strong,
         "bank" | "sessions" | "causal" => |op| if op.is_replica_read() { REPLICA } else { data(op) },
         "staleness" => |op| match op.f() {
@@ -35,9 +42,9 @@ pub(super) fn of(check: &str) -> fn(&Operation<'_>) -> Role {
             INDEX_READ if op.is_eventual() => any(op),
             _ => data(op),
         },
-        // A value that only a failed write brought is an aborted read.
-        "provenance" | "isolation" | "set-full" | "global-table" => |op| match data(op) {
-            FAILED if !is_read(op) => Context,
+        "provenance" | "set-full" | "global-table" => with_failed_writes,
+        "isolation" => |op| match with_failed_writes(op) {
+            Examined if op.is_eventual() => eventual_transaction(op),
             role => role,
         },
         "indexes" => |op| match op.f() {
@@ -65,15 +72,18 @@ fn is_read(operation: &Operation<'_>) -> bool {
     matches!(operation.f(), "read" | "get" | FINAL_READ | REPLICA_READ | INDEX_READ)
 }
 
+fn is_removal(operation: &Operation<'_>) -> bool {
+    matches!(operation.f(), "dequeue" | "drain")
+}
+
 fn any(operation: &Operation<'_>) -> Role {
-    let shows_state = || {
-        is_read(operation)
-            || operation.observed().is_some()
-            || matches!(operation.f(), "cas" | "dequeue" | "drain" | "acquire" | "release" | TRANSACTION)
+    let is_conditional = || {
+        operation.observed().is_some() || matches!(operation.f(), "cas" | "acquire" | "release" | TRANSACTION)
     };
+    let shows_state = || is_read(operation) || is_removal(operation) || is_conditional();
     match operation.outcome() {
         Outcome::Ok if shows_state() && !is_initial(operation) => Examined,
-        Outcome::Fail if operation.condition_failed() && shows_state() => Examined,
+        Outcome::Fail if operation.condition_failed() && is_conditional() => Examined,
         Outcome::Fail => FAILED,
         Outcome::Info if is_read(operation) => UNANSWERED,
         Outcome::Ok | Outcome::Info => Context,
@@ -85,11 +95,27 @@ fn data(operation: &Operation<'_>) -> Role {
     if operation.is_on_index() { INDEX } else { any(operation) }
 }
 
+/// A value that only a failed write brought is an aborted read.
+fn with_failed_writes(operation: &Operation<'_>) -> Role {
+    match data(operation) {
+        FAILED if !is_read(operation) => Context,
+        role => role,
+    }
+}
+
+/// Only the writes of an eventually consistent transaction are used.
+fn eventual_transaction(operation: &Operation<'_>) -> Role {
+    if objects_of(operation.argument()).any(|(_, writes)| writes) { Context } else { EVENTUAL }
+}
+
 /// For checks of strongly consistent operations.
 fn strong(operation: &Operation<'_>) -> Role {
     match data(operation) {
         Examined if operation.is_replica_read() => REPLICA,
         Examined if is_read(operation) && operation.is_eventual() => EVENTUAL,
+        Examined if operation.f() == TRANSACTION && operation.is_eventual() => {
+            eventual_transaction(operation)
+        }
         role => role,
     }
 }

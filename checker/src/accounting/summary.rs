@@ -1,5 +1,7 @@
 //! What the counts of a valid result say about its reach: whether the check could have failed at all, and what it could not see.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 
 use crate::history::{History, Operation, Outcome, TRANSACTION, Version, objects_of};
@@ -13,14 +15,28 @@ fn version<'h>(operation: &Operation<'h>) -> Option<&'h Version> {
     operation.completion?.extra().version.as_ref()
 }
 
+/// Whether two acquires of one lock got a response. Mutual exclusion cannot be violated with fewer.
+fn has_second_acquire(history: &History<'_>) -> bool {
+    let mut locks = BTreeSet::new();
+    let mut answered =
+        history.operations().iter().filter(|op| op.f() == "acquire" && op.outcome() != Outcome::Info);
+    answered.any(|acquire| !locks.insert(acquire.key()))
+}
+
 /// Why a check had nothing to examine although the history has responses.
-pub(super) fn why_unchecked(check: &str, history: &History<'_>, result: &Report) -> Option<&'static str> {
+pub(super) fn why_unchecked(
+    check: &str,
+    model: &str,
+    history: &History<'_>,
+    result: &Report,
+) -> Option<&'static str> {
     let none = |wanted: fn(&Operation<'_>) -> bool| {
         !history.operations().iter().any(|operation| operation.outcome() == Outcome::Ok && wanted(operation))
     };
     let is_zero = |name| count(result, name) == Some(0);
-    let reads =
-        |op: &Operation<'_>| op.result().is_some_and(|steps| objects_of(steps).any(|(_, writes)| !writes));
+    let reads = |op: &Operation<'_>| {
+        !op.is_eventual() && op.result().is_some_and(|steps| objects_of(steps).any(|(_, writes)| !writes))
+    };
     let is_transactional = || history.operations().first().is_some_and(|first| first.f() == TRANSACTION);
     Some(match check {
         "availability" if !result.stats.contains_key("floor") => {
@@ -44,6 +60,9 @@ pub(super) fn why_unchecked(check: &str, history: &History<'_>, result: &Report)
         }
         "isolation" | "linearizable" if is_transactional() && none(reads) => {
             "no committed transaction read anything"
+        }
+        "linearizable" if model == "mutex" && !has_second_acquire(history) => {
+            "no lock had two acquires that got a response"
         }
         _ => return None,
     })

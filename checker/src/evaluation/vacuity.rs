@@ -21,6 +21,8 @@ pub struct Vacuity {
     pub ignored_reads: u64,
     /// A consistency model that would check those.
     pub promise: Option<&'static str>,
+    /// The operations that a test of the model needs.
+    needs: &'static str,
 }
 
 impl Vacuity {
@@ -36,7 +38,12 @@ impl Vacuity {
         let ignored_reads = ignored.filter_map(|name| report.stats.get(name)?.as_u64()).sum();
         let promise =
             Some("eventual").filter(|promise| ignored_reads > 0 && checks_for(model, promise).is_ok());
-        Some(Self { check: main.to_owned(), reason, ignored_reads, promise })
+        let needs = match model {
+            "mutex" => "clients that compete for a lock",
+            "queue" | "unordered-queue" => "enqueues, and dequeues that succeed",
+            _ => "writes, and reads that succeed",
+        };
+        Some(Self { check: main.to_owned(), reason, ignored_reads, promise, needs })
     }
 }
 
@@ -44,7 +51,7 @@ impl fmt::Display for Vacuity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "the check {} examined nothing: ", self.check)?;
         match self.ignored_reads {
-            0 => write!(f, "{}; a test needs writes, and reads that succeed", self.reason)?,
+            0 => write!(f, "{}; a test needs {}", self.reason, self.needs)?,
             reads => write!(
                 f,
                 "it ignores eventually consistent reads, and no other read succeeded ({reads} ignored)"

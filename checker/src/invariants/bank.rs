@@ -205,7 +205,12 @@ impl Check for Bank {
         let ledger = self.ledger(operations);
         let mut findings = ledger.audit_all(operations).findings;
         findings.stat("reads", reads(operations).count());
-        findings.stat("snapshots", reads(operations).filter(|read| is_snapshot(read)).count());
+        let snapshots = reads(operations).filter(|read| is_snapshot(read)).count();
+        findings.stat("snapshots", snapshots);
+        if snapshots == 1 && ledger.source.is_some() {
+            findings
+                .blind_spot("no snapshot could be compared with an earlier total, so no total was checked");
+        }
         findings.stat("transfers", ledger.transfers.len());
         let mut report = findings.report();
         report

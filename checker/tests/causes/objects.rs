@@ -1,6 +1,7 @@
 //! Planted causes: counters, sets, strings, queues and registers of transactions.
 
 mod by_hand;
+mod vacuity;
 
 use std::collections::BTreeMap;
 
