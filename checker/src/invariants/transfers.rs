@@ -88,11 +88,13 @@ impl Transfers {
         let accounts = self.accounts(&possible, &strong);
         let mut whole = self.whole(&accounts, &transfers, &strong);
         let attempts: Vec<_> = operations.iter().filter_map(Transfer::attempted).collect();
-        let mut has_torn = false;
-        if !wrong.is_empty() || !whole.conserves_money() {
-            let totals =
-                Bank::wrong_totals(Some(&self.initial).filter(|initial| !initial.is_empty()), operations);
-            has_torn = !totals.is_empty();
+        let totals = if wrong.is_empty() && whole.conserves_money() {
+            WrongTotals::default()
+        } else {
+            Bank::wrong_totals(Some(&self.initial).filter(|initial| !initial.is_empty()), operations)
+        };
+        let has_torn = !totals.is_empty();
+        if has_torn {
             totals::exclude(
                 &totals,
                 &wrong,

@@ -299,3 +299,33 @@ fn the_initial_state_is_cited_by_name() {
         "{sentence}"
     );
 }
+
+#[test]
+fn a_transfer_that_later_reads_show_is_not_lost_with_others() {
+    // `queries` has the positions of the reads that are no snapshots.
+    for (text, queries) in [
+        ("10,10,10,10 a1b c2d c3d 10,10,10,10 10,10,10,10 9,11,10,10 9,11,10,10", &[4, 5, 6, 7][..]),
+        ("10,10,10 a1b b2c b3c 10,10,10 10,10,10 9,11,10 9,11,10", &[4, 6, 7]),
+    ] {
+        let mut events = written(text);
+        for word in queries {
+            events[2 * word..][..2].iter_mut().for_each(|event| event.via = Some("query".into()));
+        }
+        let evaluation = run(&events);
+        let (lost, others): (Vec<_>, Vec<_>) =
+            causes(&evaluation).into_iter().partition(|&name| name == "lost-write");
+        assert_eq!(
+            (lost.len(), BTreeSet::from_iter(others)),
+            (1, ["stale-read"].into()),
+            "{text}: {evaluation:#?}"
+        );
+        assert!(!evaluation.passes(&["stale-read"]), "{text}");
+    }
+}
+
+#[test]
+fn a_snapshot_and_a_query_together_show_a_loss() {
+    let mut events = written("50,50 a3b 50,50 50,50");
+    events[6..].iter_mut().for_each(|event| event.via = Some("query".into()));
+    assert_eq!(causes(&run(&events)), ["lost-write"]);
+}

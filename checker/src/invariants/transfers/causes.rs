@@ -98,16 +98,17 @@ impl<'a, 'h> Causes<'a, 'h> {
     /// The problem of one account, given the causes.
     pub(super) fn problem_of(&self, account: &str) -> Problem<'h> {
         let reads: Vec<_> = self.reads.iter().copied().filter(|read| self.counts(read, account)).collect();
-        Problem::new(&[account], self.initial, &self.with_faults(None), &reads)
+        Problem::new(&[account], self.initial, &self.with_faults(None, |name| name == account), &reads)
     }
 
     fn counts(&self, read: &Operation<'_>, account: &str) -> bool {
         [None, Some(account)].iter().all(|&account| !self.left_out.contains(&(read.index, account)))
     }
 
-    /// The transfers, and the effects of all lasting faults but one.
-    fn with_faults(&self, except: Option<usize>) -> Vec<Transfer<'h>> {
-        let mut transfers = self.transfers.to_vec();
+    /// The transfers of the `wanted` accounts, and the effects of all lasting faults but one.
+    fn with_faults(&self, except: Option<usize>, wanted: impl Fn(&str) -> bool) -> Vec<Transfer<'h>> {
+        let is_wanted = |transfer: &&Transfer<'h>| wanted(&transfer.from) || wanted(&transfer.to);
+        let mut transfers: Vec<_> = self.transfers.iter().filter(is_wanted).cloned().collect();
         for (_, found) in self.found.iter().enumerate().filter(|&(at, _)| Some(at) != except) {
             if let Cause::Lasting { suspects, until } = &found.cause {
                 transfers.push(suspects[0].effect.clone());
@@ -118,18 +119,18 @@ impl<'a, 'h> Causes<'a, 'h> {
         transfers
     }
 
-    /// The balances outside their bounds, given all causes but one.
-    fn wrong(&self, except: Option<usize>, counts: impl Fn(&Operation<'_>, &str) -> bool) -> Vec<Wrong<'h>> {
-        Bounds::check(self.initial, &self.with_faults(except), self.reads, counts).wrong
-    }
-
     /// Reports the causes that are proven, by the search or by the bounds. `wrong` has the balances outside their bounds.
     pub(super) fn report(&self, wrong: &[Wrong<'h>], findings: &mut Findings) {
-        let remaining = self.wrong(None, |read, account| self.counts(read, account));
+        let transfers = self.with_faults(None, |_| true);
+        let all = Bounds::check(self.initial, &transfers, self.reads, |_, _| true).wrong;
+        let remaining = if self.left_out.is_empty() {
+            all.clone()
+        } else {
+            Bounds::check(self.initial, &transfers, self.reads, |read, account| self.counts(read, account))
+                .wrong
+        };
         let mut by_read: BTreeMap<u64, Vec<Wrong<'h>>> = BTreeMap::new();
-        self.wrong(None, |_, _| true)
-            .into_iter()
-            .for_each(|one| by_read.entry(one.read.index).or_default().push(one));
+        all.into_iter().for_each(|one| by_read.entry(one.read.index).or_default().push(one));
         let (before, mut unproven, mut counted) = (findings.count(), BTreeMap::new(), BTreeSet::new());
         let losses = self.losses(&by_read);
         for (at, found) in self.found.iter().enumerate() {
@@ -164,10 +165,12 @@ impl<'a, 'h> Causes<'a, 'h> {
     }
 
     /// The stale reads that together show a loss, by their place in `found`. Snapshots and other reads are searched apart,
-    /// so each search may see a single miss.
+    /// so each search may see a single miss at its end.
     fn losses(&self, by_read: &BTreeMap<u64, Vec<Wrong<'h>>>) -> BTreeMap<usize, Found<'a, 'h>> {
         let as_loss = |(at, found): (usize, &Found<'a, 'h>)| {
-            let Cause::Stale { missed: Some(missed), first, .. } = found.cause else { return None };
+            let Cause::Stale { missed: Some(missed), first, is_last: true, .. } = found.cause else {
+                return None;
+            };
             let cause = Cause::Losses { missed: Some(missed), first };
             let lasts = by_read.get(&found.read.index)?.iter().any(|wrong| wrong.lasts);
             lasts.then_some((at, Found { cause, culprit: missed.index, ..*found }))
@@ -183,11 +186,11 @@ impl<'a, 'h> Causes<'a, 'h> {
 
     /// The first balances that are outside their bounds unless a lasting fault is assumed.
     fn proof_of(&self, at: usize, effect: &Transfer<'_>, remaining: &[Wrong<'h>]) -> Vec<Wrong<'h>> {
-        let counts = |read: &Operation<'_>, account: &str| {
-            (effect.from == account || effect.to == account) && self.counts(read, account)
-        };
+        let is_affected = |account: &str| effect.from == account || effect.to == account;
+        let counts = |read: &Operation<'_>, account: &str| is_affected(account) && self.counts(read, account);
         let anyway: BTreeSet<_> = remaining.iter().map(|wrong| (wrong.read.index, wrong.account)).collect();
-        let mut wrong = self.wrong(Some(at), counts);
+        let mut wrong =
+            Bounds::check(self.initial, &self.with_faults(Some(at), is_affected), self.reads, counts).wrong;
         wrong.retain(|wrong| {
             wrong.read.ret >= self.found[at].read.ret && !anyway.contains(&(wrong.read.index, wrong.account))
         });

@@ -36,6 +36,8 @@ pub(super) enum Cause<'h> {
     Stale {
         missed: Option<Move>,
         first: usize,
+        /// Whether it alone missed the transfer, and no read follows.
+        is_last: bool,
         also_fits: Vec<&'static str>,
     },
     /// Only this read shows a fault of a transfer.
@@ -188,7 +190,7 @@ impl<'h> Sweep<'_, 'h> {
                 Some(Fault { cause: Cause::Stale { first, .. }, .. }) => *first,
                 _ => read,
             };
-            Cause::Stale { missed, first, also_fits: Vec::new() }
+            Cause::Stale { missed, first, is_last: false, also_fits: Vec::new() }
         });
         let is_stale = matches!(cause, Cause::Stale { .. });
         self.faults.push(Fault { read, cause, is_proven, right, states });
@@ -349,7 +351,8 @@ impl<'h> Sweep<'_, 'h> {
             .next()
             .filter(|best| best.score.0 == usize::MAX);
         match (best, &mut self.faults[last].cause) {
-            (best, Cause::Stale { also_fits, .. }) if missing.len() == 1 => {
+            (best, Cause::Stale { is_last, also_fits, .. }) if missing.len() == 1 => {
+                *is_last = true;
                 also_fits.extend(best.iter().flat_map(|best| &best.suspects).map(|suspect| suspect.name));
             }
             (Some(best), _) => return Ok(self.assume(&best)),
