@@ -17,6 +17,9 @@ const MANY: usize = 256;
 /// So many passes over a long history may that take.
 const ATTEMPTS: u64 = 200;
 
+/// If so many evenly spaced suspects are all needed, most of the others are too.
+const SAMPLE: usize = 4;
+
 /// Finds a certificate among entries with these calls and returns. The engine got stuck `at` this moment; entries that
 /// are a proof, if they are known, are `suspects`. `prove` answers for a set of members what is left when everything
 /// else is weakened, and its cost in steps; the sum of these costs comes with the certificate.
@@ -57,7 +60,16 @@ fn reduced<P: FnMut(&[usize], Limits) -> (Answer, u64)>(
         return None;
     }
     if suspects.len() > MANY {
-        search.afford(ATTEMPTS * entries.max(10_000) as u64);
+        let steps = ATTEMPTS * entries.max(10_000) as u64;
+        search.afford(steps);
+        // Showing that a suspect is needed takes at least two passes. A reduction that cannot finish removes nothing.
+        let is_too_long = 2 * suspects.len() as u64 * entries as u64 > steps;
+        let mut sample = (1..=SAMPLE).map(|part| part * suspects.len() / (SAMPLE + 1));
+        if is_too_long && sample.all(|at| !search.proves(&[&suspects[..at], &suspects[at + 1..]].concat())) {
+            let mut members = suspects.to_vec();
+            members.sort_unstable();
+            return Some(Core { members, irreducible: false });
+        }
     }
     Some(search.core(&suspects.iter().rev().copied().collect::<Vec<_>>()))
 }
