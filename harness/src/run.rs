@@ -112,6 +112,8 @@ struct Run {
 struct Notes {
     /// What the workload needs and the system does not offer: exit code 254.
     usage: Vec<String>,
+    /// The limitation behind that, if nothing is wrong with the server or the options.
+    limitation: Option<growler_results::verdict::Limitation>,
     /// What went wrong around the system under test: exit code 4.
     environment: Vec<String>,
     /// Things a person should know that are no failure.

@@ -54,7 +54,7 @@ pub(crate) struct Ready {
     /// The arguments of `growler test` of each row, without seed and place.
     pub(crate) arguments: Vec<Vec<String>>,
     /// How the progress lines name the result of a run.
-    pub(crate) label: fn(&Run) -> &'static str,
+    pub(crate) label: fn(&Run, &Path) -> &'static str,
 }
 
 impl Ready {
@@ -145,7 +145,7 @@ pub(crate) fn parse(
         map: file.map,
         ..SuiteFile::default()
     };
-    Ok(Ready { suite, arguments, label: |run| run.verdict.map_or("none", Verdict::name) })
+    Ok(Ready { suite, arguments, label: |run, _| run.verdict.map_or("none", Verdict::name) })
 }
 
 #[cfg(test)]

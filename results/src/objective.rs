@@ -8,14 +8,14 @@ mod limit;
 
 use growler_checker::finding::Note;
 use growler_checker::history::Operation;
-use growler_checker::verdict::CheckResult;
+use growler_checker::internal::facts::run::RunFacts;
 
 pub use crate::figures::{CHECK, Evaluation, Status};
 use crate::figures::{Metric, Performance};
 use crate::performance::{Aftermath, aftermaths, measure};
 use crate::plan::PlanFile;
 use crate::test_file::TestFile;
-use crate::verdict::{Judgement, Results, RunEnd, Verdict, VerdictInput, accident_check, anomaly};
+use crate::verdict::{Judgement, Results, RunEnd, Verdict, VerdictInput, run_finding, run_report};
 pub use growler_checker::anomaly::SLO_MISSED;
 pub use limit::Objective;
 
@@ -99,11 +99,17 @@ impl Assessment {
     }
 
     fn add_to(&self, input: &mut VerdictInput) {
-        let missed =
-            self.with_status(Status::Missed).map(|missed| anomaly(SLO_MISSED, missed.explanation.clone()));
-        let mut check: CheckResult = accident_check(missed.collect());
-        if check.anomalies.is_empty() && self.with_status(Status::Undecided).next().is_some() {
-            check.set_unchecked("an objective is undecided");
+        let mut check = run_report(self.with_status(Status::Missed).map(|missed| {
+            let measured = missed.measured.as_ref();
+            let facts = RunFacts::ObjectiveMissed {
+                objective: missed.objective.clone(),
+                observed: measured.map(|measured| measured.value).filter(|value| value.is_finite()),
+                samples: measured.map_or(0, |measured| measured.samples),
+            };
+            run_finding(SLO_MISSED, facts, missed.explanation.clone())
+        }));
+        if check.findings.is_empty() && self.with_status(Status::Undecided).next().is_some() {
+            check.unchecked = Some("an objective is undecided".to_owned());
             // The expected miss may be the undecided one.
             if input.expectations.expect.iter().any(|name| name == SLO_MISSED) {
                 input.expectations.relax();

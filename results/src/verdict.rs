@@ -26,7 +26,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use accidents::{accident_check, anomaly};
+pub(crate) use accidents::{run_finding, run_report};
 pub use counts::OpCounts;
 pub use coverage::{Coverage, Cut, FaultCoverage};
 pub use end::{Crash, RecoveryMiss, RunEnd, WHOLE};
@@ -40,7 +40,7 @@ pub use judge::Reason;
 pub use judgement::{Judgement, judge, outranked};
 pub use placement::{CellPlacement, FinalPlacement, PartitionPlacement};
 pub(crate) use results::total_of;
-pub use results::{Results, on_keys};
+pub use results::{Limitation, Results, on_keys};
 pub use sensitivity::{PLACES_MIN, by_kind, within};
 
 /// The verdicts.

@@ -21,6 +21,7 @@ mod endpoint;
 mod error;
 pub mod exchange;
 mod extension;
+pub(crate) mod limitation;
 pub mod mishaps;
 pub mod outcome;
 mod profile;

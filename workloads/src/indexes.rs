@@ -62,8 +62,8 @@ const LOCAL: IndexedBy = IndexedBy { name: LOCAL_INDEX, partition_key: "pk", sor
 const GLOBAL: IndexedBy = IndexedBy { name: "gsi", partition_key: INDEX_KEY, sort_key: "pk" };
 const ADDED: IndexedBy = IndexedBy { name: "gsi-added-live", ..GLOBAL };
 
-/// How the status of an index begins that the server will not add.
-const REJECTED: &str = "rejected: ";
+/// The status of an index that the server will not add is an object with the error in this field.
+const REJECTED: &str = "rejected";
 
 pub(crate) struct Indexes(Items);
 
@@ -150,14 +150,14 @@ impl Indexes {
     }
 
     /// The status of the added index. Requests it if the node knows none.
-    async fn status(&self, client: &Client, node: usize) -> Outcome<String> {
+    async fn status(&self, client: &Client, node: usize) -> Outcome<Value> {
         match self.0.table.index_status(client, node, ADDED.name).await {
-            Ok(Some(status)) => Outcome::Ok(status.chars().take(40).collect()),
+            Ok(Some(status)) => Outcome::Ok(status.chars().take(40).collect::<String>().into()),
             Ok(None) => match self.0.table.add_index(client, node, &ADDED).await {
                 Outcome::Fail(failure) | Outcome::Info(failure) if rejects_shape(&failure) => {
-                    Outcome::Ok(format!("{REJECTED}{failure}"))
+                    Outcome::Ok(json!({ REJECTED: failure.to_string() }))
                 }
-                outcome => outcome.map(|()| "requested".to_owned()),
+                outcome => outcome.map(|()| "requested".into()),
             },
             Err(failure) => Outcome::Fail(failure),
         }
@@ -244,7 +244,7 @@ impl Workload for Indexes {
         let node = op.node.unwrap_or(client.home());
         match op.f.as_str() {
             INDEX_READ => self.read(client, node, op).await,
-            INDEX_STATUS => Answer::from(self.status(client, node).await).map(Value::from).completion(op),
+            INDEX_STATUS => Answer::from(self.status(client, node).await).completion(op),
             _ => self.0.invoke(client, op).await,
         }
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+pub use crate::dynamodb::limitation::Limitation;
 use crate::dynamodb::{Client, Failure};
 
 /// Why a workload could not be set up or torn down.
@@ -68,14 +69,29 @@ pub enum SetUpError {
 }
 
 impl SetUpError {
+    /// The limitation behind an error of a set-up with this client, if there is one. Call it once for each set-up.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn take_limitation(&self, client: &Client) -> Option<Limitation> {
+        let mut recorded = client.limitations().take();
+        match self {
+            Self::Unsupported { reason, .. } => recorded.remove(reason),
+            _ => None,
+        }
+    }
+
     /// The server states that it lacks something that the workload needs.
     pub(crate) fn unsupported(client: &Client, workload: &'static str, reason: impl Into<String>) -> Self {
-        Self::cannot_run(client, workload, Limitation::NotOffered.mark(&reason.into()))
+        Self::cannot_run(
+            client,
+            workload,
+            client.limitations().record(Limitation::NotOffered, &reason.into()),
+        )
     }
 
     /// The server may have the feature, but this run cannot test it.
     pub(crate) fn untestable(client: &Client, workload: &'static str, reason: &str) -> Self {
-        Self::cannot_run(client, workload, Limitation::Untestable.mark(reason))
+        Self::cannot_run(client, workload, client.limitations().record(Limitation::Untestable, reason))
     }
 
     /// The workload cannot run, and no [`Limitation`] accounts for that.
@@ -99,37 +115,6 @@ impl SetUpError {
             Self::unsupported(client, workload, reason)
         } else {
             Self::cannot_run(client, workload, reason)
-        }
-    }
-}
-
-/// Why a workload cannot run although nothing is wrong with the server or the options.
-///
-/// It ends the message of [`SetUpError::Unsupported`], and so reaches an audit among the reasons of a run's verdict.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Limitation {
-    /// The server states that it lacks the feature.
-    NotOffered,
-    /// The existing table does not suit this workload, or items expire too slowly for a run.
-    Untestable,
-}
-
-impl Limitation {
-    /// The limitation that this message reports, if any.
-    #[must_use]
-    pub fn of(message: &str) -> Option<Self> {
-        [Self::NotOffered, Self::Untestable].into_iter().find(|kind| message.ends_with(kind.suffix()))
-    }
-
-    fn mark(self, reason: &str) -> String {
-        format!("{reason}{}", self.suffix())
-    }
-
-    fn suffix(self) -> &'static str {
-        match self {
-            Self::NotOffered => " (not offered)",
-            Self::Untestable => " (cannot be tested here)",
         }
     }
 }

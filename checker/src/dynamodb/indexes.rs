@@ -213,15 +213,14 @@ fn check_convergence<'h>(history: &History<'h>, table: &Table<'h>, findings: &mu
             }
         }
     }
-    let status = operations
-        .iter()
-        .filter(|op| op.f() == INDEX_STATUS)
-        .filter_map(Operation::result)
-        .rfind(|status| status.is_string());
-    if let Some(status) =
-        status.and_then(Value::as_str).filter(|status| !status.eq_ignore_ascii_case("ACTIVE"))
-    {
-        findings.not_tested(format!("a global index that is added under load ({status})"));
+    let status =
+        operations.iter().filter(|op| op.f() == INDEX_STATUS).filter_map(Operation::result).next_back();
+    let obstacle = status.and_then(|status| match status.get("rejected").and_then(Value::as_str) {
+        Some(error) => Some(format!("rejected: {error}")),
+        None => status.as_str().filter(|status| !status.eq_ignore_ascii_case("ACTIVE")).map(str::to_owned),
+    });
+    if let Some(obstacle) = obstacle {
+        findings.not_tested(format!("a global index that is added under load ({obstacle})"));
     }
 }
 

@@ -12,6 +12,7 @@ pub mod isolation;
 pub mod object;
 pub mod provenance;
 pub mod register;
+pub mod run;
 
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
@@ -71,6 +72,7 @@ families! {
     Object(object::ObjectFacts),
     Provenance(provenance::ProvenanceFacts),
     Register(register::RegisterFacts),
+    Run(run::RunFacts),
 }
 
 impl Facts {

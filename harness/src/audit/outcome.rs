@@ -8,8 +8,8 @@ use growler_results::Results;
 use growler_results::audit::Answer;
 use growler_results::history::read_history;
 use growler_results::suite::Run;
-use growler_results::verdict::Verdict;
-use growler_workloads::audit::{Attribution, Evidence, Guarantee, Limitation, attribute};
+use growler_results::verdict::{Limitation, Verdict};
+use growler_workloads::audit::{self, Attribution, Evidence, Guarantee, attribute};
 
 /// One run of an audit.
 pub(super) struct Outcome {
@@ -45,8 +45,7 @@ impl Outcome {
     }
 
     fn load(&mut self, run: &Path) -> anyhow::Result<()> {
-        let results: &Results =
-            self.results.insert(serde_json::from_slice(&std::fs::read(run.join("results.json"))?)?);
+        let results: &Results = self.results.insert(read_results(run)?);
         if self.run.verdict == Some(Verdict::Violation) {
             let events = read_history(run)?.events;
             let history = History::new(&events)?;
@@ -60,6 +59,11 @@ impl Outcome {
         Ok(())
     }
 
+    /// The limitation that kept the run from starting its load, if any.
+    pub(super) fn limitation(&self) -> Option<Limitation> {
+        limitation(self.results.as_ref()?)
+    }
+
     /// How the run counts, given the findings of all runs.
     pub(super) fn verdict(&self, findings: &[Finding<'_>]) -> Verdict {
         let workload = self.guarantee.workload;
@@ -70,7 +74,7 @@ impl Outcome {
             return Verdict::Violation;
         }
         let unexcused: &[Verdict] = match self.run.verdict {
-            Some(Verdict::Usage) if limitation(&self.run).is_some() => {
+            Some(Verdict::Usage) if self.limitation().is_some() => {
                 &[Verdict::Internal, Verdict::Interrupted, Verdict::Environment]
             }
             // No defect of the system excuses these.
@@ -83,17 +87,24 @@ impl Outcome {
     }
 }
 
-/// The limitation that kept a run from starting its load, if any.
-pub(super) fn limitation(run: &Run) -> Option<Limitation> {
-    run.reasons
-        .iter()
-        .find_map(|reason| Limitation::of(reason))
-        .filter(|_| run.verdict == Some(Verdict::Usage))
+fn read_results(run: &Path) -> anyhow::Result<Results> {
+    Ok(serde_json::from_slice(&std::fs::read(run.join("results.json"))?)?)
 }
 
-/// How the progress lines name the result of a run.
-pub(super) fn label(run: &Run) -> &'static str {
-    match limitation(run) {
+fn limitation(results: &Results) -> Option<Limitation> {
+    // An audit may resume one that an earlier release began. Those runs have only sentences.
+    let untyped = results.reasons.iter().filter(|_| results.typed_reasons.is_empty());
+    let earlier = untyped.filter_map(|reason| audit::Limitation::of(reason)).map(|earlier| match earlier {
+        audit::Limitation::NotOffered => Limitation::NotOffered,
+        _ => Limitation::Untestable,
+    });
+    results.limitation.into_iter().chain(earlier).next().filter(|_| results.verdict == Verdict::Usage)
+}
+
+/// How the progress lines name the result of a run of the suite in `directory`.
+pub(super) fn label(run: &Run, directory: &Path) -> &'static str {
+    let results = run.run.as_ref().and_then(|run| read_results(&directory.join(run)).ok());
+    match results.as_ref().and_then(limitation) {
         Some(Limitation::NotOffered) => Answer::NotOffered.words(),
         Some(_) => Answer::NotShown.words(),
         None => run.verdict.map_or("none", Verdict::name),

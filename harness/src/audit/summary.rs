@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use growler_checker::anomaly::dynamodb::is_specific;
 use growler_checker::sensitivity::is_judged;
 use growler_results::audit::{Answer, Asked, CauseGroup, FindingCount};
-use growler_results::verdict::{Exposure, Verdict};
-use growler_workloads::audit::{Cause, Limitation};
+use growler_results::verdict::{Exposure, Limitation, Verdict};
+use growler_workloads::audit::Cause;
 
-use super::outcome::{Finding, Outcome, limitation};
+use super::outcome::{Finding, Outcome};
 
 /// The result for the guarantee of one run, given the findings of all runs.
 pub(super) fn row(outcome: &Outcome, findings: &[Finding<'_>]) -> Asked {
@@ -21,7 +21,7 @@ pub(super) fn row(outcome: &Outcome, findings: &[Finding<'_>]) -> Asked {
         // Even if its own workload passed, or was rejected by the server.
         _ if !against.is_empty() => Answer::Broken,
         Some(Verdict::Pass) => Answer::Kept,
-        _ if limitation(run) == Some(Limitation::NotOffered) => Answer::NotOffered,
+        _ if outcome.limitation() == Some(Limitation::NotOffered) => Answer::NotOffered,
         _ => Answer::NotShown,
     };
     let mut anomalies: BTreeMap<String, u64> = BTreeMap::new();

@@ -53,9 +53,22 @@ impl Runs {
     }
 
     /// A run that could not start its load.
-    fn rejected(self, workload: &str, reason: &str) -> Self {
-        let mut runs = self.ended(workload, Usage, &[]);
-        runs.run(workload).reasons = names(&[reason]);
+    fn rejected(self, workload: &str, limitation: &str) -> Self {
+        let typed = [json!({"verdict": "usage", "text": "x"})];
+        let limitation = Some(limitation).filter(|name| !name.is_empty());
+        // A server's message may end like one of growler's.
+        self.rejected_with(
+            workload,
+            json!({"limitation": limitation, "reasons": ["(not offered)"], "typed_reasons": typed}),
+        )
+    }
+
+    fn rejected_with(self, workload: &str, mut results: Value) -> Self {
+        let runs = self.ended(workload, Usage, &[]);
+        let path = runs.directory.path().join(workload).join("results.json");
+        let mut others: Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+        results.as_object_mut().unwrap().append(others.as_object_mut().unwrap());
+        std::fs::write(path, results.to_string()).unwrap();
         runs
     }
 
@@ -114,8 +127,8 @@ fn old_file(broken: &[(&str, &str)]) -> Audit {
     serde_json::from_value(file).unwrap()
 }
 
-const NOT_OFFERED: &str = "it does not support TransactGetItems (not offered)";
-const UNTESTABLE: &str = "an expired item was still present (cannot be tested here)";
+const NOT_OFFERED: &str = "not-offered";
+const UNTESTABLE: &str = "untestable";
 
 fn names(names: &[&str]) -> Vec<String> {
     names.iter().map(|name| (*name).to_owned()).collect()
@@ -128,8 +141,10 @@ fn a_limitation_passes_and_any_other_obstacle_does_not() {
     assert_eq!((audit.table.verdict, rows(&audit, NotOffered)), (Pass, vec!["bank"]));
     assert_eq!(rows(&audit, NotShown), ["ttl"]);
     assert_eq!(runs.ended("set", Vacuous, &[]).audit(None).table.verdict, Vacuous);
-    let typo = Runs::new().rejected("bank", "it has no table typo").audit(None);
+    let typo = Runs::new().rejected("bank", "").audit(None);
     assert_eq!((typo.table.verdict, rows(&typo, NotOffered)), (Usage, vec![]));
+    let earlier = Runs::new().rejected_with("bank", json!({"reasons": ["no transactions (not offered)"]}));
+    assert_eq!(rows(&earlier.audit(None), NotOffered), ["bank"]);
     let mut defective = Runs::new().rejected("bank", NOT_OFFERED);
     defective.run("bank").also.push(Internal);
     assert_eq!(defective.audit(None).table.verdict, Internal);

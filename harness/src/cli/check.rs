@@ -133,8 +133,8 @@ impl CheckCommand {
             }
             Err(why) => (None, unread(run, &why)),
         };
-        if let Some((name, check)) = run.and_then(|run| Some(run.test.placement.as_ref()?.check())) {
-            input.add_check(&name, check);
+        if let Some((name, check)) = run.and_then(|run| Some(run.test.placement.as_ref()?.report())) {
+            input.add_check(name, check);
         }
         input.run_notes = run.map(RecordedRun::notes).unwrap_or_default();
         input.expectations = command.expectations(run.map(|run| &run.test));
@@ -339,7 +339,7 @@ fn unread(run: Option<&RecordedRun>, why: &str) -> VerdictInput {
         end.told.push((Verdict::Unknown, format!("the history was not read to its end: {why}")));
     }
     let mut input = VerdictInput { run, ..VerdictInput::default() };
-    input.add_check("reading", CheckResult::undecided(why));
+    input.add_check("reading", CheckResult::undecided(why).into());
     input
 }
 

@@ -13,6 +13,7 @@ use growler_checker::history::Event;
 use growler_checker::verdict::Check;
 use growler_nemesis::cluster::Cluster;
 use growler_results::test_file::Recovery;
+use growler_results::verdict::Limitation;
 pub(super) use growler_workloads::dynamodb::CapReached;
 use growler_workloads::workload::{Executor, Generator, Service};
 
@@ -35,6 +36,8 @@ pub(crate) struct Prepared {
 pub(crate) enum SetUpFailure {
     /// The workload cannot run this way: exit code 254.
     Usage(String),
+    /// The same, although nothing is wrong with the server or the options.
+    Limited(Limitation, String),
     /// Something did not work: exit code 4.
     Environment(String),
 }

@@ -58,8 +58,8 @@ pub(super) async fn finish(mut run: Run) -> Finished {
         evaluation,
     };
     let placement = run.test.placement.take().filter(|_| run.notes.shortage.is_none());
-    if let Some((name, check)) = placement.as_ref().map(growler_results::verdict::FinalPlacement::check) {
-        input.add_check(&name, check);
+    if let Some((name, check)) = placement.as_ref().map(growler_results::verdict::FinalPlacement::report) {
+        input.add_check(name, check);
     }
     run.test.placement = placement;
     measure_sensitivity(&run, history, &mut input, &pace).await;
@@ -336,6 +336,7 @@ fn keep(run: &mut Run, input: &VerdictInput, assessment: &Assessment) -> Results
     let mut results = assessment
         .decide(input.clone(), &growler_checker::anomaly::admits)
         .of_run(folder.path().display().to_string(), run.spec.seeds.root());
+    results.limitation = run.notes.limitation;
     let kept = [
         folder.write_json(&folder.test_json(), &run.test),
         folder.write_json(&folder.results_json(), &results),

@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::history::{Event, EventType, Name, Process};
-use growler_workloads::dynamodb::mishaps::MADE;
 use growler_workloads::dynamodb::outcome::Seen;
 use growler_workloads::neighbours::is_noisy;
 use serde_json::Value;
@@ -46,13 +45,12 @@ impl Refusals {
             }
             let name = match event.error.as_deref() {
                 Some(Value::String(name)) => Some(name.as_str()),
-                Some(Value::Array(parts)) if is_made(parts) => None,
                 Some(Value::Array(parts)) => name_of(parts),
                 _ => None,
             };
-            // Only a surge explains throttling, and the noisy table is meant to be overloaded.
+            // Few faults explain throttling, and the noisy table is meant to be overloaded.
             let is_news =
-                |name: &&str| !is_explained || (cause_of(name) == Cause::Throttled && !faults.has_surged);
+                |name: &&str| !is_explained || (cause_of(name) == Cause::Throttled && !faults.may_throttle);
             let name = name.filter(is_news).filter(|_| !is_noisy(event.key.as_ref()));
             name.into_iter().for_each(|name| refusals.note(name));
         }
@@ -117,7 +115,8 @@ impl Refusals {
 #[derive(Debug, Default)]
 struct Faults<'a> {
     any: bool,
-    has_surged: bool,
+    /// Whether there was a surge, or a request fault, which injects throttling errors.
+    may_throttle: bool,
     active: BTreeSet<u64>,
     /// The nodes that have served since the last heal.
     recovered: BTreeSet<Option<&'a Name>>,
@@ -135,7 +134,7 @@ impl<'a> Faults<'a> {
                     self.active.insert(fault);
                 }
                 self.any = true;
-                self.has_surged |= event.f.contains("surge");
+                self.may_throttle |= matches!(event.f.as_str(), "surge" | "request");
                 self.recovered.clear();
                 self.undisturbed.clear();
             }
@@ -154,11 +153,6 @@ impl<'a> Faults<'a> {
         }
         had_recovered != Some(true)
     }
-}
-
-/// Whether this error is a fault of growler's own: the system has said nothing.
-fn is_made(error: &[Value]) -> bool {
-    error.get(1).and_then(Value::as_str).is_some_and(|message| message.starts_with(MADE))
 }
 
 /// An error's name, or for a throttled transaction its cancellation reason.
@@ -236,6 +230,8 @@ mod tests {
             vec![invoke(5), event(5, EventType::Ok, None), invoke(5), end(5, "timeout")],
         ];
         assert_eq!(Refusals::of(&history.concat()).counts(), "2 timeout, 1 http-429");
+        let injected = [nemesis("request"), invoke(0), end(0, "ThrottlingException"), nemesis("end-request")];
+        assert_eq!(Refusals::of(&injected).counts(), "");
     }
 
     #[test]

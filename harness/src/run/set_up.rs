@@ -74,6 +74,10 @@ impl Run {
         self.driver = Some(driver.clone());
         match prepared {
             Some(Err(SetUpFailure::Usage(why))) => self.notes.usage.push(why),
+            Some(Err(SetUpFailure::Limited(limitation, why))) => {
+                self.notes.limitation = Some(limitation);
+                self.notes.usage.push(why);
+            }
             Some(Err(SetUpFailure::Environment(why))) => self.notes.environment.push(why),
             Some(Ok(Prepared { keys, services, before, notes })) if !self.interrupt.requested() => {
                 self.end_phase(SET_UP, began);

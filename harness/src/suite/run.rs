@@ -87,7 +87,7 @@ struct Going {
     arguments: Vec<Vec<String>>,
     /// The runs that are yet to start.
     jobs: RefCell<VecDeque<Job>>,
-    label: fn(&Run) -> &'static str,
+    label: fn(&Run, &Path) -> &'static str,
     reports: RefCell<Reports>,
 }
 
@@ -158,7 +158,7 @@ impl Going {
             }
             say(&format!("begin {}", job.called));
             let run = self.done(&job).await;
-            let verdict = (self.label)(&run);
+            let verdict = (self.label)(&run, self.folder.path());
             let took = run.took_ms.unwrap_or_default() as f64 / 1000.0;
             say(&format!("end   {}: {verdict} ({took:.1} s)", job.called));
             self.store(&job, run);
@@ -194,7 +194,7 @@ impl Going {
             self.add_notes(job.row, [format!("seed {} has no report: {e:#}", job.seed)]);
         }
         let run = Run { took_ms: recorded.took_ms, ..self.recorded(job, outcome, Some(directory)).await };
-        say(&format!("kept  {}: {}", job.called, (self.label)(&run)));
+        say(&format!("kept  {}: {}", job.called, (self.label)(&run, self.folder.path())));
         self.store(job, run);
         true
     }

@@ -5,7 +5,7 @@ use growler_checker::finding::Note;
 
 use crate::figures::GOODPUT;
 use crate::performance::Aftermath;
-use crate::verdict::{VerdictInput, accident_check, anomaly};
+use crate::verdict::{VerdictInput, run_finding, run_report};
 
 /// Adds the check. Returns why it is undecided, if it is.
 pub(super) fn add(input: &mut VerdictInput, aftermaths: &[Aftermath]) -> Option<String> {
@@ -14,12 +14,14 @@ pub(super) fn add(input: &mut VerdictInput, aftermaths: &[Aftermath]) -> Option<
     for aftermath in aftermaths {
         match aftermath {
             Aftermath::Returned(after_ns) => returns.push(*after_ns),
-            Aftermath::Metastable(why) => failures.push(anomaly(METASTABLE_FAILURE, why.clone())),
+            Aftermath::Metastable(facts, why) => {
+                failures.push(run_finding(METASTABLE_FAILURE, facts.clone(), why.clone()))
+            }
             Aftermath::Doubtful(why) => doubts.push(why),
             Aftermath::Unobserved(why) => unobserved.push(why),
         }
     }
-    let mut check = accident_check(failures);
+    let mut check = run_report(failures);
     check.stats.insert("surges".to_owned(), aftermaths.len().into());
     check.stats.insert("returned".to_owned(), returns.len().into());
     check.stats.extend(returns.iter().max().map(|ns| ("longest_return_ns".to_owned(), (*ns).into())));
@@ -28,13 +30,13 @@ pub(super) fn add(input: &mut VerdictInput, aftermaths: &[Aftermath]) -> Option<
         Aftermath::Unobserved(why) => Some(why),
         _ => None,
     });
-    let undecided = doubts.first().copied().or(last).filter(|_| check.anomalies.is_empty()).cloned();
+    let undecided = doubts.first().copied().or(last).filter(|_| check.findings.is_empty()).cloned();
     if undecided.is_some() {
-        check.set_unchecked("it is undecided");
+        check.unchecked = Some("it is undecided".to_owned());
         if input.expectations.expect.iter().any(|name| name == METASTABLE_FAILURE) {
             input.expectations.relax();
         }
-    } else if let Some(why) = unobserved.first().filter(|_| check.anomalies.is_empty()) {
+    } else if let Some(why) = unobserved.first().filter(|_| check.findings.is_empty()) {
         let note = format!("{} of {} surges were not judged: {why}", unobserved.len(), aftermaths.len());
         input.evaluation.remarks.push(Note::remark(note));
     }

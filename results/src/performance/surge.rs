@@ -6,6 +6,8 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use growler_checker::internal::facts::run::{Period, RunFacts};
+
 use super::measure::starvation;
 use super::requests::{Load, Origin, Request};
 use crate::figures::Unit;
@@ -34,8 +36,8 @@ const BASELINE_REQUESTS: u64 = 50;
 pub(crate) enum Aftermath {
     /// It returned so many ns after the surge's end.
     Returned(u64),
-    /// It did not: the explanation.
-    Metastable(String),
+    /// It did not: the facts, and their sentence.
+    Metastable(RunFacts, String),
     /// It had not returned by the deadline, but the system may not be to blame: why.
     Doubtful(String),
     /// The run does not show: why.
@@ -236,7 +238,22 @@ impl Surge<'_> {
             None if !is_failing && !is_slow => {
                 "the system was neither failing nor twice as slow, so the load may have changed"
             }
-            None => return Aftermath::Metastable(found),
+            None => {
+                let period = |traffic: Traffic| Period {
+                    goodput: traffic.goodput(),
+                    requests: traffic.ended,
+                    failed: traffic.ended - traffic.served,
+                    mean_latency_ns: traffic.mean_latency_ns(),
+                };
+                let facts = RunFacts::GoodputLost {
+                    surge_from_ns: self.window.start,
+                    surge_to_ns: self.window.end,
+                    deadline_ns: self.deadline_ns,
+                    before: period(baseline),
+                    after: period(after),
+                };
+                return Aftermath::Metastable(facts, found);
+            }
         };
         Aftermath::Doubtful(format!("{found}, but {doubt}"))
     }

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use growler_checker::Evaluation;
 use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED};
-use growler_checker::finding::{Note, NoteKind};
+use growler_checker::finding::{Finding, Note, NoteKind};
 use growler_checker::internal::Report;
-use growler_checker::verdict::{CheckResult, Validity};
+use growler_checker::internal::facts::run::RunFacts;
+use growler_checker::verdict::Validity;
 
-use super::accidents::{accident_check, anomaly};
+use super::accidents::{run_finding, run_report};
 use super::{Crash, Ending, Expectations, FailureReason, OpCounts, RecoveryMiss, RunEnd, WHOLE, known};
 use crate::figures;
 use crate::words::seconds;
@@ -32,8 +33,8 @@ pub struct VerdictInput {
 
 impl VerdictInput {
     /// Adds the result of a check that looks at the run, not at its history.
-    pub fn add_check(&mut self, name: &str, result: CheckResult) {
-        self.evaluation.reports.insert(name.to_owned(), report_of(name, result));
+    pub fn add_check(&mut self, name: &str, report: Report) {
+        self.evaluation.reports.insert(name.to_owned(), named(name, report));
     }
 
     /// The checks' reports, with those about recovery and crashes. A run without operations shows no other checks.
@@ -41,20 +42,21 @@ impl VerdictInput {
         let Some(run) = &self.run else { return self.evaluation.reports.clone() };
         let happened = self.stats.ops > 0;
         let mut reports = if happened { self.evaluation.reports.clone() } else { BTreeMap::new() };
-        let mut add = |name: &str, anomalies, unchecked: Option<&str>| {
-            let mut report = report_of(name, accident_check(anomalies));
+        let mut add = |name: &str, findings: Vec<Finding>, unchecked: Option<&str>| {
+            let mut report = named(name, run_report(findings));
             report.unchecked = unchecked.filter(|_| report.valid == Validity::Valid).map(str::to_owned);
             if happened || !report.findings.is_empty() {
                 reports.insert(name.to_owned(), report);
             }
         };
-        let late = run.not_recovered.iter().map(miss_sentence);
-        let silent = run.last_answers().filter(|ending| ending.is_not_recovered()).and_then(Ending::sentence);
+        let late = run.not_recovered.iter().map(late_recovery);
+        let silent =
+            run.last_answers().filter(|ending| ending.is_not_recovered()).and_then(failed_final_reads);
         // On the bundled store, unanswered final reads count as a failed recovery too.
         let is_foreign = run.coverage.ending.as_ref().is_some_and(|ending| !ending.ours);
         let no_faults = (is_foreign && run.coverage.faults.is_empty()).then_some("no fault was injected");
-        add("recovery", late.chain(silent).map(|why| anomaly(NOT_RECOVERED, why)).collect(), no_faults);
-        let crashes = run.crashed.iter().map(|crash| anomaly(NODE_CRASHED, crash_sentence(crash)));
+        add("recovery", late.chain(silent).collect(), no_faults);
+        let crashes = run.crashed.iter().map(crash);
         let unwatched = self.run_notes.iter().find(|note| note.kind == NoteKind::NodesNotWatched);
         add("crashes", crashes.collect(), unwatched.map(|note| note.text.as_str()));
         reports
@@ -80,13 +82,12 @@ impl VerdictInput {
     }
 }
 
-fn report_of(name: &str, result: CheckResult) -> Report {
-    let mut report = Report::from(result);
+fn named(name: &str, mut report: Report) -> Report {
     report.findings.iter_mut().for_each(|finding| name.clone_into(&mut finding.check));
     report
 }
 
-fn miss_sentence(miss: &RecoveryMiss) -> String {
+fn late_recovery(miss: &RecoveryMiss) -> Finding {
     let RecoveryMiss { healed_ns, allowed_ns, node, partition, asked, recovered_ns } = miss;
     let served = if asked == "write" { "acknowledged" } else { "served" };
     let outcome = match recovered_ns {
@@ -94,9 +95,25 @@ fn miss_sentence(miss: &RecoveryMiss) -> String {
         None => format!("{served} no {asked} within {}", seconds(*allowed_ns)),
     };
     let who = if partition == WHOLE { node.clone() } else { format!("partition {partition}, via {node},") };
-    format!("{who} {outcome} after the heal at {}", seconds(*healed_ns))
+    let facts = RunFacts::LateRecovery {
+        node: node.clone(),
+        partition: (partition != WHOLE).then(|| partition.clone()),
+        request: asked.clone(),
+        healed_ns: *healed_ns,
+        allowed_ns: *allowed_ns,
+        recovered_ns: *recovered_ns,
+    };
+    run_finding(NOT_RECOVERED, facts, format!("{who} {outcome} after the heal at {}", seconds(*healed_ns)))
 }
 
-fn crash_sentence(crash: &Crash) -> String {
-    format!("{} crashed at {}: {}", crash.node, seconds(crash.at_ns), crash.reason)
+fn failed_final_reads(ending: &Ending) -> Option<Finding> {
+    let Ending { keys, unanswered: failed, unasked: not_attempted, first: example, .. } = ending.clone();
+    let facts = RunFacts::FinalReadsFailed { keys, failed, not_attempted, example };
+    Some(run_finding(NOT_RECOVERED, facts, ending.sentence()?))
+}
+
+fn crash(crash: &Crash) -> Finding {
+    let Crash { node, at_ns, reason } = crash.clone();
+    let sentence = format!("{node} crashed at {}: {reason}", seconds(at_ns));
+    run_finding(NODE_CRASHED, RunFacts::Crash { node, at_ns, reason }, sentence)
 }

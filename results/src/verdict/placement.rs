@@ -5,10 +5,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::anomaly::{MISPLACED_REPLICA, UNDER_REPLICATED};
-use growler_checker::verdict::{Anomaly, CheckResult};
+use growler_checker::finding::Finding;
+use growler_checker::internal::Report;
+use growler_checker::internal::facts::run::RunFacts;
+use growler_checker::verdict::CheckResult;
 use serde::{Deserialize, Serialize};
 
-use super::{accident_check, anomaly};
+use super::{run_finding, run_report};
 use crate::words::seconds;
 
 /// Where the replicas were after healing.
@@ -65,19 +68,30 @@ impl FinalPlacement {
     /// The check's name and its result.
     #[must_use]
     pub fn check(&self) -> (String, CheckResult) {
-        let mut result = accident_check(self.cells.iter().flat_map(|cell| self.anomalies(cell)).collect());
-        match &self.error {
-            Some(why) => result = CheckResult::undecided(format!("the placement could not be read: {why}")),
-            None if self.cells.is_empty() => result.set_unchecked("the cluster gives no placement"),
-            None => (),
-        }
-        ("placement".to_owned(), result)
+        let (name, report) = self.report();
+        (name.to_owned(), report.view())
     }
 
-    fn anomalies(&self, cell: &CellPlacement) -> Vec<Anomaly> {
+    /// The same with facts.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn report(&self) -> (&'static str, Report) {
+        let mut report = run_report(self.cells.iter().flat_map(|cell| self.findings(cell)));
+        match &self.error {
+            Some(why) => report = Report::undecided(format!("the placement could not be read: {why}")),
+            None if self.cells.is_empty() => {
+                report.unchecked = Some("the cluster gives no placement".to_owned())
+            }
+            None => (),
+        }
+        ("placement", report)
+    }
+
+    fn findings(&self, cell: &CellPlacement) -> Vec<Finding> {
         let of_cell = cell.cell.as_ref().map(|name| format!(" of cell {name}")).unwrap_or_default();
-        let report =
-            |kind, what: String| anomaly(kind, format!("{} after healing, {what}", seconds(self.waited_ns)));
+        let report = |name, facts, what: String| {
+            run_finding(name, facts, format!("{} after healing, {what}", seconds(self.waited_ns)))
+        };
         let is_member = |node: &&String| self.members.contains(node);
         // Without cells growler's own list counts, so that a cluster cannot pass by forgetting a node.
         let members: BTreeSet<_> =
@@ -88,32 +102,39 @@ impl FinalPlacement {
             let name = format!("partition {}{of_cell}", partition.name);
             let (valid, stray): (BTreeSet<_>, BTreeSet<_>) =
                 partition.replicas.iter().partition(|node| members.contains(node));
+            let (cell, partition) = (|| cell.cell.clone(), partition.name.clone());
             for node in stray {
-                found.push(report(
-                    MISPLACED_REPLICA,
-                    format!("{name} has a replica on {node}, which is not a member"),
-                ));
+                let facts = RunFacts::ReplicaOnNonMember {
+                    cell: cell(),
+                    partition: partition.clone(),
+                    node: node.clone(),
+                };
+                let what = format!("{name} has a replica on {node}, which is not a member");
+                found.push(report(MISPLACED_REPLICA, facts, what));
             }
-            let on = valid.iter().map(|node| node.as_str()).collect::<Vec<_>>().join(", ");
+            let replicas: Vec<String> = valid.iter().copied().cloned().collect();
+            let on = replicas.join(", ");
             if valid.len() < wanted {
-                found.push(report(
-                    UNDER_REPLICATED,
-                    format!("{name} has {} of {wanted} replicas: [{on}]", valid.len()),
-                ));
-            } else if let (Some(used), Some(all)) = (self.zones_of(&valid), self.zones_of(&members))
-                && used < all.min(wanted)
+                let facts = RunFacts::TooFewReplicas { cell: cell(), partition, replicas, expected: wanted };
+                let what = format!("{name} has {} of {wanted} replicas: [{on}]", valid.len());
+                found.push(report(UNDER_REPLICATED, facts, what));
+            } else if let (Some(used), Some(available)) = (self.zones_of(&valid), self.zones_of(&members))
+                && used < available.min(wanted)
             {
-                found.push(report(
-                    MISPLACED_REPLICA,
-                    format!("the replicas of {name} ({on}) use only {used} of {all} zones"),
-                ));
+                let facts = RunFacts::TooFewZones { cell: cell(), partition, replicas, used, available };
+                let what = format!("the replicas of {name} ({on}) use only {used} of {available} zones");
+                found.push(report(MISPLACED_REPLICA, facts, what));
             }
         }
-        if let Some(flaw) = coverage_flaw(&cell.partitions) {
-            found.push(report(MISPLACED_REPLICA, format!("the placement{of_cell} has {flaw}")));
+        if let Some((hash, is_overlap)) = coverage_flaw(&cell.partitions) {
+            let facts = RunFacts::HashNotCoveredOnce { cell: cell.cell.clone(), hash, is_overlap };
+            let partitions = if is_overlap { "two partitions" } else { "no partition" };
+            let what = format!("the placement{of_cell} has {partitions} for hash {hash:#x}");
+            found.push(report(MISPLACED_REPLICA, facts, what));
         }
         if found.is_empty() && cell.is_changing {
-            found.push(report(MISPLACED_REPLICA, format!("the placement{of_cell} has not settled")));
+            let facts = RunFacts::PlacementUnsettled { cell: cell.cell.clone() };
+            found.push(report(MISPLACED_REPLICA, facts, format!("the placement{of_cell} has not settled")));
         }
         found
     }
@@ -125,8 +146,8 @@ impl FinalPlacement {
     }
 }
 
-/// The first hash that is not in exactly one partition, where all have ranges.
-fn coverage_flaw(partitions: &[PartitionPlacement]) -> Option<String> {
+/// The first hash that is not in exactly one partition, where all have ranges, and whether it is in several.
+fn coverage_flaw(partitions: &[PartitionPlacement]) -> Option<(u64, bool)> {
     let mut ranges = Vec::new();
     for partition in partitions {
         match partition.range? {
@@ -138,11 +159,11 @@ fn coverage_flaw(partitions: &[PartitionPlacement]) -> Option<String> {
     let mut next = 0_u128;
     for [first, last] in ranges {
         if u128::from(first) < next {
-            return Some(format!("two partitions for hash {first:#x}"));
+            return Some((first, true));
         } else if u128::from(first) > next {
             break;
         }
         next = u128::from(last) + 1;
     }
-    (next <= u128::from(u64::MAX)).then(|| format!("no partition for hash {next:#x}"))
+    u64::try_from(next).ok().map(|hash| (hash, false))
 }

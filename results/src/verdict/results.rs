@@ -40,6 +40,9 @@ pub struct Results {
     /// The same notes, each with its kind.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub typed_notes: Vec<Note>,
+    /// Why the workload could not run, if nothing is wrong with the server or the options.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limitation: Option<Limitation>,
     /// The data model that was checked.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub model: String,
@@ -90,6 +93,19 @@ pub struct Results {
     /// How the run did against each `--slo`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub objectives: Vec<Evaluation>,
+}
+
+/// Why a workload could not run although nothing is wrong with the server or the options.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Limitation {
+    /// The server states that it lacks the feature.
+    NotOffered,
+    /// The server may have the feature, but this run cannot test it.
+    #[serde(other)]
+    Untestable,
 }
 
 /// The number of a check's findings, listed or not.
@@ -149,6 +165,7 @@ impl Results {
             notes: notes.iter().map(Note::to_string).collect(),
             typed_reasons: reasons,
             typed_notes: notes,
+            limitation: None,
             model: input.evaluation.model.clone(),
             promise: input.evaluation.promise.clone(),
             initial: input.evaluation.initial.clone(),

@@ -132,7 +132,7 @@ impl IndexGenerator {
         let status = event.value.as_str().unwrap_or_default();
         let is_active = status.eq_ignore_ascii_case("ACTIVE");
         self.globals.extend(is_active.then(|| (ADDED.name, CatchUp::new(self.deadline.wait, false))));
-        self.backfill = if is_active || (status.starts_with(REJECTED) && !self.may_be_added) {
+        self.backfill = if is_active || (event.value.get(REJECTED).is_some() && !self.may_be_added) {
             Backfill::Over
         } else {
             Backfill::StatusDue(Duration::from_nanos(event.time) + STATUS_EVERY)

@@ -11,7 +11,9 @@ use async_trait::async_trait;
 use growler_checker::verdict::Check;
 use growler_nemesis::cluster::Cluster;
 use growler_results::test_file::Recovery;
+use growler_results::verdict::Limitation;
 use growler_workloads::Observer;
+use growler_workloads::audit;
 use growler_workloads::dynamodb::{CapReached, Caps, Client, ClientFactory, CredentialCache, exchange};
 use growler_workloads::generator::final_reads;
 use growler_workloads::probe::Canary;
@@ -133,6 +135,17 @@ impl Criteria for DynamoDb {
     }
 }
 
+/// What an error of a set-up with this client means for the run.
+fn failure(error: &SetUpError, client: &Client) -> SetUpFailure {
+    let why = error.to_string();
+    match (error, error.take_limitation(client)) {
+        (_, Some(audit::Limitation::NotOffered)) => SetUpFailure::Limited(Limitation::NotOffered, why),
+        (_, Some(_)) => SetUpFailure::Limited(Limitation::Untestable, why),
+        (SetUpError::Unsupported { .. }, None) => SetUpFailure::Usage(why),
+        _ => SetUpFailure::Environment(why),
+    }
+}
+
 #[async_trait]
 impl Driver for DynamoDb {
     async fn set_up(&mut self) -> Result<Prepared, SetUpFailure> {
@@ -147,10 +160,7 @@ impl Driver for DynamoDb {
             exchanges.record_set_up(exchange::take());
             Ok(Prepared { keys, services: workload.services(), before: journal.take_events(), notes })
         });
-        tracker.track(set_up).await.map_err(|e: SetUpError| match e {
-            SetUpError::Unsupported { .. } => SetUpFailure::Usage(e.to_string()),
-            _ => SetUpFailure::Environment(e.to_string()),
-        })
+        tracker.track(set_up).await.map_err(|error| failure(&error, client))
     }
 
     fn executor(&self, node: usize) -> anyhow::Result<Box<dyn Executor>> {

@@ -1,18 +1,21 @@
 //! From what a run came to, to the verdict that it must have.
 
 use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED};
-use growler_checker::verdict::Validity;
+use growler_checker::verdict::{Anomaly, Validity};
 
 use super::*;
-use crate::verdict::{
-    Coverage, Crash, Ending, FaultCoverage, RecoveryMiss, Refused, accident_check, anomaly,
-};
+use crate::verdict::{Coverage, Crash, Ending, FaultCoverage, RecoveryMiss, Refused};
 use growler_checker::sensitivity::{Sensitivity, Tally};
 use growler_checker::verdict::{Facets, Share};
 
 fn check(kinds: &[&str]) -> CheckResult {
     let anomalies = kinds.iter().map(|kind| anomaly(kind, "it showed".to_owned())).collect();
-    accident_check(anomalies)
+    let valid = if kinds.is_empty() { Validity::Valid } else { Validity::Invalid };
+    CheckResult { valid, anomalies, ..CheckResult::valid() }
+}
+
+fn anomaly(kind: &str, explanation: String) -> Anomaly {
+    Anomaly { explanation, ..Anomaly::claim(kind, &[]) }
 }
 
 fn found(kinds: &[&str]) -> Judgement {

@@ -1,0 +1,41 @@
+//! The facts of findings about a run instead of its history. The `results` crate finds them, and words them.
+
+use crate::anomaly::Anomaly;
+use crate::finding::narrator::Narrator;
+use crate::finding::op::facts;
+
+facts! {
+    /// Times count from the start of the run.
+    enum RunFacts {
+        Crash { node: String, at_ns: u64, reason: String },
+        /// `node` served a `request` only at `recovered_ns`, or never. Without a partition, this is about the whole node.
+        LateRecovery {
+            node: String,
+            partition: Option<String>,
+            request: String,
+            healed_ns: u64,
+            allowed_ns: u64,
+            recovered_ns: Option<u64>,
+        },
+        /// Of the `keys` that were written, so many had no successful final read.
+        FinalReadsFailed { keys: u64, failed: u64, not_attempted: u64, example: Option<String> },
+        ReplicaOnNonMember { cell: Option<String>, partition: String, node: String },
+        TooFewReplicas { cell: Option<String>, partition: String, replicas: Vec<String>, expected: usize },
+        TooFewZones { cell: Option<String>, partition: String, replicas: Vec<String>, used: usize, available: usize },
+        /// Two partitions cover the hash, or none does.
+        HashNotCoveredOnce { cell: Option<String>, hash: u64, is_overlap: bool },
+        PlacementUnsettled { cell: Option<String> },
+        /// `observed` is in the unit of the objective's figure, and absent if it is infinite.
+        ObjectiveMissed { objective: String, observed: Option<f64>, samples: u64 },
+        GoodputLost { surge_from_ns: u64, surge_to_ns: u64, deadline_ns: u64, before: Period, after: Period },
+    }
+
+    /// The requests that completed in one period. Goodput is in requests per second.
+    struct Period { goodput: f64, requests: u64, failed: u64, mean_latency_ns: u64 }
+}
+
+impl RunFacts {
+    pub(super) fn explain(&self, _: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
+        anomaly.explanation.clone()
+    }
+}
