@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::history::internal::as_given;
 use crate::history::{Key, Operation};
 
 /// Letters of a value that are told.
@@ -67,6 +68,11 @@ pub(crate) fn named(key: Option<&Key>) -> String {
 pub(crate) fn shown(value: Option<&Value>) -> String {
     match value {
         None | Some(Value::Null) => "nothing".to_owned(),
-        Some(value) => clipped(&value.to_string()),
+        Some(value) => quoted(value),
     }
+}
+
+/// A value as the history has it, shortened if it is long.
+pub(crate) fn quoted(value: &Value) -> String {
+    clipped(&as_given(&value.to_string()))
 }

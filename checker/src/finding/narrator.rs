@@ -94,7 +94,7 @@ impl<'a, 'h> Narrator<'a, 'h> {
         let mut parts: Vec<Option<String>> = Vec::new();
         for (at, element) in list.iter().enumerate() {
             if is_quoted(at) {
-                parts.push(Some(clipped(&element.to_string())));
+                parts.push(Some(wording::quoted(element)));
             } else if parts.last() != Some(&None) {
                 parts.push(None);
             }
@@ -135,8 +135,7 @@ fn action(operation: &Operation<'_>) -> (&'static str, &'static str, String) {
 fn quoted_steps(operation: &Operation<'_>) -> String {
     let steps = operation.result().filter(|steps| steps.is_array()).unwrap_or(operation.argument());
     let Some(steps) = steps.as_array() else { return shown(Some(steps)) };
-    let mut quoted: Vec<String> =
-        steps.iter().take(MOST_STEPS).map(|step| clipped(&step.to_string())).collect();
+    let mut quoted: Vec<String> = steps.iter().take(MOST_STEPS).map(wording::quoted).collect();
     quoted.extend((steps.len() > MOST_STEPS).then(|| "…".to_owned()));
     format!("[{}]", quoted.join(","))
 }

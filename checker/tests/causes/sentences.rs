@@ -64,3 +64,10 @@ fn a_missed_indeterminate_transfer_cites_the_read_that_had_it() {
         );
     }
 }
+
+#[test]
+fn an_integer_beyond_64_bits_is_quoted_as_given() {
+    // This is how a history that was read from a file holds it.
+    let history = HistoryBuilder::new().write(0, 1).read(1, "18446744073709551617N");
+    assert_says("register", history, "read 18446744073709551617");
+}

@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
 use crate::history::{Operation, Outcome};
-use crate::wording::clipped;
+use crate::wording;
 
 facts! {
     /// A write to a register, or an append to a list.
@@ -28,7 +28,7 @@ pub(crate) type Visitor<'v> = &'v mut dyn FnMut(&Value, &mut Value);
 
 /// A key or a value, as the history has it.
 pub(super) fn quoted(value: &Value) -> String {
-    clipped(&value.to_string())
+    wording::quoted(value)
 }
 
 impl Write {

@@ -5,14 +5,14 @@ use serde_json::Value;
 use crate::finding::narrator::Narrator;
 use crate::finding::op::Op;
 use crate::history::{Operation, Outcome};
-use crate::wording::clipped;
+use crate::wording;
 
 /// Characters of a long string that are quoted on each side of the part that matters.
 const MARGIN: usize = 24;
 
 /// A value, which may be null.
 pub(in super::super) fn value(value: &Value) -> String {
-    clipped(&value.to_string())
+    wording::quoted(value)
 }
 
 /// The operation as a clause. Of a list or string that it returned, the parts that `matter` are quoted.
