@@ -72,14 +72,7 @@ impl<'h> Boxes<'_, 'h> {
                 Some(format!("{saw} before it wrote that value itself"))
             }
             IsolationFacts::ConflictingLists { first, second } => self.conflict(first, second),
-            IsolationFacts::ReorderedAppends { first, second, read } => {
-                self.write(first)?;
-                self.write(second)?;
-                self.read(read)?.show(Some(&first.value));
-                let saw = self.saw(read, &second.value, format!("{} first", text(&second.value)))?;
-                let (one, writer) = (text(&first.value), self.title(first.op)?);
-                Some(format!("{saw} ahead of {one}, although {writer} appended them in the other order"))
-            }
+            IsolationFacts::ReorderedAppends { first, second, read } => self.reordered(first, second, read),
             IsolationFacts::LostUpdate { first, second } => self.lost_update([first, second]),
         }
     }
@@ -158,6 +151,19 @@ impl<'h> Boxes<'_, 'h> {
         mark(second, first)?;
         let (saw, other) = (mark(first, second)?, self.title(second.read.op)?);
         Some(format!("{saw} at position {}, where {other} read {}", first.position, text(&second.element)))
+    }
+
+    fn reordered(&mut self, first: &Write, second: &Write, read: &Read) -> Option<String> {
+        self.write(first)?;
+        self.write(second)?;
+        let (one, writer) = (text(&first.value), self.title(first.op)?);
+        if !self.read(read)?.has(&first.value) {
+            let saw = self.saw(read, &second.value, format!("no {one}"))?;
+            return Some(format!("{saw} without {one}, although {writer} appended {one} first"));
+        }
+        self.read(read)?.show(Some(&first.value));
+        let saw = self.saw(read, &second.value, format!("{} first", text(&second.value)))?;
+        Some(format!("{saw} ahead of {one}, although {writer} appended them in the other order"))
     }
 
     fn lost_update(&mut self, updates: [&Update; 2]) -> Option<String> {
