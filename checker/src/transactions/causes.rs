@@ -11,7 +11,7 @@ use super::graph::Relation;
 use super::losses::{Losses, Missing};
 use super::oddity::Oddity;
 use super::phenomena::{Level, Phenomenon, Strength, Within};
-use super::prefixes::Prefixes;
+use super::prefixes::{Marks, Prefixes};
 use super::reading::Reading;
 use super::search::Step;
 use super::step::Objects;
@@ -53,7 +53,7 @@ pub(super) struct Causes<'c, 'a, 'h> {
 
 fn identity(reading: &Reading<'_, '_>, write: u32) -> (u32, Atom) {
     let write = reading.writes[write as usize];
-    (write.key, write.value)
+    (reading.original(write.key), write.value)
 }
 
 impl Traces {
@@ -99,10 +99,13 @@ impl<'c, 'a, 'h> Causes<'c, 'a, 'h> {
             Oddity::Incompatible { read, longest, .. } => !reads[read as usize] && !reads[longest as usize],
             _ => !oddity.victims(reading).iter().any(|&write| writes[write as usize]),
         });
-        let prefixes = Prefixes::new(reading, &losses, &reads, &writes);
-        let mut removal = Removal { reads, writes, exclusions: Exclusions::default() };
+        let mut removal =
+            Removal { reads: reads.clone(), writes: writes.clone(), exclusions: Exclusions::default() };
         removal.settle_conflicts(reading, &unexplained);
         removal.forget_positions(reading, &losses);
+        let removed = Marks { reads: &removal.reads, writes: &removal.writes };
+        let prefixes =
+            Prefixes::new(level, reading, &losses, Marks { reads: &reads, writes: &writes }, removed);
         let is_needed = removal.reads.contains(&true) || removal.writes.contains(&true);
 
         let committed = |write: &u32| outcome(*write) != Outcome::Fail;

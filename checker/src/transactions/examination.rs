@@ -1,12 +1,12 @@
 //! From the violations that the analysis finds to findings: one for each cause, named after it.
 //!
 //! Lost writes, rolled-back writes and misordered lists cause further anomalies, and keep others from being seen. So they
-//! are reported first and removed, and the rest is analyzed again. So are the [`Prefixes`] in which they still existed.
+//! are reported first and removed, and the rest is analyzed again. Then the [`Prefixes`] in which they still existed are added.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::analysis::{Analysis, Cycles};
-use super::causes::{Causes, Removal, Symptom, Traces};
+use super::causes::{Causes, Symptom, Traces};
 use super::exclusion::Exclusions;
 use super::graph::Relation;
 use super::losses::{Missing, completions};
@@ -14,7 +14,7 @@ use super::oddity::{Cause, Oddity, wrong_responses};
 use super::phenomena::{Level, Within};
 use super::prefixes::Prefixes;
 use super::proof::Prover;
-use super::reading::{NONE, Reading};
+use super::reading::{NONE, Reading, Selection};
 use super::search::Step;
 use super::step::Objects;
 use super::subhistory::Case;
@@ -47,14 +47,14 @@ pub(super) fn examine(level: &'static Level, mut reading: Reading<'_, '_>, budge
         ));
     }
     if let Some(removal) = &removal {
-        reading.remove(&removal.reads, &removal.writes);
+        reading.select(Selection::without(&reading, &removal.reads, &removal.writes));
         analysis = Analysis::new(level, &reading, removal.exclusions.clone(), budget);
         reporter.oddities(Prover { reading: &reading, versions: &analysis.versions }, &analysis.oddities);
     }
     reporter.cycles(Prover { reading: &reading, versions: &analysis.versions }, &analysis.cycles);
     reporter.unchecked_keys(&reading, &analysis.versions);
     if let Some((prefixes, removal)) = prefixes.zip(removal) {
-        reporter.prefixes(level, prefixes, &removal, budget);
+        reporter.prefixes(level, &prefixes, removal.exclusions, budget);
     }
     reporter.report(&analysis)
 }
@@ -169,26 +169,25 @@ impl Reporter {
     fn prefixes(
         &mut self,
         level: &'static Level,
-        mut prefixes: Prefixes<'_, '_>,
-        removal: &Removal,
+        Prefixes { reading, is_complete }: &Prefixes<'_, '_>,
+        mut exclusions: Exclusions,
         budget: &Budget,
     ) {
-        let mut is_open = false;
-        while let Some(reading) = prefixes.next_prefix(&removal.reads) {
-            let Analysis { versions, mut oddities, mut cycles, unknown, .. } =
-                Analysis::new(level, &reading, removal.exclusions.clone(), budget);
-            oddities.retain(|oddity| {
-                !oddity.victims(&reading).iter().any(|&write| self.traces.is_missing(&reading, write))
-            });
-            // The prefixes overlap each other and the rest, so a cycle of a reported kind may be the same one.
-            cycles.retain(|found| !self.findings.has(found.name));
-            let prover = Prover { reading: &reading, versions: &versions };
-            self.oddities(prover, &oddities);
-            self.cycles(prover, &cycles);
-            is_open |=
-                !unknown.is_empty() || (0..reading.keys.len() as u32).any(|key| !versions.is_clear(key));
-        }
-        if is_open || prefixes.may_hide_cycle() {
+        exclusions.originals.clone_from(&reading.originals);
+        let Analysis { versions, mut oddities, mut cycles, unknown, .. } =
+            Analysis::new(level, reading, exclusions, budget);
+        // A prefix has a transaction's later write only while it existed, so no loss explains an intermediate read there.
+        oddities.retain(|oddity| {
+            matches!(oddity, Oddity::Intermediate { .. })
+                || !oddity.victims(reading).iter().any(|&write| self.traces.is_missing(reading, write))
+        });
+        // The rest was analyzed before, so a cycle of a reported kind may be the same one.
+        cycles.retain(|found| !self.findings.has(found.name));
+        let prover = Prover { reading, versions: &versions };
+        self.oddities(prover, &oddities);
+        self.cycles(prover, &cycles);
+        let is_unclear = (0..reading.keys.len() as u32).any(|key| !versions.is_clear(key));
+        if !is_complete || !unknown.is_empty() || is_unclear {
             let why =
                 "some reads of writes that later disappeared could not be checked for further anomalies";
             self.findings.undecided(why.to_owned());

@@ -14,6 +14,8 @@ use super::search::{Step, culprits};
 pub(super) struct Exclusions {
     reads: FxHashMap<(u32, u32), u32>,
     writes: FxHashMap<(u32, u32), u32>,
+    /// The original of each key, if some are copies. What is excluded from one copy is excluded from all.
+    pub(super) originals: Vec<u32>,
 }
 
 /// What is left out of one search.
@@ -28,15 +30,19 @@ fn bit(Strength(phenomenon, within): Strength) -> u32 {
 }
 
 impl Exclusions {
+    fn slot(&self, transaction: u32, key: u32) -> (u32, u32) {
+        (transaction, self.originals.get(key as usize).copied().unwrap_or(key))
+    }
+
     /// Excludes a transaction's reads of a key. Returns whether they were not excluded before.
     pub(super) fn add_read(&mut self, strength: Strength, transaction: u32, key: u32) -> bool {
-        let strengths = self.reads.entry((transaction, key)).or_default();
+        let strengths = self.reads.entry(self.slot(transaction, key)).or_default();
         std::mem::replace(strengths, *strengths | bit(strength)) == 0
     }
 
     /// Excludes the position of a transaction's writes to a key.
     pub(super) fn add_write(&mut self, strength: Strength, transaction: u32, key: u32) {
-        *self.writes.entry((transaction, key)).or_default() |= bit(strength);
+        *self.writes.entry(self.slot(transaction, key)).or_default() |= bit(strength);
     }
 
     /// Excludes the culprits of a cycle that violates `strength`.
@@ -60,10 +66,16 @@ impl Exclusions {
 
 impl Excluded<'_> {
     pub(super) fn has_read(self, transaction: u32, key: u32) -> bool {
-        self.all.reads.get(&(transaction, key)).is_some_and(|strengths| strengths & self.strengths != 0)
+        self.all
+            .reads
+            .get(&self.all.slot(transaction, key))
+            .is_some_and(|strengths| strengths & self.strengths != 0)
     }
 
     pub(super) fn has_write(self, transaction: u32, key: u32) -> bool {
-        self.all.writes.get(&(transaction, key)).is_some_and(|strengths| strengths & self.strengths != 0)
+        self.all
+            .writes
+            .get(&self.all.slot(transaction, key))
+            .is_some_and(|strengths| strengths & self.strengths != 0)
     }
 }

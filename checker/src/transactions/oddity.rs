@@ -87,18 +87,19 @@ impl Oddity {
     pub(super) fn cause(self, reading: &Reading<'_, '_>) -> Cause {
         let (read_at, writer) =
             (|at: u32| &reading.reads[at as usize], |at: u32| reading.writes[at as usize].by);
+        let key = |read: u32| reading.original(read_at(read).key);
         let (number, value) = match self {
             Self::Internal { at } => (reading.odd[at as usize].by, Atom::NULL),
             Self::Future { read, .. } => (read_at(read).by, Atom::NULL),
-            Self::Phantom { read, place } => (read_at(read).key, Self::value(reading, read, place)),
+            Self::Phantom { read, place } => (key(read), Self::value(reading, read, place)),
             Self::Duplicate { write, .. }
             | Self::Aborted { write, .. }
             | Self::Intermediate { write, .. }
             | Self::Reordered { write, .. } => (writer(write), Atom::NULL),
-            Self::Incompatible { read, .. } => (read_at(read).key, Atom::NULL),
+            Self::Incompatible { read, .. } => (key(read), Atom::NULL),
             Self::LostUpdate { one, .. } => {
-                let read = read_at(reading.writes[one as usize].after);
-                (read.key, read.seen)
+                let read = reading.writes[one as usize].after;
+                (key(read), read_at(read).seen)
             }
         };
         (discriminant(&self), number, value)

@@ -1,15 +1,22 @@
-//! The history as it was before each loss showed.
+//! Each key as it was before each loss showed.
 //!
-//! The reads of a write that disappeared are removed with it, but they may have anomalies of their own. So they are analyzed
-//! in a prefix of the history in which that write still exists, and only the writes that disappeared earlier are removed.
+//! The reads of a write that disappeared are removed with it, but they may have anomalies of their own. So the prefix of the key's
+//! history in which that write still exists is added to the rest as a separate key. A cycle may then use reads from both sides
+//! of a loss, but no read that only missed the write because it was lost.
 
 use super::losses::Losses;
-use super::reading::{NONE, Reading};
+use super::phenomena::{Level, Within};
+use super::reading::{NONE, Reading, Selection};
+use crate::lists::groups::Groups;
 
-/// The most prefixes that are analyzed, and the most transactions in all of them, although one is always analyzed.
-const MOST: (usize, usize) = (64, 2_000_000);
+/// The most prefixes of one key.
+const MOST: usize = 64;
+
+/// All prefixes together may have this many more reads and writes than the history.
+const SPARE: usize = 1_000_000;
 
 /// A write that was read, and then disappeared. All but the first two fields are events.
+#[derive(Clone, Copy)]
 struct Vanished {
     write: u32,
     key: u32,
@@ -17,97 +24,145 @@ struct Vanished {
     last_seen: u32,
     /// No read returned it after this.
     since: u32,
-    /// The start of the next read of its key.
-    missed: u32,
 }
 
-/// The prefixes that are still to be analyzed.
+/// For each read and each write, whether it is marked.
+#[derive(Clone, Copy)]
+pub(super) struct Marks<'m> {
+    pub(super) reads: &'m [bool],
+    pub(super) writes: &'m [bool],
+}
+
+/// The rest of a history, with the prefixes of its keys.
 pub(super) struct Prefixes<'a, 'h> {
-    whole: Reading<'a, 'h>,
-    /// Sorted by `since`.
-    vanished: Vec<Vanished>,
-    /// The writes that no further prefix has.
-    gone: Vec<bool>,
-    /// The reads that returned a removed write, and those of them that no prefix has had so far.
-    dependent: Vec<bool>,
-    unchecked: Vec<bool>,
-    left: usize,
+    pub(super) reading: Reading<'a, 'h>,
+    /// Whether every read of a write that disappeared is in a prefix.
+    pub(super) is_complete: bool,
 }
 
 impl<'a, 'h> Prefixes<'a, 'h> {
-    /// The prefixes for these removed writes, and the reads that depend on them. `None` if there are no such reads.
+    /// `lost` marks the writes that disappeared and the reads that returned them, and `removed` all that the rest lacks.
+    /// `None` if there are no such reads, or if repeated values leave the history undecided anyway.
     pub(super) fn new(
-        reading: &Reading<'a, 'h>,
+        level: &Level,
+        whole: &Reading<'a, 'h>,
         losses: &Losses,
-        reads: &[bool],
-        writes: &[bool],
+        lost: Marks<'_>,
+        removed: Marks<'_>,
     ) -> Option<Self> {
-        if !reads.contains(&true) {
+        if !lost.reads.contains(&true) || !whole.repeated.is_empty() {
             return None;
         }
-        let mut starts: Vec<(u32, u32)> =
-            reading.reads.iter().map(|read| (read.key, reading.began(read.by))).collect();
-        starts.sort_unstable();
-        let removed = losses.missing.iter().filter(|one| writes[one.write as usize]);
-        let vanished = removed.filter_map(|one| {
-            let (read, since) = (reading.reads[one.last_seen? as usize], one.since);
-            let &(_, missed) = starts.get(starts.partition_point(|&start| start <= (read.key, since)))?;
-            let last_seen = reading.began(read.by);
-            Some(Vanished { write: one.write, key: read.key, last_seen, since, missed })
-        });
-        let mut vanished: Vec<Vanished> = vanished.collect();
-        vanished.sort_by_key(|one| one.since);
-        let mut gone = writes.to_vec();
-        vanished.iter().for_each(|one| gone[one.write as usize] = false);
-        // Repeated values cannot be removed, and leave the history undecided anyway.
-        let left =
-            usize::from(reading.repeated.is_empty()) * (MOST.1 / reading.operations.len()).clamp(1, MOST.0);
-        let (dependent, unchecked) = (reads.to_vec(), reads.to_vec());
-        Some(Self { whole: reading.clone(), vanished, gone, dependent, unchecked, left })
-    }
-
-    /// The next prefix. `disputed` marks all reads that are removed from the whole history.
-    pub(super) fn next_prefix(&mut self, disputed: &[bool]) -> Option<Reading<'a, 'h>> {
-        self.left = self.left.checked_sub(1)?;
-        let shows = self.vanished.iter().map(|one| one.missed).min()?;
-        let count = self.vanished.partition_point(|one| one.since < shows);
-        let end = self.vanished[..count].last()?.since;
-        let whole = &self.whole;
-
-        let is_later = |at: u32| whole.began(whole.writes[at as usize].by) > end && whole.is_removable(at);
-        let writes: Vec<bool> = self.gone.iter().zip(0..).map(|(&gone, at)| gone || is_later(at)).collect();
-        // A read that overlaps the last sight of a write may follow its loss, unless its transaction saw such a write.
-        let mut intact = vec![NONE; whole.keys.len()];
-        for one in &self.vanished {
-            intact[one.key as usize] = one.last_seen.min(intact[one.key as usize]);
+        let vanished = vanished(whole, losses, lost.writes);
+        let (mut gone, mut rest) = (lost.writes.to_vec(), removed.writes.to_vec());
+        for one in &vanished {
+            (gone[one.write as usize], rest[one.write as usize]) = (false, true);
         }
         let mut is_witness = vec![false; whole.operations.len()];
-        for (read, &is_dependent) in whole.reads.iter().zip(&self.dependent) {
+        for (read, &is_dependent) in whole.reads.iter().zip(lost.reads) {
             is_witness[read.by as usize] |= is_dependent;
         }
-        let reads = whole.reads.iter().enumerate().map(|(at, read)| {
-            let completed = whole.acknowledged(read.by);
-            let is_in_time = if is_witness[read.by as usize] {
-                completed.unwrap_or(whole.began(read.by)) <= end
-            } else {
-                completed.is_some_and(|completed| completed <= end.min(intact[read.key as usize]))
-            };
-            !is_in_time || (disputed[at] && !self.dependent[at]) || whole.depends_on(read, &writes)
-        });
-        let reads: Vec<bool> = reads.collect();
+        let is_undisputed = |&(_, at): &(u32, u32)| lost.reads[at as usize] || !removed.reads[at as usize];
+        let reads: Vec<_> = whole.reads.iter().map(|read| read.key).zip(0..).filter(is_undisputed).collect();
+        let writes: Vec<_> = whole.writes.iter().map(|write| write.key).zip(0..).collect();
+        let mut builder = Builder {
+            whole,
+            reads: Groups::new(whole.keys.len(), &reads),
+            writes: Groups::new(whole.keys.len(), &writes),
+            is_witness,
+            has_later_writes: !level.within.includes(Within::Items),
+            absent: gone.clone(),
+            gone,
+            selection: Selection::without(whole, removed.reads, &rest),
+        };
+        vanished.chunk_by(|one, other| one.key == other.key).for_each(|of_key| builder.key(of_key));
 
-        let mut prefix = whole.clone();
-        prefix.remove(&reads, &writes);
-        self.unchecked.iter_mut().zip(&reads).for_each(|(unchecked, is_removed)| *unchecked &= is_removed);
-        for one in self.vanished.drain(..count) {
-            self.gone[one.write as usize] = true;
+        let mut unchecked = lost.reads.to_vec();
+        builder.selection.reads.iter().for_each(|&(at, _)| unchecked[at as usize] = false);
+        let mut reading = whole.clone();
+        reading.select(builder.selection);
+        Some(Self { reading, is_complete: !unchecked.contains(&true) })
+    }
+}
+
+/// Those of the lost writes that were read, sorted by key and `since`.
+fn vanished(whole: &Reading<'_, '_>, losses: &Losses, lost: &[bool]) -> Vec<Vanished> {
+    let seen = losses.missing.iter().filter(|one| lost[one.write as usize]).filter_map(|one| {
+        let read = whole.reads[one.last_seen? as usize];
+        Some(Vanished { write: one.write, key: read.key, last_seen: whole.began(read.by), since: one.since })
+    });
+    let seen: Vec<Vanished> = seen.collect();
+    let by = |one: &Vanished| whole.writes[one.write as usize].by;
+    let mut vanished = seen.clone();
+    // Only these reads show that an unacknowledged transaction committed, so its unread writes disappeared with the others.
+    for own in seen.chunk_by(|one, other| by(one) == by(other)) {
+        let Some(last) = own.iter().max_by_key(|one| one.since) else { continue };
+        let others = || whole.writes_of(by(last)).filter(|&(_, at)| !lost[at as usize]);
+        if whole.acknowledged(by(last)).is_none() && !others().any(|(_, at)| losses.is_seen(at)) {
+            let unread = others().filter(|&(_, at)| whole.is_removable(at));
+            vanished.extend(unread.map(|(write, at)| Vanished { write: at, key: write.key, ..*last }));
         }
-        Some(prefix)
+    }
+    vanished.sort_by_key(|one| (one.key, one.since));
+    vanished
+}
+
+struct Builder<'b, 'a, 'h> {
+    whole: &'b Reading<'a, 'h>,
+    /// By key.
+    reads: Groups<u32, u32>,
+    writes: Groups<u32, u32>,
+    /// The transactions that read a write that disappeared.
+    is_witness: Vec<bool>,
+    /// The reads of a prefix precede all later writes. Where real time says so too, these are left out.
+    has_later_writes: bool,
+    /// The writes that no further prefix has, and those that the current one lacks.
+    gone: Vec<bool>,
+    absent: Vec<bool>,
+    selection: Selection,
+}
+
+impl Builder<'_, '_, '_> {
+    /// Adds the prefixes for the writes that disappeared from one key.
+    fn key(&mut self, mut vanished: &[Vanished]) {
+        let whole = self.whole;
+        let began = |&read: &u32| whole.began(whole.reads[read as usize].by);
+        let room = 2 * (whole.reads.len() + whole.writes.len()) + SPARE;
+        for _ in 0..MOST {
+            let size = self.selection.reads.len() + self.selection.writes.len();
+            let Some(first) = vanished.first().filter(|_| size < room) else { return };
+            // The loss shows in the next read. The writes that disappeared before it share a prefix.
+            let reads = self.reads.of(first.key);
+            let shows =
+                reads.get(reads.partition_point(|read| began(read) <= first.since)).map_or(NONE, began);
+            let (now, later) = vanished.split_at(vanished.partition_point(|one| one.since < shows));
+            let intact = vanished.iter().map(|one| one.last_seen).fold(NONE, u32::min);
+            self.prefix(first.key, now.last().unwrap_or(first).since, intact);
+            now.iter().for_each(|one| self.gone[one.write as usize] = true);
+            vanished = later;
+        }
     }
 
-    /// Whether a read that was in no prefix belongs to a transaction with other keys, and so could be in a cycle of its own.
-    pub(super) fn may_hide_cycle(&self) -> bool {
-        let mut reads = self.whole.reads.iter().zip(&self.unchecked);
-        reads.any(|(read, &is_unchecked)| is_unchecked && self.whole.keys_of(read.by).len() > 1)
+    /// Adds a key's history up to the event `end`. No write disappeared from it before the event `intact`.
+    fn prefix(&mut self, key: u32, end: u32, intact: u32) {
+        let (whole, copy) = (self.whole, self.selection.copy(key));
+        for &at in self.writes.of(key) {
+            let is_later = whole.began(whole.writes[at as usize].by) > end && whole.is_removable(at);
+            self.absent[at as usize] = self.gone[at as usize] || (is_later && !self.has_later_writes);
+            self.selection.writes.extend((!self.absent[at as usize]).then_some((at, copy)));
+        }
+        for &at in self.reads.of(key) {
+            let read = &whole.reads[at as usize];
+            let completed = whole.acknowledged(read.by);
+            // A read that overlaps the last sight of a write may follow its loss, unless its transaction saw such a write.
+            let is_in_time = if self.is_witness[read.by as usize] {
+                completed.unwrap_or(whole.began(read.by)) <= end
+            } else {
+                completed.is_some_and(|completed| completed <= end.min(intact))
+            };
+            if is_in_time && !whole.depends_on(read, &self.absent) {
+                self.selection.reads.push((at, copy));
+            }
+        }
     }
 }

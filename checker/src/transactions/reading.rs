@@ -11,6 +11,7 @@
 
 mod removal;
 
+pub(super) use removal::Selection;
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
@@ -120,6 +121,8 @@ pub(super) struct Reading<'a, 'h> {
     pub(super) partial: FxHashSet<u32>,
     /// Writes of one value to one key that may both have happened: the first one, and another.
     pub(super) repeated: Vec<(u32, u32)>,
+    /// See [`Reading::original`].
+    pub(super) originals: Vec<u32>,
     atoms: Atoms,
     shown: Shown,
     numbers: FxHashMap<Atom, u32>,
@@ -204,6 +207,7 @@ impl<'a, 'h> Reading<'a, 'h> {
             asks: false,
             partial: FxHashSet::default(),
             repeated: Vec::new(),
+            originals: Vec::new(),
             atoms: Atoms::default(),
             shown: Shown::default(),
             numbers: FxHashMap::default(),
@@ -386,7 +390,7 @@ impl<'a, 'h> Reading<'a, 'h> {
 
     /// What a read shows of a list.
     pub(super) fn elements(&self, read: &Read) -> &[Atom] {
-        self.shown.elements(read.key, read.list)
+        self.shown.elements(self.original(read.key), read.list)
     }
 
     /// The elements of a list that others had appended, as far as they are shown.

@@ -1,14 +1,39 @@
 //! Removes the reads and writes that a reported cause explains. That only removes constraints, so a violation among the
 //! rest is one of the whole history.
 
-use super::{NONE, Read, Reading};
+use super::{NONE, Read, Reading, Write};
 use crate::transactions::step::Objects;
 use crate::transactions::writers::Writers;
 
-/// The new index of each item, or [`NONE`] if it is removed.
-fn renumbered(is_removed: &[bool]) -> Vec<u32> {
-    let mut next = 0..;
-    is_removed.iter().map(|&is_removed| if is_removed { NONE } else { next.next().unwrap_or(NONE) }).collect()
+/// Some reads and writes, each as its index and a key: its own, or a copy of that.
+pub(in crate::transactions) struct Selection {
+    pub(in crate::transactions) reads: Vec<(u32, u32)>,
+    pub(in crate::transactions) writes: Vec<(u32, u32)>,
+    /// See [`Reading::original`].
+    originals: Vec<u32>,
+}
+
+impl Selection {
+    /// All but the marked reads and writes.
+    pub(in crate::transactions) fn without(
+        reading: &Reading<'_, '_>,
+        reads: &[bool],
+        writes: &[bool],
+    ) -> Self {
+        let all_reads = (0_u32..).zip(reading.reads.iter().map(|read| read.key));
+        let all_writes = (0_u32..).zip(reading.writes.iter().map(|write| write.key));
+        Self {
+            reads: all_reads.filter(|&(at, _)| !reads[at as usize]).collect(),
+            writes: all_writes.filter(|&(at, _)| !writes[at as usize]).collect(),
+            originals: (0..reading.keys.len() as u32).collect(),
+        }
+    }
+
+    /// Adds a key with the same name and a version order of its own.
+    pub(in crate::transactions) fn copy(&mut self, key: u32) -> u32 {
+        self.originals.push(key);
+        self.originals.len() as u32 - 1
+    }
 }
 
 impl Reading<'_, '_> {
@@ -44,35 +69,53 @@ impl Reading<'_, '_> {
         values.iter().any(|&value| self.writer(read.key, value).is_some_and(|write| writes[write as usize]))
     }
 
-    /// Removes the marked reads and writes. Transactions, keys and values keep their numbers.
-    pub(in crate::transactions) fn remove(&mut self, reads: &[bool], writes: &[bool]) {
-        let (new_reads, new_writes) = (renumbered(reads), renumbered(writes));
-        let new = |indexes: &[u32], old: u32| indexes.get(old as usize).copied().unwrap_or(NONE);
-        let mut writers = Writers::new(self.operations.len());
-        let mut kept = Vec::new();
-        for (write, at) in self.writes.iter().zip(0..) {
-            if writes[at as usize] {
-                self.asked.push((write.by, write.key));
-                continue;
+    /// The key of which this one is a copy, or else itself.
+    pub(in crate::transactions) fn original(&self, key: u32) -> u32 {
+        self.originals.get(key as usize).copied().unwrap_or(key)
+    }
+
+    /// Keeps only the selected reads and writes. Transactions, keys and values keep their numbers.
+    pub(in crate::transactions) fn select(&mut self, selection: Selection) {
+        let Selection { mut reads, mut writes, originals } = selection;
+        reads.sort_unstable();
+        writes.sort_unstable();
+        let new = |all: &[(u32, u32)], at: u32, key: u32| {
+            all.binary_search(&(at, key)).map_or(NONE, |at| at as u32)
+        };
+        let old_reads =
+            self.reads.iter().zip(0..).map(|(read, at)| (read.by, read.key, new(&reads, at, read.key)));
+        let old_writes =
+            self.writes.iter().zip(0..).map(|(write, at)| (write.by, write.key, new(&writes, at, write.key)));
+        let removed = old_reads.chain(old_writes).filter(|&(_, _, at)| at == NONE);
+        self.asked.extend(removed.map(|(by, key, _)| (by, key)));
+        self.asked.sort_unstable();
+        for (&original, key) in originals.iter().zip(0..).skip(self.keys.len()) {
+            self.keys.push(self.keys[original as usize]);
+            if self.partial.contains(&original) {
+                self.partial.insert(key);
             }
+        }
+        self.originals = originals;
+
+        let (mut writers, mut kept) = (Writers::new(self.operations.len()), Vec::new());
+        for &(at, key) in &writes {
+            let write = self.writes[at as usize];
             if self.writer(write.key, write.value) == Some(at) {
-                writers.set(write.key, write.value, new(&new_writes, at));
+                writers.set(key, write.value, kept.len() as u32);
             }
-            let (before, after) = (new(&new_writes, write.before), new(&new_reads, write.after));
-            kept.push(super::Write { before, after, ..*write });
+            let (before, after) = (new(&writes, write.before, key), new(&reads, write.after, key));
+            kept.push(Write { key, before, after, ..write });
+        }
+        for (one, other) in &mut self.repeated {
+            let key = self.writes[*one as usize].key;
+            (*one, *other) = (new(&writes, *one, key), new(&writes, *other, key));
         }
         (self.writes, self.writers) = (kept, writers);
-        self.repeated
-            .iter_mut()
-            .for_each(|(one, other)| (*one, *other) = (new(&new_writes, *one), new(&new_writes, *other)));
-        for (mut read, &is_removed) in std::mem::take(&mut self.reads).into_iter().zip(reads) {
-            if is_removed {
-                self.asked.push((read.by, read.key));
-            } else {
-                read.updates &= self.writes_of(read.by).any(|(write, _)| write.key == read.key);
-                self.reads.push(read);
-            }
-        }
-        self.asked.sort_unstable();
+        let kept = reads.iter().map(|&(at, key)| {
+            let read = self.reads[at as usize];
+            let updates = read.updates && self.writes_of(read.by).any(|(write, _)| write.key == key);
+            Read { key, updates, ..read }
+        });
+        self.reads = kept.collect();
     }
 }

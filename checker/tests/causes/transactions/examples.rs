@@ -107,3 +107,107 @@ fn stale_reads_are_counted_by_response_and_grouped_by_cause() {
     ]));
     assert_eq!(counts(&two), [stale, stale]);
 }
+
+/// The names of the findings other than the loss, and whether allowing the loss passes.
+fn beside_loss(model: &str, promise: &str, events: &[Event]) -> (Vec<String>, bool) {
+    let evaluation = evaluated(model, promise, events);
+    let mut found: Vec<String> = names(&evaluation).into_iter().map(str::to_owned).collect();
+    assert!(found.iter().any(|name| name == "lost-write"), "{evaluation:#?}");
+    found.retain(|name| name != "lost-write");
+    (found, evaluation.passes(&["lost-write"]))
+}
+
+#[test]
+fn a_loss_hides_no_cycle_with_reads_on_both_sides_of_it() {
+    // Each history is valid but for the loss of x = 1, unless the marked read returns nothing.
+    let histories = |marked: Value| {
+        let u = json!([["r", "u", [1]]]);
+        let long_fork = json!([
+            [["append", "x", 1], ["append", "u", 1]],
+            [["r", "x", [1]], ["r", "y", []]],
+            [["r", "x", []], ["r", "u", [1]]],
+            [["r", "x", []]],
+            [["append", "y", 1]],
+            [["r", "y", [1]], ["r", "u", marked]],
+            u
+        ]);
+        let through_the_key = json!([
+            [["append", "x", 1], ["append", "u", 1]],
+            [["r", "x", [1]], ["r", "y", []]],
+            [["append", "x", 2], ["append", "y", 1]],
+            [["r", "x", [2]], ["r", "u", marked]],
+            [["r", "x", [2]], ["r", "y", [1]]],
+            u
+        ]);
+        let write_skew = json!([
+            [["append", "x", 1]],
+            [["r", "x", [1]], ["append", "u", 1]],
+            [["r", "u", marked], ["append", "x", 2]],
+            [["r", "x", [2]]],
+            [["r", "x", [2]]],
+            u
+        ]);
+        [long_fork, through_the_key, write_skew].map(|transactions| sequential(&transactions))
+    };
+    for (events, name) in histories(json!([])).iter().zip(["G-nonadjacent", "G-single", "G2-item"]) {
+        assert_eq!(beside_loss("list-append", "serializable", events), (vec![name.to_owned()], false));
+    }
+    for events in histories(json!([1])) {
+        assert_eq!(beside_loss("list-append", "serializable", &events), (vec![], true));
+    }
+}
+
+#[test]
+fn a_loss_in_a_register_hides_no_long_fork() {
+    let check = |u: Value| {
+        let events = sequential(&json!([
+            [["w", "x", 1], ["w", "u", 1]],
+            [["r", "x", 1], ["r", "y", null]],
+            [["r", "x", null], ["r", "u", 1]],
+            [["r", "x", null]],
+            [["w", "y", 1]],
+            [["r", "y", 1], ["r", "u", u]],
+            [["r", "u", 1]]
+        ]));
+        beside_loss("rw-register", "serializable", &events)
+    };
+    assert_eq!(check(json!(null)), (vec!["G-nonadjacent".to_owned()], false));
+    assert_eq!(check(json!(1)), (vec![], true));
+}
+
+#[test]
+fn a_loss_hides_no_earlier_intermediate_read() {
+    let events = sequential(&json!([
+        [["append", "x", 1], ["append", "x", 2]],
+        [["r", "x", [1]]],
+        [["r", "x", [1, 2]]],
+        [["append", "x", 3]],
+        [["r", "x", [3]]],
+        [["r", "x", [3]]]
+    ]));
+    let (found, passes) = beside_loss("list-append", "read-committed", &events);
+    assert_eq!((found, passes), (vec!["intermediate-read".to_owned()], false));
+}
+
+#[test]
+fn the_unread_writes_of_an_unacknowledged_transaction_are_lost_with_it() {
+    let check = |y: Value| {
+        let gone = json!([["r", "x", []], ["r", "y", []]]);
+        let mut events = sequential(&json!([[["append", "x", 1], ["append", "y", 1]], y, gone, gone]));
+        events[1].kind = EventType::Info;
+        beside_loss("list-append", "strict-serializable", &events)
+    };
+    assert_eq!(check(json!([["r", "x", [1]]])), (vec![], true));
+    assert_eq!(check(json!([["r", "x", [1]], ["r", "y", []]])), (vec!["fractured-read".to_owned()], false));
+}
+
+#[test]
+fn reads_that_no_prefix_has_leave_the_result_unknown() {
+    let passes = |losses: u64| {
+        let round = |value: u64| [json!([["append", "x", value]]), json!([["r", "x", [value]]])];
+        let mut transactions: Vec<Value> = (0..=losses).flat_map(round).collect();
+        transactions.push(json!([["r", "x", [losses]]]));
+        beside_loss("list-append", "strict-serializable", &sequential(&transactions.into())).1
+    };
+    assert!(passes(64) && !passes(65));
+}
