@@ -18,7 +18,8 @@
 //!    `double-apply` if that value's own write never got an answer (or was sent again), and what first replaced
 //!    it was seen in between. Where only a read of what another rival brought can be denied, it is 6 that names it.
 //! 6. A value came back although it was over ([`returned`]): `lost-update` if a conditional write was applied on it. Else
-//!    the later operations decide ([`aftermath`]) between `stale-read`, `resurrected`, `double-apply` and `lost-write`.
+//!    the later operations decide ([`aftermath`]) between `stale-read`, `resurrected`, `double-apply` and `lost-write`;
+//!    or `aborted-read`, if a [`failed`] write of that value explains its return.
 //! 7. Otherwise `nonlinearizable`.
 //!
 //! Which observation is denied ([`denied`]) decides one name more: where that is an image, 5 and the first sort of
@@ -32,13 +33,14 @@ mod aftermath;
 mod cause;
 mod denied;
 mod facts;
+mod failed;
 mod origin;
 mod returned;
 mod rivals;
 
 use std::collections::HashSet;
 
-use aftermath::{Stale, Undone, losses};
+use aftermath::{Stale, Undone};
 pub(super) use denied::Denied;
 pub(super) use origin::{Origin, Unwritten};
 pub(super) use returned::{Past, Return};
@@ -105,7 +107,7 @@ impl Shape {
             Self::Rivals(Rivals { between: None, .. }) | Self::HeldOnOld { .. } => anomaly::LOST_UPDATE,
             Self::MetItself { .. } | Self::Rivals(_) => anomaly::DOUBLE_APPLY,
             Self::Stale(_) => anomaly::STALE_READ,
-            Self::Undone(undone) => losses(undone.back.new, undone.before.is_some())[0],
+            Self::Undone(undone) => undone.causes()[0],
             Self::Other => anomaly::NONLINEARIZABLE,
         }
     }
@@ -190,7 +192,7 @@ pub(super) fn finding(
     let dropped = |one: &Denied| Dropped::whole(Some(object.ops[one.op].index), one.facet);
     finding.anomaly.dropped = excluded.iter().map(dropped).collect();
     let rollback = match &shape {
-        Shape::Undone(undone) => undone.missed.last().map(|&at| case.entry(at).op),
+        Shape::Undone(undone) if undone.failed.is_none() => undone.missed.last().map(|&at| case.entry(at).op),
         _ => None,
     };
     let is_local = excluded.iter().all(|&one| case.is_local(one));
@@ -327,6 +329,12 @@ impl Case<'_, '_> {
         if name == anomaly::STALE_READ {
             return Some((shape.clone(), denied, fitting));
         }
+        if let Shape::Undone(undone) = shape
+            && let Some(stale) = self.stale_before_applied(&undone.back, cures)
+        {
+            let read = of(&(stale.back.seer, Facet::Reads));
+            return Some((Shape::Stale(stale), read, fitting));
+        }
         let reads = cures.iter().filter(|&&(_, facet)| facet == Facet::Reads).map(|cure| {
             let shape = self.return_after(&[cure.0], self.members).map(|back| self.shape_of_return(back));
             (
@@ -436,7 +444,9 @@ impl Case<'_, '_> {
             }
         }
         let mut context: Vec<u64> = helpful.iter().map(|&at| self.object.operation(at).index).collect();
-        if let Shape::Unwritten(Unwritten { origin: Origin::Aborted { failed }, .. }) = shape {
+        if let Shape::Unwritten(Unwritten { origin: Origin::Aborted { failed }, .. })
+        | Shape::Undone(Undone { failed: Some(failed), .. }) = shape
+        {
             context.push(self.object.ops[*failed].index);
         }
         if let Shape::Stale(Stale { later: Some(later), .. }) = shape {

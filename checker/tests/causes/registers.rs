@@ -19,6 +19,20 @@ const STALE_IMAGE: &str = "stale-image";
 const ACCEPTED: &str = "condition-held-though-it-failed";
 const REJECTED: &str = "condition-failed-though-it-held";
 
+/// Further ways to plant a cause.
+const FAILED_DELETE: &str = "a failed delete is applied";
+const DIRTY: &str = "a failed write is read and rolled back";
+const DIRTY_REJECTED: &str = "a rejected write is read";
+const LOST_AFTER_TIMEOUT: &str = "a write is lost after an indeterminate delete";
+
+fn name_of(cause: &str) -> &str {
+    match cause {
+        FAILED_DELETE | DIRTY | DIRTY_REJECTED => ABORTED,
+        LOST_AFTER_TIMEOUT => LOST,
+        name => name,
+    }
+}
+
 /// What a simulated store offers.
 #[derive(Debug, Clone, Copy)]
 struct Features {
@@ -39,7 +53,8 @@ impl Features {
     }
 
     fn causes(self) -> Vec<&'static str> {
-        let mut causes = vec![STALE, LOST, RESURRECTED, TWICE, ABORTED, PHANTOM];
+        let mut causes = vec![STALE, LOST, RESURRECTED, TWICE, ABORTED, PHANTOM, FAILED_DELETE, DIRTY];
+        causes.extend(self.conditions.then_some([DIRTY_REJECTED, LOST_AFTER_TIMEOUT]).into_iter().flatten());
         causes.extend(self.images.then_some(STALE_IMAGE));
         causes.extend(self.conditions.then_some(REJECTED));
         causes.extend((self.conditions && self.images).then_some(ACCEPTED));
@@ -146,9 +161,27 @@ impl Store {
                 self.write(other);
                 self.value = new;
             }
-            ABORTED => {
+            ABORTED | FAILED_DELETE => {
+                let new = if cause == ABORTED { new } else { Value::Null };
                 self.record(|history| history.invoke(0, "write", new.clone()).fail(0));
                 self.value = new;
+            }
+            DIRTY => {
+                self.record(|history| history.invoke(0, "write", new.clone()).fail(0));
+                self.reads(&new, reads);
+            }
+            DIRTY_REJECTED => {
+                self.record(|history| history.invoke(0, "cas", json!([null, new])));
+                self.reject(0);
+                self.reads(&new, reads);
+                return reads;
+            }
+            LOST_AFTER_TIMEOUT => {
+                self.record(|history| history.invoke(8, "write", ()).info(8).read(1, ()));
+                self.value = Value::Null;
+                self.record(|history| history.invoke(0, "cas", json!([null, new])));
+                self.acknowledge(0, json!([null, new]), new);
+                self.value = Value::Null;
             }
             PHANTOM => {
                 self.reads(&new, reads);
@@ -204,14 +237,17 @@ fn a_planted_cause_is_one_finding_and_its_name_unless_a_stale_read_fits() {
             features.causes().into_iter().flat_map(|cause| [(cause, false), (cause, true)])
         {
             for seed in 0..8 {
-                let label = format!("{features:?}, seed {seed}, at the end: {is_last}");
+                let label = format!("{features:?}, {cause}, seed {seed}, at the end: {is_last}");
                 let (history, count) = planted(HistoryBuilder::new(), features, cause, seed, is_last);
                 let evaluation = features.evaluate(&history.events());
-                assert_cause(&evaluation, cause, &label);
+                assert_cause(&evaluation, name_of(cause), &label);
                 let [finding] = of_linearizable(&evaluation)[..] else { panic!("{label}: {evaluation:#?}") };
                 // A blind write hides whether what it overwrote was still there.
-                let is_hidden = [LOST, RESURRECTED, TWICE].contains(&cause) && !is_last && !features.images;
-                assert_eq!(finding.name(), if is_hidden { STALE } else { cause }, "{label}");
+                let is_hidden = [LOST, RESURRECTED, TWICE, FAILED_DELETE, LOST_AFTER_TIMEOUT]
+                    .contains(&cause)
+                    && !is_last
+                    && !features.images;
+                assert_eq!(finding.name(), if is_hidden { STALE } else { name_of(cause) }, "{label}");
                 assert!(finding.count >= count, "{label}: {count} responses in {finding:#?}");
             }
         }
@@ -230,14 +266,14 @@ fn allowing_one_cause_hides_no_other() {
             let one = alone("a", first, 1);
             for second in features.causes() {
                 // An indeterminate write's process is never used again.
-                if (first, second) == (TWICE, TWICE) {
+                if first == second && [TWICE, LOST_AFTER_TIMEOUT].contains(&first) {
                     continue;
                 }
                 let both =
                     features.evaluate(&on("b", on("a", HistoryBuilder::new(), first, 1), second, 2).events());
                 let label = format!("{features:?}: {first}, {second}");
                 assert_not_hidden(&one, &alone("b", second, 2), &both, &label);
-                assert_eq!(both.passes(&[first]), first == second, "{label}");
+                assert_eq!(both.passes(&[name_of(first)]), name_of(first) == name_of(second), "{label}");
             }
         }
     }
@@ -287,6 +323,36 @@ fn a_read_that_found_nothing_is_stale_unless_a_delete_was_acknowledged() {
         assert_eq!(summary(history), [expected]);
     }
     assert_eq!(summary(pending().ok(2, ()).read(1, 1).read(1, 1)), ["resurrected × 2 ()"]);
+}
+
+#[test]
+fn a_failed_write_that_was_seen_is_one_aborted_read() {
+    let failed = |value: Value| new().write(0, 1).invoke(0, "write", value).fail(0);
+    let deleted = || failed(Value::Null).read(1, ()).read(1, ());
+    assert_eq!(summary(deleted()), ["aborted-read × 2 (lost-write)"]);
+    let evaluation = evaluated("register", "linearizable", &deleted().events());
+    let sentence = &of_linearizable(&evaluation)[0].anomaly.explanation;
+    assert!(evaluation.passes(&[ABORTED]) && sentence.contains("failed to delete"), "{sentence}");
+    assert_eq!(summary(failed(Value::Null).write(0, 2).read(1, ()).read(1, ())), ["lost-write × 2 ()"]);
+
+    let dirty = || failed(json!(2)).read(1, 2);
+    assert_eq!(summary(dirty().read(1, 1)), ["aborted-read × 1 ()"]);
+    let rejected = new().write(0, 1).invoke(0, "cas", json!([null, 2])).condition_failed(0);
+    assert_eq!(summary(rejected.read(1, 2)), ["aborted-read × 1 ()"]);
+    // Neither hides a later loss.
+    for history in [deleted(), dirty().read(1, 1)] {
+        let lost = history.write(0, 3).write(0, 4).read(1, 3).read(1, 3);
+        assert!(!evaluated("register", "linearizable", &lost.events()).passes(&[ABORTED, STALE]));
+    }
+}
+
+#[test]
+fn an_indeterminate_delete_is_applied_once() {
+    let deleted = || new().write(0, 1).invoke(2, "write", ()).info(2).read(1, ());
+    let missed = |history: HistoryBuilder| summary(history.read(1, ()).read(1, ()));
+    assert_eq!(missed(deleted().cas(0, (), 2)), ["lost-write × 2 ()"]);
+    // Here the first read may be stale, and the delete applied last.
+    assert_eq!(missed(deleted().write(0, 2)), ["stale-read × 1 (lost-write)"]);
 }
 
 #[test]

@@ -16,6 +16,7 @@ pub(crate) fn evaluated_with(options: &Options, events: &[Event]) -> Evaluation 
     let evaluation = evaluate(&History::new(events).unwrap(), options).unwrap();
     assert_eq!(evaluation.defects, [""; 0]);
     for finding in evaluation.findings() {
+        assert!(!finding.facts.is_unstated(), "no facts: {finding:#?}");
         let stored: Finding = serde_json::from_str(&serde_json::to_string(finding).unwrap()).unwrap();
         assert_eq!(&stored, finding);
     }
@@ -29,10 +30,14 @@ pub(crate) fn assert_cause<'e>(evaluation: &'e Evaluation, cause: &str, label: &
     assert!(!findings.is_empty(), "{label}: {cause} was not found");
     for finding in &findings {
         let is_listed = finding.also_fits.iter().any(|other| other == cause);
-        let is_as_mild =
-            Severity::of(finding.name()) == Severity::Stale || Severity::of(cause) != Severity::Stale;
+        // Only a stale read is milder than another cause. All others tie, and must not take the name. A cycle that is a
+        // stale read keeps its own name.
+        let is_stale = |name: &str| Severity::of(name) == Severity::Stale;
+        let is_stale_cycle =
+            !finding.anomaly.dependencies.is_empty() && finding.also_fits.iter().any(|other| is_stale(other));
+        let is_milder = (is_stale(finding.name()) || is_stale_cycle) && !is_stale(cause);
         assert!(
-            finding.name() == cause || (is_listed && is_as_mild),
+            finding.name() == cause || (is_listed && is_milder),
             "{label}: planted {cause}, found {finding:#?}"
         );
     }

@@ -312,6 +312,15 @@ impl<'h> Found<'h> {
         orderable(&self.recorded.iter().filter_map(early).collect::<Vec<_>>())
     }
 
+    /// Whether a failed write of the old value may have been applied between the two.
+    fn failed_between(&self, seer: &Op, newer: &Op) -> bool {
+        self.ops.iter().any(|op| {
+            matches!(op.call, Call::Write(new) | Call::Cas(_, new) if saw(seer) == Some(new))
+                && op.ended.is_some_and(|(at, answer)| answer == Answer::Failed && at > newer.called)
+                && Some(op.called) < end(seer)
+        })
+    }
+
     fn came_back(&self, holds: impl Fn(&Op, &Op) -> bool) -> bool {
         self.returns().into_iter().any(|(seer, newer)| holds(seer, newer))
     }
@@ -392,6 +401,9 @@ impl<'h> Found<'h> {
             }
             "aborted-read" => {
                 member(&|op| self.cannot_be(op, false, false) && !self.cannot_be(op, true, false))
+                    || self.came_back(|seer, newer| {
+                        self.is_for_good(seer, newer) && self.failed_between(seer, newer)
+                    })
             }
             "future-read" => {
                 member(&|op| self.cannot_be(op, true, false) && !self.cannot_be(op, false, true))
@@ -455,17 +467,12 @@ impl<'h> Found<'h> {
     }
 }
 
-/// How many times as many histories as usual.
-fn times() -> u32 {
-    std::env::var("NAMES_TIMES").ok().and_then(|times| times.parse().ok()).unwrap_or(1)
-}
-
 #[test]
 fn every_name_is_true_of_the_history_that_bears_it() {
     let mut rng = ChaCha8Rng::seed_from_u64(13);
     let mut named: BTreeMap<String, u32> = BTreeMap::new();
     let mut untrue: Vec<String> = Vec::new();
-    for _ in 0..40_000 * times() {
+    for _ in 0..40_000 * std::env::var("NAMES_TIMES").map_or(1, |times| times.parse().unwrap_or(1)) {
         let profile = profiles::draw(&mut rng);
         let count = rng.random_range(2..=9);
         let ops = random::history(&mut rng, profile, count);

@@ -61,6 +61,8 @@ facts! {
             seen_before: Option<Op>,
             /// The number of acknowledged writes that are known to be undone.
             writes: u64,
+            /// A failed write of the old value that explains it.
+            failed: Option<Op>,
         },
         /// No order explains the proof. One would without this response of `op`.
         NoOrder { op: Op, response: Response },
@@ -90,7 +92,8 @@ facts! {
         Replaced {},
         /// `first` completed before `second` began. Conditions or old images link their values to the two.
         RealTime { first: Op, first_value: Value, second: Op, second_value: Value },
-        /// Its last write completed before the newer operation began.
+        /// Its last write completed before the newer operation began. For an indeterminate one, this is the operation that
+        /// observed it.
         LastWrite { write: Op },
         /// It is the initial absence.
         NeverDeleted {},
@@ -187,7 +190,13 @@ impl Account<'_, '_, '_> {
             RegisterFacts::StaleValue { missed, seen_later, overwritten } => {
                 format!("{} {}", self.missed(missed), self.stale(missed.read, *seen_later, *overwritten))
             }
-            RegisterFacts::RolledBack { missed, again, seen_before, writes } => {
+            RegisterFacts::RolledBack { missed, again, failed: Some(failed), .. } => format!(
+                "{} In addition, {}. But {}, which appears to have been applied. A failed write must have no effect.",
+                self.missed(missed),
+                self.clause(*again),
+                self.clause(*failed)
+            ),
+            RegisterFacts::RolledBack { missed, again, seen_before, writes, failed: None } => {
                 self.rolled_back(missed, *again, *seen_before, *writes)
             }
             RegisterFacts::NoOrder { op, response } => {

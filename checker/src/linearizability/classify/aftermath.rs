@@ -3,20 +3,22 @@
 //! A response was certainly stale if something newer was observed after it. Otherwise an undone write fits: `lost-write`,
 //! `resurrected` for a delete, or `double-apply` if the old value's write may have been sent again. A stale read fits as well,
 //! and is the name, if only reads missed the write, and it was observed meanwhile, was overwritten, or was missed only once.
+//! A failed write of the old value that fits makes an undone write an `aborted-read`.
 //!
 //! Each question takes a few passes over the key's entries.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::{Case, Past, Return, Shape};
-use crate::anomaly::{DOUBLE_APPLY, LOST_WRITE, RESURRECTED};
+use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY, LOST_WRITE, RESURRECTED};
 use crate::history::Moment;
 use crate::linearizability::general::END;
 use crate::linearizability::object::{Action, Entry};
 use crate::model::register::{ABSENT, Symbol};
+use crate::verdict::Facet;
 
 /// So many responses are examined one by one after the first that a repeated write of their value may explain.
-const DOUBTFUL: usize = 8;
+pub(super) const DOUBTFUL: usize = 8;
 
 /// A response that is, or may be, only stale.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,6 +48,19 @@ pub(in crate::linearizability) struct Undone {
     pub(super) writes: Vec<usize>,
     /// The reads that had seen these writes.
     pub(super) reads: Vec<usize>,
+    /// A failed operation (not entry) that would have brought the old value back.
+    pub(super) failed: Option<usize>,
+}
+
+impl Undone {
+    /// The causes that fit. The name comes first.
+    pub(super) fn causes(&self) -> Vec<&'static str> {
+        self.failed
+            .map(|_| ABORTED_READ)
+            .into_iter()
+            .chain(losses(self.back.new, self.before.is_some()))
+            .collect()
+    }
 }
 
 /// The causes that would undo the write of `new`, the most specific first.
@@ -59,7 +74,7 @@ impl<'c> Case<'c, '_> {
         matches!(self.entry(at).action, Action::Read(_))
     }
 
-    fn places(&self) -> std::ops::Range<usize> {
+    pub(super) fn places(&self) -> std::ops::Range<usize> {
         0..self.object.entries.len()
     }
 
@@ -85,7 +100,10 @@ impl<'c> Case<'c, '_> {
             (newer.last().map(|entry| entry.call), newer.iter().filter_map(|entry| entry.ret).max());
         let is_refuted = |at: usize| self.entry(at).ret < begun;
         let before = self.seen_before(&back);
-        let also = |fits: bool| if fits { losses(back.new, before.is_some()) } else { Vec::new() };
+        let first = missed.iter().copied().filter(|&at| !is_refuted(at)).min_by_key(|&at| self.entry(at).ret);
+        let failed = first.and_then(|first| self.failed_rewrite(&back, first));
+        let causes = losses(back.new, before.is_some()).into_iter().chain(failed.map(|_| ABORTED_READ));
+        let also = |fits: bool| if fits { causes.clone().collect() } else { Vec::new() };
         // A write of the value that it found changes nothing, and counts as a look.
         if matches!(seer.action, Action::Cas { new, .. } if new != back.old) {
             return Shape::HeldOnOld { back, also: also(!is_refuted(back.seer)) };
@@ -106,7 +124,7 @@ impl<'c> Case<'c, '_> {
         if let Some(again) = again.filter(|_| !is_refuted(back.seer)) {
             let (writes, reads) = self.undone(&back, last);
             let missed = missed.into_iter().filter(|&at| !is_refuted(at)).collect();
-            return Shape::Undone(Undone { back, again, before, missed, writes, reads });
+            return Shape::Undone(Undone { back, again, before, missed, writes, reads, failed });
         }
         let is_stale =
             |&at: &usize| self.is_read(back.seer) && self.is_read(at) && (again.is_none() || is_refuted(at));
@@ -146,6 +164,30 @@ impl<'c> Case<'c, '_> {
         let missed = Return { seer: back.newer, newer: shown, old: back.new, new, past: Past::NoWay };
         let later = Some(self.entry(back.seer).op);
         (existed && is_unbroken).then_some(Stale { back: missed, later, overwritten: None, reads, also })
+    }
+
+    /// The other reading of a return after an indeterminate write was spent: the reads that showed it were stale, and it was
+    /// applied later. One of them must be among the `cures`.
+    pub(super) fn stale_before_applied(&self, back: &Return, cures: &[(usize, Facet)]) -> Option<Stale> {
+        let spent = self.spent(back.old, back.newer).pop()?;
+        let (shown, newer) = (self.entry(spent.shown), self.entry(back.newer));
+        let next_write =
+            self.writers(back.old).map(|at| self.entry(at).call).find(|&call| Some(call) > shown.ret);
+        let is_stale = |&at: &usize| {
+            let entry = self.entry(at);
+            entry.action == Action::Read(back.old)
+                && self.entry(spent.after).precedes(entry)
+                && !newer.precedes(entry)
+                && entry.ret < Some(next_write.unwrap_or(END))
+        };
+        let new = self.in_force_after(spent.after)?;
+        cures.contains(&(spent.shown, Facet::Reads)).then(|| Stale {
+            back: Return { seer: spent.shown, newer: spent.after, old: back.old, new, past: Past::NoWay },
+            later: None,
+            overwritten: Some(back.newer),
+            reads: self.places().filter(is_stale).collect(),
+            also: Vec::new(),
+        })
     }
 
     /// The old value, and those from which conditions and old images lead to it without passing the newer value.

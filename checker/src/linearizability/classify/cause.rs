@@ -1,7 +1,7 @@
 //! What is at fault in a finding, which responses that explains, and which other causes fit.
 
 use super::aftermath::losses;
-use super::{Case, Denied, Origin, Return, Rivals, Shape, Unwritten};
+use super::{Case, Denied, Origin, Return, Rivals, Shape, Undone, Unwritten};
 use crate::anomaly::CONDITION_ACCEPTED;
 use crate::linearizability::object::{Action, Entry};
 use crate::model::register::ABSENT;
@@ -17,7 +17,8 @@ impl Case<'_, '_> {
             writer.filter(|_| newer.action.wrote().is_none()).map_or(newer.op, |at| self.entry(at).op)
         };
         match shape {
-            Shape::Unwritten(Unwritten { origin: Origin::Aborted { failed }, .. }) => Some(*failed),
+            Shape::Unwritten(Unwritten { origin: Origin::Aborted { failed }, .. })
+            | Shape::Undone(Undone { failed: Some(failed), .. }) => Some(*failed),
             Shape::Unwritten(Unwritten { origin: Origin::Future { writer }, .. }) => {
                 Some(self.entry(*writer).op)
             }
@@ -32,7 +33,7 @@ impl Case<'_, '_> {
         let is_blind = |at: usize| matches!(self.entry(at).action, Action::Cas { replaced: None, .. });
         let (mut causes, is_blind) = match shape {
             Shape::Stale(stale) => (stale.also.clone(), false),
-            Shape::Undone(undone) => (losses(undone.back.new, undone.before.is_some()), false),
+            Shape::Undone(undone) => (undone.causes(), false),
             Shape::HeldOnOld { back, also } => (also.clone(), is_blind(back.seer)),
             Shape::Rivals(rivals) => {
                 let wrote = self.abandoned(rivals, denied).and_then(|entry| entry.action.wrote());
@@ -77,6 +78,7 @@ impl Case<'_, '_> {
             |value| (0..self.object.entries.len()).filter(move |&at| self.entry(at).saw() == Some(value));
         match *shape {
             Shape::Stale(ref stale) => (each(&stale.reads, Facet::Reads), stale.reads.len()),
+            Shape::Undone(Undone { failed: Some(_), ref missed, .. }) => (Vec::new(), missed.len()),
             Shape::Undone(ref undone) => {
                 let all = [each(&undone.writes, Facet::Acknowledgements), each(&undone.reads, Facet::Reads)];
                 (all.concat(), undone.missed.len())
@@ -84,8 +86,12 @@ impl Case<'_, '_> {
             Shape::Unwritten(Unwritten { seer, root, origin }) if self.writers(root).next().is_none() => {
                 let has_failed = self.object.failed.iter().any(|failed| failed.action.wrote() == Some(root));
                 match origin {
-                    Origin::Aborted { .. } => (Vec::new(), seers(root).count()),
-                    Origin::Nobody if !has_failed && self.is_read(seer) => {
+                    Origin::Aborted { failed } if self.may_be_applied(failed, root) => {
+                        (Vec::new(), seers(root).count())
+                    }
+                    Origin::Aborted { .. } | Origin::Nobody
+                        if (origin != Origin::Nobody || !has_failed) && self.is_read(seer) =>
+                    {
                         let reads: Vec<usize> = seers(root).filter(|&at| self.is_read(at)).collect();
                         (each(&reads, Facet::Reads), reads.len())
                     }

@@ -5,7 +5,8 @@
 //! contradict each other, and the one that is believed has more to say. It is the one that the sentence begins with.
 //!
 //! Where a value came back for good, the newer one is not believed, since all who looked later agree: mostly that is the
-//! acknowledgement of a write. Where the value of a write was seen that had certainly failed, it is that it failed.
+//! acknowledgement of a write. Where the value of a write was seen that had certainly failed, it is that it failed;
+//! or the reads, if it [cannot have been applied](super::failed).
 //!
 //! Sometimes it is one sort of observation against another: a read that found nothing, and an image that has the value
 //! of before. Nothing in this history says which is wrong; but other keys may, and then it is the sort that is wrong
@@ -13,7 +14,6 @@
 
 use super::{Case, Origin, Rivals, Shape, Stale, Undone, Unwritten};
 use crate::linearizability::object::{Action, Entry};
-use crate::model::register::ABSENT;
 use crate::verdict::Facet;
 
 /// The observation that a finding denies.
@@ -60,7 +60,9 @@ impl Case<'_, '_> {
             | Shape::RefusedOpaquely { refused: at }
             | Shape::AcceptedAnother { accepted: at } => of(at, Facet::Conditions),
             Shape::MetItself { writer } => of(writer, Facet::Images),
-            Shape::Unwritten(Unwritten { origin: Origin::Aborted { failed }, .. }) if self.may_be(failed) => {
+            Shape::Unwritten(Unwritten { origin: Origin::Aborted { failed }, root, .. })
+                if self.may_be_applied(failed, root) =>
+            {
                 Some(Denied { op: failed, facet: Facet::Acknowledgements })
             }
             Shape::Unwritten(Unwritten { seer, .. }) => seen_by(seer),
@@ -75,6 +77,9 @@ impl Case<'_, '_> {
             }
             Shape::HeldOnOld { back, .. } => of(back.seer, Facet::Conditions),
             Shape::Stale(Stale { back, .. }) => seen_by(back.seer),
+            Shape::Undone(Undone { failed: Some(op), .. }) => {
+                Some(Denied { op, facet: Facet::Acknowledgements })
+            }
             Shape::Undone(Undone { back, .. }) => {
                 let newer = self.entry(back.newer);
                 let is_acknowledged = newer.ret.is_some() && newer.action.wrote().is_some();
@@ -83,15 +88,6 @@ impl Case<'_, '_> {
             Shape::Other => None,
         };
         named.or_else(|| self.last_seen()).expect("where nobody saw anything, nothing is refuted")
-    }
-
-    /// Whether a write that certainly failed can have happened all the same, by what it asked for.
-    fn may_be(&self, failed: usize) -> bool {
-        let mut failed = self.object.failed.iter().filter(|entry| entry.op == failed);
-        failed.any(|entry| match entry.action {
-            Action::Cas { old, .. } => old == ABSENT || self.writers(old).next().is_some(),
-            _ => true,
-        })
     }
 
     /// What the member saw that ended last of those that saw anything.

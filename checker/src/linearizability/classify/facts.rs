@@ -85,6 +85,7 @@ impl Case<'_, '_> {
                 again: self.op(undone.again),
                 seen_before: undone.before.filter(|_| undone.back.new != ABSENT).map(|at| self.op(at)),
                 writes: undone.writes.len() as u64,
+                failed: undone.failed.map(|place| self.op_at(place)),
             },
             Shape::Other => {
                 RegisterFacts::NoOrder { op: self.op_at(denied.op), response: response(denied.facet) }

@@ -7,7 +7,8 @@
 //! - a member that wrote or saw the old value had ended before one began that wrote or saw the newer one, and a
 //!   value which one operation wrote is in force only once; or
 //! - nothing can have brought it back: every write of it that had been invoked by the time it was seen had ended
-//!   before `newer` began, or asked for what nothing can have brought either.
+//!   before `newer` began, or asked for what nothing can have brought either. An indeterminate write counts as
+//!   ended once a member has shown its effect ([`Spent`]).
 //!
 //! Where no member is `newer`, the write that a member saw may be.
 //!
@@ -19,7 +20,7 @@
 use rustc_hash::FxHashSet;
 
 use super::super::cycle::Blocks;
-use super::{Case, Rivals, Shape};
+use super::{COMPARED, Case, Rivals, Shape};
 use crate::model::register::{ABSENT, Symbol};
 
 /// Why the old value was over when the newer one was in force.
@@ -29,7 +30,8 @@ pub(in crate::linearizability) enum Past {
     Replaced,
     /// `shown` wrote or saw it, and had ended before `then` began, which wrote or saw the newer one.
     Shown { shown: usize, then: usize },
-    /// The last write of it that counts had ended before the newer one was seen or written.
+    /// The last write of it that counts, or the member that showed an indeterminate one, had ended
+    /// before the newer one was seen or written.
     Written { last: usize },
     /// It is the absence of the beginning, and nobody had tried to delete anything.
     Initial,
@@ -47,6 +49,14 @@ pub(in crate::linearizability) struct Return {
     pub(in crate::linearizability) old: Symbol,
     pub(in crate::linearizability) new: Symbol,
     pub(in crate::linearizability) past: Past,
+}
+
+/// An indeterminate write that had been applied: `shown` saw its value after `after` wrote or saw another, and no other write
+/// explains that.
+pub(super) struct Spent {
+    write: usize,
+    pub(super) after: usize,
+    pub(super) shown: usize,
 }
 
 impl Case<'_, '_> {
@@ -164,18 +174,47 @@ impl Case<'_, '_> {
         let begun = self.entry(newer).call;
         // What the seer wrote came after what it saw.
         let others = |at: usize| at != seer && at != newer;
-        let is_open = |at: usize| self.entry(at).ret.is_none_or(|ended| ended > begun);
+        let spent = self.spent(old, newer);
+        let is_open = |at: usize| {
+            let last = ended_with(&spent, at);
+            last != newer && self.entry(last).ret.is_none_or(|ended| ended > begun)
+        };
         let in_between = |at: usize| others(at) && self.entry(at).call < ret && is_open(at);
         let was_there = || self.writers(old).any(|at| self.entry(at).ret.is_some_and(|ret| ret < ended));
         if self.is_brought(old, new, in_between) || !(old == ABSENT || was_there()) {
             return None;
         }
         let writers = || self.writers(old).filter(|&at| others(at) && self.entry(at).call < ret);
-        Some(match writers().max_by_key(|&at| self.entry(at).ret) {
+        Some(match writers().map(|at| ended_with(&spent, at)).max_by_key(|&at| self.entry(at).ret) {
             _ if writers().any(is_open) => Past::NoWay,
+            Some(last) if last == newer => Past::Replaced,
             Some(last) => Past::Written { last },
             None => Past::Initial,
         })
+    }
+
+    /// The indeterminate writes of a value that members had shown before `newer` took effect, in that order.
+    pub(super) fn spent(&self, value: Symbol, newer: usize) -> Vec<Spent> {
+        let mut spent = Vec::new();
+        if self.members.len() > COMPARED || self.only_writer(value).is_some() {
+            return spent;
+        }
+        let before = |other: usize| {
+            self.members.iter().copied().filter(move |&at| self.entry(at).precedes(self.entry(other)))
+        };
+        for shown in before(newer).chain([newer]).filter(|&at| self.entry(at).saw() == Some(value)) {
+            let is_other = |&at: &usize| self.in_force_after(at).is_some_and(|other| other != value);
+            let Some(after) = before(shown).rfind(is_other) else { continue };
+            let in_time =
+                self.writers(value).take_while(|&at| Some(self.entry(at).call) < self.entry(shown).ret);
+            let open = in_time.filter(|&at| !self.entry(ended_with(&spent, at)).precedes(self.entry(after)));
+            if let [write] = open.take(2).collect::<Vec<_>>()[..]
+                && self.entry(ended_with(&spent, write)).ret.is_none()
+            {
+                spent.push(Spent { write, after, shown });
+            }
+        }
+        spent
     }
 
     /// Whether some of the writes can have brought a value where there was another one first.
@@ -209,4 +248,9 @@ impl Case<'_, '_> {
         let past = Past::Shown { shown: writer, then: delete };
         Some(Return { seer: newer, newer: delete, old: new, new: ABSENT, past })
     }
+}
+
+/// The entry by whose end a write had been applied: the one that showed it, or else itself.
+fn ended_with(spent: &[Spent], write: usize) -> usize {
+    spent.iter().find(|spent| spent.write == write).map_or(write, |spent| spent.shown)
 }
