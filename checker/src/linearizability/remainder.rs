@@ -28,8 +28,8 @@ const ROUNDS: usize = 3;
 /// Responses that can be wrong in the same way.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind<'h> {
-    /// It shows a value of which no write had begun.
-    Unwritten,
+    /// It shows a value of which no write had begun, and of which one may have failed or may begin later.
+    Unwritten { has_failed: bool, is_written_later: bool },
     /// It contradicts itself.
     Contradictory,
     /// A rejected condition.
@@ -47,6 +47,8 @@ struct Kinds<'o, 'h> {
     writes: Vec<(Moment, usize)>,
     /// For each value, when the first response that shows it ended.
     known: Vec<Moment>,
+    /// For each value, when its first failed write began.
+    failed: Vec<Moment>,
     /// When the last acknowledged write began.
     last_write: Option<Moment>,
 }
@@ -66,7 +68,13 @@ impl<'o, 'h> Kinds<'o, 'h> {
             (*first, *count) = (entry.call.min(*first), *count + 1);
             last_write = entry.ret.map(|_| entry.call).or(last_write);
         }
-        Self { object, writes, known, last_write }
+        let mut failed = vec![END; object.values.len()];
+        for (new, call) in
+            object.failed.iter().rev().filter_map(|entry| entry.action.wrote().zip(Some(entry.call)))
+        {
+            failed[new as usize] = call;
+        }
+        Self { object, writes, known, failed, last_write }
     }
 
     /// The kind of an entry's observation, unless such observations are never excluded in bulk.
@@ -84,7 +92,10 @@ impl<'o, 'h> Kinds<'o, 'h> {
             {
                 Some(Kind::Contradictory)
             }
-            _ if is_unwritten => Some(Kind::Unwritten),
+            _ if is_unwritten => entry.saw().map(|value| Kind::Unwritten {
+                has_failed: Some(self.failed[value as usize]) < entry.ret,
+                is_written_later: self.writes[value as usize].1 > 0,
+            }),
             // It is the first proof that a write took effect, which other anomalies may need.
             (Facet::Reads, Action::Read(value)) if entry.ret == Some(self.known[value as usize]) => None,
             (Facet::Reads, _) => {

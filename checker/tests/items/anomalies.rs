@@ -258,6 +258,16 @@ fn aborted_read_its_write_had_failed() {
 }
 
 #[test]
+fn many_dirty_reads_hide_no_other_unwritten_value() {
+    let dirty = |history: HistoryBuilder, n| history.invoke(0, "write", n).fail(0).read(1, n).read(1, 0);
+    let history = (1..=100).fold(new().write(0, 0), dirty).read(1, 777).read(1, 888).write(0, 888);
+    let mut names: Vec<String> = check(history).1.anomalies.into_iter().map(|found| found.kind).collect();
+    names.sort_unstable();
+    names.dedup();
+    assert_eq!(names, ["aborted-read", "future-read", "phantom-value"]);
+}
+
+#[test]
 fn phantom_value_its_write_failed_and_came_too_late() {
     let found = anomaly(new().read(0, 1).invoke(1, "write", 1).fail(1));
     assert_eq!(found.kind, "phantom-value");
