@@ -3,8 +3,10 @@
 //! If the test marked reads of the key as final (`"via": "final"`, or Jepsen's `:final? true`), those count. Otherwise each
 //! client's last successful read counts, if it began at least [`SETTLE`] after the key's last write and the last heal. So
 //! does the last read of each node, because one client may read several nodes in turn.
+//!
+//! All final reads must agree. What is lost is judged without those that are [`superseded`].
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::faults::{Fault, faults};
@@ -101,6 +103,19 @@ impl<'h> Quiet<'h> {
         let heals = self.faults.iter().filter_map(|fault| fault.healed).filter(|&healed| healed < position);
         heals.map(|healed| self.events[healed].time).max().unwrap_or(0)
     }
+}
+
+/// Tells of each of these final reads whether its node was read again afterwards. The node may have lost what it showed.
+pub(crate) fn superseded<'o, 'h: 'o>(
+    reads: impl IntoIterator<Item = &'o Operation<'h>>,
+) -> impl Fn(&Operation<'_>) -> bool {
+    let mut last_calls = BTreeMap::<&str, usize>::new();
+    for read in reads {
+        let Some(node) = read.node() else { continue };
+        let last = last_calls.entry(node).or_default();
+        *last = read.call.max(*last);
+    }
+    move |read| read.node().and_then(|node| last_calls.get(node)).is_some_and(|&last| Some(last) > read.ret)
 }
 
 /// The reads that are the last of their client, or of their node.

@@ -30,6 +30,9 @@
 //! began after the writes of all that is shown had ended (of an absent item: after all deletes had; of a value
 //! that only failed writes wrote: after all of those had; of a value that nobody wrote: after it was first seen).
 //!
+//! A final read whose node was read again excuses no loss. Where it differs from the later ones only because it still had
+//! what is lost, the loss is the one finding.
+//!
 //! Where ordinary reads stand in for the replicas, `replica_coverage` is `unknown` in the stats: a replica that
 //! none of them reached may hold something else. The time to convergence of a key (`converged_ms`) runs from
 //! when all was quiet to the first of the answers from which on all agree, so it is an upper bound, as good as
@@ -44,7 +47,7 @@ use serde_json::Value;
 pub use super::final_reads::SETTLE;
 use super::final_state::causes;
 use super::final_state::ending::{End, Ending, Quiet, Source};
-use super::final_state::holding::{Agreement, Holding, agreement, elements};
+use super::final_state::holding::{Agreement, Holding, agreement, elements, shows};
 use super::final_state::remains::Remains;
 use super::proof::{final_reads, finding, op, state};
 use super::sensitivity::{FaultKind, Scope, measure};
@@ -174,12 +177,17 @@ impl Audit<'_, '_> {
         };
         self.counts.judged += 1;
         self.counts.by_replicas += u64::from(end.source == Source::Replicas);
-        match agreement(self.book, places, &end, self.rules.lww) {
+        let lost = self.lost_writes(places, &end);
+        self.counts.unversioned += u64::from(lost.is_none());
+        let lost = lost.unwrap_or_else(|| self.vanished_elements(places, &end));
+        let all = end.with_answers(end.all());
+        match agreement(self.book, places, &all, self.rules.lww) {
             Agreement::Same(place) => self.converged(places, &end, place),
-            Agreement::Differ(one, other) => self.diverged(&end, one, other),
+            Agreement::Differ(..) if self.is_rollback(places, &end, &lost) => {}
+            Agreement::Differ(one, other) => self.diverged(&all, one, other),
             Agreement::Undecided => self.counts.undecided += 1,
         }
-        self.look_for_lost_writes(places, &end);
+        self.report_losses(places, &end, lost);
     }
 
     /// How long it took.
@@ -215,20 +223,60 @@ impl Audit<'_, '_> {
         });
     }
 
-    /// Looks for acknowledged writes that are gone without a reason.
-    fn look_for_lost_writes(&mut self, places: &[Place], end: &End) {
-        let is_victim = |&&place: &&Place| {
+    /// The writes that were acknowledged before the end.
+    fn acknowledged(&self, places: &[Place], end: &End) -> impl Iterator<Item = Place> {
+        places.iter().copied().filter(|&place| {
             let entry = self.book.entry_at(place);
             entry.act == Act::Write && entry.outcome == Outcome::Ok && entry.end < end.since
+        })
+    }
+
+    /// The acknowledged writes that are gone without a reason, if the answers tell.
+    fn lost_writes(&self, places: &[Place], end: &End) -> Option<Vec<Place>> {
+        let remains = Remains::new(self.book, places, end, self.rules)?;
+        Some(self.acknowledged(places, end).filter(|&place| remains.lack(self.book, place)).collect())
+    }
+
+    /// The acknowledged adds to a set whose elements only superseded final reads have, and nobody removed.
+    fn vanished_elements(&self, places: &[Place], end: &End) -> Vec<Place> {
+        let book = self.book;
+        if self.peers != Peers::Sets || end.superseded.is_empty() {
+            return Vec::new();
+        }
+        let held = |&read: &Place| elements(Holding::of(book, read).value);
+        let mut gone: FxHashSet<&Value> = end.superseded.iter().flat_map(held).collect();
+        let later = places.iter().filter(|&&place| place > end.last() && shows(book, place));
+        let operations = places.iter().map(|&place| book.operation(place));
+        let removes = operations.filter(|op| op.f() == "remove" && op.outcome() != Outcome::Fail);
+        for element in end.answers.iter().chain(later).flat_map(held).chain(removes.map(Operation::argument))
+        {
+            gone.remove(element);
+        }
+        let is_gone = |add: &Operation<'_>| add.f() == "add" && gone.contains(add.argument());
+        self.acknowledged(places, end).filter(|&add| is_gone(book.operation(add))).collect()
+    }
+
+    /// Whether the final reads differ only in that superseded ones still had the writes that are `lost`.
+    fn is_rollback(&self, places: &[Place], end: &End, lost: &[Place]) -> bool {
+        let book = self.book;
+        let agreed = |end: &End| match agreement(book, places, end, self.rules.lww) {
+            Agreement::Same(place) if !end.answers.is_empty() => Some(Holding::of(book, place)),
+            _ => None,
         };
-        let victims = places.iter().filter(is_victim).copied();
-        let lost: Vec<Place> = match Remains::new(self.book, places, end, self.rules) {
-            Some(remains) => victims.filter(|&place| remains.lack(self.book, place)).collect(),
-            None => {
-                self.counts.unversioned += 1;
-                return;
-            }
-        };
+        let Some(after) = agreed(end).filter(|_| !lost.is_empty()) else { return false };
+        let differs = |&read: &Place| !Holding::of(book, read).agrees_with(&after);
+        let earlier = end.with_answers(end.superseded.iter().copied().filter(differs).collect());
+        let Some(before) = agreed(&earlier) else { return false };
+        if let Some(missed) = self.lost_writes(places, &earlier) {
+            return missed.is_empty();
+        }
+        let lost: FxHashSet<&Value> = lost.iter().map(|&add| book.operation(add).argument()).collect();
+        before.value.is_array()
+            && before.lacks(&after).is_empty()
+            && after.lacks(&before).iter().all(|element| lost.contains(element))
+    }
+
+    fn report_losses(&mut self, places: &[Place], end: &End, lost: Vec<Place>) {
         if lost.is_empty() {
             return;
         }

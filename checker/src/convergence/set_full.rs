@@ -41,7 +41,7 @@ use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use super::faults::{Fault, faults};
-use super::final_reads::{Quiet, SETTLE, Timing};
+use super::final_reads::{Quiet, SETTLE, Timing, superseded};
 use super::proof::Tally;
 use super::sensitivity::{FaultKind, Scope, measure};
 use crate::findings::Findings;
@@ -300,13 +300,17 @@ impl<'h> Object<'h> {
         }
     }
 
-    /// Of each element, how many final reads have it, and the last of them.
+    /// Of each element, how many final reads have it, and the last of them that is not superseded.
     fn in_final_reads(&self) -> IdVec<ElementId, (usize, Option<ReadId>)> {
         let mut holders = IdVec::from(vec![(0, None); self.elements.len()]);
+        let mut counted = IdVec::from(vec![None; self.elements.len()]);
+        let is_superseded = superseded(self.final_reads.iter().map(|&read| self.reads[read].operation));
         for &read in &self.final_reads {
+            let current = Some(read).filter(|_| !is_superseded(self.reads[read].operation));
             for &id in &self.members[self.reads[read].members.clone()] {
                 let (count, last) = &mut holders[id];
-                *count += usize::from(last.replace(read) != Some(read));
+                *count += usize::from(counted[id].replace(read) != Some(read));
+                *last = current.or(*last);
             }
         }
         holders

@@ -282,11 +282,8 @@ impl Audit<'_, '_> {
     /// Looks for siblings that had been reconciled.
     fn in_the_end(&mut self, places: &[Place], end: &End) {
         let book = self.book;
-        let conflicts = end
-            .answers
-            .iter()
-            .copied()
-            .filter(|&answer| book.dots(answer).is_some_and(|dots| dots.len() > 1));
+        let conflicts =
+            end.all().into_iter().filter(|&answer| book.dots(answer).is_some_and(|dots| dots.len() > 1));
         let conflicts: Vec<Place> = conflicts.collect();
         self.counts.ended_with_siblings += u64::from(!conflicts.is_empty());
         if conflicts.is_empty() {

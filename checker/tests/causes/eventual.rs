@@ -281,3 +281,49 @@ fn an_acknowledged_write_between_final_reads_is_not_called_indeterminate() {
                   them began may have been applied between them";
     assert_eq!(evaluation.reports["convergence"].unknown, [reason]);
 }
+
+/// Writes or adds 1 and 2, and evaluates these final reads, each through its node.
+fn ending_with(model: &str, reads: &[(&str, &Value)]) -> Evaluation {
+    let f = if model == "register" { "write" } else { "add" };
+    let written = HistoryBuilder::new().invoke(0, f, 1).ok(0, 1).invoke(0, f, 2).ok(0, 2);
+    let read = |history: HistoryBuilder, &(node, value): &(&str, &Value)| {
+        history
+            .read(1, value.clone())
+            .edit(|event| (event.via, event.node) = (Some("final".into()), Some(node.into())))
+    };
+    let mut options = Options::default();
+    (options.model, options.promise) = (Some(model.to_owned()), Some("eventual".to_owned()));
+    options.terms.rules.ordered_writes = true;
+    evaluated_with(&options, &reads.iter().fold(written, read).events())
+}
+
+#[test]
+fn a_write_is_lost_if_the_last_final_read_of_every_node_lacks_it() {
+    for (model, new, old, lost) in [
+        ("counter", &json!(3), &json!(1), "lost-increment"),
+        ("register", &json!(2), &json!(1), "lost-write"),
+        ("set", &json!([1, 2]), &json!([1]), "lost-element"),
+    ] {
+        for (reads, name) in [
+            (&[("n1", new), ("n2", new), ("n1", old), ("n2", old)][..], lost),
+            (&[("n1", new), ("n1", old), ("n1", old)], lost),
+            (&[("n1", old), ("n1", new)], "diverged"),
+            (&[("n2", new), ("n1", new), ("n1", old)], "diverged"),
+            (&[("n1", new), ("n2", new), ("n1", old)], "diverged"),
+        ] {
+            let evaluation = ending_with(model, reads);
+            let mut names: Vec<&str> = evaluation.findings().map(Finding::name).collect();
+            names.dedup();
+            assert_eq!(names, [name], "{model}: {reads:?}");
+            assert!(evaluation.passes(&[name]), "{model}: {reads:?}: {evaluation:#?}");
+            assert_eq!(evaluation.passes(&["diverged"]), name == "diverged", "{model}: {reads:?}");
+        }
+    }
+}
+
+#[test]
+fn a_loss_does_not_hide_that_an_earlier_final_read_was_behind() {
+    let evaluation = ending_with("set", &[("n1", &json!([2])), ("n1", &json!([1]))]);
+    assert!(!evaluation.passes(&["lost-element"]) && !evaluation.passes(&["diverged"]), "{evaluation:#?}");
+    assert!(evaluation.passes(&["lost-element", "diverged"]), "{evaluation:#?}");
+}

@@ -10,8 +10,16 @@ use crate::reading::{Clock, Dot, NEVER, Op, Out, Stamp, covers};
 
 /// What is there in the end.
 pub(crate) struct End<'o> {
+    /// The final reads whose nodes were not read again.
     pub(crate) answers: Vec<&'o Op>,
+    pub(crate) all: Vec<&'o Op>,
     pub(crate) since: usize,
+}
+
+impl<'o> End<'o> {
+    pub(crate) fn with(&self, answers: Vec<&'o Op>) -> Self {
+        Self { all: answers.clone(), answers, since: self.since }
+    }
 }
 
 pub(crate) enum Ending<'o> {
@@ -73,7 +81,20 @@ pub(crate) fn ending<'o>(
     let in_force = |(begun, healed): &(usize, Option<(usize, u64)>)| {
         *begun < since && healed.is_none_or(|(position, _)| position > since)
     };
-    if faults.iter().any(in_force) { Ending::Blind } else { Ending::Seen(End { answers, since }) }
+    let all = answers.clone();
+    answers
+        .retain(|op| op.node.is_empty() || all.iter().all(|next| next.node != op.node || next.call < op.end));
+    if faults.iter().any(in_force) { Ending::Blind } else { Ending::Seen(End { answers, all, since }) }
+}
+
+/// Whether the final reads differ only in that earlier ones still had what is lost.
+pub(crate) fn is_rollback(ops: &[Op], end: &End<'_>, rules: Rules) -> bool {
+    let differs = |op: &&Op| end.answers.iter().any(|last| !agree(op, last));
+    let earlier = end.with(end.all.iter().copied().filter(differs).collect());
+    !earlier.answers.is_empty()
+        && [end, &earlier].iter().all(|end| diverged(ops, end, rules.lww) == Some(false))
+        && lost_writes(ops, end, rules) > 0
+        && lost_writes(ops, &earlier, rules) == 0
 }
 
 fn same_value(one: &Value, other: &Value) -> bool {

@@ -12,7 +12,7 @@
 //! While a fault that keeps nodes from answering is in force, nothing of it counts as the end.
 
 pub(in crate::convergence) use crate::convergence::final_reads::Quiet;
-use crate::convergence::final_reads::Timing;
+use crate::convergence::final_reads::{Timing, superseded};
 use crate::history::book::{Book, Moment, Place};
 use crate::history::{Operation, Outcome};
 
@@ -30,7 +30,9 @@ pub(in crate::convergence) enum Source {
 pub(in crate::convergence) struct End {
     /// In order of invocation, never empty.
     pub(in crate::convergence) answers: Vec<Place>,
-    /// When the first of them was invoked.
+    /// The final reads whose nodes were read again. They must agree with the answers, but do not show what is left.
+    pub(in crate::convergence) superseded: Vec<Place>,
+    /// When the first of all these was invoked.
     pub(in crate::convergence) since: Moment,
     pub(in crate::convergence) source: Source,
     /// When the last fault was healed and the last write of the key had ended, in nanoseconds.
@@ -38,6 +40,18 @@ pub(in crate::convergence) struct End {
 }
 
 impl End {
+    /// The same end with other answers, and no superseded ones.
+    pub(in crate::convergence) fn with_answers(&self, answers: Vec<Place>) -> Self {
+        Self { answers, superseded: Vec::new(), ..*self }
+    }
+
+    /// All final reads, in order of invocation.
+    pub(in crate::convergence) fn all(&self) -> Vec<Place> {
+        let mut all = [&self.answers[..], &self.superseded].concat();
+        all.sort_unstable();
+        all
+    }
+
     /// The last of the final reads.
     pub(in crate::convergence) fn last(&self) -> Place {
         self.answers.last().copied().unwrap_or_default()
@@ -98,7 +112,9 @@ impl Quiet<'_> {
         let Some(&first) = answers.first() else { return Ending::Unread };
         let since = book.entry_at(first).call;
         let quiet_ns = written_ns.max(self.healed_before(since.position()));
-        Ending::Seen(End { answers, since, source, quiet_ns })
+        let is_superseded = superseded(answers.iter().map(|&read| book.operation(read)));
+        let (superseded, answers) = answers.iter().partition(|&&read| is_superseded(book.operation(read)));
+        Ending::Seen(End { answers, superseded, since, source, quiet_ns })
     }
 }
 

@@ -130,7 +130,7 @@ impl Audit {
         }
     }
 
-    /// `holder` is a final read that has the element.
+    /// `holder` is a final read that has the element, and whose node was not read again.
     fn lost(&mut self, object: &Object<'_>, element: &Element<'_>, absent: ReadId, holder: Option<ReadId>) {
         let operation = |read: ReadId| object.reads[read].operation;
         let (add, read, seen) = (cited_add(element), operation(absent), element.last_present.map(operation));
@@ -139,13 +139,7 @@ impl Audit {
             finding.with_context(seen.map(|seen| seen.index))
         };
         let (element, cited) = (|| element.value.clone(), Op::from(add));
-        // A node that was read again may have lost the element since.
-        let is_current = |holder: &ReadId| {
-            let held = operation(*holder);
-            let is_later = |other: &Operation<'_>| other.node() == held.node() && Some(other.call) > held.ret;
-            held.node().is_none() || !object.final_reads.iter().any(|&other| is_later(operation(other)))
-        };
-        match holder.filter(|_| object.final_reads.contains(&absent)).filter(is_current) {
+        match holder.filter(|_| object.final_reads.contains(&absent)) {
             None => self.findings.add_with(LOST_ELEMENT, || {
                 let (last_seen, read) = (seen.map(Into::into), read.into());
                 let facts = EventualFacts::LostElement { element: element(), add: cited, last_seen, read };

@@ -8,7 +8,7 @@ use super::whole;
 use crate::causes::Causes;
 use crate::causes::counter::bounds::{Floor, observations};
 use crate::causes::counter::namer::{Namer, Rule, WrongSum};
-use crate::convergence::final_reads::{FinalReads, Quiet, SETTLE, Timing};
+use crate::convergence::final_reads::{FinalReads, Quiet, SETTLE, Timing, superseded};
 use crate::finding::Op;
 use crate::finding::facts::object::{CounterCause, ObjectFacts, number};
 use crate::findings::Findings;
@@ -201,7 +201,9 @@ fn check_final(
     let place = |read: &Operation<'_>| operations.partition_point(|other| other.index < read.index);
     let verdicts: BTreeMap<i128, Option<bool>> =
         values.iter().map(|&sum| (sum, can_sum_to(sum - certain, &optional))).collect();
-    let right = reads.iter().find(|read| verdicts[&value(read)] == Some(true));
+    let is_superseded = superseded(reads.iter().copied());
+    let current: Vec<_> = reads.iter().filter(|read| !is_superseded(read)).collect();
+    let right = current.iter().find(|read| verdicts[&value(read)] == Some(true));
     let mut wrong = Vec::new();
     for (&sum, &is_right) in &verdicts {
         match (is_right, timing) {
@@ -218,8 +220,8 @@ fn check_final(
                 "{name} was last read as {sum}, which is not its final sum, but the fault at event {fault} was still active"
             )),
             (Some(false), Timing::Settled) => {
-                // An increment that another final read may include is not known to be lost.
-                let other = || reads.iter().find(|read| optional.is_empty() && value(read) != sum);
+                // An increment that the last read of another node may include is not known to be lost.
+                let other = || current.iter().find(|read| optional.is_empty() && value(read) != sum);
                 let rival = right.or_else(other).map(|read| place(read));
                 let rule = Rule::Final { is_selection: can_sum_to(sum, &all) != Some(false), rival };
                 let own = reads.iter().filter(|read| value(read) == sum);
