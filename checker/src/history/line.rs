@@ -211,6 +211,7 @@ struct Draft {
     error: Option<Reason>,
     consistency: Option<Consistency>,
     via: Option<Name>,
+    is_final: bool,
     node: Option<Name>,
     partition: Option<Name>,
     intended: Option<Number>,
@@ -273,11 +274,7 @@ impl Draft {
             Field::Region => self.extra().region = map.next_value_seed(Maybe(Text(names)))?,
             Field::Api => self.api = map.next_value_seed(Json(&mut names.room))?,
             Field::Calls => self.calls = map.next_value()?,
-            Field::Final => {
-                if map.next_value_seed(Json(&mut names.room))? == true {
-                    self.via.get_or_insert_with(|| names.name(super::FINAL));
-                }
-            }
+            Field::Final => self.is_final = map.next_value_seed(Json(&mut names.room))? == true,
             Field::Other => drop(map.next_value::<IgnoredAny>()?),
         }
         Ok(())
@@ -337,6 +334,11 @@ impl<'de> serde::de::Visitor<'de> for EventVisitor<'_> {
         let mut draft = Draft::default();
         while let Some(field) = map.next_key()? {
             draft.take(field, &mut map, self.0)?;
+        }
+        if draft.is_final && **draft.via.get_or_insert_with(|| self.0.name(super::FINAL)) != *super::FINAL {
+            return Err(A::Error::custom(
+                "an event cannot have both `final?` and `via`: put one on the invocation and the other on the completion",
+            ));
         }
         draft.finish()
     }
@@ -462,6 +464,7 @@ mod tests {
             (r#"{"process":1,"type":"ok","f":"f","key":1.5}"#, "expected a key"),
             (r#"{"process":1,"type":"ok","f":"f","node":7}"#, "invalid type: integer `7`, expected a string"),
             (r#"{"process":1,"type":"ok","f":"f","consistency":"strong"}"#, "unknown variant `strong`"),
+            (r#"{"process":1,"type":"ok","f":"f","final?":true,"via":"get"}"#, "both `final?` and `via`"),
             ("[1]", "expected an object with the fields of an event"),
             (r#"{"process":1,"type":"ok","f":"f"} x"#, "trailing characters"),
             (r#"{"process":1,"type":"ok","f":"f""#, "EOF while parsing"),

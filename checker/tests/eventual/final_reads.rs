@@ -61,6 +61,23 @@ fn marked_reads_are_final_at_any_time_and_no_others_are() {
 }
 
 #[test]
+fn a_final_mark_is_kept_or_refused_beside_via() {
+    let via = |fields: &str| {
+        let line = format!(r#"{{"process":1,"type":"ok","f":"read",{fields}}}"#);
+        serde_json::from_str::<Event>(&line).ok().map(|event| event.via)
+    };
+    for (other, expected) in [
+        ("null", Some(Some("final".into()))),
+        (r#""final""#, Some(Some("final".into()))),
+        (r#""query""#, None),
+    ] {
+        assert_eq!(via(&format!(r#""final?":true,"via":{other}"#)), expected, "{other}");
+        assert_eq!(via(&format!(r#""via":{other},"final?":true"#)), expected, "{other}");
+    }
+    assert_eq!(via(r#""final?":false,"via":"query""#), Some(Some("query".into())));
+}
+
+#[test]
 fn final_reads_begin_five_seconds_after_the_last_heal() {
     for (fault, heal) in
         [("start-partition", "stop-partition"), ("start", "stop"), ("kill", "start"), ("cut", "heal")]
