@@ -289,6 +289,7 @@ impl<'h> Scan<'_, 'h> {
             Some(CounterFault::FutureRead) => CounterFault::FutureRead,
             _ if permanent.is_some() && !recovers => return None,
             Some(_) if lasts() && self.increments.permanent(&gap).is_some() => return None,
+            Some(CounterFault::Unknown) if self.increments.is_from_future(seen) => CounterFault::FutureRead,
             origin => origin.unwrap_or(CounterFault::Unknown),
         };
         let others =

@@ -97,6 +97,7 @@ mod multi_register;
 mod mutex;
 mod names;
 mod queue;
+mod rollbacks;
 mod said;
 mod sensitivity;
 mod set;

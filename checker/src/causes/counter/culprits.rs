@@ -30,6 +30,14 @@ pub(super) struct Gap {
     pub(super) may_be_loss: bool,
 }
 
+/// By how much a response differs from the sums in a range.
+pub(super) fn gap(seen: Span, (low, high): (i128, i128)) -> Gap {
+    let sum = seen.value;
+    let (sign, least, most) =
+        if sum < low { (-1, low - sum, high - sum) } else { (1, sum - high, sum - low) };
+    Gap { seen, since: Moment::START, sign, least, most, may_be_loss: true }
+}
+
 /// The faults that explain a wrong sum, and increments that fit the first.
 #[derive(Debug, Clone)]
 pub(super) struct Culprits {
@@ -124,6 +132,12 @@ impl<'o, 'h> Increments<'o, 'h> {
             sum if self.may_sum_to(sum) => CounterFault::Unknown,
             _ => CounterFault::Phantom,
         }))
+    }
+
+    /// Whether a response needs a later increment, whichever of the earlier ones it lacks.
+    pub(super) fn is_from_future(&self, seen: Span) -> bool {
+        let origin = self.origin(&gap(seen, self.range(seen.ret)));
+        origin.is_some_and(|origin| origin.faults[0] == CounterFault::FutureRead)
     }
 
     /// Increments that close a gap, among the `candidates` of each sign.

@@ -4,11 +4,11 @@ use rustc_hash::FxHashMap;
 
 use super::super::{Cause, call, cite, end};
 use super::bounds::Span;
-use super::culprits::{Culprits, Gap, Increments};
+use super::culprits::{Culprits, Increments, gap};
 use super::{scan, sum};
 use crate::finding::Facts;
 use crate::finding::facts::object::{CounterCause, CounterFault, ObjectFacts};
-use crate::history::{Moment, Operation, Outcome};
+use crate::history::{Operation, Outcome};
 
 /// A response that a check found wrong.
 #[derive(Debug, Clone, Copy)]
@@ -208,12 +208,4 @@ impl<'o, 'h> Namer<'o, 'h> {
         let lost = self.increments.permanent(&rest)?;
         (lost.faults[0] == CounterFault::LostIncrement).then_some((lost, first))
     }
-}
-
-/// By how much a response differs from the sums in a range.
-fn gap(seen: Span, (low, high): (i128, i128)) -> Gap {
-    let sum = seen.value;
-    let (sign, least, most) =
-        if sum < low { (-1, low - sum, high - sum) } else { (1, sum - high, sum - low) };
-    Gap { seen, since: Moment::START, sign, least, most, may_be_loss: true }
 }

@@ -24,7 +24,7 @@ use super::super::unexplained::Unexplained;
 use super::exclude::{Rest, indeterminate};
 use super::explain::is_same_lock_fault;
 use super::listing::{Listing, Tally};
-use super::{Fault, Modelled, Object, Vocabulary, Weak, certificate};
+use super::{Fault, Modelled, Object, Vocabulary, Weak, certificate, rollbacks};
 use crate::anomaly::PHANTOM_VALUE;
 use crate::causes::{self, Cause, Exclusion};
 use crate::finding::{Facts, Op};
@@ -124,6 +124,14 @@ impl<V: Vocabulary> Inquiry<'_, V> {
             origins.iter().filter_map(|cause| object.strong_part(cause)).collect();
         // Once a failure is excluded, its operation could explain an earlier phantom.
         causes.sort_by_key(|cause| (cause.name != PHANTOM_VALUE, cause.name));
+        match model {
+            "set" => rollbacks::exclude_elements(&object.ops, &mut causes),
+            "kv" => rollbacks::exclude_strings(&object.ops, &mut causes, |operations| {
+                let trial = self.check.object(None, operations);
+                trial.is_ok_and(|trial| matches!(self.solve(&trial), Answer::Linearizable))
+            }),
+            _ => {}
+        }
         causes.extend(causes::scan(model, &object.ops));
         let completions = indeterminate(&object.ops, &causes);
         let mut rest = Rest::new(object.clone(), &completions);

@@ -143,3 +143,42 @@ fn a_planted_fault_of_a_lock_is_one_finding() {
         assert!(!evaluated("mutex", "linearizable", &two.events()).passes(&["lock-held-twice"]));
     }
 }
+
+#[test]
+fn a_sum_that_needs_a_later_increment_has_one_name() {
+    for promise in ["linearizable", "bounded"] {
+        let evaluation = counter(promise, &[Add(4), Read(1), Add(1)]);
+        assert_eq!(names(&evaluation), ["future-read"], "{promise}");
+        assert!(evaluation.passes(&["future-read"]), "{promise}: {evaluation:#?}");
+        let lost = counter(promise, &[Add(4), Read(1), Add(1), Read(1), Read(1)]);
+        assert!(!lost.passes(&["future-read"]), "{promise}: {lost:#?}");
+    }
+}
+
+#[test]
+fn a_dirty_read_that_is_rolled_back_has_one_name_and_hides_no_other_fault() {
+    // A step is a failed write (-), an acknowledged one (+), a failed put (=), or the writes that a read shows.
+    let evaluate = |model: &str, steps: &str| {
+        let (write, read) = if model == "set" { ("add", "read") } else { ("append", "get") };
+        let step = |history: HistoryBuilder, step: &str| match step.split_at_checked(1) {
+            Some(("-", value)) => history.invoke(0, write, value).fail(0),
+            Some(("=", value)) => history.invoke(0, "put", value).fail(0),
+            Some(("+", value)) => history.invoke(0, write, value).ok(0, value),
+            _ if model == "set" => history.invoke(0, read, ()).ok(0, json!(step.chars().collect::<Vec<_>>())),
+            _ => history.invoke(0, read, ()).ok(0, step),
+        };
+        evaluated(model, "linearizable", &steps.split(',').fold(HistoryBuilder::new(), step).events())
+    };
+    let dirty = ["-a,a,,", "+b,-a,ba,ba,b,+c,bc", "-a,a,-b,ab,b,b", "-a,a,,-b,b,b"];
+    let cases = ["set", "kv"].into_iter().flat_map(|model| dirty.map(|steps| (model, steps)));
+    for (model, steps) in cases.chain([("kv", "+b,=a,a,b,b")]) {
+        let evaluation = evaluate(model, steps);
+        assert_eq!(names(&evaluation), ["aborted-read"], "{model}: {steps}");
+        assert!(evaluation.passes(&["aborted-read"]), "{model}: {steps}: {evaluation:#?}");
+    }
+    for model in ["set", "kv"] {
+        for steps in ["+b,-a,a,b,b", "+b,-a,ba,,", "-a,a,,+b,,"] {
+            assert!(!evaluate(model, steps).passes(&["aborted-read"]), "{model}: {steps}");
+        }
+    }
+}
