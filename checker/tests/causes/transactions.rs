@@ -324,10 +324,11 @@ fn allowing_one_cause_hides_no_other() {
     {
         let check = |causes| evaluated(model.name(), promise, &history(model, 1, causes, true));
         let alone = CAUSES.into_iter().filter(|cause| cause.name(model).is_some());
-        let alone: Vec<_> = alone
-            .map(|cause| (cause, check([Some(cause), None])))
-            .filter(|(_, found)| !found.passes(&[]))
-            .collect();
+        let (valid, alone): (Vec<_>, Vec<_>) =
+            alone.map(|cause| (cause, check([Some(cause), None]))).partition(|(_, found)| found.passes(&[]));
+        // Only a level without real time allows some of them.
+        let valid: Vec<Cause> = valid.into_iter().map(|(cause, _)| cause).collect();
+        assert!(valid.is_empty() || promise == "serializable", "{valid:?} in {model:?}, {promise}");
         assert!(alone.len() >= 7, "{model:?}, {promise}");
         for ((one, first), (other, second)) in
             alone.iter().flat_map(|one| alone.iter().map(move |other| (one, other)))
