@@ -1,7 +1,7 @@
 //! The verifier's own reading of transactions: their steps, who wrote each value, and which of them committed.
 
 use std::cell::OnceCell;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use serde_json::Value;
 
@@ -27,11 +27,57 @@ pub(super) struct Told<'a, 'h> {
 #[derive(Debug, Default)]
 struct Places<'h> {
     of: HashMap<&'h Value, usize>,
-    known: BTreeSet<usize>,
+    /// The first element that a read shows at each position.
+    known: BTreeMap<usize, &'h Value>,
+    /// The positions at which reads show different elements, as they do after a loss.
+    disputed: HashSet<usize>,
+    /// What reads show directly before an element at a position. None if they disagree.
+    previous: HashMap<(usize, &'h Value), Option<&'h Value>>,
+    /// When the first read completed whose tail begins with an element at a position.
+    returned: HashMap<(usize, &'h Value), usize>,
     length: usize,
 }
 
-impl Places<'_> {
+impl<'h> Places<'h> {
+    fn add(&mut self, skipped: usize, shown: &'h [Value], completed: usize) {
+        if let Some(first) = shown.first() {
+            let returned = self.returned.entry((skipped, first)).or_insert(completed);
+            *returned = completed.min(*returned);
+        }
+        self.length = self.length.max(skipped + shown.len());
+        for (element, place) in shown.iter().zip(skipped..) {
+            // Of an element that is there twice, the first counts.
+            self.of.entry(element).and_modify(|first| *first = place.min(*first)).or_insert(place);
+            if *self.known.entry(place).or_insert(element) != element {
+                self.disputed.insert(place);
+            }
+        }
+        for (pair, place) in shown.windows(2).zip(skipped + 1..) {
+            let previous = self.previous.entry((place, &pair[1])).or_insert(Some(&pair[0]));
+            *previous = previous.filter(|&previous| *previous == pair[0]);
+        }
+    }
+
+    /// Whether the list with this tail may have `value`, which other reads show at `place` and whose append began at the
+    /// event `began`. Overlapping reads lead back through that list. Where they end, it has no append that began later.
+    fn may_have(
+        &self,
+        (skipped, shown): (usize, &[Value]),
+        value: &Value,
+        place: usize,
+        began: usize,
+    ) -> bool {
+        let Some(mut element) = shown.first() else { return true };
+        for at in (place + 1..=skipped).rev() {
+            match self.previous.get(&(at, element)) {
+                Some(&Some(previous)) if previous != value => element = previous,
+                Some(_) => return true,
+                None => return self.returned.get(&(at, element)).is_none_or(|&end| began < end),
+            }
+        }
+        shown.contains(value)
+    }
+
     /// Whether reads show every position before `end`.
     fn are_known_before(&self, end: usize) -> bool {
         end == 0
@@ -154,21 +200,24 @@ impl<'a, 'h> Told<'a, 'h> {
                     if !others.1.iter().eq(own) {
                         continue;
                     }
-                    places.length = places.length.max(skipped + others.0.len());
-                    for (element, place) in others.0.iter().zip(skipped..) {
-                        // Of an element that is there twice, the first counts.
-                        places
-                            .of
-                            .entry(element)
-                            .and_modify(|first| *first = place.min(*first))
-                            .or_insert(place);
-                        places.known.insert(place);
-                    }
+                    let completed = operation.ret.filter(|_| is_ok(operation));
+                    places.add(skipped, others.0, completed.unwrap_or(usize::MAX));
                 }
             }
             places
         });
         places.get(key)
+    }
+
+    /// Where other reads show an element, unless the list with this tail has another one there.
+    fn elsewhere(&self, key: &Value, skipped: usize, shown: &[Value], value: &Value) -> Option<usize> {
+        let places = self.places(key).filter(|_| skipped > 0)?;
+        let place = *places.of.get(value)?;
+        if place >= skipped + shown.len() || !places.disputed.contains(&place) {
+            return Some(place);
+        }
+        let began = self.writers(key, value).first().map_or(0, |&writer| self.operations[writer].call);
+        places.may_have((skipped, shown), value, place, began).then_some(place)
     }
 
     /// Whether a list has an element, or a register that value. None where nobody can tell.
@@ -179,7 +228,7 @@ impl<'a, 'h> Told<'a, 'h> {
         }
         let places = self.places(key)?;
         match places.of.get(value) {
-            Some(place) => Some(*place < skipped),
+            Some(_) => Some(self.elsewhere(key, skipped, shown, value).is_some_and(|place| place < skipped)),
             None => places.are_known_before(skipped).then_some(false),
         }
     }
@@ -196,9 +245,7 @@ impl<'a, 'h> Told<'a, 'h> {
     fn place(&self, key: &Value, seen: &Value, value: &Value) -> Option<usize> {
         let (skipped, shown) = part(seen)?;
         let here = shown.iter().position(|element| element == value).map(|at| at + skipped);
-        let elsewhere =
-            self.places(key).filter(|_| skipped > 0).and_then(|places| places.of.get(value).copied());
-        here.into_iter().chain(elsewhere).min()
+        here.into_iter().chain(self.elsewhere(key, skipped, shown, value)).min()
     }
 
     /// Whether one element stands before another, which may be missing.
