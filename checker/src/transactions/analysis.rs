@@ -34,7 +34,7 @@ pub(super) struct Cycles {
     /// More cycles of this kind, which exist in every version order.
     pub(super) others: Vec<Vec<Step>>,
     /// The transaction and the key at fault in each of them, and the reads to blame where the cycles were not traced.
-    blamed: Vec<(u32, u32)>,
+    pub(super) blamed: Vec<(u32, u32)>,
 }
 
 impl Cycles {
@@ -45,11 +45,12 @@ impl Cycles {
     }
 }
 
-/// The transaction and the key of a cycle's first culprit.
-fn blame(steps: &[Step]) -> Option<(u32, u32)> {
-    let step = culprits(steps).next()?;
-    let is_miss = matches!(step.label.relation(), Relation::Anti | Relation::Update);
-    Some((if is_miss { step.from } else { step.to }, step.label.key()))
+/// The transaction and the key of each of a cycle's culprits.
+pub(super) fn blame(steps: &[Step]) -> impl Iterator<Item = (u32, u32)> {
+    culprits(steps).map(|step| {
+        let is_miss = matches!(step.label.relation(), Relation::Anti | Relation::Update);
+        (if is_miss { step.from } else { step.to }, step.label.key())
+    })
 }
 
 /// The violations of one level.
@@ -171,7 +172,7 @@ impl Judgement<'_, '_, '_> {
             self.refute(kind.strength.0, kind.strength.1);
             if wanted.includes(kind.strength) {
                 let name = kind.strength.name();
-                let blamed = kind.cycles.iter().filter_map(|steps| blame(steps)).collect();
+                let blamed = kind.cycles.iter().filter_map(|steps| blame(steps).next()).collect();
                 let cases = vec![Case::of(kind.cycles.remove(0))];
                 self.cycles.push(Cycles { name, cases, is_minimal: true, others: kind.cycles, blamed });
             }
@@ -290,7 +291,7 @@ impl Judgement<'_, '_, '_> {
             self.exclusions.add_cycle(found.strength, &steps);
             let name = Strength(found.phenomenon(), found.strength.1).name();
             let Refutation { cases, is_minimal, .. } = found;
-            let blamed = Vec::from_iter(blame(&steps));
+            let blamed = Vec::from_iter(blame(&steps).next());
             self.cycles.push(Cycles { name, cases, is_minimal, others: Vec::new(), blamed });
         }
         strengths

@@ -5,7 +5,7 @@
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::analysis::{Analysis, Cycles};
+use super::analysis::{Analysis, Cycles, blame};
 use super::causes::{Causes, Symptom, Traces};
 use super::exclusion::Exclusions;
 use super::graph::Relation;
@@ -54,7 +54,7 @@ pub(super) fn examine(level: &'static Level, mut reading: Reading<'_, '_>, budge
     reporter.cycles(Prover { reading: &reading, versions: &analysis.versions }, &analysis.cycles);
     reporter.unchecked_keys(&reading, &analysis.versions);
     if let Some((prefixes, removal)) = prefixes.zip(removal) {
-        reporter.prefixes(level, &prefixes, removal.exclusions, budget);
+        reporter.prefixes(level, &prefixes, removal.exclusions, &analysis.cycles, budget);
     }
     reporter.report(&analysis)
 }
@@ -171,18 +171,18 @@ impl Reporter {
         level: &'static Level,
         Prefixes { reading, is_complete }: &Prefixes<'_, '_>,
         mut exclusions: Exclusions,
+        reported: &[Cycles],
         budget: &Budget,
     ) {
         exclusions.originals.clone_from(&reading.originals);
-        let Analysis { versions, mut oddities, mut cycles, unknown, .. } =
+        let Analysis { versions, mut oddities, cycles, unknown, .. } =
             Analysis::new(level, reading, exclusions, budget);
         // A prefix has a transaction's later write only while it existed, so no loss explains an intermediate read there.
         oddities.retain(|oddity| {
             matches!(oddity, Oddity::Intermediate { .. })
                 || !oddity.victims(reading).iter().any(|&write| self.traces.is_missing(reading, write))
         });
-        // The rest was analyzed before, so a cycle of a reported kind may be the same one.
-        cycles.retain(|found| !self.findings.has(found.name));
+        let cycles = unreported(reading, cycles, reported);
         let prover = Prover { reading, versions: &versions };
         self.oddities(prover, &oddities);
         self.cycles(prover, &cycles);
@@ -213,6 +213,28 @@ impl Reporter {
         analysis.unknown.iter().for_each(|reason| self.findings.undecided(reason.clone()));
         self.findings.report()
     }
+}
+
+/// The cycles that share no culprit with a reported one of their kind. The kind alone does not tell, since a diagnosis may
+/// give two cycles of one kind different names.
+fn unreported(reading: &Reading<'_, '_>, cycles: Vec<Cycles>, reported: &[Cycles]) -> Vec<Cycles> {
+    let mut known = FxHashSet::default();
+    for found in reported {
+        let all = found.cases.iter().map(|case| &case.steps).chain(&found.others);
+        let culprits = all.flat_map(|steps| blame(steps)).chain(found.blamed.iter().copied());
+        known.extend(culprits.map(|(transaction, key)| (found.name, transaction, key)));
+    }
+    let rest = |mut found: Cycles| {
+        let name = found.name;
+        let is_new = |(transaction, key)| !known.contains(&(name, transaction, reading.original(key)));
+        found.blamed.retain(|&culprit| is_new(culprit));
+        found.others.retain(|steps| blame(steps).all(is_new));
+        if !found.cases.iter().flat_map(|case| blame(&case.steps)).all(is_new) {
+            found.cases = vec![Case::of(found.others.pop()?)];
+        }
+        Some(found)
+    };
+    cycles.into_iter().filter_map(rest).collect()
 }
 
 /// Whether a cycle is one read that missed a write which had completed.

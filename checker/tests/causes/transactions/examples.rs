@@ -211,3 +211,60 @@ fn reads_that_no_prefix_has_leave_the_result_unknown() {
     };
     assert!(passes(64) && !passes(65));
 }
+
+#[test]
+fn a_cycle_is_confirmed_although_a_crash_cut_a_list_deeper_than_its_tails() {
+    // With tails of one element, no two reads overlap.
+    for width in [1, 2] {
+        let check = |u: Value| {
+            let tail = |list: &[u64]| json!({"length": list.len(), "last": list[list.len().saturating_sub(width)..]});
+            let (read, append) =
+                (|list| json!(["r", "x", tail(list)]), |value| json!(["append", "x", value]));
+            let events = sequential(&json!([
+                [append(1)],
+                [read(&[1])],
+                [append(2)],
+                [read(&[1, 2])],
+                [append(3)],
+                [read(&[1, 2, 3]), ["append", "u", 1]],
+                [["r", "u", u], append(4)],
+                [read(&[4])],
+                [append(5)],
+                [read(&[4, 5])],
+                [append(6)],
+                [read(&[4, 5, 6]), ["r", "u", [1]]],
+                [read(&[4, 5, 6])]
+            ]));
+            beside_loss("list-append", "serializable", &events).0.contains(&"G2-item".to_owned())
+        };
+        assert!(check(json!([])) && !check(json!([1])), "{width}");
+    }
+}
+
+#[test]
+fn a_diagnosed_cycle_hides_none_of_its_kind_before_a_loss() {
+    let check = |u: Value| {
+        let mut events = sequential(&json!([
+            [["r", "a", []], ["append", "b", 1]],
+            [["r", "b", []], ["append", "a", 1]],
+            [["r", "a", [1]], ["r", "b", [1]]],
+            [["append", "x", 1]],
+            [["r", "x", [1]], ["append", "u", 1]],
+            [["r", "u", u], ["append", "x", 2]],
+            [["r", "x", [2]]],
+            [["r", "x", [2]]],
+            [["r", "u", [1]]]
+        ]));
+        for at in [1, 3] {
+            let mut line = serde_json::to_value(&events[at]).unwrap();
+            line["api"] = json!("TransactWriteItems");
+            events[at] = serde_json::from_value(line).unwrap();
+        }
+        evaluated("list-append", "serializable", &events)
+    };
+    let allowed = ["condition-check-ignored", "lost-write"];
+    assert!(check(json!([1])).passes(&allowed));
+    assert_eq!(names(&check(json!([1]))), allowed);
+    assert!(!check(json!([])).passes(&allowed));
+    assert!(check(json!([])).passes(&["G2-item", "lost-write"]));
+}
