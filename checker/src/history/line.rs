@@ -335,10 +335,9 @@ impl<'de> serde::de::Visitor<'de> for EventVisitor<'_> {
         while let Some(field) = map.next_key()? {
             draft.take(field, &mut map, self.0)?;
         }
-        if draft.is_final && **draft.via.get_or_insert_with(|| self.0.name(super::FINAL)) != *super::FINAL {
-            return Err(A::Error::custom(
-                "an event cannot have both `final?` and `via`: put one on the invocation and the other on the completion",
-            ));
+        // An event has room for one `via`. Earlier releases accepted such lines, so they are no error.
+        if draft.is_final {
+            draft.via.get_or_insert_with(|| self.0.name(super::FINAL));
         }
         draft.finish()
     }
@@ -464,7 +463,6 @@ mod tests {
             (r#"{"process":1,"type":"ok","f":"f","key":1.5}"#, "expected a key"),
             (r#"{"process":1,"type":"ok","f":"f","node":7}"#, "invalid type: integer `7`, expected a string"),
             (r#"{"process":1,"type":"ok","f":"f","consistency":"strong"}"#, "unknown variant `strong`"),
-            (r#"{"process":1,"type":"ok","f":"f","final?":true,"via":"get"}"#, "both `final?` and `via`"),
             ("[1]", "expected an object with the fields of an event"),
             (r#"{"process":1,"type":"ok","f":"f"} x"#, "trailing characters"),
             (r#"{"process":1,"type":"ok","f":"f""#, "EOF while parsing"),

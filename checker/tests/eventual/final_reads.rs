@@ -61,7 +61,7 @@ fn marked_reads_are_final_at_any_time_and_no_others_are() {
 }
 
 #[test]
-fn a_final_mark_is_kept_or_refused_beside_via() {
+fn a_final_mark_is_kept_unless_the_event_has_another_via() {
     let via = |fields: &str| {
         let line = format!(r#"{{"process":1,"type":"ok","f":"read",{fields}}}"#);
         serde_json::from_str::<Event>(&line).ok().map(|event| event.via)
@@ -69,7 +69,7 @@ fn a_final_mark_is_kept_or_refused_beside_via() {
     for (other, expected) in [
         ("null", Some(Some("final".into()))),
         (r#""final""#, Some(Some("final".into()))),
-        (r#""query""#, None),
+        (r#""query""#, Some(Some("query".into()))),
     ] {
         assert_eq!(via(&format!(r#""final?":true,"via":{other}"#)), expected, "{other}");
         assert_eq!(via(&format!(r#""via":{other},"final?":true"#)), expected, "{other}");

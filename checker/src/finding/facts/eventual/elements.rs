@@ -42,7 +42,11 @@ pub(super) fn diverged(text: &Phrases<'_, '_, '_>, add: Op, last_seen: Op, read:
 }
 
 pub(super) fn not_in_final_reads(text: &Phrases<'_, '_, '_>, add: Op, read: Op) -> String {
-    format!("{}, and nobody removed it, but no final read has it: {}.", text.clause(add), text.clause(read))
+    format!(
+        "{}, and nobody removed it, but the last final reads lack it: {}.",
+        text.clause(add),
+        text.clause(read)
+    )
 }
 
 pub(super) fn dropped(text: &Phrases<'_, '_, '_>, add: Op, read: Op) -> String {

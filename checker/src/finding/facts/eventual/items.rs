@@ -13,7 +13,7 @@ pub(super) fn diverged(text: &Phrases<'_, '_, '_>, first: &State, second: &State
 
 pub(super) fn lost_write(text: &Phrases<'_, '_, '_>, write: &State, observed: &State) -> String {
     format!(
-        "{}, but no final read reflects that: {}. No other write can have replaced it, so it is lost.",
+        "{}, but the last final reads do not reflect that: {}. No other write can have replaced it, so it is lost.",
         text.state(write),
         text.state(observed)
     )
