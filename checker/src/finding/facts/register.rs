@@ -334,7 +334,9 @@ impl Account<'_, '_, '_> {
                 format!("{newest}. After that, {read}, although no earlier operation had deleted the item.")
             }
             Order::NotRestored {} if observed.is_null() => {
-                format!("{newest}. After that, {read}, although no delete can have been applied in between.")
+                format!(
+                    "{newest}. After that, {read}. Given the other operations, no delete can have been applied in between."
+                )
             }
             Order::NotRestored {} => {
                 format!("{newest}. After that, {read}, although no write can have stored {old} in between.")
