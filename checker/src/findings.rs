@@ -15,7 +15,7 @@ use crate::verdict::{Report, Validity};
 const LISTED: u64 = 10;
 
 /// Findings of one name that are built, so that a diagnosis can tell their causes apart.
-const KEPT: u64 = 1_000;
+pub(crate) const KEPT: u64 = 1_000;
 
 /// Reasons for an unknown result that a report lists.
 const REASONS: usize = 10;
@@ -84,6 +84,13 @@ impl Findings {
     pub(crate) fn only_counts(&mut self, name: &str) -> bool {
         let full = self.counts.get_mut(name).filter(|count| **count >= KEPT);
         full.map(|count| *count += 1).is_some()
+    }
+
+    /// Records violations that a finding of this name counts, although their causes may differ from its own.
+    pub(crate) fn undiagnosed(&mut self, name: &str, count: u64) {
+        if count > 0 {
+            *self.report.undiagnosed.entry(name.to_owned()).or_default() += count;
+        }
     }
 
     /// The number of findings, listed or not.

@@ -8,6 +8,7 @@ mod items;
 mod transactions;
 
 use std::cell::Cell;
+use std::collections::BTreeMap;
 
 use serde_json::Value;
 
@@ -15,7 +16,7 @@ use super::pagination::is_paged;
 use crate::anomaly::{STALE_IMAGE, dynamodb as names};
 use crate::finding::facts::diagnosis::DiagnosisFacts;
 use crate::finding::{Finding, Op, Severity};
-use crate::history::{History, Operation};
+use crate::history::{History, Key, Operation, by_key};
 use crate::verdict::{Anomaly, CheckResult, Report};
 
 type Diagnosis = Option<DiagnosisFacts>;
@@ -115,18 +116,36 @@ pub fn diagnose(history: &History<'_>, result: &mut CheckResult) {
 /// The same for typed findings.
 #[doc(hidden)]
 pub fn diagnose_findings(history: &History<'_>, findings: &mut [Finding]) {
-    if findings.is_empty() {
-        return;
+    if !findings.is_empty()
+        && let Some(diagnoser) = Diagnoser::new(history.operations())
+    {
+        findings.iter_mut().for_each(|finding| diagnoser.diagnose(finding));
     }
-    let (operations, by_key) = (history.operations(), history.by_key());
-    let find =
-        |index: &u64| operations.binary_search_by_key(index, |op| op.index).ok().map(|at| &operations[at]);
-    for finding in findings {
+}
+
+/// Diagnoses the findings of one history.
+pub(crate) struct Diagnoser<'a, 'h> {
+    operations: &'a [Operation<'h>],
+    by_key: BTreeMap<Option<&'h Key>, Vec<Operation<'h>>>,
+}
+
+impl<'a, 'h> Diagnoser<'a, 'h> {
+    /// None if no operation records its API call.
+    pub(crate) fn new(operations: &'a [Operation<'h>]) -> Option<Self> {
+        operations.iter().find_map(Operation::api)?;
+        Some(Self { operations, by_key: by_key(operations) })
+    }
+
+    pub(crate) fn diagnose(&self, finding: &mut Finding) {
+        let Self { operations, by_key } = self;
+        let find = |index: &u64| {
+            operations.binary_search_by_key(index, |op| op.index).ok().map(|at| &operations[at])
+        };
         let anomaly = &finding.anomaly;
         let proof: Vec<_> = anomaly.ops.iter().filter_map(find).collect();
-        let Some(first) = proof.iter().find(|operation| operation.api().is_some()) else { continue };
+        let Some(first) = proof.iter().find(|operation| operation.api().is_some()) else { return };
         if names::is_specific(&anomaly.kind) {
-            continue;
+            return;
         }
         let case = Case {
             anomaly,
@@ -137,7 +156,7 @@ pub fn diagnose_findings(history: &History<'_>, findings: &mut [Finding]) {
         };
         let Some(diagnosis) = items::diagnose(&case).or_else(|| transactions::diagnose(&case)) else {
             finding.api_calls = calls(&case.proof);
-            continue;
+            return;
         };
         let (name, is_name) = (diagnosis.name(), case.is_named_after(&diagnosis));
         debug_assert!(may_rename_to(name) || !names::is_specific(name), "{name}");

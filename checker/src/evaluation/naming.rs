@@ -26,13 +26,15 @@ fn counts(findings: &[Finding]) -> BTreeMap<String, u64> {
 /// Counts the findings by their new names. Keeps the first `listed`, and the first of each other combination of names.
 fn recount(report: &mut Report, before: &BTreeMap<String, u64>, listed: usize) {
     let mut after = counts(&report.findings);
+    // A finding that keeps its name stands for the undiagnosed ones too.
+    report.undiagnosed.retain(|name, _| !after.contains_key(name));
     // A check that lists all of its findings does not count them.
     if after != *before && before.keys().any(|name| report.stats.contains_key(name)) {
         for (name, built) in before {
             let only_counted =
                 report.stats.get(name).and_then(Value::as_u64).unwrap_or(0).saturating_sub(*built);
             if only_counted > 0 && !after.contains_key(name) {
-                report.undiagnosed.insert(name.clone(), only_counted);
+                *report.undiagnosed.entry(name.clone()).or_default() += only_counted;
             }
             *after.entry(name.clone()).or_default() += only_counted;
         }

@@ -3,6 +3,8 @@
 //! Lost writes, rolled-back writes and misordered lists cause further anomalies, and keep others from being seen. So they
 //! are reported first and removed, and the rest is analyzed again. Then the [`Prefixes`] in which they still existed are added.
 
+use std::collections::BTreeMap;
+
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::analysis::{Analysis, Cycles, blame};
@@ -20,9 +22,10 @@ use super::step::Objects;
 use super::subhistory::Case;
 use super::versions::Versions;
 use crate::anomaly::{self, Anomaly};
+use crate::dynamodb::diagnosis::Diagnoser;
 use crate::finding::facts::isolation::{IsolationFacts, Loss};
 use crate::finding::{Finding, Op};
-use crate::findings::Findings;
+use crate::findings::{Findings, KEPT};
 use crate::verdict::{Budget, Report};
 
 /// Checks a complete history.
@@ -106,6 +109,8 @@ struct Reporter {
     /// The causes of the oddities that are reported.
     reported: FxHashSet<Cause>,
     traces: Traces,
+    /// How many more cycles may be diagnosed. Each may cost a pass over the history.
+    diagnoses: u64,
 }
 
 impl Reporter {
@@ -113,7 +118,7 @@ impl Reporter {
     fn new(analysis: &Analysis) -> Self {
         let mut findings = Findings::new();
         analysis.stats.iter().for_each(|(name, value)| findings.stat(name, value.clone()));
-        Self { findings, reported: FxHashSet::default(), traces: Traces::default() }
+        Self { findings, reported: FxHashSet::default(), traces: Traces::default(), diagnoses: KEPT }
     }
 
     /// Reports the first oddity of each new cause.
@@ -148,21 +153,56 @@ impl Reporter {
     }
 
     fn cycles(&mut self, prover: Prover<'_, '_, '_>, cycles: &[Cycles]) {
-        let reading = prover.reading;
+        let is_merged = |found: &Cycles| !found.others.is_empty() || found.blamed.len() > 1;
+        let diagnoser = cycles.iter().find(|found| is_merged(found));
+        let diagnoser = diagnoser.and_then(|_| Diagnoser::new(prover.reading.operations));
         for found in cycles {
-            self.findings.add_with(found.name, || {
-                let steps = &found.cases[0].steps;
-                let missed = || steps.iter().flat_map(|step| step.missed_writes(reading));
-                let vanished = || missed().filter(|&write| self.traces.is_missing(reading, write));
-                let unseen = vanished().chain(missed()).find(|&write| self.traces.is_unseen(reading, write));
-                let (anomaly, facts) = cycle(prover, found, &found.cases, unseen);
-                let mut finding = Finding { count: found.count(), ..Finding::of(anomaly, facts) };
-                // A cycle keeps its name, which says what level it violates.
-                finding.also_fits.extend(is_stale_read(steps).then(|| anomaly::STALE_READ.to_owned()));
-                finding.also_fits.extend(vanished().next().map(|_| anomaly::LOST_WRITE.to_owned()));
-                finding
-            });
+            let diagnoser = diagnoser.as_ref().filter(|_| is_merged(found));
+            let parts = diagnoser.and_then(|diagnoser| self.split(prover, diagnoser, found));
+            for part in parts.as_deref().unwrap_or(std::slice::from_ref(found)) {
+                self.findings.add_with(part.name, || cycle_finding(prover, &self.traces, part));
+            }
         }
+    }
+
+    /// Splits cycles of one kind by the names that their API calls give them, so that allowing the name of the first does not
+    /// allow the others. None if the first keeps the name of the kind, which is true of all.
+    fn split(
+        &mut self,
+        prover: Prover<'_, '_, '_>,
+        diagnoser: &Diagnoser<'_, '_>,
+        found: &Cycles,
+    ) -> Option<Vec<Cycles>> {
+        let mut name_of = |part: &Cycles| {
+            self.diagnoses = self.diagnoses.checked_sub(1)?;
+            let mut finding = cycle_finding(prover, &self.traces, part);
+            diagnoser.diagnose(&mut finding);
+            Some(finding.anomaly.kind)
+        };
+        let first = name_of(found);
+        if first.as_deref() == Some(found.name) {
+            return None;
+        }
+        let part = |cases, blamed| Cycles { cases, blamed, others: Vec::new(), ..*found };
+        let (mut parts, mut undiagnosed) = (BTreeMap::<String, Cycles>::new(), 0);
+        for steps in &found.others {
+            let other = part(vec![Case::of(steps.clone())], Vec::new());
+            match name_of(&other) {
+                None => undiagnosed += 1,
+                name if name == first => {}
+                Some(name) => parts.entry(name).or_insert(other).blamed.extend(blame(steps).next()),
+            }
+        }
+        // A read without a traced cycle cannot be diagnosed. It is taken to be like a traced one only if its API call is.
+        let api = |(transaction, _): (u32, u32)| prover.reading.operation(transaction).api();
+        let traced = found.cases.iter().map(|case| &case.steps).chain(&found.others);
+        let apis: FxHashSet<_> = traced.flat_map(|steps| blame(steps)).map(api).collect();
+        undiagnosed += found.blamed.iter().filter(|&&culprit| !apis.contains(&api(culprit))).count();
+        self.findings.undiagnosed(found.name, undiagnosed as u64);
+
+        let moved: FxHashSet<_> = parts.values().flat_map(|part| &part.blamed).collect();
+        let rest = found.blamed.iter().filter(|culprit| !moved.contains(culprit)).copied().collect();
+        Some(std::iter::once(part(found.cases.clone(), rest)).chain(parts.into_values()).collect())
     }
 
     /// Reports the anomalies that only the removed reads show.
@@ -244,6 +284,19 @@ fn is_stale_read(steps: &[Step]) -> bool {
     };
     count(&[Relation::Anti, Relation::Update]) == 1
         && count(&[Relation::Session, Relation::Item, Relation::RealTime]) > 0
+}
+
+fn cycle_finding(prover: Prover<'_, '_, '_>, traces: &Traces, found: &Cycles) -> Finding {
+    let (reading, steps) = (prover.reading, &found.cases[0].steps);
+    let missed = || steps.iter().flat_map(|step| step.missed_writes(reading));
+    let vanished = || missed().filter(|&write| traces.is_missing(reading, write));
+    let unseen = vanished().chain(missed()).find(|&write| traces.is_unseen(reading, write));
+    let (anomaly, facts) = cycle(prover, found, &found.cases, unseen);
+    let mut finding = Finding { count: found.count(), ..Finding::of(anomaly, facts) };
+    // A cycle keeps its name, which says what level it violates.
+    finding.also_fits.extend(is_stale_read(steps).then(|| anomaly::STALE_READ.to_owned()));
+    finding.also_fits.extend(vanished().next().map(|_| anomaly::LOST_WRITE.to_owned()));
+    finding
 }
 
 fn cycle(

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use growler_checker::history::{Event, History};
+use growler_checker::{Evaluation, Options, evaluate};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
@@ -90,6 +92,56 @@ fn each_outdated_entry_of_an_item_is_reported_once() {
     let evaluation = evaluated("register", &ops, false);
     let found: Vec<_> = evaluation.findings().map(|finding| (finding.name(), finding.count)).collect();
     assert_eq!(found, [("orphaned-index-entry", 30), ("stale-index-entry", 30)]);
+}
+
+/// Interleaved write skews, each on two keys of its own and with its API call: first one half of each, then the other.
+fn write_skews(apis: &[Option<&str>]) -> Evaluation {
+    let mut events: Vec<Event> = Vec::new();
+    let mut add = |kind: &str, process: usize, api: Option<&str>, value: Value| {
+        let line = json!({"index": events.len(), "process": process, "type": kind, "f": "txn", "api": api, "value": value});
+        events.push(serde_json::from_value(line).unwrap());
+    };
+    for half in 0..2 {
+        for kind in ["invoke", "ok"] {
+            for (skew, &api) in apis.iter().enumerate() {
+                let (read, written) = (2 * skew + half, 2 * skew + 1 - half);
+                let seen = if kind == "ok" { json!([]) } else { Value::Null };
+                add(kind, skew, api, json!([["r", read, seen], ["append", written, 1]]));
+            }
+        }
+    }
+    // A last read shows that no write was lost.
+    for (kind, seen) in [("invoke", Value::Null), ("ok", json!([1]))] {
+        add(kind, 0, None, (0..2 * apis.len()).map(|key| json!(["r", key, seen])).collect());
+    }
+    let mut options = Options::default();
+    options.model = Some("list-append".to_owned());
+    options.promise = Some("serializable".to_owned());
+    let evaluation = evaluate(&History::new(&events).unwrap(), &options).unwrap();
+    assert_eq!(evaluation.defects, [""; 0]);
+    evaluation
+}
+
+#[test]
+fn a_diagnosed_cycle_hides_no_other_of_its_kind() {
+    let (check, ignored) = (Some("TransactWriteItems"), "condition-check-ignored");
+    let found = |apis: &[Option<&str>]| {
+        let evaluation = write_skews(apis);
+        let mut found: Vec<_> =
+            evaluation.findings().map(|one| format!("{} {}", one.count, one.name())).collect();
+        found.sort();
+        (found.join(", "), evaluation.passes(&[ignored]))
+    };
+    assert_eq!(found(&[check, None, check, None, None]), (format!("2 {ignored}, 3 G2-item"), false));
+    assert_eq!(found(&[check, check]), (format!("2 {ignored}"), true));
+    assert_eq!(found(&[None, check]), ("2 G2-item".to_owned(), false));
+    assert_eq!(found(&[None, None]), ("2 G2-item".to_owned(), false));
+
+    // Too many to diagnose all.
+    let mut apis = vec![check; 1_010];
+    apis.push(None);
+    let evaluation = write_skews(&apis);
+    assert!(!evaluation.passes(&[ignored]) && evaluation.passes(&["G2-item", ignored]));
 }
 
 /// Changes the records from a position on, and no more than four of them.
