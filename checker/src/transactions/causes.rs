@@ -188,6 +188,7 @@ fn explained_writes(
         let (is_failed, is_truncated) = (failed.contains(&write.by), lists.contains(&write.key));
         let may_be_absent = is_failed || (is_truncated && reading.partial.contains(&write.key));
         match losses.of(at) {
+            Some(one) if one.is_dependent && is_loss_reported => true,
             Some(_) => is_failed || is_truncated || transactions.contains(&write.by),
             None => may_be_absent && !losses.is_seen(at) && reading.is_removable(at),
         }

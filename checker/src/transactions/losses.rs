@@ -3,7 +3,7 @@
 //! Such a write is *lost* if staleness cannot explain that: two transactions missed it and nothing overwrote it, or a later
 //! write took its place. This only names violations. Whether there is one is decided by the dependency graph.
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::atom::Atom;
 use super::lists::Lists;
@@ -16,13 +16,18 @@ use crate::lists::groups::Groups;
 /// So many elements at the end of a list are searched for a later append.
 const TAIL: usize = 16;
 
+/// Of the elements that reads show at one position, so many on each side of a read may be in its list.
+const RIVALS: usize = 8;
+
 /// A write that disappeared. Numbers are indexes into the reads and writes of a [`Reading`].
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Missing {
     pub(super) write: u32,
     /// The last read that returned it.
     pub(super) last_seen: Option<u32>,
-    /// The event after which no read returned it.
+    /// The latest start of a read that had it, if only before the tail that it returned.
+    pub(super) intact: u32,
+    /// The event after which no read had it.
     pub(super) since: u32,
     /// A read that began after that, and missed it.
     pub(super) read: u32,
@@ -33,6 +38,8 @@ pub(super) struct Missing {
     pub(super) later_reads: usize,
     /// Whether staleness cannot explain it. The writes of failed transactions are never lost.
     pub(super) is_lost: bool,
+    /// Whether it disappeared with a lost write that its transaction made or depends on.
+    pub(super) is_dependent: bool,
 }
 
 /// What the reads of other transactions show of a write.
@@ -40,6 +47,8 @@ pub(super) struct Missing {
 struct Sighting {
     /// The last event at which one of them may have returned it.
     until: Option<u32>,
+    /// The latest start of one of them.
+    began: u32,
     /// The acknowledged read that completed last, and the write's position in that list.
     last: Option<(u32, u32)>,
 }
@@ -54,22 +63,25 @@ pub(super) struct Losses {
 impl Losses {
     /// Linear in the size of the responses, but for a binary search per write.
     pub(super) fn new(reading: &Reading<'_, '_>, versions: &Versions) -> Self {
-        let search = Search { reading, sightings: sightings(reading) };
+        let mut search = Search { reading, sightings: sightings(reading) };
         let keys = reading.keys.len();
         let reads = reading.reads.iter().zip(0..).filter(|(read, _)| reading.acknowledged(read.by).is_some());
         let reads = Groups::new(keys, &reads.map(|(read, at)| (read.key, at)).collect::<Vec<(u32, u32)>>());
         let writes = reading.writes.iter().zip(0..).filter(|&(_, at)| reading.is_removable(at));
         let writes =
             Groups::new(keys, &writes.map(|(write, at)| (write.key, at)).collect::<Vec<(u32, u32)>>());
-        let mut missing = Vec::new();
+        let (mut missing, mut misses) = (Vec::new(), FxHashMap::default());
         for key in 0..keys as u32 {
             let (reads, writes) = (reads.of(key), writes.of(key));
             match versions {
                 Versions::Lists(lists) if !lists.is_ambiguous(key) => {
+                    if reading.partial.contains(&key) {
+                        search.follow_tails(key, reads);
+                    }
                     missing.extend(writes.iter().filter_map(|&write| search.append(lists, write, reads)));
                 }
                 Versions::Registers(registers) if registers.is_clear(key) => {
-                    missing.extend(search.register(registers, writes, reads));
+                    missing.extend(search.register(registers, writes, reads, &mut misses));
                 }
                 _ => {}
             }
@@ -77,6 +89,9 @@ impl Losses {
         for one in &mut missing {
             one.is_lost &=
                 reading.operation(reading.writes[one.write as usize].by).outcome() != Outcome::Fail;
+        }
+        if matches!(versions, Versions::Registers(_)) {
+            search.add_dependents(&mut missing, &misses);
         }
         missing.sort_unstable_by_key(|one| one.write);
         Self { sightings: search.sightings, missing }
@@ -101,6 +116,7 @@ fn sightings(reading: &Reading<'_, '_>) -> Vec<Sighting> {
         for (write, place) in reading.returned(read) {
             let sighting = &mut sightings[write as usize];
             sighting.until = sighting.until.max(until);
+            sighting.began = sighting.began.max(reading.began(read.by));
             let latest =
                 sighting.last.and_then(|(last, _)| reading.acknowledged(reading.reads[last as usize].by));
             if let Some(at) = at.filter(|_| end > latest) {
@@ -109,6 +125,97 @@ fn sightings(reading: &Reading<'_, '_>) -> Vec<Sighting> {
         }
     }
     sightings
+}
+
+/// An element at a position of a list of which reads return only the tail.
+struct Element {
+    place: u32,
+    /// Null for the end of a list of which a read shows no element.
+    value: Atom,
+    /// The earliest and the latest start and end of the reads that show it.
+    first: Span,
+    last: Span,
+    /// The elements that reads show directly before it.
+    previous: Vec<usize>,
+}
+
+#[derive(Clone, Copy)]
+struct Span {
+    began: u32,
+    ended: u32,
+}
+
+impl Span {
+    fn merge(self, other: Self, pick: fn(u32, u32) -> u32) -> Self {
+        Self { began: pick(self.began, other.began), ended: pick(self.ended, other.ended) }
+    }
+}
+
+/// The elements that some acknowledged reads of one list show.
+struct Tails {
+    elements: Vec<Element>,
+    numbers: FxHashMap<(u32, Atom), usize>,
+    /// Those that are not null, by position and by the end of their first read.
+    sorted: Vec<usize>,
+}
+
+impl Tails {
+    fn new(reading: &Reading<'_, '_>, reads: &[u32]) -> Self {
+        let (mut elements, mut numbers) = (Vec::new(), FxHashMap::default());
+        for read in reads.iter().map(|&read| &reading.reads[read as usize]) {
+            let Some(ended) = reading.acknowledged(read.by) else { continue };
+            let (span, mut previous) = (Span { began: reading.began(read.by), ended }, None);
+            let shown = reading.others(read);
+            let unknown = (shown.is_empty() && read.skipped > 0).then_some(Atom::NULL);
+            for (value, place) in shown.iter().copied().chain(unknown).zip(read.skipped..) {
+                let at = *numbers.entry((place, value)).or_insert(elements.len());
+                if at == elements.len() {
+                    elements.push(Element { place, value, first: span, last: span, previous: Vec::new() });
+                }
+                let element = &mut elements[at];
+                element.first = element.first.merge(span, u32::min);
+                element.last = element.last.merge(span, u32::max);
+                element
+                    .previous
+                    .extend(previous.filter(|previous| element.previous.last() != Some(previous)));
+                previous = Some(at);
+            }
+        }
+        let mut sorted: Vec<usize> =
+            (0..elements.len()).filter(|&at| !elements[at].value.is_null()).collect();
+        sorted.sort_by_key(|&at| (elements[at].place, elements[at].first.ended));
+        Self { elements, numbers, sorted }
+    }
+
+    /// The nearest elements that may precede this one in its list. After a loss, a position has several.
+    fn predecessors(&self, reading: &Reading<'_, '_>, key: u32, element: &Element) -> Vec<usize> {
+        if !element.previous.is_empty() {
+            return element.previous.clone();
+        }
+        let write = |element: &Element| Some(reading.writes[reading.writer(key, element.value)? as usize]);
+        let appended_to = write(element)
+            .and_then(|write| reading.reads.get(write.after as usize))
+            .filter(|read| read.length() == element.place as usize)
+            .and_then(|read| {
+                self.numbers.get(&(element.place.checked_sub(1)?, *reading.others(read).last()?))
+            });
+        if let Some(&previous) = appended_to {
+            return vec![previous];
+        }
+        let below = |place: u32| self.sorted.partition_point(|&at| self.elements[at].place < place);
+        let lower = &self.sorted[..below(element.place)];
+        let rivals = &lower[lower.last().map_or(0, |&at| below(self.elements[at].place))..];
+        let earlier = rivals.partition_point(|&at| self.elements[at].first.ended < element.first.began);
+        let replaced = rivals[..earlier].last().map_or(0, |&at| self.elements[at].last.began);
+        let near = &rivals[earlier.saturating_sub(RIVALS)..rivals.len().min(earlier + RIVALS)];
+        // It follows neither an element that another had replaced, nor one that was appended after it was read.
+        let is_possible = |&at: &usize| {
+            self.elements[at].last.ended > replaced
+                && write(&self.elements[at]).is_none_or(|write| reading.began(write.by) < element.first.ended)
+        };
+        let possible: Vec<usize> = near.iter().copied().filter(is_possible).collect();
+        if possible.is_empty() { near.to_vec() } else { possible }
+    }
 }
 
 struct Search<'s, 'a, 'h> {
@@ -134,33 +241,67 @@ impl Search<'_, '_, '_> {
         self.reading.began(self.reading.writes[write as usize].by)
     }
 
+    /// Counts a read of a list's tail as a sighting of the elements before that tail.
+    fn follow_tails(&mut self, key: u32, reads: &[u32]) {
+        let tails = Tails::new(self.reading, reads);
+        let mut spans: Vec<Span> = tails.elements.iter().map(|element| element.last).collect();
+        let mut order: Vec<usize> = (0..spans.len()).collect();
+        order.sort_unstable_by_key(|&at| tails.elements[at].place);
+        for &at in order.iter().rev() {
+            let (element, span) = (&tails.elements[at], spans[at]);
+            for previous in tails.predecessors(self.reading, key, element) {
+                spans[previous] = spans[previous].merge(span, u32::max);
+            }
+            if let Some(write) = self.reading.writer(key, element.value) {
+                let sighting = &mut self.sightings[write as usize];
+                sighting.until = sighting.until.map(|until| until.max(span.ended));
+                sighting.began = sighting.began.max(span.began);
+            }
+        }
+    }
+
+    /// The write as missed by a read, without any evidence that it is lost.
+    fn missed(&self, write: u32, read: u32) -> Missing {
+        let Sighting { until, began, last } = self.sightings[write as usize];
+        Missing {
+            write,
+            last_seen: last.map(|(read, _)| read),
+            intact: began,
+            since: self.began(write).max(until.unwrap_or(0)),
+            read,
+            older: None,
+            successor: None,
+            later_reads: 1,
+            is_lost: false,
+            is_dependent: false,
+        }
+    }
+
     /// The write as missed by the first of these reads that began after it was last known to exist, and that read's index.
     fn suspect(&self, write: u32, reads: &[u32]) -> Option<(Missing, usize)> {
-        let Sighting { until, last } = self.sightings[write as usize];
+        let Sighting { until, last, .. } = self.sightings[write as usize];
         let known = match last {
             Some(_) => self.began(write),
             None => self.reading.acknowledged(self.reading.writes[write as usize].by)?,
         };
         let since = known.max(until.unwrap_or(0));
         let first = reads.partition_point(|&read| self.reading.began(self.read(read).by) <= since);
-        let (last_seen, read, later_reads) =
-            (last.map(|(read, _)| read), *reads.get(first)?, reads.len() - first);
-        let (older, successor, is_lost) = (None, None, self.read(read).by != self.read(*reads.last()?).by);
-        Some((Missing { write, last_seen, since, read, older, successor, later_reads, is_lost }, first))
+        let (read, later_reads) = (*reads.get(first)?, reads.len() - first);
+        let is_lost = self.read(read).by != self.read(*reads.last()?).by;
+        Some((Missing { since, later_reads, is_lost, ..self.missed(write, read) }, first))
     }
 
     fn append(&self, lists: &Lists, write: u32, reads: &[u32]) -> Option<Missing> {
         let (reading, (mut missing, first)) = (self.reading, self.suspect(write, reads)?);
-        let (read, Sighting { until, last }) = (self.read(missing.read), self.sightings[write as usize]);
-        // A read of a list's tail says nothing about the positions before it.
+        let Sighting { until, last, .. } = self.sightings[write as usize];
+        // Only a read that is too short, or that shows its position, proves that it is gone.
+        if let Some((_, place)) = last {
+            missing.read = *reads[first..].iter().find(|&&read| self.read(read).skipped <= place)?;
+        }
+        let read = self.read(missing.read);
         let may_be_hidden = reading.partial.contains(&read.key)
-            && match last {
-                Some((_, place)) => {
-                    let mut later = reads[first..].iter().map(|&read| self.read(read));
-                    later.find(|read| read.length() > place as usize).is_some_and(|read| read.skipped > place)
-                }
-                None => until.is_some() || !lists.is_clear(read.key) || lists.has_gaps(read.key),
-            };
+            && last.is_none()
+            && (until.is_some() || !lists.is_clear(read.key) || lists.has_gaps(read.key));
         // Its own transaction may have read it too early, which is an anomaly of its own.
         if may_be_hidden || (until.is_none() && lists.place(write) != NONE) {
             return None;
@@ -211,7 +352,14 @@ impl Search<'_, '_, '_> {
         (seen != write.value && (!seen.is_null() || registers.begins_empty(write.key))).then_some(seen)
     }
 
-    fn register(&self, registers: &Registers, writes: &[u32], reads: &[u32]) -> Vec<Missing> {
+    /// The missing writes of a register. `misses` gets the others that a later read missed while slow reads returned them.
+    fn register(
+        &self,
+        registers: &Registers,
+        writes: &[u32],
+        reads: &[u32],
+        misses: &mut FxHashMap<u32, u32>,
+    ) -> Vec<Missing> {
         let (reading, oldest) = (self.reading, self.oldest(registers, reads));
         let mut replacements: FxHashMap<Atom, usize> = FxHashMap::default();
         let last = || writes.iter().filter(|&&write| reading.writes[write as usize].is_last);
@@ -243,12 +391,64 @@ impl Search<'_, '_, '_> {
                 Some(missing)
             });
             let acknowledged = reading.acknowledged(reading.writes[write as usize].by);
+            if let (Some(end), None) = (acknowledged, missing) {
+                let after = end.max(self.sightings[write as usize].began);
+                let [later, last] = [end, after]
+                    .map(|event| reads.partition_point(|&read| reading.began(self.read(read).by) <= event));
+                let candidates = [last, later].into_iter().filter_map(|first| oldest.get(first));
+                let mut older =
+                    candidates.flat_map(|one| [one.update, one.reads[0]]).flatten().filter(is_older);
+                misses.extend(older.find(|&read| self.may_precede(write, read)).map(|read| (write, read)));
+            }
             if let (Some(end), None) = (acknowledged.or(self.sightings[write as usize].until), missing) {
                 overwritten = Some(overwritten.map_or(end, |first| first.min(end)));
             }
             found.extend(missing);
         }
         found
+    }
+
+    /// Whether a write and all reads of it began before this read completed, so that a crash may lie between them.
+    fn may_precede(&self, write: u32, read: u32) -> bool {
+        let began = self.began(write).max(self.sightings[write as usize].began);
+        self.reading.acknowledged(self.read(read).by) > Some(began)
+    }
+
+    /// A crash that loses a write also loses its transaction, and those that read it. Marks or adds their writes to registers
+    /// that went back to an earlier value: those that a read missed, and those that replaced such a write.
+    fn add_dependents(&self, missing: &mut Vec<Missing>, misses: &FxHashMap<u32, u32>) {
+        let reading = self.reading;
+        let mut open: Vec<Missing> = missing.iter().copied().filter(|one| one.is_lost).collect();
+        let sources =
+            reading.reads.iter().flat_map(|read| reading.returned(read).map(|(write, _)| (write, read.by)));
+        let readers: Groups<u32, u32> =
+            Groups::new(reading.writes.len(), &sources.collect::<Vec<(u32, u32)>>());
+        let known: FxHashMap<u32, usize> = missing.iter().map(|one| one.write).zip(0..).collect();
+        let mut gone: FxHashSet<u32> = open.iter().map(|one| one.write).collect();
+        while let Some(cause) = open.pop() {
+            let source = reading.writes[cause.write as usize];
+            let transactions = readers.of(cause.write).iter().chain([&source.by]);
+            let committed = transactions.filter(|&&by| reading.operation(by).outcome() != Outcome::Fail);
+            for (write, at) in committed.flat_map(|&by| reading.writes_of(by)) {
+                if gone.contains(&at) || !write.is_last || !reading.is_removable(at) {
+                    continue;
+                }
+                let replaced = reading.reads.get(write.after as usize).map(|read| (read.key, read.seen));
+                let inherited = (replaced == Some((source.key, source.value))).then_some(cause.read);
+                let miss = inherited.filter(|&read| self.may_precede(at, read)).or(misses.get(&at).copied());
+                let index = match (known.get(&at), miss) {
+                    (Some(&index), _) => index,
+                    (None, Some(read)) => {
+                        missing.push(self.missed(at, read));
+                        missing.len() - 1
+                    }
+                    (None, None) => continue,
+                };
+                missing[index].is_dependent = true;
+                gone.insert(at);
+                open.push(missing[index]);
+            }
+        }
     }
 }
 

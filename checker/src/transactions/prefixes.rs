@@ -20,7 +20,7 @@ const SPARE: usize = 1_000_000;
 struct Vanished {
     write: u32,
     key: u32,
-    /// The start of the last read that returned it.
+    /// The start of the last read that had it.
     last_seen: u32,
     /// No read returned it after this.
     since: u32,
@@ -89,7 +89,7 @@ impl<'a, 'h> Prefixes<'a, 'h> {
 fn vanished(whole: &Reading<'_, '_>, losses: &Losses, lost: &[bool]) -> Vec<Vanished> {
     let seen = losses.missing.iter().filter(|one| lost[one.write as usize]).filter_map(|one| {
         let read = whole.reads[one.last_seen? as usize];
-        Some(Vanished { write: one.write, key: read.key, last_seen: whole.began(read.by), since: one.since })
+        Some(Vanished { write: one.write, key: read.key, last_seen: one.intact, since: one.since })
     });
     let seen: Vec<Vanished> = seen.collect();
     let by = |one: &Vanished| whole.writes[one.write as usize].by;

@@ -268,3 +268,102 @@ fn a_diagnosed_cycle_hides_none_of_its_kind_before_a_loss() {
     assert!(!check(json!([])).passes(&allowed));
     assert!(check(json!([])).passes(&["G2-item", "lost-write"]));
 }
+
+/// A read of the last element of the list x.
+fn last(length: u64, element: u64) -> Value {
+    json!(["r", "x", {"length": length, "last": [element]}])
+}
+
+#[test]
+fn elements_before_the_tail_are_lost_with_it() {
+    let append = |value: u64| json!(["append", "x", value]);
+    let before = [json!([append(1)]), json!([last(1, 1)]), json!([append(2)]), json!([last(2, 2)])];
+    let check = |promise: &str, after: Value| {
+        let middle = [json!([append(3)]), json!([last(3, 3)]), json!([["r", "x", []]])];
+        let all = [&before[..], &middle, after.as_array().unwrap()].concat();
+        evaluated("list-append", promise, &sequential(&all.into()))
+    };
+    for promise in ["serializable", "strict-serializable"] {
+        let crash =
+            check(promise, json!([[append(4)], [last(1, 4)], [append(5)], [last(2, 5)], [last(2, 5)]]));
+        assert!(names(&crash).contains(&"lost-write") && crash.passes(&["lost-write"]), "{crash:#?}");
+    }
+    // The later tails continue the list, so the empty read was only stale.
+    let stale = check("strict-serializable", json!([[append(4)], [last(4, 4)], [last(4, 4)]]));
+    assert_eq!(names(&stale), ["G-single-key-realtime"]);
+}
+
+#[test]
+fn a_slow_read_of_a_lost_tail_is_not_joined_to_the_new_list() {
+    let append = |value: u64| json!(["append", "x", value]);
+    let mut events = sequential(&json!([
+        [append(1)],
+        [last(1, 1), append(2)],
+        [last(2, 2)],
+        [["r", "x", []], append(3)],
+        [last(3, 5)],
+        [last(1, 3), append(4)],
+        [last(2, 4), append(5)],
+        [last(3, 5)]
+    ]));
+    // The first read after the crash that is long enough for 2 does not show its position.
+    let response = events.remove(9);
+    events.push(response);
+    events.iter_mut().zip(0..).for_each(|(event, index)| event.index = index);
+    assert_eq!(beside_loss("list-append", "snapshot-isolation", &events), (vec![], true));
+}
+
+#[test]
+fn a_write_is_lost_with_the_one_it_replaced_although_a_slow_read_returned_it() {
+    let update = |old: Option<u64>, new: u64| json!([["r", "x", old], ["w", "x", new]]);
+    let check = |promise: &str| {
+        let mut events = sequential(&json!([
+            update(None, 1),
+            update(Some(1), 2),
+            update(Some(2), 3),
+            update(None, 4),
+            update(Some(4), 5),
+            update(Some(5), 6),
+            [["r", "x", 6]]
+        ]));
+        // The read of 2 completes after the first update that follows the crash.
+        events[5..8].rotate_left(1);
+        events.iter_mut().zip(0..).for_each(|(event, index)| event.index = index);
+        beside_loss("rw-register", promise, &events)
+    };
+    for promise in ["serializable", "strict-serializable"] {
+        assert_eq!(check(promise), (vec![], true), "{promise}");
+    }
+}
+
+#[test]
+fn two_crashes_under_tails_of_one_element_make_no_write_cycle() {
+    let tail =
+        |key: &str, length: u64, element: u64| json!(["r", key, {"length": length, "last": [element]}]);
+    // The index of each transaction's invocation and completion, and its steps.
+    let transactions = [
+        ([0, 3], json!([tail("y", 1, 9)])),
+        ([1, 2], json!([["r", "x", []], ["r", "y", []], ["append", "x", 8], ["append", "y", 9]])),
+        ([4, 7], json!([tail("x", 1, 8), tail("y", 1, 9), ["append", "x", 10]])),
+        ([5, 10], json!([tail("x", 2, 10), tail("y", 1, 9), ["append", "y", 11]])),
+        ([6, 9], json!([tail("y", 1, 9)])),
+        ([8, 16], json!([tail("x", 2, 10), tail("y", 2, 11), ["append", "y", 12]])),
+        ([11, 14], json!([tail("x", 2, 10), tail("y", 3, 12)])),
+        ([12, 13], json!([tail("x", 2, 10), tail("y", 2, 11), ["append", "x", 13]])),
+        ([15, 19], json!([tail("y", 2, 14)])),
+        ([17, 18], json!([tail("x", 1, 8), tail("y", 1, 9), ["append", "y", 14], ["append", "x", 15]])),
+        ([20, 22], json!([tail("x", 2, 15), tail("y", 2, 14), ["append", "x", 16]])),
+        ([21, 23], json!([tail("x", 2, 15), tail("y", 2, 14), ["append", "y", 17]])),
+        ([24, 30], json!([["r", "x", []]])),
+        ([25, 29], json!([tail("x", 4, 19), tail("y", 4, 20), ["append", "y", 18]])),
+        ([26, 27], json!([tail("x", 3, 16), tail("y", 3, 17), ["append", "x", 19]])),
+        ([28, 31], json!([tail("x", 4, 19), tail("y", 3, 17), ["append", "y", 20]])),
+        ([32, 33], json!([["r", "x", []], ["r", "y", []]])),
+        ([34, 35], json!([["r", "x", []], ["r", "y", []]])),
+    ];
+    let mut events = sequential(&transactions.iter().map(|(_, steps)| steps.clone()).collect());
+    let indexes = transactions.iter().flat_map(|(span, _)| *span);
+    events.iter_mut().zip(indexes).for_each(|(event, index)| event.index = index);
+    events.sort_by_key(|event| event.index);
+    assert_eq!(beside_loss("list-append", "snapshot-isolation", &events), (vec![], true));
+}
