@@ -17,7 +17,7 @@ use crate::anomaly::{STALE_IMAGE, dynamodb as names};
 use crate::finding::facts::diagnosis::DiagnosisFacts;
 use crate::finding::{Finding, Op, Severity};
 use crate::history::{History, Key, Operation, by_key};
-use crate::verdict::{Anomaly, CheckResult, Report};
+use crate::verdict::{Anomaly, CheckResult, Facet, Report};
 
 type Diagnosis = Option<DiagnosisFacts>;
 
@@ -53,6 +53,21 @@ impl Case<'_, '_> {
     /// Whether the check found that an outdated response explains everything.
     fn is_stale(&self) -> bool {
         Severity::of(&self.anomaly.kind) == Severity::Stale || self.is(STALE_IMAGE)
+    }
+
+    /// Whether a diagnosis can be true of all reads that were merged into the finding. One that blames an API call says
+    /// nothing about the others, so allowing its name must not allow them.
+    fn is_covered_by(&self, diagnosis: &DiagnosisFacts) -> bool {
+        let fits: fn(&Operation<'_>) -> bool = match diagnosis {
+            DiagnosisFacts::SkippedItem { .. } => is_paged,
+            DiagnosisFacts::MissingBatchItem { .. } => |read| read.api() == Some("BatchGetItem"),
+            _ => return true,
+        };
+        let reads = self.anomaly.dropped.iter().filter(|dropped| dropped.facet == Facet::Reads);
+        reads
+            .filter_map(|dropped| dropped.op.filter(|index| !self.anomaly.ops.contains(index)))
+            .filter_map(|index| self.related.binary_search_by_key(&index, |op| op.index).ok())
+            .all(|at| fits(&self.related[at]))
     }
 
     /// Whether a diagnosis becomes the name, or is only another cause that fits.
@@ -154,7 +169,8 @@ impl<'a, 'h> Diagnoser<'a, 'h> {
             proof,
             cited: Cell::new(None),
         };
-        let Some(diagnosis) = items::diagnose(&case).or_else(|| transactions::diagnose(&case)) else {
+        let diagnosis = items::diagnose(&case).or_else(|| transactions::diagnose(&case));
+        let Some(diagnosis) = diagnosis.filter(|diagnosis| case.is_covered_by(diagnosis)) else {
             finding.api_calls = calls(&case.proof);
             return;
         };

@@ -29,7 +29,7 @@ const ROUNDS: usize = 3;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind<'h> {
     /// It shows a value of which no write had begun, and of which one may have failed or may begin later.
-    Unwritten { has_failed: bool, is_written_later: bool },
+    Unwritten { has_failed: bool, is_written_later: bool, api: Option<&'h str> },
     /// It contradicts itself.
     Contradictory,
     /// A rejected condition.
@@ -95,6 +95,7 @@ impl<'o, 'h> Kinds<'o, 'h> {
             _ if is_unwritten => entry.saw().map(|value| Kind::Unwritten {
                 has_failed: Some(self.failed[value as usize]) < entry.ret,
                 is_written_later: self.writes[value as usize].1 > 0,
+                api: self.object.ops[entry.op].api(),
             }),
             // It is the first proof that a write took effect, which other anomalies may need.
             (Facet::Reads, Action::Read(value)) if entry.ret == Some(self.known[value as usize]) => None,

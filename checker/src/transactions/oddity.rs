@@ -9,9 +9,11 @@ use super::phenomena::Phenomenon;
 use super::reading::{Reading, Write};
 use super::step::Objects;
 use crate::anomaly;
+use crate::dynamodb::pagination::is_paged;
 
 /// What oddities with one cause have in common: their kind, and a transaction or a key with a value.
-pub(super) type Cause = (Discriminant<Oddity>, u32, Atom);
+/// The flag marks an item that pages repeat, since that name is not true of other reads of the same value.
+pub(super) type Cause = (Discriminant<Oddity>, u32, Atom, bool);
 
 /// Something wrong. Numbers are places among the reads and writes of a [`Reading`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -102,7 +104,11 @@ impl Oddity {
                 (key(read), read_at(read).seen)
             }
         };
-        (discriminant(&self), number, value)
+        let is_repeated_item = matches!(self, Self::Phantom { read, .. } if {
+            let reader = reading.operation(read_at(read).by);
+            is_paged(reader) && reader.result().is_some_and(|steps| steps[0][2].is_array())
+        });
+        (discriminant(&self), number, value, is_repeated_item)
     }
 
     /// The writes whose loss would explain it.

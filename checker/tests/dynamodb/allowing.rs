@@ -144,6 +144,52 @@ fn a_diagnosed_cycle_hides_no_other_of_its_kind() {
     assert!(!evaluation.passes(&[ignored]) && evaluation.passes(&["G2-item", ignored]));
 }
 
+/// A write of 1, and then a wrong read by each of these API calls, each followed by a right one.
+fn wrong_reads(model: &str, wrong: &Value, apis: [&str; 2]) -> Evaluation {
+    let mut ops = vec![("PutItem", "write", json!(1))];
+    ops.extend(apis.iter().flat_map(|&api| [(api, "read", wrong.clone()), ("GetItem", "read", json!(1))]));
+    let mut events: Vec<Event> = Vec::new();
+    for (process, (api, f, value)) in ops.into_iter().enumerate() {
+        for kind in ["invoke", "ok"] {
+            let value = if (kind, f) == ("invoke", "read") { &Value::Null } else { &value };
+            let mut line = json!({"index": events.len(), "process": process, "type": kind, "api": api});
+            line = match model {
+                "register" => with(with(with(line, "f", f), "key", "k"), "value", value.clone()),
+                _ => with(with(line, "f", "txn"), "value", json!([[&f[..1], 0, value]])),
+            };
+            events.push(serde_json::from_value(line).unwrap());
+        }
+    }
+    let mut options = Options::default();
+    options.model = Some(model.to_owned());
+    evaluate(&History::new(&events).unwrap(), &options).unwrap()
+}
+
+#[test]
+fn the_name_of_one_api_calls_defect_hides_no_read_by_another() {
+    let cases = [
+        ("skipped-item", Value::Null, "Query", "Query", ["GetItem", "BatchGetItem"]),
+        ("skipped-item", Value::Null, "Query", "Scan", ["GetItem", "BatchGetItem"]),
+        ("missing-batch-item", Value::Null, "BatchGetItem", "BatchGetItem", ["GetItem", "Query"]),
+        ("repeated-item", json!([7, 7]), "Query", "Query", ["GetItem", "BatchGetItem"]),
+    ];
+    for model in ["register", "rw-register"] {
+        for (name, wrong, first, alike, others) in &cases {
+            let same = wrong_reads(model, wrong, [first, alike]);
+            let found: BTreeSet<_> = same.findings().map(|one| (one.name(), one.count)).collect();
+            assert_eq!(found, [(*name, 2)].into(), "{model} {:?}", same.defects);
+            assert!(same.passes(&[name]), "{model} {name}");
+            for other in others {
+                let mixed = wrong_reads(model, wrong, [first, other]);
+                assert_eq!(mixed.defects, [""; 0]);
+                let named = mixed.findings().filter(|one| one.name() == *name);
+                assert!(named.map(|one| one.count).max() <= Some(1), "{model} {name} {other}");
+                assert!(!mixed.passes(&[name]), "{model} {name} {other}");
+            }
+        }
+    }
+}
+
 /// Changes the records from a position on, and no more than four of them.
 type StreamDefect = fn(&mut Vec<Value>, usize);
 

@@ -59,11 +59,13 @@ fn new_image(case: &Case<'_, '_>) -> Diagnosis {
 
 fn malformed_read(case: &Case<'_, '_>) -> Diagnosis {
     let is_register = case.is(PHANTOM_VALUE) && case.related.iter().any(|op| op.f() == "write");
+    // A finding stands for every response with its value, and only pages can repeat an item.
+    let only_pages_show = |read| case.related.iter().all(|op| is_paged(op) || seen(op) != seen(read));
     case.proof.iter().copied().filter(|_| is_register).find_map(|read| match seen(read)? {
         torn @ Value::Object(_) => {
             Some(DiagnosisFacts::TornItem { read: read.into(), observed: torn.clone() })
         }
-        Value::Array(copies) if is_paged(read) => Some(DiagnosisFacts::RepeatedItem {
+        Value::Array(copies) if only_pages_show(read) => Some(DiagnosisFacts::RepeatedItem {
             read: read.into(),
             key: case.key(),
             observed: copies.clone(),
