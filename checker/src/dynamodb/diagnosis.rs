@@ -63,11 +63,13 @@ impl Case<'_, '_> {
             DiagnosisFacts::MissingBatchItem { .. } => |read| read.api() == Some("BatchGetItem"),
             _ => return true,
         };
+        let has_older_value =
+            |read: &Operation<'_>| read.result().is_some_and(|value| value.is_number() || value.is_string());
         let reads = self.anomaly.dropped.iter().filter(|dropped| dropped.facet == Facet::Reads);
         reads
             .filter_map(|dropped| dropped.op.filter(|index| !self.anomaly.ops.contains(index)))
             .filter_map(|index| self.related.binary_search_by_key(&index, |op| op.index).ok())
-            .all(|at| fits(&self.related[at]))
+            .all(|at| fits(&self.related[at]) && !has_older_value(&self.related[at]))
     }
 
     /// Whether a diagnosis becomes the name, or is only another cause that fits.

@@ -24,7 +24,7 @@ use crate::history::{Event, Operation, Outcome, pair};
 
 /// Verifies anomalies of the check `isolation` of one history. The answers are in their order.
 #[must_use]
-pub fn verify_all(events: &[Event], _: &str, anomalies: &[Anomaly]) -> Vec<Result<(), CertificateFault>> {
+pub fn verify_all(events: &[Event], model: &str, anomalies: &[Anomaly]) -> Vec<Result<(), CertificateFault>> {
     let operations = match pair(events) {
         Ok(operations) => operations,
         Err(error) => return anomalies.iter().map(|_| Err(error.clone().into())).collect(),
@@ -41,6 +41,14 @@ pub fn verify_all(events: &[Event], _: &str, anomalies: &[Anomaly]) -> Vec<Resul
                     && (found.dependencies.is_empty()
                         || told.is_circle(found, false)?
                         || told.is_cyclic_in_every_order(found, anomaly::G2_ITEM[3], members)?)
+            }
+            // A register's value counts as a whole, even if it is an array.
+            [reader] if found.kind == anomaly::PHANTOM_VALUE && model == "rw-register" => {
+                steps(reader).into_iter().any(|(_, key, _)| {
+                    reads(reader, key)
+                        .into_iter()
+                        .any(|seen| !seen.is_null() && told.writers(key, seen).is_empty())
+                })
             }
             members if found.dependencies.is_empty() => told.shows(&found.kind, members),
             _ if told.is_circle(found, false)? && is_called(&found.kind, &found.dependencies) => true,

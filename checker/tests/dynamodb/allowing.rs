@@ -171,7 +171,7 @@ fn the_name_of_one_api_calls_defect_hides_no_read_by_another() {
         ("skipped-item", Value::Null, "Query", "Query", ["GetItem", "BatchGetItem"]),
         ("skipped-item", Value::Null, "Query", "Scan", ["GetItem", "BatchGetItem"]),
         ("missing-batch-item", Value::Null, "BatchGetItem", "BatchGetItem", ["GetItem", "Query"]),
-        ("repeated-item", json!([7, 7]), "Query", "Query", ["GetItem", "BatchGetItem"]),
+        ("repeated-item", json!([1, 1]), "Query", "Query", ["GetItem", "BatchGetItem"]),
     ];
     for model in ["register", "rw-register"] {
         for (name, wrong, first, alike, others) in &cases {
