@@ -5,11 +5,11 @@
 //! `stale-read`. No check may report a name that is not listed here.
 
 pub mod dynamodb;
-mod found;
+mod instance;
 
 use std::sync::LazyLock;
 
-pub use found::{Anomaly, Dependency, DependencyKind, Dropped, Facet, Precedence};
+pub use instance::{Anomaly, Dependency, DependencyKind, Dropped, Facet, Precedence};
 use serde::Serialize;
 
 #[allow(deprecated)]

@@ -34,7 +34,7 @@ pub mod siblings;
 pub mod staleness;
 mod stats;
 
-use crate::history::book::{Book, Moment, Place};
+use crate::history::version_index::{Book, Moment, Place};
 
 #[allow(deprecated)]
 pub use crate::deprecated::order;

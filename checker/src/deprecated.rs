@@ -3,10 +3,10 @@
 use serde_json::Value;
 
 use crate::anomaly::{Anomaly, AnomalyKind};
+use crate::finding::wording::clipped;
 use crate::history::Operation;
 use crate::initial::{Begun, registers};
 use crate::model::set::Elements;
-use crate::wording::clipped;
 
 /// An entry of the anomaly catalogue.
 #[deprecated(note = "use `AnomalyKind`")]

@@ -23,9 +23,9 @@ pub mod stream;
 mod ttl;
 
 use crate::finding::Finding;
-use crate::findings::Findings;
 use crate::history::{History, INDEX_READ, Operation, POLL};
 use crate::verdict::Check;
+use crate::verdict::collector::Findings;
 use indexes::Indexes;
 
 /// What to say of a run whose history names no API calls.

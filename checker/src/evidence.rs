@@ -9,10 +9,10 @@
 //!
 //! Nothing here may search for what an engine searches for, or trust anything that an engine says.
 
-mod aside;
 pub mod certificate;
 pub mod dependencies;
-mod fault;
+mod error;
+mod exclusion;
 pub mod order;
 pub mod provenance;
-mod table;
+mod register_semantics;

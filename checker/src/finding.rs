@@ -10,6 +10,7 @@ mod narrator;
 mod note;
 mod op;
 mod severity;
+pub(crate) mod wording;
 
 pub use facts::Facts;
 pub(crate) use narrator::Narrator;

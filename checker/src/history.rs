@@ -5,59 +5,51 @@
 //! history. [`by_key`] splits operations into the objects that they concern. [`HistoryBuilder`] writes small
 //! histories by hand, for tests and examples.
 
-pub(crate) mod book;
 mod builder;
 mod completions;
-mod context;
 mod event;
-mod key;
-mod lazy_value;
-mod line;
+pub(crate) mod fields;
+mod identifiers;
+mod json_line;
+mod memory_limit;
 mod moment;
-pub(crate) mod name;
-mod number;
-mod observation;
 mod operation;
 mod overlaps;
+mod paired;
 mod pairing;
-mod place;
-mod room;
-mod said;
-mod steps;
-mod timestamp;
+mod payload;
 mod value_key;
-mod version;
-mod whole;
+pub(crate) mod version_index;
 
-pub use book::{Order, Rules};
 pub use builder::HistoryBuilder;
 pub use completions::{has_only_completions, with_invocations};
-pub use context::CausalContext;
 pub use event::{Consistency, Event, EventType, Extra, Process};
-pub use key::Key;
-pub use lazy_value::LazyValue;
+pub use fields::context::CausalContext;
+pub use fields::key::Key;
+pub use fields::lazy_value::LazyValue;
+pub use fields::name::{Name, Names, Reason};
+pub use fields::number::Number;
+pub use fields::observation::Observation;
+pub(crate) use fields::steps::Packed;
+pub use fields::steps::{Scalar, StepPacker};
+pub use fields::timestamp::Timestamp;
+pub use fields::version::Version;
+pub(crate) use identifiers::{KeyId, Place};
+pub use memory_limit::{Full, Room};
 pub use moment::Moment;
-pub use name::{Name, Names, Reason};
-pub use number::Number;
-pub use observation::Observation;
 pub(crate) use operation::Objects;
 pub use operation::{
     CONDITION_FAILED, FINAL, INDEX_READ, INDEX_STATUS, Operation, Outcome, POLL, REPLICA_READ, by_key,
 };
 pub use overlaps::Overlaps;
+pub use paired::History;
 pub use pairing::{PairError, pair};
-pub(crate) use place::{KeyId, Place};
-pub use room::{Full, Room};
-pub use said::{TRANSACTION, contradicts, is_transaction, objects_of};
-pub(crate) use steps::Packed;
-pub use steps::{Scalar, StepPacker};
-pub use timestamp::Timestamp;
+pub use payload::{TRANSACTION, contradicts, is_transaction, objects_of};
 pub(crate) use value_key::ValueKey;
-pub use version::Version;
-pub use whole::History;
+pub use version_index::{Order, Rules};
 
 /// For growler's other crates.
 #[doc(hidden)]
 pub mod internal {
-    pub use super::line::numbers::{as_given, unmarked};
+    pub use super::json_line::numbers::{as_given, unmarked};
 }

@@ -6,16 +6,16 @@
 //! operations of the history as it was, so what stands in front is taken out of them again.
 
 mod bank;
+mod inference;
 pub(crate) mod registers;
-mod shown;
 
+pub use inference::held_at_first;
 use serde_json::{Value, json};
-pub use shown::held_at_first;
 
 use crate::anomaly::Anomaly;
+use crate::collections::ids::Id;
 use crate::finding::Op;
 use crate::history::{Event, EventType, Key, Objects, Operation, Process};
-use crate::ids::Id;
 use crate::verdict::Report;
 
 /// The `node` of the read that states a bank's initial balances.

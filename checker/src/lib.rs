@@ -8,31 +8,23 @@
 
 pub mod accounting;
 pub mod anomaly;
-mod causes;
+mod collections;
 pub mod convergence;
-mod copies;
 mod deprecated;
 pub mod dynamodb;
 mod evaluation;
 pub mod evidence;
 pub mod finding;
-mod findings;
 pub mod history;
-mod ids;
 pub mod initial;
 pub mod invariants;
 pub mod linearizability;
-mod lists;
 pub mod model;
-mod parallel;
 pub mod promise;
 pub mod provenance;
-#[cfg(feature = "schema")]
-mod schema;
 pub mod sensitivity;
 pub mod transactions;
 pub mod verdict;
-mod wording;
 
 pub use evaluation::{Evaluation, EvaluationError, Options, Vacuity, evaluate};
 pub use model::infer_model;

@@ -17,40 +17,31 @@
 //! The budget is dealt out by the number of operations of each key, so the answer does not depend on which
 //! key is judged first, or on how many threads there are.
 
-mod aside;
-mod buckets;
-mod certificate;
-mod classify;
-mod cycle;
-mod elsewhere;
+pub(crate) mod counterexample;
 pub mod general;
 pub mod item;
-mod judge;
-mod lag;
 mod lifetimes;
 mod merge;
-mod minimise;
 pub mod modelled;
-mod object;
+pub(crate) mod mutants;
 pub mod online;
-mod problem;
-mod reduce;
-mod remainder;
+mod precheck;
+pub(crate) mod register;
+mod register_check;
 mod sensitivity;
-mod solve;
-mod unexplained;
-mod weaken;
 
+use counterexample::wrong_key;
 pub use general::{END, Job, JobId, Limits};
 use merge::{Judged, Span, merge};
-pub use object::InputError;
-use object::Object;
-use problem::Problem;
-pub use solve::Engine;
+use register::object;
+pub use register::object::InputError;
+use register::object::Object;
+use register::problem::Problem;
+pub use register::solve::Engine;
 
+use crate::collections::ids::Id;
+use crate::collections::parallel::in_parallel;
 use crate::history::{History, Key, PairError};
-use crate::ids::Id;
-use crate::parallel::in_parallel;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::{Budget, Check, CheckResult, Report};
 
@@ -142,9 +133,10 @@ impl Check for Linearizable {
         match self.objects(history) {
             Ok(objects) => {
                 let all = entries_of(&objects);
-                let findings = judge::judge_all(&objects, self.engine, |object| share(budget, object, all));
+                let findings =
+                    register_check::judge_all(&objects, self.engine, |object| share(budget, object, all));
                 let mut result = merge(&objects, findings);
-                elsewhere::note(&objects, &mut result.findings);
+                wrong_key::note(&objects, &mut result.findings);
                 result
             }
             Err(error) => Report::undecided(error.to_string()),

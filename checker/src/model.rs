@@ -37,20 +37,20 @@
 
 use std::hash::Hash;
 
+use crate::collections::ids::{Id, ids};
 use crate::history::Moment;
-use crate::ids::{Id, ids};
 
 pub mod counter;
-mod known;
 pub mod kv;
 pub mod multi_register;
 pub mod mutex;
 pub mod queue;
 pub mod register;
+mod registry;
 pub mod set;
 pub mod unordered_queue;
 
-pub use known::{InferError, Info, catalogue, find, infer_model};
+pub use registry::{InferError, Info, catalogue, find, infer_model};
 
 /// A sequential specification. Implementations are pure.
 pub trait Model {

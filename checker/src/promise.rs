@@ -5,12 +5,12 @@
 //! check is an error that says what can be checked: a promise is never passed over in silence.
 
 mod aliases;
-mod judged;
+mod registry;
 
 use std::time::Duration;
 
 pub use aliases::canonical;
-use judged::Judged;
+use registry::Judged;
 use serde::Serialize;
 
 use crate::convergence::availability::{Availability, Floor};
@@ -192,7 +192,7 @@ pub fn checks_on_terms(
     promise: &str,
     terms: &Terms,
 ) -> Result<Vec<Box<dyn Check>>, PromiseError> {
-    let Some(judged) = judged::find(model) else {
+    let Some(judged) = registry::find(model) else {
         return Err(PromiseError::UnknownModel { model: model.to_owned() });
     };
     if find(promise).is_none() {
@@ -262,7 +262,7 @@ fn weak_checks(model: &str, promise: &str, terms: &Terms) -> Vec<Box<dyn Check>>
 /// DynamoDB-like store makes about it. That is linearizability also for a model that nobody knows, which is refused then.
 #[must_use]
 pub fn default_promise(model: &str) -> &'static str {
-    judged::find(model).map_or("linearizable", |judged| judged.default)
+    registry::find(model).map_or("linearizable", |judged| judged.default)
 }
 
 /// Whether a history is one of this model. A check answers *unknown* for others; who reads
@@ -273,7 +273,7 @@ pub fn default_promise(model: &str) -> &'static str {
 ///
 /// What is wrong, and at which event.
 pub fn validate(model: &str, history: &History<'_>) -> Result<(), HistoryError> {
-    judged::find(model).map_or(Ok(()), |judged| (judged.validate)(history))
+    registry::find(model).map_or(Ok(()), |judged| (judged.validate)(history))
 }
 
 #[cfg(test)]
@@ -282,7 +282,7 @@ mod tests {
 
     #[test]
     fn every_pair_has_a_check_and_is_marked_as_checked() {
-        for Judged { model, promises, default, .. } in judged::MODELS {
+        for Judged { model, promises, default, .. } in registry::MODELS {
             for promise in *promises {
                 let checks = checks_for(model, promise).unwrap();
                 // Who judges transactions looks at where values come from, too.
@@ -297,9 +297,9 @@ mod tests {
             assert_eq!(promises.contains(default), is_checked, "{model} as {default}");
         }
         let known: Vec<_> = crate::model::catalogue().iter().map(|model| model.name).collect();
-        assert_eq!(judged::MODELS.iter().map(|judged| judged.model).collect::<Vec<_>>(), known);
+        assert_eq!(registry::MODELS.iter().map(|judged| judged.model).collect::<Vec<_>>(), known);
         for promise in CATALOGUE.iter().filter(|promise| promise.checked) {
-            assert!(judged::MODELS.iter().any(|judged| judged.promises.contains(&promise.name)));
+            assert!(registry::MODELS.iter().any(|judged| judged.promises.contains(&promise.name)));
         }
     }
 

@@ -24,24 +24,25 @@
 //! time, but for strings (their lengths).
 
 mod balances;
+pub(crate) mod causes;
 mod report;
-mod says;
+mod semantics;
 mod sources;
 mod values;
 mod versions;
 
 use report::Report;
-use says::ObjectKind;
+use semantics::ObjectKind;
 
-use crate::causes::counter::namer::{Namer, Rule, WrongSum};
-use crate::causes::sums::Sums;
-use crate::causes::texts::{By, Texts};
-use crate::causes::{Cause, counter, invoked_at};
+use crate::collections::ids::IdVec;
 use crate::finding::Op;
 use crate::finding::facts::object::{ObjectFacts, number};
 use crate::history::{History, KeyId, Moment, Objects, Operation, Outcome, REPLICA_READ};
-use crate::ids::IdVec;
 use crate::invariants::bank::Balances;
+use crate::provenance::causes::counter::naming::{Namer, Rule, WrongSum};
+use crate::provenance::causes::strings::{By, Texts};
+use crate::provenance::causes::sums::Sums;
+use crate::provenance::causes::{Cause, counter, invoked_at};
 use crate::verdict::{self, Budget, Check, CheckResult};
 
 /// The check that every value was brought by somebody. Its name in verdicts is `provenance`.

@@ -12,7 +12,7 @@
 //! measure early ([`SensitivityPlan::stop`]). Then fewer faults were tried, and the share is less exact:
 //! [`Tally::interval`] says how much.
 
-mod dice;
+mod rng;
 mod sampling;
 
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ use std::sync::atomic::AtomicBool;
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use dice::Dice;
+pub(crate) use rng::Dice;
 pub(crate) use sampling::{Sampled, tallies};
 
 use crate::anomaly::{self, Anomaly};

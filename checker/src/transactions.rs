@@ -4,14 +4,14 @@
 //! that closes a circle, no order of the transactions explains what they were told, and what the circle is made of says
 //! which consistency models are refuted (Kingsbury and Alvaro, "Elle", VLDB 2020; Adya, "Weak Consistency", 1999).
 //!
-//! 1. [`reading`] takes every [`step`], and looks at what a transaction read of its own writes.
+//! 1. [`observations`] takes every [`observations::step`], and looks at what a transaction read of its own writes.
 //! 2. [`versions`] orders the writes to each object: for `list-append` the longest read shows it; for `rw-register` who
-//!    replaced what they had read. Answers that contradict each other by themselves are told as [`oddity`].
-//! 3. [`graph`] holds who came before whom, and [`time`] adds real time. Strongly connected components have circles.
-//! 4. Each [`component`] is judged by itself: [`search`] finds the shortest circle of each of the [`phenomena`].
+//!    replaced what they had read. Answers that contradict each other by themselves are told as [`direct_anomalies`].
+//! 3. [`graph`] holds who came before whom, and [`cycles::real_time`] adds real time. Strongly connected components have circles.
+//! 4. Each [`component`] is judged by itself: [`cycles::search`] finds the shortest circle of each of the [`phenomena`].
 //! 5. Where reads leave the order of some writes open, [`inference`] decides whether any order is free of cycles.
-//! 6. The [`analysis`] continues without the culprits of each cycle ([`exclusion`]), so that none hides another.
-//! 7. [`examination`] names the violations after their [`causes`], such as [`losses`]. [`proof`] gives their facts, which
+//! 6. The [`analysis`] continues without the culprits of each cycle ([`cycles::exclusion`]), so that none hides another.
+//! 7. [`diagnosis`] names the violations after their [`diagnosis::causes`], such as [`losses`]. [`diagnosis::proof`] gives their facts, which
 //!    [`evidence::dependencies`](crate::evidence::dependencies) verifies from the history alone.
 //!
 //! **What is certain.** An operation that was never answered counts as soon as somebody read an effect of it, and before
@@ -29,41 +29,24 @@
 )]
 
 mod analysis;
-mod atom;
-mod causes;
-mod clauses;
 mod component;
-mod dag;
-mod examination;
-mod exclusion;
+pub(crate) mod cycles;
+mod diagnosis;
+mod direct_anomalies;
 mod graph;
 mod inference;
-mod lists;
 mod losses;
-mod oddity;
+mod observations;
 pub mod online;
 mod phenomena;
-mod polygraph;
-mod prefixes;
-mod proof;
-mod reading;
-mod registers;
-mod rest;
-mod search;
 mod sensitivity;
-mod shown;
-mod solver;
-mod step;
 mod subhistory;
-mod time;
 mod versions;
-mod visibility;
 mod witness;
-mod writers;
 
+use observations::Reading;
+pub use observations::step::Objects;
 pub use phenomena::{LEVELS, Level, Phenomenon, Within, find};
-use reading::Reading;
-pub use step::Objects;
 
 use crate::history::History;
 use crate::linearizability::HistoryError;
@@ -113,7 +96,7 @@ impl Check for Isolation {
 
     fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
         match Reading::new(self.objects, history.operations()) {
-            Ok(reading) => examination::examine(self.level, reading, budget),
+            Ok(reading) => diagnosis::examine(self.level, reading, budget),
             Err(error) => Report::undecided(error.to_string()),
         }
     }

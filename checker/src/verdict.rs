@@ -5,9 +5,12 @@
 //! that prove it, and a sentence for people.
 
 mod annotations;
+pub(crate) mod collector;
 mod facets;
 mod reach;
 mod report;
+#[cfg(feature = "schema")]
+pub(crate) mod schema;
 
 use std::collections::BTreeMap;
 

@@ -128,7 +128,13 @@ fn no_modules_import_each_other_in_a_circle() {
 }
 
 /// What evidence is made of, and nothing that looks for it.
-const PLAIN: [&str; 6] = ["anomaly", "evidence", "history", "model", "parallel", "verdict"];
+const PLAIN: [&str; 6] = ["anomaly", "collections", "evidence", "history", "model", "verdict"];
+
+/// The parts of those modules that only checks may use.
+fn is_for_checks(path: &Module) -> bool {
+    let is = |at: usize, name: &str| path.get(at).is_some_and(|part| part == name);
+    is(1, "collector") || (is(0, "collections") && !is(1, "parallel"))
+}
 
 #[test]
 fn what_judges_the_evidence_shares_no_code_with_what_finds_it() {
@@ -136,7 +142,7 @@ fn what_judges_the_evidence_shares_no_code_with_what_finds_it() {
     let (judges, others): (Vec<_>, Vec<_>) = modules.iter().partition(|(module, _)| module[0] == "evidence");
     assert!(judges.len() > 10 && others.len() > 10, "{} judge evidence", judges.len());
     for (module, named) in judges {
-        let found = named.iter().find(|path| !PLAIN.contains(&path[0].as_str()));
+        let found = named.iter().find(|path| !PLAIN.contains(&path[0].as_str()) || is_for_checks(path));
         assert!(found.is_none(), "{module:?} imports {found:?}: a mistake there would be believed here");
     }
     // `evaluation` only passes findings from the checks to the verifiers.

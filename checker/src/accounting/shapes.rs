@@ -9,11 +9,11 @@ use crate::dynamodb::global_table;
 use crate::dynamodb::indexes::is_well_formed;
 use crate::dynamodb::restore::{self, BACKUP, RESTORE, Request};
 use crate::dynamodb::stream::{Change, StreamRecord};
+use crate::finding::wording::clipped;
 use crate::history::{INDEX_READ, Operation, Outcome, POLL, REPLICA_READ, TRANSACTION};
 use crate::invariants::bank::Transfer;
 use crate::linearizability::modelled::VocabularyError;
 use crate::model::Info;
-use crate::wording::clipped;
 
 /// Checks one operation. `first` is the history's first one.
 pub(super) fn check(

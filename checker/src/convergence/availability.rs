@@ -24,8 +24,8 @@ use super::faults::{Fault, faults};
 use crate::anomaly;
 use crate::finding::Finding;
 use crate::finding::facts::eventual::EventualFacts;
-use crate::findings::Findings;
 use crate::history::{Event, History, Operation, POLL, Process};
+use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, CheckResult, Report};
 
 /// The name for all clients together in a grudge.

@@ -32,22 +32,22 @@
 //! read. Where the vectors need more than the budget's bytes the answer is *unknown*. Circles by version order
 //! are found by peeling what cannot be on one, in O(n).
 
-mod circle;
+mod cycle;
 mod path;
 mod report;
 mod vectors;
 
 use super::sensitivity::{FaultKind, Scope, measure};
-use super::session_view::lives::Lives;
-use super::session_view::parts::{PartId, Parts};
-use super::session_view::shown::Shown;
-use super::session_view::trails::{Logs, Trails};
+use super::session_view::incarnations::Lives;
+use super::session_view::logs::{Logs, Trails};
+use super::session_view::observed_writes::Shown;
+use super::session_view::segments::{PartId, Parts};
 use super::stats::{self, Rate};
-use crate::findings::Findings;
+use crate::collections::ids::IdVec;
 use crate::history::History;
-use crate::history::book::{Act, Book, Dot, Order, Place, Rules, SessionId};
-use crate::ids::IdVec;
+use crate::history::version_index::{Act, Book, Dot, Order, Place, Rules, SessionId};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
+use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, CheckResult, Report};
 use path::Pasts;
 use report::Lack;
@@ -88,7 +88,7 @@ impl Check for Causal {
                 let pasts = Pasts { book, causes: &causes, lines: audit.lines };
                 report::unwritten(book, &audit.baseless, &mut findings);
                 report::lacking(&pasts, &audit.lacking, &audit.rates, &mut findings);
-                report::cycles(book, &circle::find(book, &shown, &pasts), &mut findings);
+                report::cycles(book, &cycle::find(book, &shown, &pasts), &mut findings);
             }
             Err(reason) => findings.undecided(reason),
         }

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::faults::{Fault, faults};
-use crate::history::book::Act;
+use crate::history::version_index::Act;
 use crate::history::{Event, Operation, Outcome};
 
 /// How long ordinary reads may lag behind, unless they are marked as final.

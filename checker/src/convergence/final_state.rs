@@ -1,10 +1,10 @@
 //! What there is of a key in the end, and whose work it is.
 //!
-//! [`ending`] has the answers by which checks judge that, [`holding`] what they show, [`causes`] what was rightly replaced,
-//! [`outdone`] what lost by its timestamp, and [`remains`] what is left, with all that may excuse a missing write.
+//! [`responses`] has the answers by which checks judge that, [`contents`] what they show, [`replaced`] what was rightly replaced,
+//! [`superseded`] what lost by its timestamp, and [`survivors`] what is left, with all that may excuse a missing write.
 
-pub(crate) mod causes;
-pub(crate) mod ending;
-pub(crate) mod holding;
-pub(crate) mod outdone;
-pub(crate) mod remains;
+pub(crate) mod contents;
+pub(crate) mod replaced;
+pub(crate) mod responses;
+pub(crate) mod superseded;
+pub(crate) mod survivors;

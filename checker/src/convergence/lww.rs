@@ -5,7 +5,7 @@
 //! store. `lost-against-lww` is the opposite, and there are two proofs of it:
 //!
 //! 1. An answer's clock covers an acknowledged write's dot, but the answer's timestamp is less than the write's.
-//! 2. In the end ([`super::final_state::ending`]) all answers' timestamps are less than that of an acknowledged write.
+//! 2. In the end ([`super::final_state::responses`]) all answers' timestamps are less than that of an acknowledged write.
 //!
 //! **What is sound.** Timestamps are what the answers say, so a write that was never answered cannot mislead:
 //! if it is shown, its timestamp is. Only a *delete* can hide: a greater one may have won, its tombstone been
@@ -35,22 +35,22 @@ use std::collections::HashMap;
 use losses::Losses;
 use rustc_hash::FxHashMap;
 
-use super::final_state::causes::{self, Causes};
-use super::final_state::ending::{End, Quiet};
-use super::final_state::holding::shows;
-use super::final_state::outdone::{Newest, Outdone};
-use super::final_state::remains::versions_of;
+use super::final_state::contents::shows;
+use super::final_state::replaced::{self, Causes};
+use super::final_state::responses::{End, Quiet};
+use super::final_state::superseded::{Newest, Outdone};
+use super::final_state::survivors::versions_of;
 use super::proof::{Tally, finding, state};
 use super::replicas::SETTLE;
 use super::sensitivity::{FaultKind, Scope, measure};
 use crate::anomaly;
+use crate::collections::counter_search;
 use crate::finding::Finding;
 use crate::finding::facts::eventual::{Basis, EventualFacts, Timestamp};
-use crate::findings::Findings;
-use crate::history::book::{Act, ActorId, Book, Dot, Moment, Place, Rules, Stamp};
+use crate::history::version_index::{Act, ActorId, Book, Dot, Moment, Place, Rules, Stamp};
 use crate::history::{History, Outcome};
-use crate::lists::counted;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
+use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, CheckResult, Report};
 
 /// The audit of a store in which the last writer wins. Its name in verdicts is `lww`.
@@ -86,7 +86,7 @@ impl Check for Lww {
         let book = history.book(Rules { lww: true, ..Rules::default() });
         let quiet = Quiet::new(history.events(), self.settle);
         let mut audit = Audit { book, findings: Findings::new(), counts: Counts::default() };
-        for places in causes::by_key(book).iter() {
+        for places in replaced::by_key(book).iter() {
             let key = KeyAudit::new(book, places);
             audit.counts.writes += key.writes.len() as u64;
             let mut lost = Tally::new();
@@ -157,7 +157,7 @@ impl<'h> KeyAudit<'h> {
                 let before = key.deletes.last().map_or(stamp, |&(_, newest)| newest);
                 key.deletes.push((entry.call, stamp.max(before)));
             }
-            if causes::is_sent_with_context(book, place) {
+            if replaced::is_sent_with_context(book, place) {
                 let mut covered = key.sent.last().map_or_else(Causes::nothing, |sent| sent.covered.clone());
                 covered.join(book.sent(place));
                 let newest = covered.clock().map_or(Some(Newest::Unknown), |clock| outdone.newest(clock));
@@ -192,7 +192,7 @@ impl<'h> KeyAudit<'h> {
         came: Moment,
     ) -> Option<(Stamp<'h>, Place)> {
         let line = self.lines.get(&seen.actor)?;
-        let upto = counted::upto(line, seen.counter, |write| write.counter);
+        let upto = counter_search::upto(line, seen.counter, |write| write.counter);
         let best = line.get(upto.checked_sub(1)?)?.best;
         if Some(best.0) <= shown || !self.may_be_replaced(book.own_dot(best.1), best.0, came) {
             return Some(best).filter(|_| Some(best.0) > shown);

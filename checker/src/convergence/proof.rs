@@ -5,12 +5,12 @@ use std::hash::Hash;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
-use super::final_state::ending::End;
-use super::final_state::holding::written;
+use super::final_state::contents::written;
+use super::final_state::responses::End;
 use crate::anomaly::{ABORTED_READ, FUTURE_READ, LOST_ELEMENT, PHANTOM_VALUE};
 use crate::finding::facts::eventual::{EventualFacts, State};
 use crate::finding::{Finding, Op};
-use crate::history::book::{Book, Order, Place};
+use crate::history::version_index::{Book, Order, Place};
 use crate::history::{Operation, Outcome};
 
 /// The operation at a place, as facts cite it.

@@ -1,7 +1,7 @@
 //! Convergence: once the faults are healed and the writes have stopped, do all replicas come to hold the same,
 //! and is everything in it that was acknowledged?
 //!
-//! The end of a key is what [`super::final_state::ending`] says. Two things are judged.
+//! The end of a key is what [`super::final_state::responses`] says. Two things are judged.
 //!
 //! **`diverged`**: two answers of the end show different versions, or different values. A replica that has
 //! collected a tombstone holds nothing, and agrees with one that still has it; two different tombstones do not
@@ -20,7 +20,7 @@
 //!
 //! **`lost-write`**: an acknowledged write that ended before the end and is in no answer of it, although
 //! nothing can have replaced it. By clocks: its dot is not among the versions, and neither they, nor any delete
-//! that did not fail (whose tombstone may have been collected), can have replaced it ([`super::final_state::causes`]). A
+//! that did not fail (whose tombstone may have been collected), can have replaced it ([`super::final_state::replaced`]). A
 //! version of the end whose write was never answered may have replaced whatever the clock beside it covers.
 //! Where the greatest timestamp wins ([`Rules::lww`]), one that is not less than the write's excuses it too: of
 //! a version, or of a delete; and so does any context that a write was sent with and that covers it, or a version
@@ -45,18 +45,18 @@ use rustc_hash::FxHashSet;
 use serde_json::Value;
 
 pub use super::final_reads::SETTLE;
-use super::final_state::causes;
-use super::final_state::ending::{End, Ending, Quiet, Source};
-use super::final_state::holding::{Agreement, Holding, agreement, elements, shows};
-use super::final_state::remains::Remains;
+use super::final_state::contents::{Agreement, Holding, agreement, elements, shows};
+use super::final_state::replaced;
+use super::final_state::responses::{End, Ending, Quiet, Source};
+use super::final_state::survivors::Remains;
 use super::proof::{final_reads, finding, op, state};
 use super::sensitivity::{FaultKind, Scope, measure};
 use crate::anomaly::{DIVERGED, LOST_AGAINST_LWW, LOST_ELEMENT, LOST_WRITE, SIBLING_LOST};
 use crate::finding::facts::eventual::{EventualFacts, SetState};
-use crate::findings::{Findings, distribution};
-use crate::history::book::{Act, Book, Place, Rules, covers};
+use crate::history::version_index::{Act, Book, Place, Rules, covers};
 use crate::history::{History, Operation, Outcome};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
+use crate::verdict::collector::{Findings, distribution};
 use crate::verdict::{Budget, Check, CheckResult, Report};
 
 /// Missing elements that a finding lists. All are counted.
@@ -121,7 +121,7 @@ impl Check for Convergence {
             converged_ms: Vec::new(),
             counts: Counts::default(),
         };
-        for places in causes::by_key(book).iter() {
+        for places in replaced::by_key(book).iter() {
             audit.key(places, quiet.ending(book, places));
         }
         audit.report(self.settle)

@@ -4,8 +4,8 @@
 //! to see that, each a proof by itself:
 //!
 //! 1. An answer whose clock covers the delete's dot shows a version that the delete replaced for certain
-//!    ([`super::final_state::causes::at_least`]). Who knows of the delete cannot still have what it replaced.
-//! 2. In the end ([`super::final_state::ending`]) every replica shows such a version, whatever its clock says: the delete
+//!    ([`super::final_state::replaced::at_least`]). Who knows of the delete cannot still have what it replaced.
+//! 2. In the end ([`super::final_state::responses`]) every replica shows such a version, whatever its clock says: the delete
 //!    was forgotten before all had seen it, as happens when a tombstone is collected too early.
 //! 3. Where there are no dots: in the end all show a value that one write alone can have written, and an
 //!    acknowledged delete replaced it: the delete itself said so (`observed`); or the write had ended before
@@ -35,20 +35,20 @@ use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::faults::faults;
-use super::final_state::causes;
-use super::final_state::ending::{End, Quiet};
-use super::final_state::holding::{Agreement, agreement, first_seen, shows, written, written_twice};
+use super::final_state::contents::{Agreement, agreement, first_seen, shows, written, written_twice};
+use super::final_state::replaced;
+use super::final_state::responses::{End, Quiet};
 use super::proof::{Tally, final_reads, finding, op, state};
 use super::replicas::SETTLE;
 use super::sensitivity::{FaultKind, Scope, measure};
 use crate::anomaly;
+use crate::collections::counter_search;
 use crate::finding::Finding;
 use crate::finding::facts::eventual::{Basis, EventualFacts};
-use crate::findings::Findings;
-use crate::history::book::{Act, ActorId, Book, Dot, Order, Place, Rules, covers};
+use crate::history::version_index::{Act, ActorId, Book, Dot, Order, Place, Rules, covers};
 use crate::history::{History, Outcome};
-use crate::lists::counted;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
+use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, CheckResult, Report};
 
 /// The check that deleted items stay deleted. Its name in verdicts is `resurrection`.
@@ -94,7 +94,7 @@ impl Check for Resurrection {
             Audit { book, rules: self.rules, findings: Findings::new(), counts: Counts::default() };
         let is_skewed = faults(history.events()).iter().any(|fault| fault.kind == "clock");
         let mut sets = Sets::new(book, self.rules, is_skewed);
-        for places in causes::by_key(book).iter() {
+        for places in replaced::by_key(book).iter() {
             if self.is_set
                 && places.iter().any(|&place| book.operation(place).f() == "remove")
                 && let Some(end) = quiet.ending(book, places).seen()
@@ -177,7 +177,7 @@ impl Audit<'_, '_> {
         let book = self.book;
         let mut lines: FxHashMap<ActorId, Line> = HashMap::default();
         for &delete in deletes {
-            if let (Some(dot), Some(replaced)) = (book.own_dot(delete), causes::at_least(book, delete)) {
+            if let (Some(dot), Some(replaced)) = (book.own_dot(delete), replaced::at_least(book, delete)) {
                 let mut replaced = replaced.to_vec();
                 exclude(&mut replaced, dot);
                 lines.entry(dot.actor).or_default().0.push((dot.counter, replaced));
@@ -187,14 +187,14 @@ impl Audit<'_, '_> {
             line.0.sort_by_key(|&(counter, _)| counter);
             for at in 1..line.0.len() {
                 let (before, rest) = line.0.split_at_mut(at);
-                causes::join(&mut rest[0].1, &before[at - 1].1);
+                replaced::join(&mut rest[0].1, &before[at - 1].1);
             }
         }
         for &answer in places.iter().filter(|&&place| shows(book, place)) {
             let (Some(clock), Some(dots)) = (book.clock(answer), book.dots(answer)) else { continue };
             let known = clock.iter().filter_map(|seen| {
                 let line = &lines.get(&seen.actor)?.0;
-                let upto = counted::upto(line, seen.counter, |&(counter, _)| counter);
+                let upto = counter_search::upto(line, seen.counter, |&(counter, _)| counter);
                 line.get(upto.checked_sub(1)?).map(|(_, replaced)| replaced)
             });
             let mut known = known.peekable();
@@ -224,7 +224,7 @@ impl Audit<'_, '_> {
                     .is_some_and(|(clock, own)| covers(clock, own)),
                 Basis::FinalReads => end.is_some_and(|end| book.entry_at(delete).end < end.since),
             };
-            must_be_known && causes::replaced(book, delete, back.version)
+            must_be_known && replaced::replaced(book, delete, back.version)
         };
         if let Some(&delete) = deletes.iter().find(did_it) {
             let finding = self.finding(book.writer(back.version), delete, back.read, back.basis, end);
@@ -269,7 +269,7 @@ impl Audit<'_, '_> {
             Some(shared) => {
                 let is_back = |dot: &Dot| {
                     self.is_value(answer, *dot)
-                        && deletes.iter().any(|&delete| causes::replaced(book, delete, *dot))
+                        && deletes.iter().any(|&delete| replaced::replaced(book, delete, *dot))
                 };
                 for version in shared.into_iter().filter(is_back) {
                     back.add_if_new(version, Back { read: answer, version, basis: Basis::FinalReads });

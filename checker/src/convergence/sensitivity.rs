@@ -28,16 +28,16 @@
 //! history is judged. Fewer faults are tried where the plan's operations do not suffice, or it says stop. A
 //! history that does not pass, or a key that does not, is left out: what would show there is known already.
 
-mod looks;
-mod promised;
+mod acknowledged;
+mod mutations;
 
 #[cfg(test)]
 mod tests;
 
-use looks::{Change, Subject};
+use mutations::{Change, Subject};
 
+use crate::collections::parallel::in_parallel;
 use crate::history::{Event, History};
-use crate::parallel::in_parallel;
 use crate::sensitivity::{
     self as sampling, AMID_WRITES, Dice, EXCUSED, NO_LATER_READ, Reason, Sensitivity, SensitivityPlan,
     UNDECIDED, tallies,

@@ -1,7 +1,7 @@
 //! The four session guarantees (Terry et al. 1994), for each client, in the store's own version order.
 //!
 //! A session is what one client did, one operation after the other; it goes on under a new process number
-//! after an operation of unknown outcome. Of an answered operation, in words of [`order`](crate::history::book):
+//! after an operation of unknown outcome. Of an answered operation, in words of [`order`](crate::history::version_index):
 //!
 //! | guarantee | a read lacks … | a write lacks … |
 //! |---|---|---|
@@ -32,23 +32,23 @@
 //! O(n) memory beside s² numbers where all see all. The budget's steps bound what the other sessions cost; if
 //! they run out, that part is *unknown* from there on.
 
+mod dependencies;
 mod report;
-mod sight;
 
 use super::sensitivity::{FaultKind, Scope, measure};
-use super::session_view::lives::Lives;
-use super::session_view::parts::{PartId, Parts};
-use super::session_view::shown::Shown;
-use super::session_view::trails::{Logs, Missing, Trails};
+use super::session_view::incarnations::Lives;
+use super::session_view::logs::{Logs, Missing, Trails};
+use super::session_view::observed_writes::Shown;
+use super::session_view::segments::{PartId, Parts};
 use super::stats;
 use crate::anomaly;
+use crate::collections::ids::{Id, IdVec, ids};
 use crate::history::History;
-use crate::history::book::{Act, Book, Dot, Order, Place, Rules};
-use crate::ids::{Id, IdVec, ids};
+use crate::history::version_index::{Act, Book, Dot, Order, Place, Rules};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::{Budget, Check, CheckResult, Report};
+use dependencies::{Sighting, Sights};
 use report::Violations;
-use sight::{Sighting, Sights};
 
 /// The check of the four session guarantees. Its name in verdicts is `sessions`.
 #[derive(Debug, Clone, Copy, Default)]

@@ -25,7 +25,7 @@
 //! than convergence a read may lag behind, so "lost" presumes that a set's last read is a final one. Where the
 //! replicas themselves were read (`replica-read`), these decide: an element that one of them holds in the end is not
 //! lost, whatever a read said (whether they agree is for [`super::replicas`] to say), and one that was acknowledged
-//! before the end ([`super::final_state::ending`]), that nobody tried to remove, and that all of them were asked for and none holds
+//! before the end ([`super::final_state::responses`]), that nobody tried to remove, and that all of them were asked for and none holds
 //! is lost, although an ordinary read may have shown it: that read had merged it from somewhere else. Without replica reads,
 //! an element that every final read has is not lost, and one that only some have is `diverged`.
 //!
@@ -44,10 +44,10 @@ use super::faults::{Fault, faults};
 use super::final_reads::{Quiet, SETTLE, Timing, superseded};
 use super::proof::Tally;
 use super::sensitivity::{FaultKind, Scope, measure};
-use crate::findings::Findings;
+use crate::collections::ids::{Id, IdVec, ids};
 use crate::history::{History, Key, Operation, Outcome, REPLICA_READ, ValueKey};
-use crate::ids::{Id, IdVec, ids};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
+use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, CheckResult, Report};
 
 const NANOSECONDS_PER_MS: u64 = 1_000_000;

@@ -4,12 +4,12 @@
 //!
 //! - **`sibling-lost`**: an answer's clock covers an acknowledged write's dot, the version is not among the
 //!   answer's, and nothing can have replaced it: neither the versions that are there, nor a delete that was
-//!   invoked before the answer came ([`super::final_state::causes::at_most`]). It knew of the write and dropped it. Also, two
+//!   invoked before the answer came ([`super::final_state::replaced::at_most`]). It knew of the write and dropped it. Also, two
 //!   acknowledged writes that were told the same dot: one of them is not told from the other any more. (Not
 //!   where they carry the same token: then they are one write, sent twice.)
 //! - **`false-conflict`**: two versions in one answer, of which the writer of one had replaced the other for
-//!   certain ([`super::final_state::causes::at_least`]).
-//! - **`unresolved-siblings`**: in the end ([`super::final_state::ending`]) an answer shows several versions, one of which an
+//!   certain ([`super::final_state::replaced::at_least`]).
+//! - **`unresolved-siblings`**: in the end ([`super::final_state::responses`]) an answer shows several versions, one of which an
 //!   acknowledged write had replaced together with a sibling that some read had shown beside it: that write
 //!   reconciled them, and the reconciliation did not reach everybody.
 //!
@@ -32,20 +32,20 @@ use std::collections::{HashMap, HashSet};
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
-use super::final_state::causes::{self, Causes};
-use super::final_state::ending::{End, Quiet};
-use super::final_state::holding::shows;
+use super::final_state::contents::shows;
+use super::final_state::replaced::{self, Causes};
+use super::final_state::responses::{End, Quiet};
 use super::proof::{Tally, finding, op, state};
 use super::replicas::SETTLE;
 use super::sensitivity::{FaultKind, Scope, measure};
 use crate::anomaly;
+use crate::collections::counter_search;
 use crate::finding::Finding;
 use crate::finding::facts::eventual::EventualFacts;
-use crate::findings::Findings;
-use crate::history::book::{Act, ActorId, Book, Dot, Moment, Place, Rules, counter, covers};
+use crate::history::version_index::{Act, ActorId, Book, Dot, Moment, Place, Rules, counter, covers};
 use crate::history::{History, Outcome};
-use crate::lists::counted;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
+use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, CheckResult, Report};
 
 /// The check of siblings. Its name in verdicts is `siblings`.
@@ -88,7 +88,7 @@ impl Check for Siblings {
         let quiet = Quiet::new(history.events(), self.settle);
         let mut audit = Audit { book, findings: Findings::new(), counts: Counts::default() };
         let mut elements = 0;
-        for places in causes::by_key(book).iter() {
+        for places in replaced::by_key(book).iter() {
             let (mut losses, mut conflicts) = (Tally::new(), Tally::new());
             audit.same_dots(places, &mut losses);
             for &answer in places.iter().filter(|&&place| shows(book, place)) {
@@ -145,7 +145,7 @@ impl Versions {
                 by_actor.entry(dot.actor).or_default().push((dot.counter, place));
             }
             if entry.act == Act::Delete && entry.outcome != Outcome::Fail {
-                replaced.join(causes::at_most(book, place));
+                replaced.join(replaced::at_most(book, place));
                 deletes.push((entry.call, replaced.clone()));
             }
         }
@@ -199,7 +199,8 @@ impl Audit<'_, '_> {
         }
         for &newer in dots {
             let Some(writer) = self.book.writer(newer) else { continue };
-            if let Some(&replaced) = dots.iter().find(|&&older| causes::replaced(self.book, writer, older)) {
+            if let Some(&replaced) = dots.iter().find(|&&older| replaced::replaced(self.book, writer, older))
+            {
                 conflicts.add(writer, Conflict { write: writer, replaced, read: answer });
             }
         }
@@ -238,10 +239,10 @@ impl Audit<'_, '_> {
         let book = self.book;
         for &answer in places.iter().filter(|&&place| shows(book, place)) {
             let (Some(clock), Some(dots)) = (book.clock(answer), book.dots(answer)) else { continue };
-            let Causes::Covered(replaced) = causes::of_versions(book, dots) else { continue };
+            let Causes::Covered(replaced) = replaced::of_versions(book, dots) else { continue };
             for &seen in clock {
                 let Some(line) = versions.by_actor.get(&seen.actor) else { continue };
-                let from = counted::upto(line, counter(&replaced, seen.actor), |&(own, _)| own);
+                let from = counter_search::upto(line, counter(&replaced, seen.actor), |&(own, _)| own);
                 for &(own, write) in line[from..].iter().take_while(|&&(own, _)| own <= seen.counter) {
                     let dot = Dot { actor: seen.actor, counter: own };
                     let excused =
@@ -296,7 +297,7 @@ impl Audit<'_, '_> {
         let writes: Vec<Place> = places.iter().filter(is_write).copied().collect();
         let mut replaced = Vec::new();
         for &write in &writes {
-            causes::join(&mut replaced, causes::at_least(book, write).unwrap_or_default());
+            replaced::join(&mut replaced, replaced::at_least(book, write).unwrap_or_default());
         }
         let mut reported: Vec<Dot> = Vec::new();
         let mut reconcilers: FxHashSet<Place> = HashSet::default();
@@ -319,13 +320,13 @@ impl Audit<'_, '_> {
     /// before that.
     fn reconciled(&self, places: &[Place], writes: &[Place], dot: Dot) -> Option<(Place, Place)> {
         let book = self.book;
-        let write = |&&write: &&Place| causes::replaced(book, write, dot);
+        let write = |&&write: &&Place| replaced::replaced(book, write, dot);
         writes.iter().filter(write).find_map(|&write| {
             let saw = |&&read: &&Place| {
                 let came_before = book.entry_at(read).end < book.entry_at(write).call;
                 let dots = book.dots(read).unwrap_or_default();
                 let with_another =
-                    || dots.iter().any(|&other| other != dot && causes::replaced(book, write, other));
+                    || dots.iter().any(|&other| other != dot && replaced::replaced(book, write, other));
                 shows(book, read) && came_before && dots.contains(&dot) && with_another()
             };
             places.iter().find(saw).map(|&read| (write, read))

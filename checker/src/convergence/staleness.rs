@@ -24,27 +24,27 @@
 //! clocks: each actor), which count and find the first among those beyond a place in O(log n). A read that
 //! includes the newest of everything is fresh at once. O(n (log n + a)) for a actors of a key, O(n) memory.
 
-mod column;
 mod distribution;
+mod write_index;
 
 use std::time::Duration;
 
 use super::proof::{Tally, finding, state};
 use super::sensitivity::{FaultKind, Scope, measure};
-use super::session_view::lives::Lives;
-use super::session_view::trails::Logs;
+use super::session_view::incarnations::Lives;
+use super::session_view::logs::Logs;
 use super::stats;
 use crate::anomaly;
+use crate::collections::ids::IdVec;
 use crate::finding::Finding;
 use crate::finding::facts::eventual::EventualFacts;
-use crate::findings::Findings;
 use crate::history::History;
-use crate::history::book::{Act, Book, KeyId, LifeId, Order, Place, Rules, counter};
-use crate::ids::IdVec;
+use crate::history::version_index::{Act, Book, KeyId, LifeId, Order, Place, Rules, counter};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
+use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, CheckResult, Report};
-use column::{Column, ColumnId};
 use distribution::Distribution;
+use write_index::{Column, ColumnId};
 
 /// The check of staleness. Its name in verdicts is `staleness`. Without a bound it measures only.
 #[derive(Debug, Clone, Copy, Default)]
@@ -127,7 +127,7 @@ impl<'b, 'h> Audit<'b, 'h> {
     fn new(book: &'b Book<'h>, max_ns: Option<u64>) -> Self {
         let mut written = IdVec::from(vec![Written::default(); book.lives()]);
         let writes = book.entries.ids().filter_map(|place| life_written(book, place));
-        let columns = column::all(book, |life, column| written[life].columns.push((column, None)));
+        let columns = write_index::all(book, |life, column| written[life].columns.push((column, None)));
         Self {
             book,
             max_ns,
@@ -162,11 +162,11 @@ impl<'b, 'h> Audit<'b, 'h> {
         self.lives.seen(self.book, place, life);
         let written = &mut self.written[life];
         self.logs.push(life, (), dot.as_slice(), self.book.needs(place));
-        if let Some((column, value)) = column::of(self.book, place) {
+        if let Some((column, value)) = write_index::of(self.book, place) {
             self.columns[column].push(value, place);
             let newest = written.columns.iter_mut().find(|(number, _)| *number == column);
             if let Some((_, newest)) = newest {
-                let known = newest.and_then(|known| column::of(self.book, known));
+                let known = newest.and_then(|known| write_index::of(self.book, known));
                 if known.is_none_or(|(_, known)| known < value) {
                     *newest = Some(place);
                 }

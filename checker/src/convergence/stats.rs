@@ -2,9 +2,9 @@
 
 use serde_json::{Map, Value, json};
 
-use crate::findings::Findings;
-use crate::history::book::{Act, Book, Entry, Order};
-use crate::wording::named;
+use crate::finding::wording::named;
+use crate::history::version_index::{Act, Book, Entry, Order};
+use crate::verdict::collector::Findings;
 
 /// Operations that were judged, and those of them that did not keep the promise.
 #[derive(Debug, Clone, Copy, Default)]

@@ -29,7 +29,7 @@ pub(super) fn is_unbounded(read: &Operation<'_>) -> bool {
 
 /// Says that `subject` still lacked something in this read.
 pub(super) fn missed(subject: &str, read: &Operation<'_>, lacking: &str) -> String {
-    let when = crate::wording::when(read, true);
+    let when = crate::finding::wording::when(read, true);
     format!(
         "{subject} had not caught up at the deadline {when}. It may only be late: --catch-up waits longer, and \
          --max-lag makes this a violation. {lacking}"

@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 
 use crate::finding::Op;
 use crate::finding::facts::copies::Restore;
-use crate::findings::Findings;
 use crate::history::{History, Operation, Outcome};
+use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, CheckResult, Report};
 pub(crate) use format::is_contents;
 pub use format::{BACKUP, Contents, RESTORE, RESTORE_STEP, Request, Source};

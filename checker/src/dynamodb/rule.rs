@@ -6,8 +6,8 @@ use super::call::{Call, Calls, Schema};
 use super::item::Item;
 use crate::finding::facts::dynamodb::{CallFacts, CallRule, DynamodbFacts};
 use crate::finding::{Finding, Op};
-use crate::findings::Findings;
 use crate::history::{Key, Operation};
+use crate::verdict::collector::Findings;
 
 /// Harmless deviations from DynamoDB's responses: the position of the call, and what was odd.
 pub(super) type Oddities = BTreeSet<(usize, &'static str)>;

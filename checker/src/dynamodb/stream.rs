@@ -16,11 +16,11 @@ use crate::anomaly::dynamodb::{
     DUPLICATE_STREAM_RECORD, LOST_STREAM_RECORD, REORDERED_STREAM_RECORD, WRONG_STREAM_METADATA,
 };
 use crate::finding::facts::dynamodb::stream::StreamFacts;
-use crate::findings::Findings;
+use crate::finding::wording::{listed, shown};
 use crate::history::{History, Key, Operation, Outcome, POLL};
 use crate::sensitivity::{INDETERMINATE, Sampled, Sensitivity, SensitivityPlan, tallies};
+use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, CheckResult, Report};
-use crate::wording::{listed, shown};
 pub use changes::CLOSING_AGAIN;
 use changes::{Delivery, Writes, finding};
 pub use record::{Change, StreamRecord};

@@ -15,25 +15,25 @@
 mod ordering;
 mod outline;
 mod placed;
-mod reading;
 mod search;
+mod semantics;
 mod strength;
 mod symbols;
 
 use std::collections::BTreeMap;
 
 use outline::Outline;
-use reading::{Excluded, Reading};
 use search::{Exhausted, linearizable};
+use semantics::{Excluded, Reading};
 pub use strength::Strength;
 use strength::{Decision, prove};
 
-use super::aside;
-pub use super::fault::CertificateFault;
+pub use super::error::CertificateFault;
+use super::exclusion;
 use crate::anomaly::{DOUBLE_APPLY, NONLINEARIZABLE};
+use crate::collections::parallel::in_parallel;
 use crate::history::{Event, EventType, Key, Operation, Outcome, by_key, pair};
 use crate::model::Model;
-use crate::parallel::in_parallel;
 use crate::verdict::{Anomaly, Dropped, Facet};
 
 /// What one certificate may cost, in steps of the search.
@@ -91,7 +91,7 @@ impl Findings<'_> {
     fn verify(&self, anomalies: &[&Anomaly]) -> Vec<Result<(), CertificateFault>> {
         let is_register = matches!(self.model, "register" | "cas-register");
         let dropped: Vec<&[Dropped]> = anomalies.iter().map(|anomaly| anomaly.dropped.as_slice()).collect();
-        let changes = if is_register { aside::changes(&self.object, &dropped) } else { Vec::new() };
+        let changes = if is_register { exclusion::changes(&self.object, &dropped) } else { Vec::new() };
         let failures = if is_register { BTreeMap::new() } else { self.failures(&dropped) };
         let mut object = self.object.clone();
         let mut answers = Vec::with_capacity(anomalies.len());
@@ -144,22 +144,22 @@ impl Findings<'_> {
         match self.model {
             "register" | "cas-register" => of_register(object, &members, anomaly.irreducible, STEPS).1,
             "multi-register" => {
-                claim.verify(reading::multi_register::read, &ordering::multi_register::can_be_ordered)
+                claim.verify(semantics::multi_register::read, &ordering::multi_register::can_be_ordered)
             }
-            "counter" => claim.verify(reading::counter::read, &ordering::counter::can_be_ordered),
-            "set" => claim.verify(reading::set::read, &ordering::set::can_be_ordered),
+            "counter" => claim.verify(semantics::counter::read, &ordering::counter::can_be_ordered),
+            "set" => claim.verify(semantics::set::read, &ordering::set::can_be_ordered),
             "queue"
                 if (anomaly.kind != NONLINEARIZABLE || object.iter().any(|op| op.f() == "drain"))
-                    && reading::queue::are_unique(object) =>
+                    && semantics::queue::are_unique(object) =>
             {
-                claim.verify(reading::queue::read_unique, &ordering::queue::can_be_ordered)
+                claim.verify(semantics::queue::read_unique, &ordering::queue::can_be_ordered)
             }
-            "queue" => claim.verify(reading::queue::read, &ordering::queue::can_be_ordered),
+            "queue" => claim.verify(semantics::queue::read, &ordering::queue::can_be_ordered),
             "unordered-queue" => {
-                claim.verify(reading::unordered_queue::read, &ordering::unordered_queue::can_be_ordered)
+                claim.verify(semantics::unordered_queue::read, &ordering::unordered_queue::can_be_ordered)
             }
-            "kv" => claim.verify(reading::kv::read, &ordering::kv::can_be_ordered),
-            "mutex" => claim.verify(reading::mutex::read, &ordering::mutex::can_be_ordered),
+            "kv" => claim.verify(semantics::kv::read, &ordering::kv::can_be_ordered),
+            "mutex" => claim.verify(semantics::mutex::read, &ordering::mutex::can_be_ordered),
             _ => Err(CertificateFault::Undecided { why: "there is no verifier for this model" }),
         }
     }
@@ -179,7 +179,7 @@ impl Claim<'_> {
         read: Reading<O>,
         can_be_ordered: Decision<'_, O>,
     ) -> Result<(), CertificateFault> {
-        let (operations, indexes) = reading::strengths(self.object, self.dropped, read);
+        let (operations, indexes) = semantics::strengths(self.object, self.dropped, read);
         let place = |index: &u64| indexes.binary_search(index).ok();
         let Anomaly { ops: members, irreducible, .. } = self.anomaly;
         let places: Vec<usize> = members.iter().filter_map(place).collect();

@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, HashMap};
 use serde_json::Value;
 use transactions::{Told, answers, is_read, part, precedes, reads, steps, writes};
 
-use super::fault::CertificateFault;
+use super::error::CertificateFault;
 use crate::anomaly::{self, Anomaly, Dependency, DependencyKind};
 use crate::history::{Event, Operation, Outcome, pair};
 

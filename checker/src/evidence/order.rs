@@ -16,7 +16,7 @@ use std::collections::{HashMap, HashSet};
 
 use serde_json::Value;
 
-use super::table::{Effect, recorded};
+use super::register_semantics::{Effect, recorded};
 use crate::history::{Moment, Operation, Outcome};
 use crate::model::register::{ABSENT, Need, RegisterOp};
 use crate::model::{END, Job, JobId, Model};

@@ -8,7 +8,7 @@ use std::collections::HashSet;
 
 use serde_json::Value;
 
-use super::fault::CertificateFault;
+use super::error::CertificateFault;
 use crate::anomaly;
 use crate::history::{self, Event, Operation, Outcome, by_key, pair};
 use crate::verdict::Anomaly;

@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use super::op::Op;
+use crate::finding::wording::{self, clipped, shown};
 use crate::history::{Operation, Outcome};
-use crate::wording::{self, clipped, shown};
 
 const INITIAL: &str = "the initial state";
 

@@ -22,7 +22,7 @@ impl Moment {
     #[inline]
     #[must_use]
     pub fn of(position: usize) -> Self {
-        Self(crate::ids::number(position).get())
+        Self(crate::collections::ids::number(position).get())
     }
 
     /// That of an event which may not have come: if it did not, the end.

@@ -9,9 +9,9 @@ use std::collections::BTreeMap;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
-use super::said::is_argument;
+use super::payload::is_argument;
 use super::{Consistency, Event, EventType, Key, KeyId, LazyValue, Number};
-use crate::ids::IdVec;
+use crate::collections::ids::IdVec;
 
 /// What is known of an operation once the history has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -110,7 +110,7 @@ impl<'h> Operation<'h> {
     }
 
     /// Whether the argument stands in the completion only.
-    pub(super) fn argument_came_late(&self) -> bool {
+    pub(crate) fn argument_came_late(&self) -> bool {
         self.invocation.value.is_null() && !self.argument_told().is_null()
     }
 

@@ -7,7 +7,7 @@ use std::collections::HashMap;
 
 use rustc_hash::FxHashMap;
 
-use super::said::{TRANSACTION, contradicts};
+use super::payload::{TRANSACTION, contradicts};
 use super::{Event, EventType, Key, Operation, Outcome, Process};
 
 /// Why a sequence of events is not a history. Every message names the event by its `index`.

@@ -21,24 +21,24 @@
 //! This is Jepsen's bank check, with the weaker reads added. It does not look for an order of the
 //! transactions; it refutes only what no order can explain.
 
-mod ending;
-mod open;
+mod concurrent_transfers;
+mod final_total;
 mod sensitivity;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ending::Ending;
-use open::Open;
+use concurrent_transfers::Open;
+use final_total::Ending;
 use serde_json::Value;
 
 use crate::anomaly;
 use crate::finding::facts::bank::{Amount, BankFacts};
+use crate::finding::wording::shown;
 use crate::finding::{Finding, Op};
-use crate::findings::Findings;
 use crate::history::{History, Operation, Outcome};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
+use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, CheckResult, Report};
-use crate::wording::shown;
 
 /// What each account holds.
 pub type Balances = BTreeMap<String, i64>;

@@ -38,8 +38,8 @@ use sweep::{Cause, End, sweep};
 use super::bank::{Balances, Bank, Blame, Transfer, WrongTotals, is_snapshot, reads};
 use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY};
 use crate::finding::Finding;
-use crate::findings::Findings;
 use crate::history::{History, Operation};
+use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, CheckResult, Report};
 
 /// Search steps for a history of any size, and for each of its operations.

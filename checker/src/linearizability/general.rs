@@ -33,21 +33,21 @@
 //! The answer never depends on time or scheduling: work is counted in steps and in bytes.
 
 mod beam;
-mod book;
+mod configuration;
+mod configuration_set;
 mod hash;
-mod row;
+mod open_jobs;
+mod paths;
 mod search;
 mod states;
-mod store;
 mod timeline;
-mod trail;
 
 use beam::Beam;
 use search::Search;
 use timeline::Timeline;
 
+use crate::collections::ids::numbered;
 use crate::history::Moment;
-use crate::ids::numbered;
 use crate::model::Model;
 pub use crate::model::{END, Job, JobId};
 

@@ -18,7 +18,7 @@
 //! [`window`] runs the same steps on a history that is still being made, and forgets what is certain.
 //!
 //! The answer is an order that anyone can replay, or a [`Conflict`]: a few jobs that are suspected to
-//! contradict each other. A conflict is not yet a certificate: [`super::certificate`] makes it one.
+//! contradict each other. A conflict is not yet a certificate: [`super::counterexample::certificate`] makes it one.
 //!
 //! What it must never do: search the history. (A repair searches, but only short stretches, and it need not
 //! succeed.) What it cannot decide (a value with two writers, an opaque refusal that no repair satisfies,
@@ -29,8 +29,8 @@ mod blocks;
 mod facts;
 mod opaque;
 mod repair;
+mod sweep_state;
 mod tasks;
-mod way;
 pub(crate) mod window;
 mod zones;
 
@@ -40,8 +40,8 @@ use tasks::Tasks;
 
 use super::general::Exhausted;
 pub use super::general::{END, Job, JobId, Limits};
+use crate::collections::ids::Id;
 use crate::history::Moment;
-use crate::ids::Id;
 use crate::model::register::{ABSENT, Need, RegisterOp, Symbol};
 
 /// What the algorithm finds.

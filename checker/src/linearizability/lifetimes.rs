@@ -20,8 +20,8 @@
 //! in just before any other blind write: nothing that comes after can see it.
 
 use super::general::{Guide, Job, JobId};
+use crate::collections::ids::{IdVec, numbered};
 use crate::history::Moment;
-use crate::ids::{IdVec, numbered};
 use crate::model::register::{Need, Register, RegisterOp, Symbol};
 
 /// Who ends the reign of a value.

@@ -7,47 +7,47 @@
 use serde_json::Value;
 
 use super::general::{Answer, END, Exhausted};
-use super::object::{Action, Entry, Object};
+use super::register::object::{Action, Entry, Object};
 use crate::finding::Finding;
+use crate::finding::wording::named;
 use crate::history::{Key, Moment};
 use crate::verdict::{Facet, Facets, Reach, Report, Validity};
-use crate::wording::named;
 
 /// The result for one object.
 #[derive(Debug)]
-pub(super) struct ObjectReport {
+pub(crate) struct ObjectReport {
     /// What became of the history without all that the findings set aside.
-    pub(super) rest: Answer,
-    pub(super) findings: Vec<Finding>,
+    pub(crate) rest: Answer,
+    pub(crate) findings: Vec<Finding>,
     /// What had ended before this moment is the same with what the findings set aside and without. None where nobody
     /// knows such a moment.
-    pub(super) same_until: Option<Moment>,
+    pub(crate) same_until: Option<Moment>,
     /// What is known of each sort of observation, where they are told apart.
-    pub(super) apart: Option<Apart>,
+    pub(crate) apart: Option<Apart>,
     /// What deciding it took.
-    pub(super) steps: u64,
+    pub(crate) steps: u64,
     /// What finding its certificate took.
-    pub(super) certificate_steps: u64,
+    pub(crate) certificate_steps: u64,
 }
 
 /// What is known of the sorts of observation of one object.
 #[derive(Debug)]
-pub(super) struct Apart {
+pub(crate) struct Apart {
     /// Whether reads, conditions and images can each be explained by themselves.
-    pub(super) alone: [Validity; 3],
+    pub(crate) alone: [Validity; 3],
     /// The same; but where each can and all together cannot, those that contradict each other cannot.
-    pub(super) facets: [Validity; 3],
+    pub(crate) facets: [Validity; 3],
     /// What was observed.
-    pub(super) observed: Observed,
+    pub(crate) observed: Observed,
     /// What is left of that beside the anomalies. Of the rest nobody knows whether it is right.
-    pub(super) left: Observed,
+    pub(crate) left: Observed,
     /// Observations that were excluded unchecked, because too many of them were wrong.
-    pub(super) unchecked: Option<Facet>,
+    pub(crate) unchecked: Option<Facet>,
 }
 
 /// How much was observed of an object.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Observed {
+pub(crate) struct Observed {
     reads: u64,
     /// Writes that were acknowledged.
     writes: u64,
@@ -57,7 +57,7 @@ pub(super) struct Observed {
 }
 
 impl Observed {
-    pub(super) fn of(object: &Object<'_>) -> Self {
+    pub(crate) fn of(object: &Object<'_>) -> Self {
         let count =
             |counts: fn(&Entry) -> bool| object.entries.iter().filter(|entry| counts(entry)).count() as u64;
         Self {
@@ -78,18 +78,18 @@ impl Observed {
 
 /// When an operation that says something was open.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Span {
+pub(crate) struct Span {
     /// The `index` of its invocation.
-    pub(super) index: u64,
-    pub(super) call: Moment,
+    pub(crate) index: u64,
+    pub(crate) call: Moment,
     /// [`super::END`] where it never ended.
-    pub(super) ret: Moment,
+    pub(crate) ret: Moment,
     /// Whether nobody knows if it took effect.
-    pub(super) indeterminate: bool,
+    pub(crate) indeterminate: bool,
 }
 
 /// An object that was judged.
-pub(super) trait Judged {
+pub(crate) trait Judged {
     /// Whose it is; none where events carry no key.
     fn key(&self) -> Option<&Key>;
 
@@ -98,7 +98,7 @@ pub(super) trait Judged {
 }
 
 /// Puts the findings of all objects together.
-pub(super) fn merge<O: Judged>(objects: &[O], reports: Vec<ObjectReport>) -> Report {
+pub(crate) fn merge<O: Judged>(objects: &[O], reports: Vec<ObjectReport>) -> Report {
     let objects: Vec<&dyn Judged> = objects.iter().map(|object| object as &dyn Judged).collect();
     merge_all(&objects, reports)
 }

@@ -16,8 +16,8 @@ use serde_json::Value;
 
 use super::general::{END, Job, Limits};
 use super::item::window::{SILENT, Window};
-use super::object::{Entry, action_of};
-use super::problem::as_recorded;
+use super::register::object::{Entry, action_of};
+use super::register::problem::as_recorded;
 use crate::history::{Event, EventType, Key, Moment, Operation, Outcome, Process};
 use crate::model::register::{ABSENT, Need, RegisterOp, Symbol, symbol};
 

@@ -3,7 +3,7 @@
 //! A fault is put in where it would have happened: in the store. The witness (the order that makes the
 //! history valid) is taken for what the store did. It is replayed up to a place, the store slips once, and
 //! from there every operation is answered as a store in that state answers it, until the difference is gone.
-//! A copy of the history with these answers is what an otherwise honest store would have led to ([`slip`]).
+//! A copy of the history with these answers is what an otherwise honest store would have led to ([`mutations`]).
 //!
 //! | kind | the slip |
 //! |---|---|
@@ -21,21 +21,21 @@
 //!
 //! Keys without a witness (an anomaly that is allowed, or a check that could not decide) are left out.
 
-mod slip;
+mod mutations;
 mod verdict;
 mod witness;
 
 #[cfg(test)]
 mod tests;
 
-use slip::{FaultKind, Images};
+use mutations::{FaultKind, Images};
 use witness::{Turn, Witness};
 
-use super::object::Object;
-use super::problem::Problem;
-use super::solve::Engine;
+use super::register::object::Object;
+use super::register::problem::Problem;
+use super::register::solve::Engine;
 use super::{Limits, entries_of, in_parallel, share};
-use crate::ids::Id;
+use crate::collections::ids::Id;
 use crate::sensitivity::{self as sampling, Dice, Reason, Sensitivity, SensitivityPlan, tallies};
 use crate::verdict::Budget;
 
@@ -64,7 +64,7 @@ struct Pick {
 type Outcome = Result<(), &'static Reason>;
 
 /// Measures. `objects` are those of one history.
-pub(super) fn measure(objects: &[Object<'_>], engine: Engine, plan: &SensitivityPlan<'_>) -> Sensitivity {
+pub(crate) fn measure(objects: &[Object<'_>], engine: Engine, plan: &SensitivityPlan<'_>) -> Sensitivity {
     let images = Images::of(objects);
     let budget = Budget::default();
     let all = entries_of(objects);
@@ -117,15 +117,21 @@ impl<'o, 'h> Subject<'o, 'h> {
     fn new(object: &'o Object<'h>, engine: Engine, limits: Limits) -> Option<Self> {
         let whole = Problem::whole(object);
         let witness = Witness::new(&object.entries, whole.solve(engine, limits).order?);
-        let writes = slip::writes(&object.entries);
-        let places = FaultKind::all().map(|kind| slip::places(&object.entries, &writes, &witness, kind));
+        let writes = mutations::writes(&object.entries);
+        let places = FaultKind::all().map(|kind| mutations::places(&object.entries, &writes, &witness, kind));
         Some(Self { object, whole, engine, witness, places })
     }
 
     fn outcome(&self, pick: Pick, images: &Images<'_>, seed: u64) -> Outcome {
         let mut dice = Dice::new(seed, (pick.number << 8) | (pick.kind.number() as u64 + 1));
-        let slip =
-            slip::slip(self.object, &self.witness, images, pick.kind.fault, pick.place.index(), &mut dice);
+        let slip = mutations::slip(
+            self.object,
+            &self.witness,
+            images,
+            pick.kind.fault,
+            pick.place.index(),
+            &mut dice,
+        );
         verdict::of(self, &slip)
     }
 }

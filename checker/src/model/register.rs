@@ -21,7 +21,7 @@ pub type Symbol = u32;
 
 /// The symbol of a value that so many others have symbols before.
 pub(crate) fn symbol(others: usize) -> Symbol {
-    crate::ids::number(others).get() - 1
+    crate::collections::ids::number(others).get() - 1
 }
 
 /// No item: JSON null, and the state before the first write.

@@ -14,14 +14,14 @@ use serde_json::Value;
 
 use super::answered;
 use crate::anomaly::{ABORTED_READ, FUTURE_READ, PHANTOM_VALUE};
-use crate::causes::sums::Sums;
 use crate::finding::facts::bank::{Amount, BankFacts};
 use crate::finding::{Finding, Op};
-use crate::findings::Findings;
 use crate::history::{Moment, Operation, Outcome};
 use crate::invariants::bank::{Balances, Transfer, is_snapshot, reads, whole};
 use crate::invariants::transfers::KnownCauses;
+use crate::provenance::causes::sums::Sums;
 use crate::verdict::Report;
+use crate::verdict::collector::Findings;
 
 /// Checks all balances that were read.
 pub(super) fn examine(operations: &[Operation<'_>], initial: Option<&Balances>) -> Report {

@@ -3,16 +3,16 @@
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
-use super::says::{Facet, ObjectKind};
+use super::semantics::{Facet, ObjectKind};
 use super::versions::Wrong;
 use crate::anomaly;
-use crate::causes::{Cause, Causes, Exclusion};
+use crate::collections::ids::Id;
 use crate::finding::facts::provenance::{Observation, ProvenanceFacts, Role, Versioned};
 use crate::finding::{Finding, Op};
-use crate::findings::Findings;
 use crate::history::{Event, Key, Operation, Outcome, Place};
-use crate::ids::Id;
+use crate::provenance::causes::{Cause, Causes, Exclusion};
 use crate::verdict;
+use crate::verdict::collector::Findings;
 
 /// A value that an answer shows.
 #[derive(Debug, Clone, Copy)]

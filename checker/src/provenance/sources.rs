@@ -10,8 +10,8 @@ use std::collections::HashMap;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
+use crate::collections::ids::ids;
 use crate::history::Place;
-use crate::ids::ids;
 
 ids! {
     /// The number of an object that holds values: of a key, or of a part of one.

@@ -11,11 +11,11 @@ use serde_json::Value;
 
 use super::answered;
 use super::report::{Report, Shown};
-use super::says::{Facet, ObjectKind, Said, brought, listed, shown};
+use super::semantics::{Facet, ObjectKind, Said, brought, listed, shown};
 use super::sources::{Item, ObjectId, Sources};
 use super::versions::Versions;
+use crate::collections::ids::{Id, IdVec, numbered};
 use crate::history::{KeyId, Moment, Objects, Operation, Outcome, Place};
-use crate::ids::{Id, IdVec, numbered};
 
 /// What an answer shows.
 #[derive(Clone, Copy)]

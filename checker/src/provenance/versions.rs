@@ -22,10 +22,10 @@
 use rustc_hash::{FxHashMap, FxHashSet};
 use smol_str::SmolStr;
 
-use super::says::written;
+use super::semantics::written;
 use super::sources::{Item, ObjectId};
+use crate::collections::ids::{Id, IdVec};
 use crate::history::{EventType, Moment, Name, Operation, Outcome, Place, Timestamp, Version};
-use crate::ids::{Id, IdVec};
 
 /// The name of a version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
 use super::{Dice, LEAST, Reason, SensitivityPlan, Tally};
-use crate::parallel::in_parallel;
+use crate::collections::parallel::in_parallel;
 
 /// One kind of fault: how many places there are for it, and those that were picked to be tried.
 pub(crate) struct Sampled<T> {

@@ -4,18 +4,18 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use super::component::{Component, Searched};
-use super::exclusion::Exclusions;
+use super::cycles::exclusion::Exclusions;
+use super::cycles::real_time::{Span, in_time};
+use super::cycles::search::{Step, culprits};
+use super::direct_anomalies::Oddity;
 use super::graph::{Edge, Edges, Graph, Relation, components};
 use super::inference::{Inferred, Refutation};
 use super::losses::stale_reads;
-use super::oddity::Oddity;
+use super::observations::{self, Reading};
 use super::phenomena::{LEVELS, Level, Phenomenon, Strength, Within};
-use super::reading::{self, Reading};
-use super::registers::Registers;
-use super::search::{Step, culprits};
 use super::subhistory::Case;
-use super::time::{Span, in_time};
 use super::versions::Versions;
+use super::versions::registers::Registers;
 use super::{inference, witness};
 use crate::history::Outcome;
 use crate::verdict::Budget;
@@ -25,28 +25,28 @@ const ROUNDS: (u64, u64) = (12, 2_000);
 
 /// The cycles of one kind among some transactions.
 #[derive(Debug)]
-pub(super) struct Cycles {
-    pub(super) name: &'static str,
+pub(crate) struct Cycles {
+    pub(crate) name: &'static str,
     /// A cycle for each version order.
-    pub(super) cases: Vec<Case>,
+    pub(crate) cases: Vec<Case>,
     /// Whether each of their transactions was shown to be necessary.
-    pub(super) is_minimal: bool,
+    pub(crate) is_minimal: bool,
     /// More cycles of this kind, which exist in every version order.
-    pub(super) others: Vec<Vec<Step>>,
+    pub(crate) others: Vec<Vec<Step>>,
     /// The transaction and the key at fault in each of them, and the reads to blame where the cycles were not traced.
-    pub(super) blamed: Vec<(u32, u32)>,
+    pub(crate) blamed: Vec<(u32, u32)>,
 }
 
 impl Cycles {
     /// The number of wrong responses.
-    pub(super) fn count(&self) -> u64 {
+    pub(crate) fn count(&self) -> u64 {
         self.blamed.iter().map(|&(transaction, _)| transaction).collect::<FxHashSet<u32>>().len().max(1)
             as u64
     }
 }
 
 /// The transaction and the key of each of a cycle's culprits.
-pub(super) fn blame(steps: &[Step]) -> impl Iterator<Item = (u32, u32)> {
+pub(crate) fn blame(steps: &[Step]) -> impl Iterator<Item = (u32, u32)> {
     culprits(steps).map(|step| {
         let is_miss = matches!(step.label.relation(), Relation::Anti | Relation::Update);
         (if is_miss { step.from } else { step.to }, step.label.key())
@@ -54,17 +54,17 @@ pub(super) fn blame(steps: &[Step]) -> impl Iterator<Item = (u32, u32)> {
 }
 
 /// The violations of one level.
-pub(super) struct Analysis {
-    pub(super) versions: Versions,
-    pub(super) oddities: Vec<Oddity>,
-    pub(super) cycles: Vec<Cycles>,
-    pub(super) unknown: Vec<String>,
-    pub(super) stats: Vec<(&'static str, Value)>,
+pub(crate) struct Analysis {
+    pub(crate) versions: Versions,
+    pub(crate) oddities: Vec<Oddity>,
+    pub(crate) cycles: Vec<Cycles>,
+    pub(crate) unknown: Vec<String>,
+    pub(crate) stats: Vec<(&'static str, Value)>,
 }
 
 impl Analysis {
     /// Analyzes a history without what is already in `exclusions`.
-    pub(super) fn new(
+    pub(crate) fn new(
         level: &'static Level,
         reading: &Reading<'_, '_>,
         exclusions: Exclusions,
@@ -353,7 +353,7 @@ impl Judgement<'_, '_, '_> {
             .members()
             .iter()
             .flat_map(|&member| reading.writes_of(member))
-            .filter(|&(write, at)| lists.place(at) == reading::NONE && lists.is_clear(write.key))
+            .filter(|&(write, at)| lists.place(at) == observations::NONE && lists.is_clear(write.key))
             .map(|(write, _)| (write.key, write.by))
             .collect();
         keys.sort_unstable();
@@ -444,11 +444,11 @@ fn entangled(edges: &Edges, data: u32) -> Vec<(Vec<u32>, Vec<Edge>)> {
     });
     let mut size = vec![0_u32; number.len() + 1];
     number.iter().for_each(|&component| size[component as usize] += 1);
-    let mut place = vec![reading::NONE; size.len()];
+    let mut place = vec![observations::NONE; size.len()];
     let mut found: Vec<(Vec<u32>, Vec<Edge>)> = Vec::new();
     for node in (0..data).filter(|&node| size[number[node as usize] as usize] > 1) {
         let place = &mut place[number[node as usize] as usize];
-        if *place == reading::NONE {
+        if *place == observations::NONE {
             *place = found.len() as u32;
             found.push((Vec::new(), Vec::new()));
         }

@@ -6,42 +6,42 @@
 
 use std::collections::BTreeMap;
 
-use super::exclusion::{Excluded, Exclusions};
+use super::cycles::exclusion::{Excluded, Exclusions};
+use super::cycles::real_time::order;
+use super::cycles::search::{Exhausted, Step, remove_all, shortest};
 use super::graph::{Edge, Edges, Graph, Relation};
+use super::inference::visibility::missed_appends;
+use super::observations::Reading;
 use super::phenomena::{Phenomenon, Strength, Within};
-use super::reading::Reading;
-use super::search::{Exhausted, Step, remove_all, shortest};
 use super::subhistory::Subhistory;
-use super::time::order;
 use super::versions::Versions;
-use super::visibility::missed_appends;
 
 /// So many pairs of a read and a write are looked at to tell who saw whom.
 const PAIRS: usize = 20_000_000;
 
 /// The cycles of one kind. Their steps are between transactions: places among the operations.
 #[derive(Debug, Clone)]
-pub(super) struct Kind {
+pub(crate) struct Kind {
     /// The weakest level that they violate.
-    pub(super) strength: Strength,
+    pub(crate) strength: Strength,
     /// A short one first. Of a kind that is allowed, only that.
-    pub(super) cycles: Vec<Vec<Step>>,
+    pub(crate) cycles: Vec<Vec<Step>>,
     /// Whether no cycle of this kind is left without their culprits.
     is_complete: bool,
 }
 
 /// What the search of a component found.
 #[derive(Debug, Default)]
-pub(super) struct Searched {
-    pub(super) kinds: Vec<Kind>,
+pub(crate) struct Searched {
+    pub(crate) kinds: Vec<Kind>,
     /// The phenomena that were neither found nor ruled out.
-    pub(super) open: Vec<Phenomenon>,
+    pub(crate) open: Vec<Phenomenon>,
     /// Whether the cycles that were found may hide others that are forbidden.
-    pub(super) may_hide: bool,
+    pub(crate) may_hide: bool,
 }
 
 /// What is known of one component.
-pub(super) struct Component<'c, 'a, 'h> {
+pub(crate) struct Component<'c, 'a, 'h> {
     reading: &'c Reading<'a, 'h>,
     versions: &'c Versions,
     /// The transactions.
@@ -53,7 +53,7 @@ pub(super) struct Component<'c, 'a, 'h> {
 impl<'c, 'a, 'h> Component<'c, 'a, 'h> {
     /// A component with these nodes, sorted, of which those below the number of operations are transactions, and the edges
     /// between them.
-    pub(super) fn new(
+    pub(crate) fn new(
         reading: &'c Reading<'a, 'h>,
         versions: &'c Versions,
         nodes: &[u32],
@@ -67,13 +67,13 @@ impl<'c, 'a, 'h> Component<'c, 'a, 'h> {
     }
 
     /// The transactions: places among the operations.
-    pub(super) fn members(&self) -> &[u32] {
+    pub(crate) fn members(&self) -> &[u32] {
         &self.members
     }
 
     /// Finds the worst kinds of cycles: for each phenomenon, the weakest orders that it needs. Where `wanted` forbids a kind,
     /// its culprits are excluded, and the milder kinds are searched for in the rest. Each search has so many steps.
-    pub(super) fn search(&self, wanted: Strength, exclusions: &mut Exclusions, steps: u64) -> Searched {
+    pub(crate) fn search(&self, wanted: Strength, exclusions: &mut Exclusions, steps: u64) -> Searched {
         let mut searched = Searched::default();
         let graphs: Vec<Graph> = Within::ALL.iter().map(|&within| self.graph(within)).collect();
         for phenomenon in Phenomenon::ALL {
@@ -169,7 +169,7 @@ impl<'c, 'a, 'h> Component<'c, 'a, 'h> {
     }
 
     /// The data's graph with the order that is asked for.
-    pub(super) fn graph(&self, within: Within) -> Graph {
+    pub(crate) fn graph(&self, within: Within) -> Graph {
         let mut edges = Edges { all: self.data.all.clone(), nodes: self.data.nodes };
         order(self.reading, &self.members, within, &mut edges);
         Graph::new(&edges)

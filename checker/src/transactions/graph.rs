@@ -9,7 +9,7 @@
 /// Why one transaction came before another. The first three are Adya's dependencies ("Weak Consistency", 1999, §4.4.2).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u32)]
-pub(super) enum Relation {
+pub(crate) enum Relation {
     /// It wrote a version, and the other a later one (ww).
     Write,
     /// The other was shown what it wrote (wr).
@@ -42,66 +42,66 @@ impl Relation {
     ];
 
     /// A bit of its own.
-    pub(super) const fn bit(self) -> u32 {
+    pub(crate) const fn bit(self) -> u32 {
         1 << self as u32
     }
 }
 
 /// A relation, and the key that it is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Label(u32);
+pub(crate) struct Label(u32);
 
 impl Label {
     const KEYS: u32 = 3;
 
     /// Keys above 2²⁹ are not told apart, which only matters to who explains an edge.
-    pub(super) fn new(relation: Relation, key: u32) -> Self {
+    pub(crate) fn new(relation: Relation, key: u32) -> Self {
         Self(key << Self::KEYS | relation as u32)
     }
 
-    pub(super) fn relation(self) -> Relation {
+    pub(crate) fn relation(self) -> Relation {
         Relation::ALL[(self.0 & ((1 << Self::KEYS) - 1)) as usize]
     }
 
-    pub(super) fn key(self) -> u32 {
+    pub(crate) fn key(self) -> u32 {
         self.0 >> Self::KEYS
     }
 }
 
 /// One came before another.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Edge {
-    pub(super) from: u32,
-    pub(super) to: u32,
-    pub(super) label: Label,
+pub(crate) struct Edge {
+    pub(crate) from: u32,
+    pub(crate) to: u32,
+    pub(crate) label: Label,
 }
 
 /// Edges in the making, and how many nodes there are.
 #[derive(Debug, Default)]
-pub(super) struct Edges {
-    pub(super) all: Vec<Edge>,
-    pub(super) nodes: u32,
+pub(crate) struct Edges {
+    pub(crate) all: Vec<Edge>,
+    pub(crate) nodes: u32,
 }
 
 impl Edges {
-    pub(super) fn new(nodes: u32) -> Self {
+    pub(crate) fn new(nodes: u32) -> Self {
         Self::with_room(nodes, 0)
     }
 
     /// With room for so many edges: to move them while there are more and more takes as much memory again.
-    pub(super) fn with_room(nodes: u32, edges: usize) -> Self {
+    pub(crate) fn with_room(nodes: u32, edges: usize) -> Self {
         Self { all: Vec::with_capacity(edges), nodes }
     }
 
     /// Adds an edge, unless it leads back to where it came from.
-    pub(super) fn add(&mut self, from: u32, to: u32, relation: Relation, key: u32) {
+    pub(crate) fn add(&mut self, from: u32, to: u32, relation: Relation, key: u32) {
         if from != to {
             self.all.push(Edge { from, to, label: Label::new(relation, key) });
         }
     }
 
     /// A new joint.
-    pub(super) fn joint(&mut self) -> u32 {
+    pub(crate) fn joint(&mut self) -> u32 {
         self.nodes += 1;
         self.nodes - 1
     }
@@ -109,14 +109,14 @@ impl Edges {
 
 /// The edges by where they begin.
 #[derive(Debug, Clone)]
-pub(super) struct Graph {
+pub(crate) struct Graph {
     starts: Vec<u32>,
     targets: Vec<(u32, Label)>,
 }
 
 impl Graph {
     /// Sorts the edges by their first node. Linear; their order is kept.
-    pub(super) fn new(edges: &Edges) -> Self {
+    pub(crate) fn new(edges: &Edges) -> Self {
         let mut starts = vec![0_u32; edges.nodes as usize + 2];
         for edge in &edges.all {
             starts[edge.from as usize + 2] += 1;
@@ -134,12 +134,12 @@ impl Graph {
         Self { starts, targets }
     }
 
-    pub(super) fn nodes(&self) -> usize {
+    pub(crate) fn nodes(&self) -> usize {
         self.starts.len() - 1
     }
 
     /// Disables the edges from a node that `is_cut` selects. Each becomes a loop that leads nowhere.
-    pub(super) fn cut(&mut self, node: u32, is_cut: impl Fn(u32, Label) -> bool) {
+    pub(crate) fn cut(&mut self, node: u32, is_cut: impl Fn(u32, Label) -> bool) {
         let edges = self.starts[node as usize] as usize..self.starts[node as usize + 1] as usize;
         for edge in self.targets[edges].iter_mut().filter(|(to, label)| is_cut(*to, *label)) {
             *edge = (node, Label::new(Relation::On, 0));
@@ -147,7 +147,7 @@ impl Graph {
     }
 
     /// The edges that begin at a node.
-    pub(super) fn from(&self, node: u32) -> &[(u32, Label)] {
+    pub(crate) fn from(&self, node: u32) -> &[(u32, Label)] {
         &self.targets[self.starts[node as usize] as usize..self.starts[node as usize + 1] as usize]
     }
 }
@@ -164,7 +164,7 @@ struct Frame {
 ///
 /// Tarjan's algorithm with one number a node (Pearce, "A Space-Efficient Algorithm for Finding Strongly Connected
 /// Components", 2016). Linear.
-pub(super) fn components(nodes: usize, next: impl Fn(u32, &mut u32) -> Option<u32>) -> Vec<u32> {
+pub(crate) fn components(nodes: usize, next: impl Fn(u32, &mut u32) -> Option<u32>) -> Vec<u32> {
     // 0: not seen; small numbers: open; great ones: the component, counted down.
     let mut number = vec![0_u32; nodes];
     let (mut index, mut component) = (1_u32, nodes as u32);

@@ -3,13 +3,18 @@
 //! Levels are tried from the strongest down, because one that holds settles all below it, and real time makes the search local.
 //! The weakest levels that fail are reported, so that allowing a mild anomaly does not hide a worse one.
 
-use super::exclusion::Excluded;
+pub(crate) mod clauses;
+pub(crate) mod dag;
+pub(crate) mod polygraph;
+pub(crate) mod solver;
+pub(crate) mod visibility;
+
+use super::cycles::exclusion::Excluded;
 use super::graph::Relation;
+use super::observations::Reading;
 use super::phenomena::{Phenomenon, Strength, Within};
-use super::reading::Reading;
 use super::subhistory::{Case, Decision, Subhistory};
 use super::versions::Versions;
-use super::{solver, visibility};
 use crate::verdict::Budget;
 
 /// The levels that depend on the version order, each before those that it includes.
@@ -33,25 +38,25 @@ const STEPS: (u64, u64) = (500, 1_000_000);
 const MINIMIZED: usize = 200;
 
 /// Transactions that violate a level in every version order.
-pub(super) struct Refutation {
-    pub(super) strength: Strength,
+pub(crate) struct Refutation {
+    pub(crate) strength: Strength,
     /// The most plausible case comes first.
-    pub(super) cases: Vec<Case>,
+    pub(crate) cases: Vec<Case>,
     /// Whether each transaction was shown to be necessary.
-    pub(super) is_minimal: bool,
+    pub(crate) is_minimal: bool,
 }
 
 /// What was established about some transactions.
 #[derive(Default)]
-pub(super) struct Inferred {
+pub(crate) struct Inferred {
     /// The weakest levels that fail.
-    pub(super) refutations: Vec<Refutation>,
+    pub(crate) refutations: Vec<Refutation>,
     /// Levels that were not tried, or whose search ran out of budget.
-    pub(super) undecided: Vec<Strength>,
+    pub(crate) undecided: Vec<Strength>,
 }
 
 /// Decides `wanted` for these committed transactions. Levels for which `is_open` is false are already decided.
-pub(super) fn infer(
+pub(crate) fn infer(
     (reading, versions, excluded): (&Reading<'_, '_>, &Versions, Excluded<'_>),
     members: &[u32],
     wanted: Strength,
@@ -115,7 +120,7 @@ fn anti_dependencies(case: &Case) -> usize {
 
 impl Refutation {
     /// The phenomenon that every version order exhibits, or a worse one.
-    pub(super) fn phenomenon(&self) -> Phenomenon {
+    pub(crate) fn phenomenon(&self) -> Phenomenon {
         let is_single = self.cases.iter().all(|case| anti_dependencies(case) <= 1);
         if is_single { self.strength.0.min(Phenomenon::Single) } else { self.strength.0 }
     }

@@ -5,13 +5,13 @@
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::atom::Atom;
-use super::lists::Lists;
-use super::reading::{NONE, Read, Reading};
-use super::registers::Registers;
+use super::observations::atom::Atom;
+use super::observations::{NONE, Read, Reading};
 use super::versions::Versions;
+use super::versions::lists::Lists;
+use super::versions::registers::Registers;
+use crate::collections::groups::Groups;
 use crate::history::Outcome;
-use crate::lists::groups::Groups;
 
 /// So many elements at the end of a list are searched for a later append.
 const TAIL: usize = 16;
@@ -21,25 +21,25 @@ const RIVALS: usize = 8;
 
 /// A write that disappeared. Numbers are indexes into the reads and writes of a [`Reading`].
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Missing {
-    pub(super) write: u32,
+pub(crate) struct Missing {
+    pub(crate) write: u32,
     /// The last read that returned it.
-    pub(super) last_seen: Option<u32>,
+    pub(crate) last_seen: Option<u32>,
     /// The latest start of a read that had it, if only before the tail that it returned.
-    pub(super) intact: u32,
+    pub(crate) intact: u32,
     /// The event after which no read had it.
-    pub(super) since: u32,
+    pub(crate) since: u32,
     /// A read that began after that, and missed it.
-    pub(super) read: u32,
+    pub(crate) read: u32,
     /// The write of the value that `read` found in a register, if it completed before this one began.
-    pub(super) older: Option<u32>,
+    pub(crate) older: Option<u32>,
     /// A later write that took its place.
-    pub(super) successor: Option<u32>,
-    pub(super) later_reads: usize,
+    pub(crate) successor: Option<u32>,
+    pub(crate) later_reads: usize,
     /// Whether staleness cannot explain it. The writes of failed transactions are never lost.
-    pub(super) is_lost: bool,
+    pub(crate) is_lost: bool,
     /// Whether it disappeared with a lost write that its transaction made or depends on.
-    pub(super) is_dependent: bool,
+    pub(crate) is_dependent: bool,
 }
 
 /// What the reads of other transactions show of a write.
@@ -54,15 +54,15 @@ struct Sighting {
 }
 
 /// The fate of all writes.
-pub(super) struct Losses {
+pub(crate) struct Losses {
     sightings: Vec<Sighting>,
     /// Sorted by write.
-    pub(super) missing: Vec<Missing>,
+    pub(crate) missing: Vec<Missing>,
 }
 
 impl Losses {
     /// Linear in the size of the responses, but for a binary search per write.
-    pub(super) fn new(reading: &Reading<'_, '_>, versions: &Versions) -> Self {
+    pub(crate) fn new(reading: &Reading<'_, '_>, versions: &Versions) -> Self {
         let mut search = Search { reading, sightings: sightings(reading) };
         let keys = reading.keys.len();
         let reads = reading.reads.iter().zip(0..).filter(|(read, _)| reading.acknowledged(read.by).is_some());
@@ -97,12 +97,12 @@ impl Losses {
         Self { sightings: search.sightings, missing }
     }
 
-    pub(super) fn of(&self, write: u32) -> Option<&Missing> {
+    pub(crate) fn of(&self, write: u32) -> Option<&Missing> {
         self.missing.binary_search_by_key(&write, |one| one.write).ok().map(|at| &self.missing[at])
     }
 
     /// Whether another transaction ever read this write.
-    pub(super) fn is_seen(&self, write: u32) -> bool {
+    pub(crate) fn is_seen(&self, write: u32) -> bool {
         self.sightings[write as usize].until.is_some()
     }
 }
@@ -453,7 +453,7 @@ impl Search<'_, '_, '_> {
 }
 
 /// The key of each acknowledged write, when it began, and when the first of it and its successors completed. Sorted.
-pub(super) fn completions(reading: &Reading<'_, '_>) -> Vec<(u32, u32, u32)> {
+pub(crate) fn completions(reading: &Reading<'_, '_>) -> Vec<(u32, u32, u32)> {
     let spans = reading
         .writes
         .iter()
@@ -469,7 +469,7 @@ pub(super) fn completions(reading: &Reading<'_, '_>) -> Vec<(u32, u32, u32)> {
 }
 
 /// The reads of registers that returned a value although a later write had completed, as a transaction and a key.
-pub(super) fn stale_reads(reading: &Reading<'_, '_>, registers: &Registers) -> Vec<(u32, u32)> {
+pub(crate) fn stale_reads(reading: &Reading<'_, '_>, registers: &Registers) -> Vec<(u32, u32)> {
     let writes = completions(reading);
     let search = Search { reading, sightings: Vec::new() };
     let is_stale = |&(read, at): &(&Read, u32)| {

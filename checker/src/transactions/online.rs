@@ -13,9 +13,9 @@
 //!
 //! Every value must be written to an object once. The monitor cannot know that a forgotten one is written again.
 
-use super::examination::examine_so_far;
-use super::reading::{Past, Reading};
-use super::step::Objects;
+use super::diagnosis::examine_so_far;
+use super::observations::step::Objects;
+use super::observations::{Past, Reading};
 use super::versions::Versions;
 use super::{Isolation, Phenomenon, Within};
 use crate::history::{Event, History, Outcome, Process};

@@ -30,7 +30,7 @@ pub enum Phenomenon {
 
 impl Phenomenon {
     /// All, the worst first.
-    pub(super) const ALL: [Self; 7] = [
+    pub(crate) const ALL: [Self; 7] = [
         Self::DirtyWrite,
         Self::CircularInformation,
         Self::FracturedRead,
@@ -56,15 +56,15 @@ pub enum Within {
 
 impl Within {
     /// All, weaker ones before those that include them.
-    pub(super) const ALL: [Self; 4] = [Self::Nothing, Self::Sessions, Self::Items, Self::RealTime];
+    pub(crate) const ALL: [Self; 4] = [Self::Nothing, Self::Sessions, Self::Items, Self::RealTime];
 
     /// Whether who keeps `self` keeps `other`.
-    pub(super) fn includes(self, other: Self) -> bool {
+    pub(crate) fn includes(self, other: Self) -> bool {
         other == Self::Nothing || self == other || self == Self::RealTime
     }
 
     /// The relation that it adds.
-    pub(super) fn relation(self) -> Option<Relation> {
+    pub(crate) fn relation(self) -> Option<Relation> {
         match self {
             Self::Nothing => None,
             Self::Sessions => Some(Relation::Session),
@@ -87,33 +87,33 @@ pub struct Level {
 
 impl Level {
     /// Whether a phenomenon within an order refutes this level.
-    pub(super) fn is_refuted_by(&self, phenomenon: Phenomenon, within: Within) -> bool {
+    pub(crate) fn is_refuted_by(&self, phenomenon: Phenomenon, within: Within) -> bool {
         self.strength().includes(Strength(phenomenon, within))
     }
 
     /// Whether a transaction must see the writes to its keys that completed before it began.
-    pub(super) fn forbids_stale_reads(&self) -> bool {
+    pub(crate) fn forbids_stale_reads(&self) -> bool {
         self.strength().includes(Strength::STALE_READ)
     }
 
-    pub(super) fn strength(&self) -> Strength {
+    pub(crate) fn strength(&self) -> Strength {
         Strength(self.forbids, self.within)
     }
 }
 
 /// A level that need not have a name: the mildest phenomenon that it forbids, and the order that it respects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Strength(pub(super) Phenomenon, pub(super) Within);
+pub(crate) struct Strength(pub(crate) Phenomenon, pub(crate) Within);
 
 impl Strength {
     /// The weakest level that forbids a stale read.
-    pub(super) const STALE_READ: Self = Self(Phenomenon::Single, Within::Items);
+    pub(crate) const STALE_READ: Self = Self(Phenomenon::Single, Within::Items);
 
     /// The weakest level that forbids a lost update.
-    pub(super) const LOST_UPDATE: Self = Self(Phenomenon::Single, Within::Nothing);
+    pub(crate) const LOST_UPDATE: Self = Self(Phenomenon::Single, Within::Nothing);
 
     /// The name of the mildest cycles that violate it.
-    pub(super) fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         let names: [&str; 4] = match self.0 {
             Phenomenon::DirtyWrite => anomaly::G0,
             Phenomenon::CircularInformation => anomaly::G1C,
@@ -127,7 +127,7 @@ impl Strength {
     }
 
     /// Whether a history that satisfies `self` satisfies `other`.
-    pub(super) fn includes(self, other: Self) -> bool {
+    pub(crate) fn includes(self, other: Self) -> bool {
         other.0 <= self.0 && self.1.includes(other.1)
     }
 }

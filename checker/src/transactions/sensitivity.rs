@@ -17,10 +17,10 @@ use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::Isolation;
-use super::step::{LAST, LENGTH, Objects, elements};
+use super::observations::step::{LAST, LENGTH, Objects, elements};
 use crate::anomaly::{DUPLICATE_ELEMENT, FRACTURED_READ, INCOMPATIBLE_ORDER, LOST_WRITE};
-use crate::copies::{Places, copied};
 use crate::history::{Event, History, Operation, Outcome};
+use crate::linearizability::mutants::{Places, copied};
 use crate::sensitivity::{CHECK_IGNORED, LONG_FORK, Sensitivity, SensitivityPlan};
 use crate::verdict::{Budget, Check, Validity};
 
@@ -38,7 +38,7 @@ struct Fault<'h> {
 }
 
 /// Measures. None where the history does not pass.
-pub(super) fn measure(
+pub(crate) fn measure(
     check: &Isolation,
     history: &History<'_>,
     plan: &SensitivityPlan<'_>,

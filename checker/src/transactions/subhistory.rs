@@ -3,49 +3,49 @@
 //! Reads of other transactions' writes are left out, and so are reads that are ambiguous or anomalies on their own. That only
 //! removes constraints, so a level that a subhistory violates is violated by the whole history.
 
-use super::exclusion::Excluded;
+use super::cycles::exclusion::Excluded;
+use super::cycles::real_time::Span;
+use super::cycles::search::Step;
 use super::graph::{Edge, Relation};
-use super::reading::{NONE, Read, Reading};
-use super::search::Step;
-use super::time::Span;
+use super::observations::{NONE, Read, Reading};
 use super::versions::Versions;
 
 /// A write that other transactions may observe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Version {
-    pub(super) key: u32,
+pub(crate) struct Version {
+    pub(crate) key: u32,
     /// Its position in a list, or [`NONE`] if no read reveals its order.
-    pub(super) place: u32,
+    pub(crate) place: u32,
     /// An index into [`Reading::writes`].
-    pub(super) write: u32,
-    pub(super) writer: u32,
+    pub(crate) write: u32,
+    pub(crate) writer: u32,
 }
 
 /// A read.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Observation {
-    pub(super) reader: u32,
-    pub(super) key: u32,
+pub(crate) struct Observation {
+    pub(crate) reader: u32,
+    pub(crate) key: u32,
     /// An index into [`Subhistory::versions`], or [`NONE`] for the initial state.
-    pub(super) version: u32,
+    pub(crate) version: u32,
 }
 
 /// A cycle that exists if some writes are in a certain order.
 #[derive(Debug, Clone)]
-pub(super) struct Case {
+pub(crate) struct Case {
     /// Pairs of an earlier and a later write to one key, as indexes into [`Reading::writes`].
-    pub(super) assumptions: Vec<(u32, u32)>,
-    pub(super) steps: Vec<Step>,
+    pub(crate) assumptions: Vec<(u32, u32)>,
+    pub(crate) steps: Vec<Step>,
 }
 
 impl Case {
     /// A cycle that exists in every order.
-    pub(super) fn of(steps: Vec<Step>) -> Self {
+    pub(crate) fn of(steps: Vec<Step>) -> Self {
         Self { assumptions: Vec::new(), steps }
     }
 
     /// The transactions whose writes the assumptions order.
-    pub(super) fn writers(&self, reading: &Reading<'_, '_>) -> impl Iterator<Item = u32> {
+    pub(crate) fn writers(&self, reading: &Reading<'_, '_>) -> impl Iterator<Item = u32> {
         let writes = self.assumptions.iter().flat_map(|&(earlier, later)| [earlier, later]);
         writes.map(|write| reading.writes[write as usize].by)
     }
@@ -53,7 +53,7 @@ impl Case {
 
 /// Whether some version order satisfies an isolation level.
 #[derive(Debug)]
-pub(super) enum Decision {
+pub(crate) enum Decision {
     Satisfied,
     /// Every version order meets the assumptions of one of these cases.
     Refuted(Vec<Case>),
@@ -62,19 +62,19 @@ pub(super) enum Decision {
 }
 
 /// Writers and readers are numbered by their index in `members`.
-pub(super) struct Subhistory<'s, 'a, 'h> {
-    pub(super) reading: &'s Reading<'a, 'h>,
+pub(crate) struct Subhistory<'s, 'a, 'h> {
+    pub(crate) reading: &'s Reading<'a, 'h>,
     /// Sorted indexes into [`Reading::operations`].
-    pub(super) members: &'s [u32],
-    pub(super) spans: Vec<Span>,
+    pub(crate) members: &'s [u32],
+    pub(crate) spans: Vec<Span>,
     /// Sorted.
-    pub(super) versions: Vec<Version>,
+    pub(crate) versions: Vec<Version>,
     /// Sorted by reader.
-    pub(super) reads: Vec<Observation>,
+    pub(crate) reads: Vec<Observation>,
 }
 
 impl<'s, 'a, 'h> Subhistory<'s, 'a, 'h> {
-    pub(super) fn new(
+    pub(crate) fn new(
         reading: &'s Reading<'a, 'h>,
         known: &Versions,
         members: &'s [u32],
@@ -132,18 +132,18 @@ impl<'s, 'a, 'h> Subhistory<'s, 'a, 'h> {
     }
 
     /// The writer of a version, or [`NONE`] for the initial state.
-    pub(super) fn writer(&self, version: u32) -> u32 {
+    pub(crate) fn writer(&self, version: u32) -> u32 {
         self.versions.get(version as usize).map_or(NONE, |version| version.writer)
     }
 
     /// When each member completed, or [`NONE`] if it is indeterminate.
-    pub(super) fn completions(&self) -> Vec<u32> {
+    pub(crate) fn completions(&self) -> Vec<u32> {
         self.spans.iter().map(|span| span.end.unwrap_or(NONE)).collect()
     }
 
     /// The case that a cycle of edges stands for, given pairs of an earlier and a later version. Node `n` and node
     /// `n + members.len()` both belong to member `n`.
-    pub(super) fn case(&self, cycle: &[Edge], order: impl IntoIterator<Item = (u32, u32)>) -> Case {
+    pub(crate) fn case(&self, cycle: &[Edge], order: impl IntoIterator<Item = (u32, u32)>) -> Case {
         let edges = cycle.iter().filter(|edge| edge.label.relation() != Relation::On);
         let source = |edge: &Edge| self.members[edge.from as usize % self.members.len()];
         let step = |(edge, next)| Step { from: source(edge), to: source(next), label: edge.label };

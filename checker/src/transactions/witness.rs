@@ -9,9 +9,9 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use super::atom::Atom;
 use super::graph::Graph;
-use super::reading::{NONE, Reading};
+use super::observations::atom::Atom;
+use super::observations::{NONE, Reading};
 use crate::history::Outcome;
 
 /// The state of one register while transactions take place.
@@ -39,7 +39,7 @@ struct Schedule<'s, 'a, 'h> {
 }
 
 /// Whether an order is found that keeps what the graph says, whose first nodes are these transactions.
-pub(super) fn explained(reading: &Reading<'_, '_>, graph: &Graph, members: &[u32]) -> bool {
+pub(crate) fn explained(reading: &Reading<'_, '_>, graph: &Graph, members: &[u32]) -> bool {
     let mut before = vec![0_u32; graph.nodes()];
     for node in 0..graph.nodes() as u32 {
         graph.from(node).iter().for_each(|&(to, _)| before[to as usize] += 1);
@@ -128,7 +128,7 @@ impl<'s, 'a, 'h> Schedule<'s, 'a, 'h> {
                 if seen.is_null() { None } else { reading.writer(key, seen) }
             };
             let reads = reading.reads_of(transaction);
-            let is_gone = |read: &super::reading::Read| {
+            let is_gone = |read: &super::observations::Read| {
                 let current = self.registers[read.key as usize].current;
                 // Nothing is also what a null leaves.
                 let current = current.filter(|&write| !reading.writes[write as usize].value.is_null());

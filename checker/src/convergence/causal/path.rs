@@ -9,8 +9,8 @@ use std::collections::{HashMap, VecDeque};
 use rustc_hash::FxHashMap;
 
 use super::Causes;
-use crate::history::book::{Book, Entry, Place, SessionId};
-use crate::ids::IdVec;
+use crate::collections::ids::IdVec;
+use crate::history::version_index::{Book, Entry, Place, SessionId};
 
 /// How one operation leads to the next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

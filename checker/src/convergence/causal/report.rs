@@ -6,13 +6,13 @@ use serde_json::Value;
 use super::path::{Hop, Pasts, Step};
 use crate::anomaly::{self, CAUSALITY_VIOLATED};
 use crate::convergence::proof::{Tally, finding, name_of_unwritten, op, state};
-use crate::convergence::session_view::shown::written;
+use crate::convergence::session_view::observed_writes::written;
 use crate::convergence::stats::Rate;
 use crate::finding::Finding;
 use crate::finding::facts::eventual::{CausalLink, CausalStep, EventualFacts};
-use crate::findings::Findings;
 use crate::history::Outcome;
-use crate::history::book::{Act, Book, Place};
+use crate::history::version_index::{Act, Book, Place};
+use crate::verdict::collector::Findings;
 
 /// A response that lacks an operation of its causal past.
 #[derive(Clone, Copy)]

@@ -1,8 +1,8 @@
 //! Of each session, how much of every other one is in its past.
 
 use super::Causes;
-use crate::history::book::{Book, Place, SessionId};
-use crate::ids::{Id, IdVec, ids};
+use crate::collections::ids::{Id, IdVec, ids};
+use crate::history::version_index::{Book, Place, SessionId};
 
 ids! {
     /// The number of a write that another session reads.

@@ -8,10 +8,10 @@ use std::collections::HashMap;
 
 use rustc_hash::FxHashMap;
 
-use super::super::final_state::causes::{at_most, join};
-use crate::history::book::{ActorId, Book, Dot, Moment, Place, Stamp};
-use crate::lists::counted;
-use crate::lists::span::Span;
+use crate::collections::counter_search;
+use crate::collections::span::Span;
+use crate::convergence::final_state::replaced::{at_most, join};
+use crate::history::version_index::{ActorId, Book, Dot, Moment, Place, Stamp};
 
 /// One acknowledged write (or delete) that says its dot, its clock and its timestamp.
 #[derive(Clone, Copy)]
@@ -174,7 +174,7 @@ fn saw<'b>(book: &'b Book<'_>, write: &Write<'_>) -> impl Iterator<Item = Dot> +
 
 /// How many writes of a line have counters up to this one.
 fn upto(line: &[Write<'_>], counter: u64) -> usize {
-    counted::upto(line, counter, |write| write.dot.counter)
+    counter_search::upto(line, counter, |write| write.dot.counter)
 }
 
 /// The counter of an actor in a clock, by bisection: where a key was often forgotten, clocks are long.

@@ -9,14 +9,14 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use crate::anomaly::RESURRECTED;
-use crate::convergence::final_state::ending::End;
+use crate::convergence::final_state::responses::End;
 use crate::convergence::proof::{final_reads, finding, op};
 use crate::finding::Finding;
 use crate::finding::facts::eventual::EventualFacts;
-use crate::findings::Findings;
-use crate::history::book::{Act, Book, Moment, Place, Rules};
+use crate::finding::wording::{named, shown};
+use crate::history::version_index::{Act, Book, Moment, Place, Rules};
 use crate::history::{Operation, Outcome};
-use crate::wording::{named, shown};
+use crate::verdict::collector::Findings;
 
 fn elements<'h>(read: &Operation<'h>) -> &'h [Value] {
     read.result().and_then(Value::as_array).map_or(&[], Vec::as_slice)

@@ -1,6 +1,6 @@
 //! Each kind of fault, put into a history in which it is certain what must be found.
 
-use super::looks::Subject;
+use super::mutations::Subject;
 use super::*;
 use crate::convergence::causal::Causal;
 use crate::convergence::replicas::Convergence;
@@ -10,7 +10,7 @@ use crate::convergence::set_full::SetFull;
 use crate::convergence::siblings::Siblings;
 use crate::convergence::staleness::Staleness;
 use crate::history::History;
-use crate::history::book::Rules;
+use crate::history::version_index::Rules;
 use crate::history::{EventType, Process, REPLICA_READ};
 use serde_json::{Value, json};
 

@@ -3,14 +3,14 @@
 use serde_json::Value;
 
 use super::Guarantee;
-use super::sight::Sighting;
+use super::dependencies::Sighting;
 use crate::convergence::proof::{Tally, finding, state};
-use crate::convergence::session_view::trails::Missing;
+use crate::convergence::session_view::logs::Missing;
 use crate::convergence::stats::Rate;
 use crate::finding::Finding;
 use crate::finding::facts::eventual::EventualFacts;
-use crate::findings::Findings;
-use crate::history::book::{Book, Place};
+use crate::history::version_index::{Book, Place};
+use crate::verdict::collector::Findings;
 
 /// A response that lacks an earlier operation: of its own session, or of another that it has sighted.
 #[derive(Clone, Copy)]

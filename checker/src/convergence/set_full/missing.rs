@@ -4,11 +4,11 @@ use std::collections::HashMap;
 
 use super::report::{Audit, Missing};
 use crate::anomaly;
-use crate::convergence::final_state::causes;
-use crate::convergence::final_state::ending::{End, Quiet, Source};
+use crate::convergence::final_state::replaced;
+use crate::convergence::final_state::responses::{End, Quiet, Source};
 use crate::convergence::proof::not_in_final_reads;
 use crate::convergence::replicas::SETTLE;
-use crate::history::book::{Moment, Place, Rules};
+use crate::history::version_index::{Moment, Place, Rules};
 use crate::history::{History, Key};
 
 impl Audit {
@@ -20,7 +20,7 @@ impl Audit {
         }
         let book = history.book(Rules::default());
         let quiet = Quiet::new(history.events(), SETTLE);
-        let by_key = causes::by_key(book);
+        let by_key = replaced::by_key(book);
         let mut endings: HashMap<Option<&Key>, Option<End>> = HashMap::new();
         for (places, &key) in by_key.iter().zip(book.keys.iter()) {
             if missing.iter().any(|missing| missing.key == key) {

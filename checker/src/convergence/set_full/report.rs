@@ -8,9 +8,9 @@ use crate::convergence::faults::Fault;
 use crate::convergence::proof::{Tally, name_of_unwritten};
 use crate::finding::facts::eventual::EventualFacts;
 use crate::finding::{Finding, Op};
-use crate::findings::{Findings, distribution};
 use crate::history::{Key, Operation, Outcome};
 use crate::verdict::Report;
+use crate::verdict::collector::{Findings, distribution};
 
 /// An element that a read should not have had, or not twice.
 #[derive(Clone, Copy)]

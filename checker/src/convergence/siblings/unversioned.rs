@@ -4,11 +4,11 @@ use rustc_hash::FxHashSet;
 use serde_json::Value;
 
 use crate::anomaly::LOST_ELEMENT;
-use crate::convergence::final_state::ending::End;
+use crate::convergence::final_state::responses::End;
 use crate::convergence::proof::not_in_final_reads;
-use crate::findings::Findings;
-use crate::history::book::{Book, Place};
+use crate::history::version_index::{Book, Place};
 use crate::history::{Operation, Outcome};
+use crate::verdict::collector::Findings;
 
 /// Checks one cart, and returns the number of elements that had to survive.
 pub(super) fn check(book: &Book<'_>, places: &[Place], end: &End, findings: &mut Findings) -> u64 {

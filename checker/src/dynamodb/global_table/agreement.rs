@@ -6,9 +6,9 @@ use super::access::{Access, OPEN};
 use crate::anomaly::dynamodb::{REGIONS_DIVERGED, REPLICATED_WRITE_LOST};
 use crate::finding::Finding;
 use crate::finding::facts::copies::CopyFacts;
-use crate::findings::Findings;
+use crate::finding::wording::{clipped, listed, shown};
 use crate::history::Key;
-use crate::wording::{clipped, listed, shown};
+use crate::verdict::collector::Findings;
 
 /// Compares the last final read of each region. True if there is one in every region, and all agree.
 pub(super) fn check(

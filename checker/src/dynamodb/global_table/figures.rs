@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 
 use super::access::Access;
 use crate::convergence::faults::faults;
-use crate::findings::{Findings, distribution};
 use crate::history::{History, Key};
+use crate::verdict::collector::{Findings, distribution};
 
 /// Losses that are listed, with and without a clock fault each. All are counted.
 const LISTED: usize = 50;

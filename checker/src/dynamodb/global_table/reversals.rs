@@ -6,8 +6,8 @@ use crate::anomaly::STALE_READ;
 use crate::anomaly::dynamodb::{REPLICATED_DELETE_UNDONE, REPLICATED_WRITE_LOST};
 use crate::finding::Finding;
 use crate::finding::facts::copies::CopyFacts;
-use crate::findings::Findings;
 use crate::history::Key;
+use crate::verdict::collector::Findings;
 
 pub(super) fn check(key: &Key, all: &[Access<'_>], steps: &mut u64, findings: &mut Findings) {
     let mut rest = all.to_vec();

@@ -12,8 +12,8 @@ use crate::anomaly::dynamodb::{
 use crate::finding::Finding;
 use crate::finding::facts::dynamodb::DynamodbFacts;
 use crate::finding::facts::dynamodb::stream::{Evidence, Record, StreamFacts, Write};
-use crate::findings::Findings;
 use crate::history::{Key, Operation, Outcome};
+use crate::verdict::collector::Findings;
 
 /// The `via` of a write that is sent while the run waits for the stream. It has had less time than the others, so its record
 /// need not arrive; if it does, it shows what was lost before it.

@@ -4,8 +4,8 @@
 //! the members. So each model leaves out first what can make no difference to them; a [`counter`] and a [`queue`] are not
 //! gone through state by state at all. Each file says in its first lines why no order is lost.
 
-mod alike;
 pub(super) mod counter;
+mod equivalent;
 pub(super) mod kv;
 pub(super) mod model;
 pub(super) mod multi_register;
@@ -13,5 +13,5 @@ pub(super) mod mutex;
 pub(super) mod queue;
 pub(super) mod set;
 mod sums;
-mod tried;
 pub(super) mod unordered_queue;
+mod visited;

@@ -29,8 +29,8 @@ use std::collections::HashMap;
 
 use rustc_hash::FxHashMap;
 
-use super::super::table::{self, Effect};
 use super::symbols::{ABSENT, Symbol, Symbols};
+use crate::evidence::register_semantics::{self, Effect};
 use crate::history::{Operation, Outcome};
 
 /// After every moment.
@@ -139,9 +139,9 @@ impl Outline {
             let member = members.get(&place).copied();
             let ret = operation.ret.filter(|_| operation.outcome() != Outcome::Info).unwrap_or(END);
             let call = operation.call;
-            if let Some(Effect { need, sets: Some(new) }) = table::weakened(operation) {
+            if let Some(Effect { need, sets: Some(new) }) = register_semantics::weakened(operation) {
                 let need = match need {
-                    table::Need::Is(old) => Some(symbols.of(old)),
+                    register_semantics::Need::Is(old) => Some(symbols.of(old)),
                     _ => None,
                 };
                 let set = symbols.of(new);
@@ -155,7 +155,7 @@ impl Outline {
                     kept_by_members.extend(need.into_iter().chain([set]));
                 }
             }
-            if let (Some(member), Some(effect)) = (member, table::recorded(operation)) {
+            if let (Some(member), Some(effect)) = (member, register_semantics::recorded(operation)) {
                 let need = numbered(effect.need, &mut symbols);
                 let set = effect.sets.map(|value| symbols.of(value));
                 if let Need::Is(value) | Need::Not(value) = need {
@@ -176,12 +176,12 @@ impl Outline {
 }
 
 /// What a member needs, by numbers.
-fn numbered<'h>(need: table::Need<'h>, symbols: &mut Symbols<'h>) -> Need {
+fn numbered<'h>(need: register_semantics::Need<'h>, symbols: &mut Symbols<'h>) -> Need {
     match need {
-        table::Need::Any => Need::Any,
-        table::Need::Is(value) => Need::Is(symbols.of(value)),
-        table::Need::Not(value) => Need::Not(symbols.of(value)),
-        table::Need::Never => Need::Never,
+        register_semantics::Need::Any => Need::Any,
+        register_semantics::Need::Is(value) => Need::Is(symbols.of(value)),
+        register_semantics::Need::Not(value) => Need::Not(symbols.of(value)),
+        register_semantics::Need::Never => Need::Never,
     }
 }
 

@@ -1,6 +1,6 @@
 //! Whether a few events can be ordered under constraints of the form "a before b, or c before d".
 
-use crate::evidence::fault::CertificateFault;
+use crate::evidence::error::CertificateFault;
 
 /// An event and a later one.
 pub(super) type Before = (usize, usize);

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::constraints::{Before, Closure};
 use super::transactions::{Told, answers, part, precedes, reads, steps, writes};
 use crate::anomaly;
-use crate::evidence::fault::CertificateFault;
+use crate::evidence::error::CertificateFault;
 use crate::history::{Operation, Outcome};
 
 /// The constraints are quadratic in the number of transactions.

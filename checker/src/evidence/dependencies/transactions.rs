@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use serde_json::Value;
 
-use crate::evidence::fault::CertificateFault;
+use crate::evidence::error::CertificateFault;
 use crate::history::{Operation, Outcome};
 
 /// See [`Told::took_place`].

@@ -8,8 +8,8 @@ use serde_json::Value;
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Cites, Op, facts};
+use crate::finding::wording::{capitalised, clipped, shown};
 use crate::history::Outcome;
-use crate::wording::{capitalised, clipped, shown};
 
 facts! {
     enum BankFacts {

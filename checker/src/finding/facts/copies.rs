@@ -5,8 +5,8 @@ use serde_json::Value;
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
+use crate::finding::wording::{capitalised, clipped, listed, seconds, shown};
 use crate::history::{Operation, Outcome};
-use crate::wording::{capitalised, clipped, listed, seconds, shown};
 
 facts! {
     enum CopyFacts {

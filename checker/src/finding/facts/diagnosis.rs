@@ -6,7 +6,7 @@ use crate::anomaly::dynamodb as names;
 use crate::anomaly::{Anomaly, LOST_WRITE};
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
-use crate::wording::{capitalised, listed, named, shown};
+use crate::finding::wording::{capitalised, listed, named, shown};
 
 facts! {
     enum DiagnosisFacts {

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Cites, Op};
-use crate::wording::named;
+use crate::finding::wording::named;
 use index::IndexFacts;
 use page::PageRule;
 use response::ResponseRule;

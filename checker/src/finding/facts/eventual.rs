@@ -200,6 +200,6 @@ impl EventualFacts {
                 sessions::unavailable(side, *partition_ns, [*served, *requests], *required, *writes_only)
             }
         };
-        crate::wording::capitalised(&sentence)
+        crate::finding::wording::capitalised(&sentence)
     }
 }

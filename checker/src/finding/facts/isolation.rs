@@ -11,7 +11,7 @@ use step::{Visitor, quoted};
 use crate::anomaly::{Anomaly, Dependency};
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Cites, Op, facts};
-use crate::wording::capitalised;
+use crate::finding::wording::capitalised;
 
 facts! {
     enum IsolationFacts {

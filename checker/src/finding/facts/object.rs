@@ -9,8 +9,8 @@ use serde_json::Value;
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Cites, Op, facts};
+use crate::finding::wording::capitalised;
 use crate::history::{Operation, Outcome};
-use crate::wording::capitalised;
 
 /// A sentence describes no more operations of a proof than this: the last ones.
 const MOST_DESCRIBED: usize = 8;

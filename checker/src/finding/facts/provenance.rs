@@ -6,7 +6,7 @@ use super::object::quoting;
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
-use crate::wording::{capitalised, shown};
+use crate::finding::wording::{capitalised, shown};
 
 facts! {
     enum ProvenanceFacts {

@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
-use crate::wording::{capitalised, listed, named, shown};
+use crate::finding::wording::{capitalised, listed, named, shown};
 
 facts! {
     /// `read` is the operation that observed a value: by reading it, as an old image, or through a condition that held.

@@ -5,7 +5,7 @@
 //! | `torn-read` | a transaction reads its accounts at two moments: of one transfer that was open meanwhile, it shows one half | each read of one moment beside which an acknowledged transfer was open |
 //! | `half-transfer` | of an acknowledged transfer only one half took effect: from then on there is too little money, or too much | each acknowledged transfer |
 //!
-//! A fault changes what the store holds, so every later read shows it, for as long as it can be seen ([`copies`]).
+//! A fault changes what the store holds, so every later read shows it, for as long as it can be seen ([`mutants`]).
 //! Where nobody knows at which moment something took effect, the moment is taken that shows least: what half a transfer
 //! did is seen only by reads that were invoked after its answer.
 //!
@@ -22,7 +22,7 @@
 //! as many accounts as there are. Only where the books are taken from a read that the fault changes
 //! ([`Bank::from_history`]) the whole copy is judged. A history that does not pass is left out.
 
-mod copies;
+mod mutants;
 
 #[cfg(test)]
 mod tests;

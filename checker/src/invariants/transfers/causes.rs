@@ -11,9 +11,9 @@ use super::sweep::{Cause, End, Fault};
 use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY, LOST_WRITE, NONLINEARIZABLE, STALE_READ};
 use crate::finding::facts::bank::{Balance, BankFacts, Reading};
 use crate::finding::{Finding, Op};
-use crate::findings::Findings;
 use crate::history::Operation;
 use crate::invariants::bank::{Balances, Transfer};
+use crate::verdict::collector::Findings;
 
 /// A finding quotes at most so many balances.
 const QUOTED: usize = 2;

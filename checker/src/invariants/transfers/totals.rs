@@ -7,9 +7,9 @@ use super::causes::{is_same_read, reading};
 use crate::anomaly::{DOUBLE_APPLY, LOST_WRITE};
 use crate::finding::Finding;
 use crate::finding::facts::bank::BankFacts;
-use crate::findings::Findings;
 use crate::history::Operation;
 use crate::invariants::bank::{Balances, Lasting, Transfer, WrongTotals};
+use crate::verdict::collector::Findings;
 
 /// Adds half a transfer if that explains a lasting wrong total, and leaves out the other reads that a wrong total explains.
 /// `wrong` has the balances outside their bounds. Those get the name and cause that `bank` gives, which counts the reads.

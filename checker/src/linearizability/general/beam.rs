@@ -9,8 +9,8 @@
 //! Promising is what has kept its options: few operations done that need not be done yet, few optional ones
 //! spent, and few reads still waiting for their state.
 
-use super::book::Book;
-use super::row;
+use super::configuration;
+use super::open_jobs::Book;
 
 /// The first walk keeps one configuration: what returns takes effect, and little else is tried.
 const FIRST: usize = 1;
@@ -96,7 +96,7 @@ impl Beam {
             layout.mask(row).iter().zip(role).map(|(mask, role)| (mask & role).count_ones()).sum()
         };
         let spent = |row: &[u64]| -> u64 {
-            let counts = layout.counts(row).iter().flat_map(|&word| row::halves(word));
+            let counts = layout.counts(row).iter().flat_map(|&word| configuration::halves(word));
             counts.map(u64::from).sum::<u64>() + u64::from(count(row, &roles.optional))
         };
         let promise = |row: &[u64]| (count(row, &roles.contested), spent(row), !count(row, &roles.free));

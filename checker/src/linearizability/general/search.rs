@@ -1,14 +1,14 @@
 //! The walk over the timeline: one configuration set, extended at every return.
 
 use super::beam::{Beam, Checkpoint};
-use super::book::{Book, Mover};
-use super::row::{self, Layout, head};
+use super::configuration::{self, Layout, head};
+use super::configuration_set::Store;
+use super::open_jobs::{Book, Mover};
+use super::paths::{START, Trail};
 use super::states::{Next, States};
-use super::store::Store;
 use super::timeline::{JobEvent, Timeline, is_endless};
-use super::trail::{START, Trail};
 use super::{Answer, END, Exhausted, Guide, Job, JobId, Limits, Moment, Outcome};
-use crate::ids::{Id, IdVec};
+use crate::collections::ids::{Id, IdVec};
 use crate::model::Model;
 
 /// How many states are named as clues where a search gets stuck.
@@ -108,14 +108,15 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
                 self.cut = now;
             }
         }
-        let order = self.order(row::way(&self.frontier));
+        let order = self.order(configuration::way(&self.frontier));
         Outcome { answer: Answer::Linearizable, steps: self.steps, stuck: None, order: Some(order) }
     }
 
     /// No configuration is left in which the job has taken effect by now.
     fn stuck(&self, job: JobId, now: Moment) -> Outcome<M::State> {
         let frontier = self.frontier.chunks_exact(self.book.layout.stride());
-        let tried = self.seen.iter().chain(frontier).map(|row| self.states.get(row::state(row)).clone());
+        let tried =
+            self.seen.iter().chain(frontier).map(|row| self.states.get(configuration::state(row)).clone());
         let stuck = Some((job, tried.take(CLUES).collect()));
         Outcome { answer: Answer::Not { at: now }, steps: self.steps, stuck, order: None }
     }
@@ -184,9 +185,9 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         role[slot as usize / 64] |= 1 << (slot % 64);
         if free {
             for row in self.frontier.chunks_exact_mut(self.book.layout.stride()) {
-                if self.states.stays(row::state(row), op, name) {
-                    row::insert(row, slot);
-                    row[0] = head(row::state(row), self.trail.extend(row::way(row), job));
+                if self.states.stays(configuration::state(row), op, name) {
+                    configuration::insert(row, slot);
+                    row[0] = head(configuration::state(row), self.trail.extend(configuration::way(row), job));
                 }
             }
         }
@@ -212,7 +213,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         self.book.leave_slot(slot);
         let layout = self.book.layout;
         for row in self.frontier.chunks_exact_mut(layout.stride()) {
-            row::remove(row, slot);
+            configuration::remove(row, slot);
         }
         if !self.jobs[job.index()].must && self.frontier.len() > layout.stride() {
             // Configurations that differed only in this job are one now.
@@ -238,12 +239,12 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         let layout = self.book.layout;
         self.seen.reset(layout);
         let mut rows = self.frontier.chunks_exact(layout.stride());
-        if must && rows.all(|row| row::has(row, slot)) {
+        if must && rows.all(|row| configuration::has(row, slot)) {
             return Ok(());
         }
         self.reached.reset(layout);
         for row in self.frontier.chunks_exact(layout.stride()) {
-            let has = row::has(row, slot);
+            let has = configuration::has(row, slot);
             if has || !must {
                 self.reached.insert(row, &self.book.roles);
             }
@@ -310,7 +311,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         let this = self.rows;
         for at in 0..self.book.movers.len() {
             let Mover { job, op, slot, must, .. } = self.book.movers[at];
-            if row::has(&self.base, slot) {
+            if configuration::has(&self.base, slot) {
                 continue;
             }
             if !self.beam.goes_on(self.seen.len(), self.reached.alive()) {
@@ -325,7 +326,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
                 *by_must = this;
             }
             self.next.clone_from(&self.base);
-            row::insert(&mut self.next, slot);
+            configuration::insert(&mut self.next, slot);
             self.place(job, op, now, target);
         }
         for lane in 0..self.book.lanes.len() {
@@ -349,8 +350,8 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
     /// Lets a job take effect in the current row; `next` has it marked already.
     fn place(&mut self, job: JobId, op: u32, now: Moment, target: u32) {
         self.steps += 1;
-        let from = row::state(&self.base);
-        let way = row::way(&self.base);
+        let from = configuration::state(&self.base);
+        let way = configuration::way(&self.base);
         let next = self.states.next(from, &self.jobs[job.index()].op, op);
         let several = matches!(next, Next::Choice(..));
         let marked = several.then(|| self.next.clone());
@@ -370,7 +371,8 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
             self.placed.push(job);
             self.settle(to);
             self.next[0] = head(to, way);
-            let store = if row::has(&self.next, target) { &mut self.reached } else { &mut self.seen };
+            let store =
+                if configuration::has(&self.next, target) { &mut self.reached } else { &mut self.seen };
             if let Some(new) = store.insert(&self.next, &self.book.roles) {
                 let way = self.placed.iter().fold(way, |way, &job| self.trail.extend(way, job));
                 store.set_head(new, head(to, way));
@@ -382,11 +384,11 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
     fn absorb(&mut self, before: u32, now: Moment) {
         for at in 0..self.book.movers.len() {
             let Mover { job, op, slot, .. } = self.book.movers[at];
-            if row::has(&self.next, slot) || !self.guide.is_closed(job, now) {
+            if configuration::has(&self.next, slot) || !self.guide.is_closed(job, now) {
                 continue;
             }
             self.steps += 1;
-            row::insert(&mut self.next, slot);
+            configuration::insert(&mut self.next, slot);
             self.placed.push(job);
             let next = self.states.next(before, &self.jobs[job.index()].op, op);
             if let Some(between) = self.states.choice(next, 0) {

@@ -6,8 +6,8 @@
 
 use std::hash::{Hash, Hasher};
 
+use super::configuration;
 use super::hash::{Index, Mixer, finish, mix};
-use super::row;
 use crate::model::Model;
 
 /// Where an operation leads.
@@ -137,11 +137,11 @@ impl<'a, M: Model> States<'a, M> {
         self.bytes = 0;
         self.steps.fill((NO_STATE, 0, Next::Nowhere));
         for head in heads {
-            let number = row::state(&[*head]) as usize;
+            let number = configuration::state(&[*head]) as usize;
             if let Some(state) = old[number].take() {
                 moved[number] = self.number(state);
             }
-            *head = row::head(moved[number], row::way(&[*head]));
+            *head = configuration::head(moved[number], configuration::way(&[*head]));
         }
         self.kept = self.states.len();
     }

@@ -2,10 +2,10 @@
 
 use rand::{Rng, RngExt, SeedableRng};
 
-use super::super::problem::Problem;
-use super::super::reduce::{Manner, Reduced};
 use super::*;
-use crate::ids::Id;
+use crate::collections::ids::Id;
+use crate::linearizability::register::problem::Problem;
+use crate::linearizability::register::reduce::{Manner, Reduced};
 use crate::model::register::{ABSENT, Need, Register, RegisterOp};
 
 /// A set of digits, from which `Take` removes whichever it gets.

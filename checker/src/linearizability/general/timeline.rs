@@ -5,7 +5,7 @@ use std::hash::BuildHasherDefault;
 
 use super::hash::Mixer;
 use super::{END, Job, JobId, Moment};
-use crate::ids::{Id, IdVec, numbered};
+use crate::collections::ids::{Id, IdVec, numbered};
 use crate::model::Model;
 
 /// What happens at a moment.

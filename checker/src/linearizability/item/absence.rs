@@ -33,10 +33,10 @@
 //!
 //! Cost: O(m log m) for m tasks while there is one way.
 
+use super::sweep_state::{LogId, Way, prune};
 use super::tasks::{ChoiceId, Task, TaskId, TaskKind, Tasks};
-use super::way::{LogId, Way, prune};
+use crate::collections::ids::{Id, IdVec};
 use crate::history::Moment;
-use crate::ids::{Id, IdVec};
 use crate::linearizability::general::{END, Exhausted, Limits};
 
 /// How a sweep ended.

@@ -19,8 +19,8 @@
 
 use super::Conflict;
 use super::facts::Facts;
+use crate::collections::ids::{IdVec, ids, numbered};
 use crate::history::Moment;
-use crate::ids::{IdVec, ids, numbered};
 use crate::linearizability::general::{END, JobId};
 use crate::model::register::{ABSENT, Need, Symbol};
 

@@ -17,8 +17,8 @@
 //! job can have ended it.
 
 use super::Conflict;
+use crate::collections::ids::{Id, IdVec, numbered};
 use crate::history::Moment;
-use crate::ids::{Id, IdVec, numbered};
 use crate::linearizability::general::{END, Job, JobId};
 use crate::model::register::{ABSENT, Need, RegisterOp, Symbol};
 

@@ -13,8 +13,8 @@
 
 use super::facts::Facts;
 use super::{Conflict, repair};
+use crate::collections::ids::{Id, numbered};
 use crate::history::Moment;
-use crate::ids::{Id, numbered};
 use crate::linearizability::general::{END, Job, JobId, Limits};
 use crate::model::register::{ABSENT, Need, RegisterOp, Symbol};
 

@@ -24,8 +24,8 @@
 use std::collections::BTreeMap;
 
 use super::facts::Facts;
+use crate::collections::ids::{Id, IdVec, numbered};
 use crate::history::Moment;
-use crate::ids::{Id, IdVec, numbered};
 use crate::linearizability::general::{self, END, Job, JobId, Limits};
 use crate::linearizability::lifetimes::Lifetimes;
 use crate::model::Model;

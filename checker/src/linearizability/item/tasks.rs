@@ -26,8 +26,8 @@ use super::blocks::{Block, BlockId};
 use super::facts::{Facts, Trouble};
 use super::zones::{Zones, inside};
 use super::{Conflict, Reads};
+use crate::collections::ids::{Id, IdVec, ids, numbered};
 use crate::history::Moment;
-use crate::ids::{Id, IdVec, ids, numbered};
 use crate::linearizability::general::{END, Job, JobId};
 use crate::model::register::{ABSENT, Need, RegisterOp, Symbol};
 

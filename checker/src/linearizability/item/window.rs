@@ -37,8 +37,8 @@ use super::blocks::{self, Block, BlockId, Link};
 use super::facts::{Facts, Trouble};
 use super::tasks::{Subject, Task, TaskId, TaskKind, Tasks};
 use super::zones::{self, Zones};
+use crate::collections::ids::{Id, IdVec, numbered};
 use crate::history::Moment;
-use crate::ids::{Id, IdVec, numbered};
 use crate::linearizability::general::{END, Job, JobId, Limits};
 use crate::model::register::{ABSENT, Need, RegisterOp};
 

@@ -19,8 +19,8 @@ use std::cell::Cell;
 use super::Conflict;
 use super::blocks::{Block, BlockId, Link, links, stretch};
 use super::facts::Facts;
+use crate::collections::ids::IdVec;
 use crate::history::Moment;
-use crate::ids::IdVec;
 use crate::linearizability::general::JobId;
 
 /// The forward zones in order of time, and the conflict of a block with one of them if there is one.

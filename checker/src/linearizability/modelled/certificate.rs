@@ -1,12 +1,12 @@
 //! The few operations that prove a violation, whatever the model.
 //!
-//! The way is that of registers (`super::super::certificate`): operations around the moment where the search
+//! The way is that of registers (`crate::linearizability::counterexample::certificate`): operations around the moment where the search
 //! got stuck, twice as many each time, until they are enough with everything else weakened; of those, the
 //! shortest run that ended first; and of that, whatever can be left out is.
 
 use super::super::general::{Answer, Limits};
-use super::super::minimise::{Core, Minimiser};
 use crate::history::Moment;
+use crate::linearizability::counterexample::minimise::{Core, Minimiser};
 
 /// Among this many times as many operations as were enough, those that are refuted first are looked for.
 const NEIGHBOURHOOD: usize = 4;

@@ -13,8 +13,8 @@
 //! the order of additions is of no concern, only what they come to: [`gaps`] makes one job of each gap.
 
 pub(super) mod checks;
-mod faults;
 mod gaps;
+mod mutations;
 mod witness;
 
 use serde_json::Value;
@@ -22,10 +22,10 @@ use serde_json::Value;
 use super::super::general::{Answer, Job, Limits};
 use super::{Fault, Names, Said, SingleFault, Unexplained, Vocabulary, VocabularyError, Weak};
 use crate::anomaly::NONLINEARIZABLE;
-use crate::causes::counter::bounds::{Floor, Sweep, by_end, observations};
-use crate::causes::sums::Sums;
 use crate::history::{Event, Moment, Operation, Outcome};
 use crate::model::counter::{Counter, CounterOp};
+use crate::provenance::causes::counter::bounds::{Floor, Sweep, by_end, observations};
+use crate::provenance::causes::sums::Sums;
 
 const WHOLE: &str = "an integer";
 
@@ -88,7 +88,7 @@ impl Vocabulary for Counter {
     }
 
     fn faults(&self, operations: &[Operation<'_>]) -> Vec<SingleFault> {
-        faults::places(operations)
+        mutations::places(operations)
     }
 
     fn answer(
@@ -98,7 +98,7 @@ impl Vocabulary for Counter {
         operation: &Operation<'_>,
         completion: &mut Event,
     ) {
-        faults::answer(fault, operations, operation, completion);
+        mutations::answer(fault, operations, operation, completion);
     }
 
     fn tighten(&self, jobs: &mut Vec<Job<CounterOp>>) {

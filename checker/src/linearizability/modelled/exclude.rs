@@ -1,4 +1,4 @@
-//! What is left of an object without what its causes explain. `evidence/certificate/reading.rs` does the same from a
+//! What is left of an object without what its causes explain. `evidence/certificate/semantics.rs` does the same from a
 //! finding's `dropped`.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,9 +8,9 @@ use serde_json::Value;
 
 use super::super::general::{END, Job};
 use super::{Entry, Modelled, Object, Said, Vocabulary, Weak};
-use crate::causes::{Cause, Exclusion};
 use crate::history::{Event, EventType, Moment, Operation, Outcome, ValueKey};
 use crate::model::register::Symbol;
+use crate::provenance::causes::{Cause, Exclusion};
 use crate::verdict::{Dropped, Facet};
 
 /// The completions of the failed operations that causes exclude, made indeterminate.

@@ -1,8 +1,7 @@
-//! The facts of a counterexample that no scan of [`crate::causes`] explains.
+//! The facts of a counterexample that no scan of [`crate::provenance::causes`] explains.
 
 use serde_json::Value;
 
-use super::super::minimise::Core;
 use super::{Fault, Object};
 use crate::anomaly::dynamodb::LOCK_HELD_TWICE;
 use crate::anomaly::{
@@ -12,6 +11,7 @@ use crate::anomaly::{
 use crate::finding::facts::object::{ObjectFacts, Proof};
 use crate::finding::{Finding, Op};
 use crate::history::{Operation, Outcome};
+use crate::linearizability::counterexample::minimise::Core;
 use crate::model;
 
 impl<O> Object<'_, O> {

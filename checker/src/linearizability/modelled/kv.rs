@@ -21,10 +21,10 @@ use serde_json::Value;
 
 use super::super::general::Job;
 use super::{Names, Said, Unexplained, Vocabulary, VocabularyError};
-use crate::causes::texts::Texts;
 use crate::history::{Operation, Outcome};
 use crate::model::Model;
 use crate::model::kv::{Kv, KvOp};
+use crate::provenance::causes::strings::Texts;
 
 impl Vocabulary for Kv {
     fn name(&self) -> &'static str {

@@ -38,7 +38,7 @@ use rustc_hash::FxHashSet;
 use serde_json::Value;
 
 use super::super::general::{Answer, END, Job, Limits};
-use super::unordered_queue::moments::Moments;
+use super::unordered_queue::occupancy::Moments;
 use super::{Names, Said, Unexplained, Vocabulary, VocabularyError, Weak};
 use crate::history::{Moment, Operation, Outcome};
 use crate::model::Model;

@@ -9,8 +9,8 @@ use rustc_hash::FxHashSet;
 use serde_json::Value;
 
 use crate::anomaly::ABORTED_READ;
-use crate::causes::{Cause, Exclusion, invoked_at};
 use crate::history::{Event, EventType, Moment, Operation, Outcome};
+use crate::provenance::causes::{Cause, Exclusion, invoked_at};
 
 /// Whether a strong read lacks the cause's failed write after another had shown it. Only the first and the last read that
 /// are not its responses are searched, since each may be long.

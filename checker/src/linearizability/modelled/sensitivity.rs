@@ -2,8 +2,8 @@
 //! [`Vocabulary`] says.
 
 use super::{Modelled, Vocabulary};
-use crate::copies::{Places, copied};
 use crate::history::{History, Operation};
+use crate::linearizability::mutants::{Places, copied};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::{Budget, Check, Validity};
 

@@ -18,12 +18,12 @@
 //! element would be proven by all dequeues of the history. Of a drain that is wrong about one of its elements, or about
 //! having found nothing, the rest is believed.
 
-pub(super) mod moments;
+pub(super) mod occupancy;
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use moments::Moments;
+use occupancy::Moments;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 

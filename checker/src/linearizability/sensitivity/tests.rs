@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::slip::{Fault, FaultKind, Images, Slip, slip};
+use super::mutations::{Fault, FaultKind, Images, Slip, slip};
 use super::{Subject, verdict};
+use crate::collections::ids::Id;
 use crate::history::{Event, History, HistoryBuilder};
-use crate::ids::Id;
 use crate::linearizability::general::{Job, JobId, Limits};
 use crate::linearizability::{Linearizable, Problem};
 use crate::model::register::{ABSENT, Need, RegisterOp, Symbol};

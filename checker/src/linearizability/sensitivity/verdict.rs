@@ -14,12 +14,12 @@
 //!    explains it, which only operations that overlap can have.
 
 use super::super::general::{Answer, Job, Limits};
-use super::super::object::{Action, Entry};
-use super::super::problem::{Problem, as_recorded};
-use super::slip::Slip;
+use super::mutations::Slip;
 use super::{Outcome, Subject};
+use crate::collections::ids::{Id, IdVec};
 use crate::history::Moment;
-use crate::ids::{Id, IdVec};
+use crate::linearizability::register::object::{Action, Entry};
+use crate::linearizability::register::problem::{Problem, as_recorded};
 use crate::model::register::RegisterOp;
 use crate::sensitivity::{
     CONCURRENT, INDETERMINATE, INDISTINGUISHABLE, NEXT_WRITE_IS_BLIND, NO_LATER_READ, Reason, UNDECIDED,

@@ -6,9 +6,9 @@
 //! faults that ask; it is a store's behaviour that the history does not contradict.
 
 use super::super::general::JobId;
-use super::super::object::Entry;
+use crate::collections::ids::{Id, ids};
 use crate::history::Moment;
-use crate::ids::{Id, ids};
+use crate::linearizability::register::object::Entry;
 use crate::model::register::{ABSENT, Symbol};
 
 ids! {

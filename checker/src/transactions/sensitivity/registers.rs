@@ -16,8 +16,8 @@ use serde_json::Value;
 use super::super::Isolation;
 use super::{CHECK_IGNORED, LONG_FORK, is_amid, is_read, keep, steps};
 use crate::anomaly::{FRACTURED_READ, LOST_UPDATE, STALE_READ};
-use crate::copies::{Places, copied};
 use crate::history::{Event, Operation, Outcome};
+use crate::linearizability::mutants::{Places, copied};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 
 static NOTHING: Value = Value::Null;

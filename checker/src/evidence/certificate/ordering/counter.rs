@@ -13,11 +13,11 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
 
 use super::super::placed::Placed;
-use super::super::reading::counter::Count;
 use super::super::search::Exhausted;
 use super::model::spend;
 use super::sums::Sums;
-use super::tried::{Used, using};
+use super::visited::{Used, using};
+use crate::evidence::certificate::semantics::counter::Count;
 use crate::history::Moment;
 use crate::model::{END, Job};
 

@@ -9,8 +9,8 @@
 
 use super::super::placed::Placed;
 use super::super::search::Exhausted;
-use super::alike::{Alike, sorted};
-use super::tried::{Tried, Used, using};
+use super::equivalent::{Alike, sorted};
+use super::visited::{Tried, Used, using};
 use crate::history::Moment;
 use crate::model::{Job, Model};
 

@@ -16,12 +16,12 @@
 use std::collections::HashMap;
 
 use super::super::placed::Placed;
-use super::super::reading::queue::Act;
 use super::super::search::Exhausted;
 use super::super::symbols::Symbol;
-use super::alike::{Alike, Taken, sorted};
+use super::equivalent::{Alike, Taken, sorted};
 use super::model::spend;
-use super::tried::{Tried, Used, using};
+use super::visited::{Tried, Used, using};
+use crate::evidence::certificate::semantics::queue::Act;
 use crate::history::Moment;
 use crate::model::Job;
 use crate::model::queue::QueueOp;

@@ -6,10 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use super::super::reading::set::SetOp;
 use super::super::search::Exhausted;
 use super::super::symbols::Symbol;
 use super::model;
+use crate::evidence::certificate::semantics::set::SetOp;
 use crate::history::Moment;
 use crate::model::{Job, Model};
 

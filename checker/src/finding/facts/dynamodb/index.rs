@@ -6,8 +6,8 @@ use serde_json::Value;
 use crate::anomaly::dynamodb as names;
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
+use crate::finding::wording::{capitalised, shown};
 use crate::history::Operation;
-use crate::wording::{capitalised, shown};
 
 /// A read of an index that shows an item wrongly.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

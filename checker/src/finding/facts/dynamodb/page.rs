@@ -5,8 +5,8 @@ use std::fmt;
 use serde_json::Value;
 
 use crate::finding::op::facts;
+use crate::finding::wording::shown;
 use crate::history::Key;
-use crate::wording::shown;
 
 facts! {
     enum PageRule {

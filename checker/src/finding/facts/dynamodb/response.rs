@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
+use crate::finding::wording::{clipped, shown};
 use crate::history::Key;
-use crate::wording::{clipped, shown};
 
 const MISMATCH: &str = "IdempotentParameterMismatchException";
 

@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
+use crate::finding::wording::{capitalised, shown};
 use crate::history::{Operation, Outcome};
-use crate::wording::{capitalised, shown};
 
 facts! {
     enum StreamFacts {

@@ -6,7 +6,7 @@ use super::SetState;
 use super::items::MUST_CONVERGE;
 use super::phrases::Phrases;
 use crate::finding::op::Op;
-use crate::wording::shown;
+use crate::finding::wording::shown;
 
 pub(super) fn sets_diverged(text: &Phrases<'_, '_, '_>, first: &SetState, second: &SetState) -> String {
     let text = text.about(first.missing.iter().chain(&second.missing).cloned().collect());

@@ -6,8 +6,8 @@ use super::State;
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
 use crate::finding::op::Op;
+use crate::finding::wording::{named, shown};
 use crate::history::{Operation, Outcome};
-use crate::wording::{named, shown};
 
 /// Describes the operations of one finding.
 pub(super) struct Phrases<'t, 'a, 'h> {

@@ -3,7 +3,7 @@
 use super::phrases::Phrases;
 use super::{CausalLink, CausalStep, State};
 use crate::finding::op::Op;
-use crate::wording::{seconds, shown};
+use crate::finding::wording::{seconds, shown};
 
 /// How a response falls short of an earlier write or read.
 fn lacks(text: &Phrases<'_, '_, '_>, earlier: &State, missing: Option<&str>, observed: &State) -> String {

@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
+use crate::finding::wording;
 use crate::history::{Operation, Outcome};
-use crate::wording;
 
 facts! {
     /// A write to a register, or an append to a list.

@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use crate::finding::narrator::Narrator;
 use crate::finding::op::Op;
+use crate::finding::wording;
 use crate::history::{Operation, Outcome};
-use crate::wording;
 
 /// Characters of a long string that are quoted on each side of the part that matters.
 const MARGIN: usize = 24;

@@ -12,9 +12,9 @@ use rustc_hash::FxHashSet;
 use smallvec::SmallVec;
 
 use super::super::super::general::{END, Job};
-use crate::causes::counter::bounds::{Span, observations};
 use crate::history::Moment;
 use crate::model::counter::CounterOp;
+use crate::provenance::causes::counter::bounds::{Span, observations};
 
 /// The steps that the search may take for each operation.
 const STEPS_EACH: u64 = 60;

@@ -1,0 +1,93 @@
+//! Many short lists in two long ones.
+//!
+//! A history of many keys has a hundred thousand actors, each with a handful of writes. As vectors in a vector
+//! they would be scattered over the memory, each grown several times; here they lie one after the other.
+
+use std::marker::PhantomData;
+
+use crate::collections::ids::Id;
+
+/// Of each of so many things, a list of items.
+#[derive(Debug, Clone)]
+pub(crate) struct Groups<I, T> {
+    /// Where the list of each thing begins, and where the last one ends.
+    starts: Vec<u32>,
+    items: Vec<T>,
+    of: PhantomData<fn(I)>,
+}
+
+impl<I, T> Default for Groups<I, T> {
+    /// Of nothing.
+    fn default() -> Self {
+        Self { starts: Vec::new(), items: Vec::new(), of: PhantomData }
+    }
+}
+
+impl<I: Id, T: Copy> Groups<I, T> {
+    /// From pairs of one of so many things and its item, each list in the order of the pairs. Linear.
+    pub(crate) fn new(things: usize, pairs: &[(I, T)]) -> Self {
+        let mut starts = vec![0; things + 1];
+        for &(thing, _) in pairs {
+            starts[thing.index() + 1] += 1;
+        }
+        for at in 0..things {
+            starts[at + 1] += starts[at];
+        }
+        let mut next = starts.clone();
+        let mut items: Vec<T> = pairs.iter().map(|&(_, item)| item).collect();
+        for &(thing, item) in pairs {
+            let at = &mut next[thing.index()];
+            items[*at as usize] = item;
+            *at += 1;
+        }
+        Self { starts, items, of: PhantomData }
+    }
+
+    /// The same with each list in ascending order.
+    pub(crate) fn sorted(mut self) -> Self
+    where
+        T: Ord,
+    {
+        for bounds in self.starts.windows(2) {
+            self.items[bounds[0] as usize..bounds[1] as usize].sort_unstable();
+        }
+        self
+    }
+
+    /// The list of a thing.
+    pub(crate) fn of(&self, thing: I) -> &[T] {
+        &self.items[self.starts[thing.index()] as usize..self.starts[thing.index() + 1] as usize]
+    }
+
+    /// All lists, in the order of their things.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &[T]> {
+        self.starts.windows(2).map(|bounds| &self.items[bounds[0] as usize..bounds[1] as usize])
+    }
+
+    /// Whether all lists are empty.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.items.is_empty()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::collections::ids::{ids, numbered};
+
+    ids! {
+        /// A thing.
+        Thing;
+    }
+
+    #[test]
+    fn each_thing_has_its_items_in_their_order() {
+        let pairs = [(2, 'c'), (0, 'b'), (2, 'a'), (0, 'd')].map(|(thing, item)| (Thing::new(thing), item));
+        let groups = Groups::new(4, &pairs);
+        let lists = |groups: &Groups<Thing, char>| groups.iter().map(<[char]>::to_vec).collect::<Vec<_>>();
+        assert!(numbered(lists(&groups)).all(|(thing, list)| groups.of(thing) == list));
+        assert_eq!(lists(&groups), [vec!['b', 'd'], vec![], vec!['c', 'a'], vec![]]);
+        assert_eq!(lists(&groups.sorted()), [vec!['b', 'd'], vec![], vec!['a', 'c'], vec![]]);
+        assert!(Groups::<Thing, char>::new(3, &[]).is_empty());
+    }
+}

@@ -1,0 +1,166 @@
+//! What there is in the end: the answers by which checks judge what the replicas came to hold.
+//!
+//! Eventual consistency speaks of the time after the faults are healed and the writes have stopped. For each
+//! key that time is seen through
+//!
+//! - the last `replica-read` of every node, where there are any: what each replica holds. A node whose last one
+//!   was not answered, or that was left out of the last round (another node was asked twice since), leaves the
+//!   key *uncovered*: it may hold what the others lack. An error `not-a-replica` says that the node has no part
+//!   in the key.
+//! - elsewhere the [final reads](crate::convergence::final_reads). Which replicas stand behind these is not known.
+//!
+//! While a fault that keeps nodes from answering is in force, nothing of it counts as the end.
+
+pub(in crate::convergence) use crate::convergence::final_reads::Quiet;
+use crate::convergence::final_reads::{Timing, superseded};
+use crate::history::version_index::{Book, Moment, Place};
+use crate::history::{Operation, Outcome};
+
+/// Where the answers come from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::convergence) enum Source {
+    /// From every replica by itself.
+    Replicas,
+    /// From ordinary reads.
+    Reads,
+}
+
+/// The answers that show the end of one key.
+#[derive(Debug)]
+pub(in crate::convergence) struct End {
+    /// In order of invocation, never empty.
+    pub(in crate::convergence) answers: Vec<Place>,
+    /// The final reads whose nodes were read again. They must agree with the answers, but do not show what is left.
+    pub(in crate::convergence) superseded: Vec<Place>,
+    /// When the first of all these was invoked.
+    pub(in crate::convergence) since: Moment,
+    pub(in crate::convergence) source: Source,
+    /// When the last fault was healed and the last write of the key had ended, in nanoseconds.
+    pub(in crate::convergence) quiet_ns: u64,
+}
+
+impl End {
+    /// The same end with other answers, and no superseded ones.
+    pub(in crate::convergence) fn with_answers(&self, answers: Vec<Place>) -> Self {
+        Self { answers, superseded: Vec::new(), ..*self }
+    }
+
+    /// All final reads, in order of invocation.
+    pub(in crate::convergence) fn all(&self) -> Vec<Place> {
+        let mut all = [&self.answers[..], &self.superseded].concat();
+        all.sort_unstable();
+        all
+    }
+
+    /// The last of the final reads.
+    pub(in crate::convergence) fn last(&self) -> Place {
+        self.answers.last().copied().unwrap_or_default()
+    }
+
+    /// The indexes of the final reads.
+    pub(in crate::convergence) fn indexes(&self, book: &Book<'_>) -> Vec<u64> {
+        self.answers.iter().map(|&read| book.operation(read).index).collect()
+    }
+}
+
+/// What can be said of the end of one key.
+#[derive(Debug)]
+pub(in crate::convergence) enum Ending {
+    Seen(End),
+    /// Nobody wrote it.
+    Unwritten,
+    /// Nobody read it after the writes.
+    Unread,
+    /// The node asked by this operation was not covered.
+    Uncovered(Place),
+    /// The fault of the event with this index was still in force.
+    Unhealed(u64),
+}
+
+impl Ending {
+    pub(in crate::convergence) fn seen(self) -> Option<End> {
+        match self {
+            Self::Seen(end) => Some(end),
+            _ => None,
+        }
+    }
+}
+
+impl Quiet<'_> {
+    /// The end of the key with these operations.
+    pub(in crate::convergence) fn ending(&self, book: &Book<'_>, places: &[Place]) -> Ending {
+        let Some(written_ns) = last_write_ns(book, places) else { return Ending::Unwritten };
+        let (answers, source) = match last_round(book, places) {
+            Some(Ok(round)) => match self.active_at(book.operation(round[0]).call).next() {
+                Some(fault) => return Ending::Unhealed(fault.index),
+                None => (round, Source::Replicas),
+            },
+            Some(Err(place)) => return Ending::Uncovered(place),
+            None => {
+                let last = self.final_reads(places.iter().map(|&place| book.operation(place)));
+                match last.timing {
+                    Timing::Settled => {}
+                    Timing::Early => return Ending::Unread,
+                    Timing::DuringFault(fault) => return Ending::Unhealed(fault),
+                }
+                let place = |read: &&Operation<'_>| {
+                    places[places.partition_point(|&place| book.operation(place).call < read.call)]
+                };
+                (last.reads.iter().map(place).collect(), Source::Reads)
+            }
+        };
+        let Some(&first) = answers.first() else { return Ending::Unread };
+        let since = book.entry_at(first).call;
+        let quiet_ns = written_ns.max(self.healed_before(since.position()));
+        let is_superseded = superseded(answers.iter().map(|&read| book.operation(read)));
+        let (superseded, answers) = answers.iter().partition(|&&read| is_superseded(book.operation(read)));
+        Ending::Seen(End { answers, superseded, since, source, quiet_ns })
+    }
+}
+
+/// When the last write of a key ended, or was invoked if it never did.
+fn last_write_ns(book: &Book<'_>, places: &[Place]) -> Option<u64> {
+    let is_write = |&&place: &&Place| {
+        let entry = book.entry_at(place);
+        entry.act.writes() && entry.outcome != Outcome::Fail
+    };
+    let end = |operation: &Operation<'_>| operation.completion.unwrap_or(operation.invocation).time;
+    places.iter().filter(is_write).map(|&place| end(book.operation(place))).max()
+}
+
+/// Of one node, the last `replica-read`, and where the one before it was invoked.
+struct Asked<'b> {
+    node: &'b str,
+    last: Place,
+    before: Option<Moment>,
+}
+
+/// The last `replica-read` of every node, or one that shows that a node is not covered. None where there are
+/// no such reads.
+fn last_round(book: &Book<'_>, places: &[Place]) -> Option<Result<Vec<Place>, Place>> {
+    let mut nodes: Vec<Asked<'_>> = Vec::new();
+    for &place in places.iter().filter(|&&place| book.operation(place).is_replica_read()) {
+        let node = book.operation(place).node().unwrap_or_default();
+        match nodes.iter_mut().find(|asked| asked.node == node) {
+            Some(asked) => {
+                (asked.before, asked.last) = (Some(book.entry_at(asked.last).call), place);
+            }
+            None => nodes.push(Asked { node, last: place, before: None }),
+        }
+    }
+    let is_replica = |asked: &Asked<'_>| {
+        let answer = book.operation(asked.last);
+        !(answer.outcome() == Outcome::Fail && answer.error().is_some_and(|error| *error == "not-a-replica"))
+    };
+    nodes.retain(is_replica);
+    let asked_before = nodes.iter().filter_map(|asked| asked.before).max();
+    let mut answers: Vec<Place> = nodes.iter().map(|asked| asked.last).collect();
+    answers.sort_unstable();
+    let is_uncovered = |&&place: &&Place| {
+        let entry = book.entry_at(place);
+        !entry.is_ok() || asked_before.is_some_and(|before| entry.call < before)
+    };
+    answers.first()?;
+    let uncovered = answers.iter().find(is_uncovered).copied();
+    Some(uncovered.map_or(Ok(answers), Err))
+}

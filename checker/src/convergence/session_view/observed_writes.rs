@@ -1,0 +1,172 @@
+//! Whose write does an answer show, and which writes has it taken in?
+//!
+//! A read shows the write whose dot it carries, if it carries one; else the only write of its value. What a
+//! clock covers, the answer has taken in as well, shown or not; where versions are numbered, and the item was
+//! never deleted, so is every write with a lesser number.
+//!
+//! A write that was never answered told nobody its dot. If a read that carries a single dot shows its value,
+//! then that is its dot.
+
+use std::collections::HashMap;
+
+use rustc_hash::FxHashMap;
+use serde_json::Value;
+
+use crate::collections::groups::Groups;
+use crate::collections::ids::IdVec;
+use crate::history::Outcome;
+use crate::history::version_index::{Act, ActorId, Book, Dot, KeyId, Moment, Order, Place, SessionId};
+
+/// A write that stands in a line of versions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::convergence) struct Made {
+    /// Its counter among those of its actor, or its version number.
+    pub(in crate::convergence) stand: u64,
+    pub(in crate::convergence) place: Place,
+    pub(in crate::convergence) session: SessionId,
+    pub(in crate::convergence) call: Moment,
+    /// How many operations of its session had been answered before it began.
+    pub(in crate::convergence) before: u32,
+}
+
+impl Made {
+    pub(in crate::convergence) fn new(book: &Book<'_>, stand: u64, place: Place) -> Self {
+        let entry = book.entry_at(place);
+        Self { stand, place, session: entry.session, call: entry.call, before: entry.before }
+    }
+}
+
+/// The writes of a history, to be found by what reads show.
+#[derive(Debug)]
+pub(in crate::convergence) struct Shown<'h> {
+    /// Of each value of a key that an answered read returned without naming a known dot: who wrote it.
+    by_value: FxHashMap<(KeyId, &'h Value), Writers>,
+    /// The dots of writes that were never answered.
+    unanswered: FxHashMap<Dot, Place>,
+    /// Of each actor, the known writes in the order of their counters.
+    by_actor: Groups<ActorId, Made>,
+    /// Of each key whose versions are numbered and that was never deleted, the writes in that order.
+    by_number: Groups<KeyId, Made>,
+}
+
+/// Who wrote a value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Writers {
+    Nobody,
+    One(Place),
+    Several,
+}
+
+/// The value that an operation writes; none if it writes nothing or null.
+pub(in crate::convergence) fn written<'h>(book: &Book<'h>, place: Place) -> Option<&'h Value> {
+    let operation = book.operation(place);
+    match operation.f() {
+        "write" => Some(operation.argument()).filter(|value| !value.is_null()),
+        "cas" => operation.argument().get(1).filter(|value| !value.is_null()),
+        _ => None,
+    }
+}
+
+/// The values whose writers will be asked for.
+fn sought<'h>(book: &Book<'h>) -> FxHashMap<(KeyId, &'h Value), Writers> {
+    let mut sought = HashMap::default();
+    for (place, entry) in book.entries.pairs() {
+        let named = || matches!(book.dots(place), Some(&[dot]) if book.writer(dot).is_some());
+        if entry.is_ok() && entry.act == Act::Read && !named() {
+            let value = book.operation(place).result();
+            sought.extend(value.map(|value| ((entry.key, value), Writers::Nobody)));
+        }
+    }
+    sought
+}
+
+impl<'h> Shown<'h> {
+    /// Looks through a history. Linear, but for sorting.
+    pub(in crate::convergence) fn new(book: &Book<'h>) -> Self {
+        let writes = book.entries.iter().filter(|entry| entry.act.writes()).count();
+        let mut shown = Self {
+            by_value: sought(book),
+            unanswered: HashMap::default(),
+            by_actor: Groups::default(),
+            by_number: Groups::default(),
+        };
+        let mut by_actor = Vec::with_capacity(writes);
+        let mut by_number = Vec::new();
+        let mut deleted = IdVec::from(vec![false; book.keys.len()]);
+        for (place, entry) in book.entries.pairs() {
+            if entry.outcome == Outcome::Fail || !entry.act.writes() {
+                continue;
+            }
+            deleted[entry.key] |= entry.act == Act::Delete;
+            let asked = written(book, place).and_then(|value| shown.by_value.get_mut(&(entry.key, value)));
+            if let Some(writers) = asked {
+                *writers = if *writers == Writers::Nobody { Writers::One(place) } else { Writers::Several };
+            }
+            // Of several that claim a dot it is the first one's.
+            if let Some(dot) = book.own_dot(place).filter(|&dot| book.writer(dot) == Some(place)) {
+                by_actor.push((dot.actor, Made::new(book, dot.counter, place)));
+            }
+            if entry.number.is_some() && book.order(place) == Order::Integer {
+                by_number.push((entry.key, Made::new(book, book.needs(place), place)));
+            }
+        }
+        shown.find_unanswered(book, &mut by_actor);
+        by_number.retain(|&(key, _)| !deleted[key]);
+        shown.by_actor = Groups::new(book.actors().len(), &by_actor).sorted();
+        shown.by_number = Groups::new(book.keys.len(), &by_number).sorted();
+        shown
+    }
+
+    fn find_unanswered(&mut self, book: &Book<'h>, by_actor: &mut Vec<(ActorId, Made)>) {
+        for (place, entry) in book.entries.pairs() {
+            let Some(&[dot]) = book.dots(place) else { continue };
+            if entry.act != Act::Read || book.writer(dot).is_some() || self.unanswered.contains_key(&dot) {
+                continue;
+            }
+            let Some(write) = self.by_its_value(book, place) else { continue };
+            if book.entry_at(write).outcome == Outcome::Info {
+                self.unanswered.insert(dot, write);
+                by_actor.push((dot.actor, Made::new(book, dot.counter, write)));
+            }
+        }
+    }
+
+    /// The only write of the value that a read returned.
+    fn by_its_value(&self, book: &Book<'h>, read: Place) -> Option<Place> {
+        let value = book.operation(read).result()?;
+        match self.by_value.get(&(book.entry_at(read).key, value)) {
+            Some(&Writers::One(write)) => Some(write),
+            Some(Writers::Nobody | Writers::Several) | None => None,
+        }
+    }
+
+    /// Whether somebody wrote the value that a read returned, which shows no write by its dot ([`Shown::write_of`]).
+    pub(in crate::convergence) fn is_written(&self, book: &Book<'h>, read: Place) -> bool {
+        let value = book.operation(read).result().map(|value| (book.entry_at(read).key, value));
+        value.and_then(|value| self.by_value.get(&value)).is_some_and(|&writers| writers != Writers::Nobody)
+    }
+
+    /// The write that made a dot.
+    pub(in crate::convergence) fn writer(&self, book: &Book<'h>, dot: Dot) -> Option<Place> {
+        book.writer(dot).or_else(|| self.unanswered.get(&dot).copied())
+    }
+
+    /// The write whose version a read shows.
+    pub(in crate::convergence) fn write_of(&self, book: &Book<'h>, read: Place) -> Option<Place> {
+        let by_dot = match book.dots(read) {
+            Some(&[dot]) => self.writer(book, dot),
+            _ => None,
+        };
+        by_dot.or_else(|| self.by_its_value(book, read))
+    }
+
+    /// The known writes of an actor, in the order of their counters.
+    pub(in crate::convergence) fn of_actor(&self, actor: ActorId) -> &[Made] {
+        self.by_actor.of(actor)
+    }
+
+    /// The writes of a key in the order of their numbers, if its versions are numbered and it was never deleted.
+    pub(in crate::convergence) fn numbered(&self, key: KeyId) -> &[Made] {
+        self.by_number.of(key)
+    }
+}

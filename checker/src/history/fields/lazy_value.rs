@@ -1,0 +1,185 @@
+//! A JSON value that may still be packed.
+//!
+//! What a transaction read and wrote stays packed ([`Steps`]) until somebody asks for the JSON value. The check of isolation
+//! never does. To everybody else a [`LazyValue`] is a [`Value`].
+
+use std::fmt;
+use std::ops::{Deref, DerefMut};
+
+use once_cell::race::OnceBox;
+use serde::{Serialize, Serializer};
+use serde_json::Value;
+
+use super::steps::{StepPacker, Steps};
+use crate::history::{Observation, Room, is_transaction};
+
+/// So many bytes of steps fit into the value itself, as those of most invocations do.
+const INLINE: usize = 15;
+
+/// A JSON value, parsed when it is first looked at. It behaves like the value, and is as large.
+#[derive(Clone)]
+pub struct LazyValue(State);
+
+#[derive(Clone)]
+enum State {
+    Parsed(Value),
+    /// Packed steps and their length, and their value once it was asked for.
+    Short([u8; INLINE], u8, OnceBox<Value>),
+    /// The same for longer ones.
+    Long(Box<[u8]>, OnceBox<Value>),
+    /// A value, and the API calls that it was derived from.
+    Observed(Box<(LazyValue, Observation)>),
+}
+
+impl LazyValue {
+    /// The steps in the packer; none if it is empty, or there is no room for their JSON values.
+    #[must_use]
+    pub fn packed(packer: &StepPacker, room: &mut Room) -> Option<Self> {
+        let bytes = packer.bytes.as_slice();
+        if bytes.is_empty() || !room.take(packer.values) {
+            return None;
+        }
+        let mut inline = [0; INLINE];
+        let Some(start) = inline.get_mut(..bytes.len()) else {
+            return Some(Self(State::Long(bytes.into(), OnceBox::new())));
+        };
+        start.copy_from_slice(bytes);
+        Some(Self(State::Short(inline, u8::try_from(bytes.len()).ok()?, OnceBox::new())))
+    }
+
+    /// The same value, with the API calls that it was derived from.
+    #[must_use]
+    pub fn derived_from(self, observation: Option<Observation>) -> Self {
+        match observation {
+            Some(observation) => Self(State::Observed(Box::new((self, observation)))),
+            None => self,
+        }
+    }
+
+    pub(crate) fn observation(&self) -> Option<&Observation> {
+        if let State::Observed(observed) = &self.0 { Some(&observed.1) } else { None }
+    }
+
+    /// The steps of a transaction, if they are packed.
+    pub(crate) fn steps(&self) -> Option<Steps<'_>> {
+        match &self.0 {
+            State::Parsed(_) => None,
+            State::Short(bytes, length, _) => Some(Steps(&bytes[..usize::from(*length)])),
+            State::Long(bytes, _) => Some(Steps(bytes)),
+            State::Observed(observed) => observed.0.steps(),
+        }
+    }
+
+    /// Whether it is a list of steps ([`is_transaction`]). Unpacks nothing.
+    #[must_use]
+    pub fn is_transaction(&self) -> bool {
+        self.steps().is_some() || is_transaction(self)
+    }
+
+    /// Whether it is null. Unpacks nothing.
+    #[must_use]
+    pub fn is_null(&self) -> bool {
+        match &self.0 {
+            State::Parsed(value) => value.is_null(),
+            State::Short(..) | State::Long(..) => false,
+            State::Observed(observed) => observed.0.is_null(),
+        }
+    }
+
+    /// A copy of the value.
+    #[must_use]
+    pub fn to_value(&self) -> Value {
+        self.steps().map_or_else(|| (**self).clone(), Steps::to_value)
+    }
+
+    /// The value.
+    #[must_use]
+    pub fn into_value(self) -> Value {
+        match self.0 {
+            State::Parsed(value) => value,
+            State::Short(..) | State::Long(..) => self.to_value(),
+            State::Observed(observed) => observed.0.into_value(),
+        }
+    }
+
+    /// The value of one that is not simply a value. Apart, so that the usual case is inlined.
+    #[inline(never)]
+    fn unpacked(&self) -> &Value {
+        match &self.0 {
+            State::Parsed(value) => value,
+            State::Short(.., value) | State::Long(_, value) => value.get_or_init(|| self.to_value().into()),
+            State::Observed(observed) => &observed.0,
+        }
+    }
+}
+
+impl Default for LazyValue {
+    fn default() -> Self {
+        Value::Null.into()
+    }
+}
+
+impl<T: Into<Value>> From<T> for LazyValue {
+    fn from(value: T) -> Self {
+        Self(State::Parsed(value.into()))
+    }
+}
+
+impl Deref for LazyValue {
+    type Target = Value;
+    #[inline]
+    fn deref(&self) -> &Value {
+        if let State::Parsed(value) = &self.0 { value } else { self.unpacked() }
+    }
+}
+
+impl DerefMut for LazyValue {
+    fn deref_mut(&mut self) -> &mut Value {
+        if let State::Short(..) | State::Long(..) = &self.0 {
+            self.0 = State::Parsed(self.to_value());
+        }
+        match &mut self.0 {
+            State::Parsed(value) => value,
+            State::Observed(observed) => &mut observed.0,
+            State::Short(..) | State::Long(..) => unreachable!("it was unpacked above"),
+        }
+    }
+}
+
+impl PartialEq for LazyValue {
+    fn eq(&self, other: &Self) -> bool {
+        match (self.steps(), other.steps()) {
+            (Some(one), Some(other)) => one == other,
+            _ => **self == **other,
+        }
+    }
+}
+
+impl PartialEq<Value> for LazyValue {
+    fn eq(&self, other: &Value) -> bool {
+        **self == *other
+    }
+}
+
+impl fmt::Debug for LazyValue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(&**self, f)
+    }
+}
+
+impl fmt::Display for LazyValue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(&**self, f)
+    }
+}
+
+impl Serialize for LazyValue {
+    fn serialize<S: Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {
+        match &self.0 {
+            State::Parsed(value) => value.serialize(s),
+            // Whoever writes a history down should not hold it twice.
+            State::Short(..) | State::Long(..) => self.to_value().serialize(s),
+            State::Observed(observed) => observed.0.serialize(s),
+        }
+    }
+}

@@ -1,0 +1,481 @@
+//! An event as JSON: one line of a history file, as `docs/contract.md#histories` defines it.
+//!
+//! Written by hand, because a history has millions of lines: text that repeats is shared through a
+//! [`Names`], a field that is not known is passed over without being built, and what an event rarely has
+//! costs nothing when it is absent. The order of the fields in what is written is part of the format:
+//! recorded histories are compared byte for byte.
+
+pub(crate) mod numbers;
+mod scanner;
+mod values;
+
+use serde::de::{Error, IgnoredAny, MapAccess};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::Value;
+use serde_json::value::RawValue;
+use values::{Json, Maybe, Text};
+
+use super::fields::key;
+use super::{
+    CausalContext, Consistency, Event, EventType, Extra, Key, LazyValue, Name, Names, Number, Observation,
+    Process, Reason, Timestamp, Version,
+};
+
+/// An event's fields in the order in which they are written.
+#[derive(Serialize)]
+struct Line<'e> {
+    index: u64,
+    time: u64,
+    process: Process,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    client: Option<Number>,
+    #[serde(rename = "type")]
+    kind: EventType,
+    f: &'e Name,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key: Option<&'e Key>,
+    value: &'e LazyValue,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    observed: Option<&'e Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<&'e Reason>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    consistency: Option<Consistency>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    via: Option<&'e Name>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node: Option<&'e Name>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    partition: Option<&'e Name>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    intended: Option<Number>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    token: Option<&'e str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    attempt: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    version: Option<&'e Version>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    context: Option<&'e CausalContext>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    sent: Option<&'e CausalContext>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    timestamp: Option<&'e Timestamp>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    siblings: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    region: Option<&'e Name>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    api: Option<&'e str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    calls: Option<&'e RawValue>,
+}
+
+impl Serialize for Event {
+    fn serialize<S: Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {
+        let extra = self.extra();
+        Line {
+            index: self.index,
+            time: self.time,
+            process: self.process,
+            client: self.client,
+            kind: self.kind,
+            f: &self.f,
+            key: self.key.as_ref(),
+            value: &self.value,
+            observed: self.observed.as_deref(),
+            error: self.error.as_ref(),
+            consistency: self.consistency,
+            via: self.via.as_ref(),
+            node: self.node.as_ref(),
+            partition: self.partition.as_ref(),
+            intended: self.intended,
+            token: extra.token.as_deref(),
+            attempt: extra.attempt,
+            version: extra.version.as_ref(),
+            context: extra.context.as_ref(),
+            sent: extra.sent.as_ref(),
+            timestamp: extra.timestamp.as_ref(),
+            siblings: extra.siblings,
+            region: extra.region.as_ref(),
+            api: self.value.observation().map(|observation| observation.api),
+            calls: self.value.observation().and_then(|observation| observation.calls.as_deref()),
+        }
+        .serialize(s)
+    }
+}
+
+impl<'de> Deserialize<'de> for Event {
+    fn deserialize<D: Deserializer<'de>>(d: D) -> Result<Self, D::Error> {
+        d.deserialize_map(EventVisitor(&mut Names::default()))
+    }
+}
+
+impl Names {
+    /// Reads an event from one line of JSON; its text is shared with that of the events before. Of an integer
+    /// that 64 bits cannot hold it keeps every digit, as a text that ends in `N`. A text of that form gets another `N`.
+    ///
+    /// # Errors
+    ///
+    /// When the line is not JSON, or not an event, or there is no [`Room`](super::Room) for its values.
+    pub fn event(&mut self, line: &[u8]) -> Result<Event, serde_json::Error> {
+        self.room.read(line.len());
+        if let Some(event) = self.scanned(line) {
+            return Ok(event);
+        }
+        match numbers::exact(line) {
+            Some(exact) => self.scanned(&exact).map_or_else(|| self.general(&exact), Ok),
+            None => self.general(line),
+        }
+    }
+
+    /// The event, if the [`scanner`] can read it.
+    #[inline]
+    fn scanned(&mut self, line: &[u8]) -> Option<Event> {
+        let room = self.room;
+        let event = scanner::event(str::from_utf8(line).ok()?, self);
+        if event.is_none() {
+            self.room = room;
+        }
+        event
+    }
+
+    /// Reads any line, or says what is wrong with it.
+    fn general(&mut self, line: &[u8]) -> Result<Event, serde_json::Error> {
+        match str::from_utf8(line) {
+            Ok(text) => self.whole(serde_json::Deserializer::from_str(text)),
+            Err(_) => self.whole(serde_json::Deserializer::from_slice(line)),
+        }
+    }
+
+    fn whole<'de, R: serde_json::de::Read<'de>>(
+        &mut self,
+        mut json: serde_json::Deserializer<R>,
+    ) -> Result<Event, serde_json::Error> {
+        let event = json.deserialize_map(EventVisitor(self))?;
+        json.end()?;
+        Ok(event)
+    }
+}
+
+/// The fields that an event may have, by their names in lower case.
+#[derive(Debug, Clone, Copy, Deserialize)]
+#[serde(field_identifier, rename_all = "lowercase")]
+enum Field {
+    Index,
+    Time,
+    Process,
+    Client,
+    Type,
+    F,
+    Key,
+    Value,
+    Observed,
+    Error,
+    Consistency,
+    Via,
+    Node,
+    Partition,
+    Intended,
+    Token,
+    Attempt,
+    Version,
+    Context,
+    Sent,
+    Timestamp,
+    Siblings,
+    Region,
+    Api,
+    Calls,
+    /// Jepsen's spelling of `"via": "final"`.
+    #[serde(rename = "final?")]
+    Final,
+    /// Passed over.
+    #[serde(other)]
+    Other,
+}
+
+/// An event of which some fields have been read.
+#[derive(Default)]
+struct Draft {
+    /// A bit for each [`Field`] that was there.
+    seen: u32,
+    index: u64,
+    time: u64,
+    process: Option<Process>,
+    client: Option<Number>,
+    kind: Option<EventType>,
+    f: Option<Name>,
+    key: Option<Key>,
+    value: LazyValue,
+    observed: Option<Box<Value>>,
+    error: Option<Reason>,
+    consistency: Option<Consistency>,
+    via: Option<Name>,
+    is_final: bool,
+    node: Option<Name>,
+    partition: Option<Name>,
+    intended: Option<Number>,
+    extra: Option<Box<Extra>>,
+    api: Value,
+    calls: Option<Box<RawValue>>,
+}
+
+impl Draft {
+    /// Reads the value of a field.
+    fn take<'de, A: MapAccess<'de>>(
+        &mut self,
+        field: Field,
+        map: &mut A,
+        names: &mut Names,
+    ) -> Result<(), A::Error> {
+        let bit = 1 << (field as u32);
+        if self.seen & bit != 0 && !matches!(field, Field::Other) {
+            let name = format!("{field:?}").to_lowercase();
+            return Err(A::Error::custom(format!("duplicate field `{name}`")));
+        }
+        self.seen |= bit;
+        match field {
+            Field::Index => self.index = map.next_value()?,
+            Field::Time => self.time = map.next_value()?,
+            Field::Process => self.process = Some(map.next_value()?),
+            Field::Client => self.client = number(map)?,
+            Field::Type => self.kind = Some(map.next_value()?),
+            Field::F => self.f = Some(map.next_value_seed(Text(names))?),
+            Field::Key => self.key = map.next_value_seed(Maybe(key::Visitor(names)))?,
+            Field::Value => self.value = map.next_value_seed(Json(&mut names.room))?.into(),
+            Field::Observed => self.observed = Some(map.next_value_seed(Json(&mut names.room))?.into()),
+            Field::Error => {
+                self.error =
+                    map.next_value_seed(Maybe(Json(&mut names.room)))?.map(|value| names.reason(value));
+            }
+            Field::Consistency => self.consistency = map.next_value()?,
+            Field::Via => self.via = map.next_value_seed(Maybe(Text(names)))?,
+            Field::Node => self.node = map.next_value_seed(Maybe(Text(names)))?,
+            Field::Partition => self.partition = map.next_value_seed(Maybe(Text(names)))?,
+            Field::Intended => self.intended = number(map)?,
+            Field::Token => self.extra().token = map.next_value()?,
+            Field::Attempt => self.extra().attempt = map.next_value()?,
+            Field::Version => {
+                self.extra().version = map.next_value_seed(Maybe(Json(&mut names.room)))?.map(Version::from);
+            }
+            Field::Context => {
+                self.extra().context =
+                    map.next_value_seed(Maybe(Json(&mut names.room)))?.map(|value| names.context(value));
+            }
+            Field::Sent => {
+                self.extra().sent =
+                    map.next_value_seed(Maybe(Json(&mut names.room)))?.map(|value| names.context(value));
+            }
+            Field::Timestamp => {
+                self.extra().timestamp =
+                    map.next_value_seed(Maybe(Json(&mut names.room)))?.map(|value| names.timestamp(value));
+            }
+            Field::Siblings => self.extra().siblings = map.next_value()?,
+            Field::Region => self.extra().region = map.next_value_seed(Maybe(Text(names)))?,
+            Field::Api => self.api = map.next_value_seed(Json(&mut names.room))?,
+            Field::Calls => self.calls = map.next_value()?,
+            Field::Final => self.is_final = map.next_value_seed(Json(&mut names.room))? == true,
+            Field::Other => drop(map.next_value::<IgnoredAny>()?),
+        }
+        Ok(())
+    }
+
+    fn extra(&mut self) -> &mut Extra {
+        self.extra.get_or_insert_default()
+    }
+
+    /// The event, if nothing is missing that it must have.
+    #[inline]
+    fn finish<E: Error>(self) -> Result<Event, E> {
+        Ok(Event {
+            index: self.index,
+            time: self.time,
+            process: self.process.ok_or_else(|| E::missing_field("process"))?,
+            client: self.client,
+            kind: self.kind.ok_or_else(|| E::missing_field("type"))?,
+            f: match self.f {
+                Some(f) => f,
+                None if self.value.is_transaction() => "txn".into(),
+                None => return Err(E::missing_field("f")),
+            },
+            key: self.key,
+            value: self
+                .value
+                .derived_from(self.api.as_str().and_then(|api| Observation::new(api, self.calls))),
+            observed: self.observed,
+            error: self.error,
+            consistency: self.consistency,
+            via: self.via,
+            node: self.node,
+            partition: self.partition,
+            intended: self.intended,
+            extra: self.extra.filter(|extra| **extra != Extra::NOTHING),
+        })
+    }
+}
+
+/// Reads a number that may be null.
+fn number<'de, A: MapAccess<'de>>(map: &mut A) -> Result<Option<Number>, A::Error> {
+    let Some(number) = map.next_value()? else { return Ok(None) };
+    let too_great = || A::Error::invalid_value(serde::de::Unexpected::Unsigned(number), &"a smaller number");
+    Number::new(number).ok_or_else(too_great).map(Some)
+}
+
+struct EventVisitor<'n>(&'n mut Names);
+
+impl<'de> serde::de::Visitor<'de> for EventVisitor<'_> {
+    type Value = Event;
+
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("an object with the fields of an event")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Event, A::Error> {
+        let mut draft = Draft::default();
+        while let Some(field) = map.next_key()? {
+            draft.take(field, &mut map, self.0)?;
+        }
+        // An event has room for one `via`. Earlier releases accepted such lines, so they are no error.
+        if draft.is_final {
+            draft.via.get_or_insert_with(|| self.0.name(super::FINAL));
+        }
+        draft.finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(line: &str) -> Result<Event, String> {
+        let event = Names::default().event(line.as_bytes()).map_err(|e| e.to_string());
+        assert_eq!(event, serde_json::from_str(line).map_err(|e| e.to_string()), "one reader, two doors");
+        event
+    }
+
+    #[test]
+    fn every_field_comes_back_and_in_the_same_place() {
+        let whole = concat!(
+            r#"{"index":7,"time":9,"process":3,"client":1,"type":"fail","f":"cas","key":"k7","value":[1,null],"#,
+            r#""observed":null,"error":["condition-failed",1.5],"consistency":"eventual","via":"get","#,
+            r#""node":"n1","partition":"p2","intended":8,"token":"t-1","attempt":2,"version":[1,2,3],"#,
+            r#""context":{"a":[]},"sent":{"a":3},"timestamp":-4,"siblings":2,"region":"eu","#,
+            r#""api":"PutItem","calls":{"list":[]}}"#
+        );
+        let least = r#"{"index":0,"time":0,"process":"nemesis","type":"info","f":"kill","value":null}"#;
+        for line in [whole, least] {
+            assert_eq!(serde_json::to_string(&read(line).unwrap()).unwrap(), line);
+        }
+        let fields: serde_json::Map<String, Value> = serde_json::from_str(whole).unwrap();
+        assert_eq!(fields.len(), Field::Final as usize, "a field is missing here");
+    }
+
+    #[test]
+    fn an_absent_observed_is_not_a_null_one() {
+        let observed = |field: &str| {
+            read(&format!(r#"{{"process":1,"type":"ok","f":"write"{field}}}"#))
+                .unwrap()
+                .observed
+                .map(|old| *old)
+        };
+        assert_eq!(observed(""), None);
+        assert_eq!(observed(r#","observed":null"#), Some(Value::Null));
+        assert_eq!(observed(r#","observed":"9""#), Some("9".into()));
+    }
+
+    #[test]
+    fn null_is_as_good_as_absent_where_a_field_is_optional() {
+        let plain = r#"{"process":1,"type":"ok","f":"write""#;
+        let optional = "client key error consistency via node partition intended token attempt version sent siblings region";
+        for field in optional.split(' ') {
+            assert_eq!(read(&format!("{plain},\"{field}\":null}}")), read(&format!("{plain}}}")), "{field}");
+        }
+    }
+
+    #[test]
+    fn the_order_of_the_fields_and_unknown_ones_do_not_matter() {
+        let event =
+            read(r#"{"\u0066":"re\u0061d","x":{"f":[1,{}]},"key":1,"type":"invoke","y":null,"process":4}"#);
+        let mut expected = Event::new(Process::Client(4), EventType::Invoke, "read", Value::Null);
+        expected.key = Some(1.into());
+        assert_eq!(event, Ok(expected));
+    }
+
+    #[test]
+    fn a_transaction_needs_no_function() {
+        let event = read(r#"{"process":1,"type":"ok","value":[["append",3,1]]}"#).unwrap();
+        assert_eq!(event.f, "txn");
+    }
+
+    #[test]
+    fn values_of_every_shape_come_back() {
+        for value in [
+            "null",
+            "true",
+            "-3",
+            "18446744073709551615",
+            "1.5",
+            "\"ä\\n\"",
+            "[]",
+            "[1]",
+            "[[1],[2,[3]]]",
+            "[1,2,3,4,5]",
+            r#"{"a":1,"b":[{}]}"#,
+        ] {
+            let line = format!(r#"{{"process":1,"type":"ok","f":"f","value":{value},"version":{value}}}"#);
+            let expected: Value = serde_json::from_str(value).unwrap();
+            let event = read(&line).unwrap();
+            assert_eq!(
+                (&*event.value, serde_json::to_value(&event.extra().version).unwrap()),
+                (&expected, expected.clone())
+            );
+        }
+    }
+
+    #[test]
+    fn integers_beyond_64_bits_stay_different() {
+        let value = |value: &str| {
+            let line = format!(r#"{{"process":1,"type":"ok","f":"read","key":{value},"value":[{value}]}}"#);
+            let event = Names::default().event(line.as_bytes()).unwrap();
+            (event.key, event.value)
+        };
+        let (one, other) = ("18446744073709551617", "18446744073709551618");
+        assert_ne!(value(one), value(other));
+        assert_ne!(value(one), value(&format!("\"{one}\"")));
+        assert_eq!(value(one).1, serde_json::json!(["18446744073709551617N"]));
+    }
+
+    #[test]
+    fn what_is_no_event_is_refused_with_the_reason() {
+        let refused = [
+            (r#"{"type":"ok","f":"read"}"#, "missing field `process`"),
+            (r#"{"process":1,"f":"read"}"#, "missing field `type`"),
+            (r#"{"process":1,"type":"ok"}"#, "missing field `f`"),
+            (r#"{"process":1,"type":"ok","f":null}"#, "invalid type: null, expected a string"),
+            (
+                r#"{"process":1,"client":18446744073709551615,"type":"ok","f":"f"}"#,
+                "expected a smaller number",
+            ),
+            (r#"{"process":1,"process":1,"type":"ok","f":"f"}"#, "duplicate field `process`"),
+            (r#"{"process":1,"type":"ok","f":"f","observed":1,"observed":1}"#, "duplicate field `observed`"),
+            (r#"{"process":1.5,"type":"ok","f":"f"}"#, "a process number or \"nemesis\""),
+            (r#"{"process":1,"type":"maybe","f":"f"}"#, "unknown variant `maybe`"),
+            (r#"{"process":1,"type":"ok","f":"f","key":1.5}"#, "expected a key"),
+            (r#"{"process":1,"type":"ok","f":"f","node":7}"#, "invalid type: integer `7`, expected a string"),
+            (r#"{"process":1,"type":"ok","f":"f","consistency":"strong"}"#, "unknown variant `strong`"),
+            ("[1]", "expected an object with the fields of an event"),
+            (r#"{"process":1,"type":"ok","f":"f"} x"#, "trailing characters"),
+            (r#"{"process":1,"type":"ok","f":"f""#, "EOF while parsing"),
+        ];
+        for (line, reason) in refused {
+            let error = read(line).unwrap_err();
+            assert!(error.contains(reason), "{line}: {error}");
+        }
+    }
+
+    #[test]
+    fn an_event_stays_small() {
+        assert!(size_of::<Event>() <= 160, "{} bytes", size_of::<Event>());
+    }
+}

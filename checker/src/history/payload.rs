@@ -1,0 +1,135 @@
+//! What the two events of an operation say of its value, and whether they can both be true.
+//!
+//! An invocation carries the argument, a completion repeats it or carries the answer. Where the invocation had
+//! none, the value of an `ok` counts, as in Jepsen, whose clients may choose it as they go. Where both say one,
+//! they must not contradict each other: of two different arguments one was never sent, and nobody can tell
+//! which. `fail` and `info` may carry what they like, for instance a reason.
+
+use serde_json::Value;
+
+use super::fields::steps::ACTS;
+
+/// Functions that change something, by what their value says.
+const UPDATES: [&str; 8] = ["write", "cas", "add", "remove", "enqueue", "put", "append", "transfer"];
+
+/// Whether a function's value is its argument, also in an `ok`; that of any other `ok` is an answer.
+pub(crate) fn is_argument(f: &str) -> bool {
+    f == TRANSACTION || UPDATES.contains(&f)
+}
+
+/// The function of a transaction.
+pub const TRANSACTION: &str = "txn";
+
+/// The objects that the steps of a transaction are about, by name, each with whether the step changes it.
+pub fn objects_of(steps: &Value) -> impl Iterator<Item = (String, bool)> {
+    let steps = steps.as_array().map(Vec::as_slice).unwrap_or_default();
+    steps.iter().filter_map(|step| {
+        let is_written = !matches!(step.get(0)?.as_str()?, "r" | "read");
+        Some((step.get(1)?.as_str().map_or_else(|| step[1].to_string(), str::to_owned), is_written))
+    })
+}
+
+/// Whether a value is a list of steps such as `["r", "k", null]`. Tools that record transactions call them what they like,
+/// or nothing at all.
+#[must_use]
+pub fn is_transaction(value: &Value) -> bool {
+    let is_step = |step: &Value| {
+        step.get(1).is_some() && step.get(0).and_then(Value::as_str).is_some_and(|f| ACTS.contains(&f))
+    };
+    value.as_array().is_some_and(|steps| !steps.is_empty() && steps.iter().all(is_step))
+}
+
+/// Whether an `ok` of `f` says something else than what was invoked. A null on either side says nothing, and
+/// neither does one inside a list, where a read has yet to be answered.
+#[must_use]
+pub fn contradicts(f: &str, invoked: &Value, completed: &Value) -> bool {
+    match (invoked, completed) {
+        (Value::Null, _) | (_, Value::Null) => false,
+        _ if invoked == completed => false,
+        (Value::Array(invoked), Value::Array(completed)) if f == TRANSACTION => {
+            let steps = invoked.iter().zip(completed);
+            invoked.len() != completed.len()
+                || steps.into_iter().any(|(one, other)| contradicts_step(one, other))
+        }
+        _ if is_argument(f) => true,
+        // A list may be the answer to any list: what was asked is part of it, or is not said.
+        (Value::Array(_), Value::Array(_)) => false,
+        _ => true,
+    }
+}
+
+/// The same for a step of a transaction, `[f, key, value]`. What a write writes is said from the beginning.
+fn contradicts_step(invoked: &Value, completed: &Value) -> bool {
+    let is_read = invoked.get(0).and_then(Value::as_str).is_some_and(|f| matches!(f, "r" | "read"));
+    if is_read { !fills_in(invoked, completed) } else { invoked != completed }
+}
+
+/// Whether a value is another one, but for what was null in that.
+fn fills_in(before: &Value, after: &Value) -> bool {
+    match (before, after) {
+        (Value::Null, _) | (_, Value::Null) => true,
+        (Value::Array(before), Value::Array(after)) => {
+            before.len() == after.len()
+                && before.iter().zip(after).all(|(before, after)| fills_in(before, after))
+        }
+        (before, after) => before == after,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_argument_is_said_once_or_twice_the_same() {
+        for (f, invoked, completed, wrong) in [
+            ("write", json!(1), json!(1), false),
+            ("write", json!(1), json!(2), true),
+            ("write", json!(1), json!("1"), true),
+            ("write", json!(1), json!(null), false),
+            ("write", json!(null), json!(1), false),
+            ("cas", json!([null, 1]), json!([3, 1]), true),
+            ("cas", json!([3, 1]), json!([3, 1]), false),
+            ("transfer", json!({"amount": 1}), json!({"amount": 2}), true),
+            ("enqueue", json!([1]), json!([null]), true),
+        ] {
+            assert_eq!(contradicts(f, &invoked, &completed), wrong, "{f} {invoked} {completed}");
+        }
+    }
+
+    #[test]
+    fn a_transaction_is_known_by_its_steps() {
+        for (value, expected) in [
+            (json!([["r", "k", null], ["append", 1, 2]]), true),
+            (json!([["read", "k"]]), true),
+            (json!([]), false),
+            (json!(["r", "k"]), false),
+            (json!([["r", "k", null], 3]), false),
+            (json!([["r"]]), false),
+            (json!([["x", "k", 1]]), false),
+            (json!(null), false),
+        ] {
+            assert_eq!(is_transaction(&value), expected, "{value}");
+        }
+    }
+
+    #[test]
+    fn an_answer_fills_in_what_was_asked() {
+        for (f, invoked, completed, wrong) in [
+            ("read", json!(null), json!([1, 2]), false),
+            ("read", json!(["k", null]), json!(["k", 3]), false),
+            ("read", json!(5), json!(3), true),
+            ("read", json!(["k", null]), json!([1, 2, 3]), false),
+            ("txn", json!([["r", "k", null], ["w", "l", 2]]), json!([["r", "k", 1], ["w", "l", 2]]), false),
+            ("txn", json!([["r", "k", null]]), json!([["r", "k", [1, 2]]]), false),
+            ("txn", json!([["r", "k", null]]), json!([["r", "l", 1]]), true),
+            ("txn", json!([["w", "k", 1]]), json!([["w", "k", 2]]), true),
+            ("txn", json!([["w", "k", null]]), json!([["w", "k", 2]]), true),
+            ("txn", json!([["r", "k", null]]), json!([]), true),
+        ] {
+            assert_eq!(contradicts(f, &invoked, &completed), wrong, "{f} {invoked} {completed}");
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! Which actors are of one life of their key: those that ever met in one answer.
+//!
+//! Disjoint sets, with the shortening of paths as they are walked (Tarjan & van Leeuwen 1984).
+
+use super::{ActorId, Book, Moment, Order};
+use crate::collections::ids::{Id, IdVec, ids};
+
+ids! {
+    /// The number of a life of a key.
+    pub(crate) LifeId;
+}
+
+/// Finds the life of each actor, and each life's last write. Behind those of the actors comes one for each key,
+/// for versions that stand in a line.
+pub(super) fn tell_apart(book: &mut Book<'_>) {
+    let mut leaders: IdVec<ActorId, ActorId> = book.actors.names.ids().collect();
+    for place in book.entries.ids() {
+        let dots = [book.clock(place), book.dots(place)].into_iter().flatten().flatten();
+        let mut actors = dots.map(|dot| dot.actor);
+        let Some(first) = actors.next() else { continue };
+        for actor in actors {
+            let (one, two) = (leader(&mut leaders, first), leader(&mut leaders, actor));
+            leaders[one.max(two)] = one.min(two);
+        }
+    }
+    let mut lives = 0;
+    for actor in leaders.ids() {
+        let leader = leader(&mut leaders, actor);
+        // A leader is the first of its set, so its life has a number already.
+        let life = if leader == actor { LifeId::new(lives) } else { book.lives[leader] };
+        lives += usize::from(leader == actor);
+        book.lives.push(life);
+    }
+    book.last_writes = vec![Moment::START; lives + book.keys.len()].into();
+    for place in book.entries.ids() {
+        if let Some(dot) = book.own_dot(place) {
+            let call = book.entry_at(place).call;
+            let last = &mut book.last_writes[book.lives[dot.actor]];
+            *last = call.max(*last);
+        }
+        book.entries[place].life = if book.order(place) == Order::Clock {
+            let known = [book.clock(place), book.dots(place)].into_iter().flatten().flatten().next();
+            known.map(|&dot| book.life_of(dot))
+        } else {
+            Some(LifeId::new(lives + book.entry_at(place).key.index()))
+        };
+    }
+}
+
+fn leader(leaders: &mut IdVec<ActorId, ActorId>, mut actor: ActorId) -> ActorId {
+    while leaders[actor] != actor {
+        leaders[actor] = leaders[leaders[actor]];
+        actor = leaders[actor];
+    }
+    actor
+}

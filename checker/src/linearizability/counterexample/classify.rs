@@ -1,0 +1,457 @@
+//! From a certificate to a name: which anomaly do these operations show?
+//!
+//! A certificate is a proof, and says nothing of causes. The name is the first that fits. Each is a statement
+//! about the history that anyone can look up in it, and `tests/items/names.rs` states each of them a second time:
+//!
+//! 1. An answer contradicts itself: a refused condition met the very value it asked for
+//!    (`condition-failed-though-it-held`), or an applied one replaced another
+//!    (`condition-held-though-it-failed`).
+//! 2. A write replaced its own value, which nobody else wrote: `double-apply`.
+//! 3. A value was seen, or what can only have been written over it, that cannot have been there ([`origin`]):
+//!    `aborted-read` if a write of it had been invoked by then and certainly failed; else, if nobody saw it and a
+//!    condition on it held, `condition-held-though-it-failed`; else `future-read` if it was written later; else
+//!    `phantom-value`.
+//! 4. A condition was refused without an image, and is needed for the proof:
+//!    `condition-failed-though-it-held`.
+//! 5. More operations replaced a value than there were times that it was there ([`competing_writes`]), be it that one of
+//!    them is not in the certificate, but wrote on that condition what a member saw: `lost-update`; but
+//!    `double-apply` if that value's own write never got an answer (or was sent again), and what first replaced
+//!    it was seen in between. Where only a read of what another rival brought can be denied, it is 6 that names it.
+//! 6. A value came back although it was over ([`reappearance`]): `lost-update` if a conditional write was applied on it. Else
+//!    the later operations decide ([`missed_write`]) between `stale-read`, `resurrected`, `double-apply` and `lost-write`;
+//!    or `aborted-read`, if a [`failed`] write of that value explains its return.
+//! 7. Otherwise `nonlinearizable`.
+//!
+//! Which observation is denied ([`denied`]) decides one name more: where that is an image, 5 and the first sort of
+//! `stale-read` are a `stale-image`. Either it was looked at apart from the write, or a write was lost.
+//!
+//! Whatever the certificate shows, it is a `stale-read` if [stale reads](crate::linearizability::register::stale_reads) explain the whole history.
+//!
+//! [`cause`] adds the other causes that fit, and all responses that the same fault explains.
+
+mod cause;
+mod competing_writes;
+mod denied;
+mod facts;
+mod failed;
+mod missed_write;
+mod origin;
+mod reappearance;
+
+use std::collections::HashSet;
+
+pub(crate) use competing_writes::Rivals;
+pub(crate) use denied::Denied;
+use missed_write::{Stale, Undone};
+pub(crate) use origin::{Origin, Unwritten};
+pub(crate) use reappearance::{Past, Return};
+
+use super::cycle;
+use super::minimise::Core;
+use super::weaken::Weakening;
+use crate::anomaly;
+use crate::finding::Finding;
+use crate::history::Outcome;
+use crate::linearizability::general::END;
+use crate::linearizability::register::buckets::Buckets;
+use crate::linearizability::register::object::{Action, Entry, Object};
+use crate::model::register::{ABSENT, Symbol};
+use crate::verdict::{Dropped, Facet};
+
+/// What a certificate shows, with the parts that the operations (by entry) play in it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Shape {
+    /// A refused condition met what it asked for.
+    RefusedItsOwn { refused: usize },
+    /// An applied condition replaced something else than it asked for.
+    AcceptedAnother { accepted: usize },
+    /// A write met its own value.
+    MetItself { writer: usize },
+    /// A value that cannot have been there.
+    Unwritten(Unwritten),
+    /// A condition was refused, without an image, though it held.
+    RefusedOpaquely { refused: usize },
+    /// Operations replaced the same value.
+    Rivals(Rivals),
+    /// A condition held on a value that had been replaced; `also` are the other causes that fit.
+    HeldOnOld { back: Return, also: Vec<&'static str> },
+    /// An old value, and no proof that the newer one was lost.
+    Stale(Stale),
+    /// An old value came back for good.
+    Undone(Undone),
+    /// None of these.
+    Other,
+}
+
+impl Shape {
+    /// The anomaly's name in the catalogue, where an observation of this sort is denied.
+    fn name(&self, denied: Facet) -> &'static str {
+        match self {
+            Self::Unwritten(Unwritten { origin: Origin::Nobody | Origin::Future { .. }, .. })
+                if denied == Facet::Conditions =>
+            {
+                anomaly::CONDITION_ACCEPTED
+            }
+            Self::Rivals(Rivals { between: None, .. }) | Self::Stale(_) | Self::Other
+                if denied == Facet::Images =>
+            {
+                anomaly::STALE_IMAGE
+            }
+            Self::RefusedItsOwn { .. } | Self::RefusedOpaquely { .. } => anomaly::CONDITION_REFUSED,
+            Self::AcceptedAnother { .. } => anomaly::CONDITION_ACCEPTED,
+            Self::Unwritten(Unwritten { origin, .. }) => match origin {
+                Origin::Nobody => anomaly::PHANTOM_VALUE,
+                Origin::Aborted { .. } => anomaly::ABORTED_READ,
+                Origin::Future { .. } => anomaly::FUTURE_READ,
+            },
+            Self::Rivals(Rivals { between: None, .. }) | Self::HeldOnOld { .. } => anomaly::LOST_UPDATE,
+            Self::MetItself { .. } | Self::Rivals(_) => anomaly::DOUBLE_APPLY,
+            Self::Stale(_) => anomaly::STALE_READ,
+            Self::Undone(undone) => undone.causes()[0],
+            Self::Other => anomaly::NONLINEARIZABLE,
+        }
+    }
+
+    /// The old value that came back, if that is what it shows.
+    fn back(&self) -> Option<&Return> {
+        match self {
+            Self::HeldOnOld { back, .. }
+            | Self::Stale(Stale { back, .. })
+            | Self::Undone(Undone { back, .. }) => Some(back),
+            _ => None,
+        }
+    }
+
+    /// The operations that the sentence speaks of, as far as they need not be in the certificate.
+    fn witnesses(&self) -> Vec<usize> {
+        match self {
+            Self::Stale(Stale { back, overwritten, .. }) => {
+                [back.newer].into_iter().chain(*overwritten).collect()
+            }
+            Self::Undone(Undone { back, again, before, .. }) => {
+                [back.newer, *again].into_iter().chain(*before).collect()
+            }
+            Self::HeldOnOld { back, .. } => vec![back.newer],
+            Self::Rivals(Rivals { heirs, spells, between, .. }) => {
+                let spells = spells.iter().flatten();
+                heirs.iter().chain(spells).chain(between).copied().collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// A finding, with what it excludes from the rest of the check.
+pub(crate) struct Classified {
+    pub(crate) finding: Finding,
+    /// The observation that it denies.
+    pub(crate) denied: Denied,
+    /// That one first, then the others that its cause explains.
+    pub(crate) excluded: Vec<Denied>,
+    /// If an old value came back for good, the last operation that saw it. It is the same for all writes that were undone.
+    pub(crate) rollback: Option<usize>,
+    /// Whether its exclusions can affect only proofs of which the excluded operations are members.
+    pub(crate) is_local: bool,
+}
+
+/// The finding that a certificate shows. It denies one of the cures, by entry, if there are any, and one of this `sort` if
+/// it can. `recorded` is the object before anything was excluded. It `lags` if stale reads explain all of it.
+pub(crate) fn finding(
+    recorded: &Object<'_>,
+    history: &Weakening<'_, '_>,
+    certificate: &Core,
+    all_cures: &[(usize, Facet)],
+    sort: Facet,
+    lags: bool,
+) -> Classified {
+    let (object, members) = (history.object, &certificate.members);
+    let case = Case { recorded, object, writers: &history.writers, members };
+    let of_sort: Vec<_> = all_cures.iter().copied().filter(|&(_, facet)| facet == sort).collect();
+    let cures = if of_sort.is_empty() { all_cures } else { &of_sort };
+    let shape = case.shape_with(cures);
+    let denied = case.denied(&shape, cures);
+    let stale = lags.then(|| case.as_stale_read(&shape, denied, all_cures)).flatten();
+    let (shape, denied, fitting) = stale.unwrap_or((shape, denied, Vec::new()));
+    let context = case.helpful(&shape);
+    let (others, count) = if denied == case.named(&shape) { case.explained(&shape) } else { (Vec::new(), 1) };
+    let (name, shape) = case.name(shape, denied);
+    let ops = members.iter().map(|&entry| object.operation(entry).index).collect();
+    let name = if fitting.is_empty() { name } else { anomaly::STALE_READ };
+    let causes = [vec![name], case.also_fits(&shape, denied), fitting].concat();
+    let mut finding = Finding::new(name, object.key, ops, case.facts(&shape, denied))
+        .with_context(context)
+        .named_after_mildest(&causes);
+    finding.cause = case.cause(&shape, denied).map(|op| (&object.ops[op]).into());
+    finding.count = count.max(1) as u64;
+    finding.anomaly.irreducible = certificate.irreducible;
+    if members.len() <= COMPARED {
+        finding.anomaly.cycle = cycle::find(object, &history.writers, members);
+    }
+    let excluded: Vec<Denied> =
+        [denied].into_iter().chain(others.into_iter().filter(|&other| other != denied)).collect();
+    let dropped = |one: &Denied| Dropped::whole(Some(object.ops[one.op].index), one.facet);
+    finding.anomaly.dropped = excluded.iter().map(dropped).collect();
+    let rollback = match &shape {
+        Shape::Undone(undone) if undone.failed.is_none() => undone.missed.last().map(|&at| case.entry(at).op),
+        _ => None,
+    };
+    let is_local = excluded.iter().all(|&one| case.is_local(one));
+    Classified { finding, denied, excluded, rollback, is_local }
+}
+
+/// Members that are compared with each other. Of more, nobody would read what two of them show, and it takes minutes.
+const COMPARED: usize = 24;
+
+/// How far down a chain of conditional writes a name is looked for.
+const LONGEST_CHAIN: usize = 10_000;
+
+struct Case<'c, 'h> {
+    /// The object with all its observations.
+    recorded: &'c Object<'h>,
+    /// What earlier findings left of it.
+    object: &'c Object<'h>,
+    /// The entries that write each value.
+    writers: &'c Buckets,
+    /// The certificate's entries, in order of invocation.
+    members: &'c [usize],
+}
+
+impl Case<'_, '_> {
+    fn entry(&self, at: usize) -> &Entry {
+        &self.object.entries[at]
+    }
+
+    /// Whether weakening leaves the same of an operation with this observation and without.
+    fn is_local(&self, denied: Denied) -> bool {
+        let is_unique = |at: usize| {
+            let new = self.entry(at).action.wrote();
+            new.is_some_and(|new| new != ABSENT && self.writers.of(new).len() == 1)
+        };
+        match denied.facet {
+            Facet::Reads | Facet::Images => true,
+            Facet::Conditions => false,
+            Facet::Acknowledgements => {
+                self.object.entries.binary_search_by_key(&denied.op, |entry| entry.op).is_ok_and(is_unique)
+            }
+        }
+    }
+
+    /// The shape of the certificate, which is linearizable without any one of the `cures`. If a read is among them, and a
+    /// stale read explains what the shape blames on a write or on later reads, the result describes that read.
+    fn shape_with(&self, cures: &[(usize, Facet)]) -> Shape {
+        let shape = self.shape();
+        let denied = self.denied(&shape, cures);
+        let read = cures.iter().find(|&&(at, facet)| facet == Facet::Reads && self.entry(at).op == denied.op);
+        let Some(&(read, _)) = read else { return shape };
+        let of_the_read = match &shape {
+            Shape::Rivals(rivals) => {
+                self.return_after_rival(rivals, read).map(|back| self.shape_of_return(back))
+            }
+            // The newer value was seen again, so the response in between is the stale one.
+            Shape::Stale(Stale { later: Some(_), back, .. }) if back.seer == read => None,
+            _ => shape
+                .back()
+                .filter(|back| cures.contains(&(back.newer, Facet::Reads)))
+                .and_then(|back| self.missed_write(back, self.also_fits(&shape, denied)))
+                // Of two readings with stale reads, the one that needs fewer is the likelier.
+                .filter(|other| !matches!(&shape, Shape::Stale(own) if own.reads.len().max(1) < other.reads.len()))
+                .map(Shape::Stale),
+        };
+        // The condition may be right, and the read the one that saw an old value.
+        let instead = || {
+            let back = matches!(shape, Shape::HeldOnOld { .. })
+                .then(|| self.return_after(&[read], self.members))??;
+            // A value whose write began only after the other had completed is not the older one.
+            let is_in_time = |at| Some(self.entry(at).call) < self.entry(back.newer).ret;
+            let may_be_older = back.old == ABSENT || self.writers(back.old).any(is_in_time);
+            Some(self.shape_of_return(back)).filter(|shape| may_be_older && matches!(shape, Shape::Stale(_)))
+        };
+        of_the_read.or_else(instead).unwrap_or(shape)
+    }
+
+    fn shape(&self) -> Shape {
+        self.contradiction()
+            .or_else(|| self.met_itself())
+            .or_else(|| self.unwritten().map(Shape::Unwritten))
+            .or_else(|| self.refused_opaquely())
+            .or_else(|| self.rivals())
+            .or_else(|| if self.members.len() <= COMPARED { self.came_back() } else { None })
+            .unwrap_or(Shape::Other)
+    }
+
+    /// The name, and the shape that the facts describe. If the given shape is about another operation than the denied one,
+    /// the name is about the latter, and no shape describes it.
+    fn name(&self, shape: Shape, denied: Denied) -> (&'static str, Shape) {
+        let was_refused = self.object.ops[denied.op].outcome() == Outcome::Fail;
+        let is_about_it = match &shape {
+            // A refusal may be wrong by itself, whatever it met.
+            Shape::Unwritten(_) if denied.facet == Facet::Conditions && was_refused => false,
+            Shape::Unwritten(Unwritten { seer, .. }) if self.entry(*seer).op == denied.op => true,
+            _ => {
+                let named = self.named(&shape);
+                // Who read it shows what is wrong with a write, and only that can be set aside.
+                let is_of_a_write = [Facet::Conditions, Facet::Acknowledgements].contains(&named.facet);
+                let shows_it = is_of_a_write && denied.facet == Facet::Reads;
+                shows_it || named.op == denied.op
+            }
+        };
+        if is_about_it {
+            return (shape.name(denied.facet), shape);
+        }
+        (self.plain_name(denied), Shape::Other)
+    }
+
+    /// The name that says only that this observation is wrong.
+    fn plain_name(&self, denied: Denied) -> &'static str {
+        let was_refused = self.object.ops[denied.op].outcome() == Outcome::Fail;
+        match denied.facet {
+            Facet::Reads => anomaly::STALE_READ,
+            Facet::Images => anomaly::STALE_IMAGE,
+            Facet::Conditions if was_refused => anomaly::CONDITION_REFUSED,
+            Facet::Conditions => anomaly::CONDITION_ACCEPTED,
+            Facet::Acknowledgements => anomaly::LOST_WRITE,
+        }
+    }
+
+    /// Where stale reads explain the whole object: the shape that blames a read, that read, and all causes that fit. None if
+    /// no read is among the `cures`.
+    fn as_stale_read(
+        &self,
+        shape: &Shape,
+        denied: Denied,
+        cures: &[(usize, Facet)],
+    ) -> Option<(Shape, Denied, Vec<&'static str>)> {
+        let of = |&(at, facet): &(usize, Facet)| Denied { op: self.entry(at).op, facet };
+        let (name, _) = self.name(shape.clone(), denied);
+        let all = cures.iter().map(|cure| self.plain_name(of(cure)));
+        let fitting =
+            [name].into_iter().chain(all).filter(|&name| name != anomaly::NONLINEARIZABLE).collect();
+        if name == anomaly::STALE_READ {
+            return Some((shape.clone(), denied, fitting));
+        }
+        if let Shape::Undone(undone) = shape
+            && let Some(stale) = self.stale_before_applied(&undone.back, cures)
+        {
+            let read = of(&(stale.back.seer, Facet::Reads));
+            return Some((Shape::Stale(stale), read, fitting));
+        }
+        let reads = cures.iter().filter(|&&(_, facet)| facet == Facet::Reads).map(|cure| {
+            let shape = self.return_after(&[cure.0], self.members).map(|back| self.shape_of_return(back));
+            (
+                shape.filter(|shape| matches!(shape, Shape::Stale(stale) if stale.back.seer == cure.0)),
+                of(cure),
+            )
+        });
+        let (shape, read) = reads.max_by_key(|(shape, read)| (shape.is_some(), *read == denied))?;
+        Some((shape.unwrap_or(Shape::Other), read, fitting))
+    }
+
+    fn contradiction(&self) -> Option<Shape> {
+        self.members.iter().find_map(|&at| match self.entry(at).action {
+            Action::Refused { old, met: Some(met), .. } if old == met => {
+                Some(Shape::RefusedItsOwn { refused: at })
+            }
+            Action::Cas { old, replaced: Some(replaced), .. } if old != replaced => {
+                Some(Shape::AcceptedAnother { accepted: at })
+            }
+            _ => None,
+        })
+    }
+
+    fn met_itself(&self) -> Option<Shape> {
+        self.members.iter().find_map(|&at| {
+            let Action::Write { new, replaced } = self.entry(at).action else { return None };
+            let own = replaced == Some(new) && self.only_writer(new) == Some(at);
+            own.then_some(Shape::MetItself { writer: at })
+        })
+    }
+
+    /// Who wrote a value, or may have: places of entries in order of invocation.
+    fn writers(&self, value: Symbol) -> impl Iterator<Item = usize> {
+        self.writers.of(value).iter().copied()
+    }
+
+    /// The only operation that brings a value; none where there are several, or the value is absence. Who wrote it
+    /// on the condition that it was there brought nothing.
+    fn only_writer(&self, value: Symbol) -> Option<usize> {
+        let brings = |&at: &usize| !matches!(self.entry(at).action, Action::Cas { old, .. } if old == value);
+        let mut writers = self.writers(value).filter(brings);
+        writers.next().filter(|_| value != ABSENT && writers.next().is_none())
+    }
+
+    /// The values that must have been in force for this one to be: itself, then what its only writer asked
+    /// for, and so on.
+    fn chain(&self, value: Symbol) -> Vec<Symbol> {
+        let mut chain = vec![value];
+        let mut passed = HashSet::from([value]);
+        while let Some(writer) = chain.last().and_then(|&last| self.only_writer(last)) {
+            match self.entry(writer).action {
+                Action::Cas { old, .. } if chain.len() < LONGEST_CHAIN && passed.insert(old) => {
+                    chain.push(old);
+                }
+                _ => break,
+            }
+        }
+        chain
+    }
+
+    /// What a write was certainly written over: what it asked for, or what it says, if the certificate has it.
+    fn below(&self, writer: usize) -> Option<Symbol> {
+        match self.entry(writer).action {
+            Action::Cas { old, .. } => Some(old),
+            Action::Write { replaced, .. } if self.members.contains(&writer) => replaced,
+            _ => None,
+        }
+    }
+
+    fn refused_opaquely(&self) -> Option<Shape> {
+        let opaque = |&&at: &&usize| matches!(self.entry(at).action, Action::Refused { met: None, .. });
+        self.members.iter().find(opaque).map(|&refused| Shape::RefusedOpaquely { refused })
+    }
+
+    /// Whether the only write of this value may well have been carried out twice: it never got an answer, or
+    /// it was not its first sending.
+    fn was_unanswered(&self, value: Symbol) -> bool {
+        self.only_writer(value).is_some_and(|writer| {
+            let operation = self.object.operation(writer);
+            let events = [Some(operation.invocation), operation.completion];
+            let resent =
+                events.into_iter().flatten().any(|event| event.extra().attempt.is_some_and(|n| n > 1));
+            resent || operation.outcome() == Outcome::Info
+        })
+    }
+
+    /// The value that an operation certainly left in force.
+    fn in_force_after(&self, at: usize) -> Option<Symbol> {
+        self.entry(at).ret.and_then(|_| self.entry(at).action.wrote()).or(self.entry(at).saw())
+    }
+
+    /// The operations outside the certificate that help to see it: the writers of the values that its
+    /// members saw, failed writes of them, and the witnesses of the sentence.
+    fn helpful(&self, shape: &Shape) -> Vec<u64> {
+        let mut helpful = shape.witnesses();
+        if let Some(Return { past: Past::Written { last }, .. }) = shape.back() {
+            helpful.push(*last);
+        }
+        for &member in self.members {
+            let seen = self.entry(member).saw().filter(|&value| value != ABSENT);
+            for value in seen.map(|value| self.chain(value)).into_iter().flatten().take(4) {
+                // Of several writers, the last that was invoked before the member returned.
+                let ret = self.entry(member).ret.unwrap_or(END);
+                let writers: Vec<usize> = self.writers(value).filter(|_| value != ABSENT).collect();
+                let in_time = writers.iter().rev().find(|&&at| self.entry(at).call < ret);
+                helpful.extend(in_time.or(writers.first()));
+            }
+        }
+        let mut context: Vec<u64> = helpful.iter().map(|&at| self.object.operation(at).index).collect();
+        if let Shape::Unwritten(Unwritten { origin: Origin::Aborted { failed }, .. })
+        | Shape::Undone(Undone { failed: Some(failed), .. }) = shape
+        {
+            context.push(self.object.ops[*failed].index);
+        }
+        if let Shape::Stale(Stale { later: Some(later), .. }) = shape {
+            context.push(self.object.ops[*later].index);
+        }
+        context
+    }
+}

@@ -1,0 +1,104 @@
+//! What is at fault in a finding, which responses that explains, and which other causes fit.
+
+use super::missed_write::losses;
+use super::{Case, Denied, Origin, Return, Rivals, Shape, Undone, Unwritten};
+use crate::anomaly::CONDITION_ACCEPTED;
+use crate::linearizability::register::object::{Action, Entry};
+use crate::model::register::ABSENT;
+use crate::verdict::Facet;
+
+impl Case<'_, '_> {
+    /// The operation (not entry) at fault, if several responses can show the same fault.
+    pub(super) fn cause(&self, shape: &Shape, denied: Denied) -> Option<usize> {
+        let write = |back: &Return| {
+            let newer = self.entry(back.newer);
+            let in_time = |&at: &usize| Some(self.entry(at).call) < newer.ret;
+            let writer = self.writers(back.new).take_while(in_time).last();
+            writer.filter(|_| newer.action.wrote().is_none()).map_or(newer.op, |at| self.entry(at).op)
+        };
+        match shape {
+            Shape::Unwritten(Unwritten { origin: Origin::Aborted { failed }, .. })
+            | Shape::Undone(Undone { failed: Some(failed), .. }) => Some(*failed),
+            Shape::Unwritten(Unwritten { origin: Origin::Future { writer }, .. }) => {
+                Some(self.entry(*writer).op)
+            }
+            Shape::Rivals(rivals) => self.abandoned(rivals, denied).map(|entry| entry.op),
+            _ => shape.back().map(write),
+        }
+    }
+
+    /// The causes that fit besides the one that gives the name.
+    pub(super) fn also_fits(&self, shape: &Shape, denied: Denied) -> Vec<&'static str> {
+        // Without an old image, nothing shows that the condition was evaluated on the value that it required.
+        let is_blind = |at: usize| matches!(self.entry(at).action, Action::Cas { replaced: None, .. });
+        let (mut causes, is_blind) = match shape {
+            Shape::Stale(stale) => (stale.also.clone(), false),
+            Shape::Undone(undone) => (undone.causes(), false),
+            Shape::HeldOnOld { back, also } => (also.clone(), is_blind(back.seer)),
+            Shape::Rivals(rivals) => {
+                let wrote = self.abandoned(rivals, denied).and_then(|entry| entry.action.wrote());
+                let causes = losses(wrote.unwrap_or(ABSENT), self.was_unanswered(rivals.value));
+                (causes, rivals.heirs.iter().any(|&at| is_blind(at)))
+            }
+            _ => (Vec::new(), false),
+        };
+        causes.extend(is_blind.then_some(CONDITION_ACCEPTED));
+        causes
+    }
+
+    /// Of writes that replaced the same value, the one that was missed: the first whose own value nothing replaced, or
+    /// else the first that is believed.
+    fn abandoned(&self, rivals: &Rivals, denied: Denied) -> Option<&Entry> {
+        let heirs = || rivals.heirs.iter().map(|&at| self.entry(at));
+        let is_dead_end = |heir: &&Entry| {
+            let replaces =
+                |entry: &Entry| entry.action.wrote().is_some() && entry.saw() == heir.action.wrote();
+            !self.object.entries.iter().any(replaces)
+        };
+        // The last one may simply be the key's last write.
+        let is_followed = |heir: &&Entry| {
+            self.object
+                .entries
+                .iter()
+                .any(|entry| entry.saw().is_some() && entry.action.wrote().is_some() && heir.precedes(entry))
+        };
+        let dead_end = heirs().find(|heir| is_dead_end(heir) && is_followed(heir));
+        let believed = || heirs().find(|heir| heir.op != denied.op);
+        // Nothing tells whether the absence that a delete left was replaced.
+        believed().filter(|heir| heir.action.wrote() == Some(ABSENT)).or(dead_end).or_else(believed)
+    }
+
+    /// The observations that are excluded together with the denied one, since the same cause explains them, and the number
+    /// of wrong responses.
+    pub(super) fn explained(&self, shape: &Shape) -> (Vec<Denied>, usize) {
+        let each = |entries: &[usize], facet| -> Vec<Denied> {
+            entries.iter().map(|&at| Denied { op: self.entry(at).op, facet }).collect()
+        };
+        let seers =
+            |value| (0..self.object.entries.len()).filter(move |&at| self.entry(at).saw() == Some(value));
+        match *shape {
+            Shape::Stale(ref stale) => (each(&stale.reads, Facet::Reads), stale.reads.len()),
+            Shape::Undone(Undone { failed: Some(_), ref missed, .. }) => (Vec::new(), missed.len()),
+            Shape::Undone(ref undone) => {
+                let all = [each(&undone.writes, Facet::Acknowledgements), each(&undone.reads, Facet::Reads)];
+                (all.concat(), undone.missed.len())
+            }
+            Shape::Unwritten(Unwritten { seer, root, origin }) if self.writers(root).next().is_none() => {
+                let has_failed = self.object.failed.iter().any(|failed| failed.action.wrote() == Some(root));
+                match origin {
+                    Origin::Aborted { failed } if self.may_be_applied(failed, root) => {
+                        (Vec::new(), seers(root).count())
+                    }
+                    Origin::Aborted { .. } | Origin::Nobody
+                        if (origin != Origin::Nobody || !has_failed) && self.is_read(seer) =>
+                    {
+                        let reads: Vec<usize> = seers(root).filter(|&at| self.is_read(at)).collect();
+                        (each(&reads, Facet::Reads), reads.len())
+                    }
+                    _ => (Vec::new(), 1),
+                }
+            }
+            _ => (Vec::new(), 1),
+        }
+    }
+}

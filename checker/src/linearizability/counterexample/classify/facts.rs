@@ -1,0 +1,131 @@
+//! From a shape, which speaks of entries and symbols, to facts, which speak of operations and values.
+
+use serde_json::Value;
+
+use super::{Case, Denied, Origin, Past, Return, Rivals, Shape, Unwritten};
+use crate::finding::Op;
+use crate::finding::facts::register::{Missed, Order, RegisterFacts, Response, Source};
+use crate::linearizability::register::object::Action;
+use crate::model::register::{ABSENT, Symbol};
+use crate::verdict::Facet;
+
+fn response(facet: Facet) -> Response {
+    match facet {
+        Facet::Reads => Response::Read,
+        Facet::Conditions => Response::Condition,
+        Facet::Images => Response::OldImage,
+        Facet::Acknowledgements => Response::Acknowledgement,
+    }
+}
+
+impl Case<'_, '_> {
+    /// The operation of an entry.
+    fn op(&self, at: usize) -> Op {
+        self.object.operation(at).into()
+    }
+
+    /// The operation at a place of the object's operations.
+    fn op_at(&self, place: usize) -> Op {
+        (&self.object.ops[place]).into()
+    }
+
+    fn value(&self, value: impl Into<Option<Symbol>>) -> Value {
+        self.object.values[value.into().unwrap_or(ABSENT) as usize].clone()
+    }
+
+    /// The value that an entry's condition required.
+    fn required(&self, at: usize) -> Value {
+        match self.entry(at).action {
+            Action::Cas { old, .. } | Action::Refused { old, .. } => self.value(old),
+            _ => Value::Null,
+        }
+    }
+
+    pub(super) fn facts(&self, shape: &Shape, denied: Denied) -> RegisterFacts {
+        let wrote = |at: usize| self.value(self.entry(at).action.wrote());
+        match *shape {
+            Shape::RefusedItsOwn { refused } => RegisterFacts::RejectedOnExpectedValue {
+                write: self.op(refused),
+                expected: self.required(refused),
+            },
+            Shape::RefusedOpaquely { refused } => {
+                RegisterFacts::RejectedWhileTrue { write: self.op(refused), expected: self.required(refused) }
+            }
+            Shape::AcceptedAnother { accepted } => RegisterFacts::AppliedOnOtherValue {
+                write: self.op(accepted),
+                value: wrote(accepted),
+                expected: self.required(accepted),
+                observed: self.value(self.entry(accepted).saw()),
+            },
+            Shape::MetItself { writer } => {
+                RegisterFacts::ReplacedItself { write: self.op(writer), value: wrote(writer) }
+            }
+            Shape::Unwritten(Unwritten { seer, root, origin }) => RegisterFacts::Unwritten {
+                read: self.op(seer),
+                response: response(denied.facet),
+                observed: self.value(self.entry(seer).saw()),
+                missing: self.value(root),
+                source: self.source(root, origin),
+            },
+            Shape::Rivals(Rivals { value, ref heirs, ref spells, between }) => RegisterFacts::ReplacedTwice {
+                value: self.value(value),
+                writes: heirs.iter().map(|&at| self.op(at)).collect(),
+                stored_by: spells.iter().flatten().map(|&at| self.op(at)).collect(),
+                between: between.map(|at| self.op(at)),
+                response: response(denied.facet),
+            },
+            Shape::HeldOnOld { back, .. } => RegisterFacts::AppliedOnOldValue { missed: self.missed(back) },
+            Shape::Stale(ref stale) => RegisterFacts::StaleValue {
+                missed: self.missed(stale.back),
+                seen_later: stale.later.map(|place| self.op_at(place)),
+                overwritten: stale.overwritten.map(|at| self.op(at)),
+            },
+            Shape::Undone(ref undone) => RegisterFacts::RolledBack {
+                missed: self.missed(undone.back),
+                again: self.op(undone.again),
+                seen_before: undone.before.filter(|_| undone.back.new != ABSENT).map(|at| self.op(at)),
+                writes: undone.writes.len() as u64,
+                failed: undone.failed.map(|place| self.op_at(place)),
+            },
+            Shape::Other => {
+                RegisterFacts::NoOrder { op: self.op_at(denied.op), response: response(denied.facet) }
+            }
+        }
+    }
+
+    fn source(&self, root: Symbol, origin: Origin) -> Source {
+        match origin {
+            Origin::Nobody => {
+                match self.object.failed.iter().find(|late| late.action.wrote() == Some(root)) {
+                    Some(late) => Source::FailedLater { write: self.op_at(late.op) },
+                    None => Source::Nobody { elsewhere: None },
+                }
+            }
+            Origin::Aborted { failed } => Source::Failed { write: self.op_at(failed) },
+            Origin::Future { writer } => Source::Later { write: self.op(writer) },
+        }
+    }
+
+    fn missed(&self, back: Return) -> Missed {
+        let Return { seer, newer, old, new, past } = back;
+        // An entry shows up to two values. The one in question is preferred.
+        let shown_by = |at: usize, value: Symbol| {
+            let (wrote, saw) = (self.entry(at).action.wrote(), self.entry(at).saw());
+            self.value(if [wrote, saw].contains(&Some(value)) { Some(value) } else { wrote.or(saw) })
+        };
+        let order = match past {
+            Past::Replaced => Order::Replaced {},
+            Past::Shown { shown, then } => Order::RealTime {
+                first: self.op(shown),
+                first_value: shown_by(shown, old),
+                second: self.op(then),
+                second_value: shown_by(then, new),
+            },
+            Past::Written { last } => Order::LastWrite { write: self.op(last) },
+            Past::Initial => Order::NeverDeleted {},
+            Past::NoWay => Order::NotRestored {},
+        };
+        let (observed, expected) = (self.value(old), self.value(new));
+        Missed { read: self.op(seer), observed, newer: self.op(newer), expected, order }
+    }
+}

@@ -1,0 +1,78 @@
+//! What became of a failed write whose value was seen: it was applied, or only reads saw it before it was rolled back.
+
+use super::missed_write::DOUBTFUL;
+use super::{Case, Return};
+use crate::history::Moment;
+use crate::linearizability::register::object::{Action, Entry};
+use crate::model::register::{ABSENT, Symbol};
+
+impl Case<'_, '_> {
+    /// A failed write (operation, not entry) of the old value that would explain its return at `first`, had it been applied
+    /// before it completed. A rejected condition does not count, since a loss explains the rejection too.
+    pub(super) fn failed_rewrite(&self, back: &Return, first: usize) -> Option<usize> {
+        let first = self.entry(first);
+        let is_newer = |&at: &usize| {
+            self.in_force_after(at).is_some_and(|value| value != back.old) && self.entry(at).precedes(first)
+        };
+        let newest = self.places().rfind(is_newer).unwrap_or(back.newer);
+        let fits = |failed: &&Entry| {
+            let operation = &self.object.ops[failed.op];
+            failed.action.wrote() == Some(back.old)
+                && failed.action.saw().is_none_or(|required| Some(required) == self.in_force_after(newest))
+                && !operation.condition_failed()
+                && Some(failed.call) < first.ret
+                && operation.ret.map(Moment::of) > Some(self.entry(newest).call)
+        };
+        self.object.failed.iter().rfind(fits).map(|failed| failed.op)
+    }
+
+    /// Whether a failed write (operation, not entry) can be taken as applied, without causing another violation.
+    pub(super) fn may_be_applied(&self, failed: usize, value: Symbol) -> bool {
+        let Some(failed) = self.object.failed.iter().find(|entry| entry.op == failed) else { return false };
+        let required = failed.action.saw();
+        if required.is_some_and(|old| old != ABSENT && self.writers(old).next().is_none()) {
+            return false;
+        }
+        let seers: Vec<usize> = self.places().filter(|&at| self.entry(at).saw() == Some(value)).collect();
+        let is_only_read = self.writers(value).next().is_none() && seers.iter().all(|&at| self.is_read(at));
+        let first = seers.iter().copied().min_by_key(|&at| self.entry(at).ret);
+        let Some(first) = first.filter(|_| is_only_read) else { return true };
+        !required.is_some_and(|old| self.cannot_have_held(failed, old, first))
+            && !self.is_rolled_back(value, &seers, first)
+    }
+
+    /// Whether the value that a failed write required was not there for it to replace, until `read` had ended.
+    fn cannot_have_held(&self, failed: &Entry, old: Symbol, read: usize) -> bool {
+        let replaces =
+            |entry: &Entry| entry.saw() == Some(old) && entry.action.wrote().is_some_and(|new| new != old);
+        let other = |at: usize| Some((self.in_force_after(at).filter(|&value| value != old)?, at));
+        let newer = self.places().rev().filter(|&at| self.entry(at).precedes(failed)).find_map(other);
+        let is_unwritten = self.writers(old).all(|at| Some(self.entry(at).call) > self.entry(read).ret);
+        let is_once =
+            if old == ABSENT { self.writers(old).next().is_none() } else { self.only_writer(old).is_some() };
+        (old != ABSENT && is_unwritten)
+            || (is_once && self.object.entries.iter().any(replaces))
+            || newer.is_some_and(|newer| self.not_brought_back((old, read), newer).is_some())
+    }
+
+    /// Whether a response that follows one of the `reads` of a value, with no write in between, shows the earlier state.
+    fn is_rolled_back(&self, value: Symbol, reads: &[usize], first: usize) -> bool {
+        let later = self.places().filter(|&at| {
+            let entry = self.entry(at);
+            let is_opaque = matches!(entry.action, Action::Refused { old, met: None, .. } if old == value);
+            self.entry(first).precedes(entry) && (is_opaque || entry.saw().is_some_and(|seen| seen != value))
+        });
+        later.take(DOUBTFUL).any(|at| {
+            let seer = self.entry(at);
+            let read = reads.iter().copied().rfind(|&read| self.entry(read).precedes(seer)).unwrap_or(first);
+            let mut writes = self.object.entries.iter().filter(|entry| entry.action.wrote().is_some());
+            let Some(old) = seer.saw() else {
+                return writes.all(|write| write.precedes(self.entry(read)) || seer.precedes(write));
+            };
+            let was_seen = |entry: &Entry| entry.saw() == Some(old) && entry.precedes(self.entry(read));
+            let is_over = (self.only_writer(old).is_some() && self.object.entries.iter().any(was_seen))
+                || self.not_brought_back((old, at), (value, read)).is_some();
+            is_over && !writes.any(|write| self.entry(read).precedes(write) && write.precedes(seer))
+        })
+    }
+}

@@ -1,0 +1,205 @@
+//! Leaving out of a set of operations what a proof does not need, whatever the proof is.
+//!
+//! A *proof* is a function: it answers for a set of members what is left of the history when everything else
+//! is weakened. Weakening only ever allows more, so a set that is refuted stays so with more members. For such
+//! proofs QuickXplain (Junker 2004) finds an irreducible set by halves: what one half needs of the other is found
+//! first, with the rest of it left out at once. Of n operations that takes about 2 k log₂(n / k) attempts, where k are
+//! needed, and mostly they are on small sets.
+//!
+//! The minimiser keeps the budget, in steps of work, so that the answer is the same in every run. It never says that a
+//! set is refuted, or that it is not, when the proof did not say so: where an attempt ends undecided, its members are
+//! kept, and in the end every member is tried once more by itself.
+
+use crate::linearizability::general::{Answer, Limits};
+
+/// What share of what is left of the budget one attempt may use: attempts are many, and most are small.
+const ATTEMPT_SHARE: u64 = 8;
+
+/// A proof, what is left of its budget, and what it has cost.
+pub(crate) struct Minimiser<P> {
+    prove: P,
+    limits: Limits,
+    steps: u64,
+}
+
+/// What is left of a set of operations that are a proof.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Core {
+    /// The operations that are left, in order.
+    pub(crate) members: Vec<usize>,
+    /// Whether every one of them was shown to be necessary; not so if the budget ended first.
+    pub(crate) irreducible: bool,
+}
+
+impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Minimiser<P> {
+    /// `prove` answers for a set of members, and says what that cost in steps.
+    pub(crate) fn new(limits: Limits, prove: P) -> Self {
+        Self { prove, limits, steps: 0 }
+    }
+
+    /// From here on, no more steps than these are spent, as far as there are so many left.
+    pub(crate) fn afford(&mut self, steps: u64) {
+        self.limits.steps = self.limits.steps.min(steps);
+    }
+
+    /// The steps that all attempts took.
+    pub(crate) fn steps(&self) -> u64 {
+        self.steps
+    }
+
+    /// Whether nothing is left of the budget.
+    pub(crate) fn is_spent(&self) -> bool {
+        self.limits.steps == 0
+    }
+
+    /// Whether these entries alone, everything else weakened, are refuted; none if nobody knows.
+    fn attempt(&mut self, members: &[usize]) -> Option<bool> {
+        if self.is_spent() {
+            return None;
+        }
+        let share = (self.limits.steps / ATTEMPT_SHARE).max(1);
+        let (answer, steps) = (self.prove)(members, Limits { steps: share, ..self.limits });
+        self.limits.steps = self.limits.steps.saturating_sub(steps.max(1));
+        self.steps += steps;
+        match answer {
+            Answer::Not { .. } => Some(true),
+            Answer::Linearizable => Some(false),
+            Answer::Unknown { .. } => None,
+        }
+    }
+
+    /// Whether these entries alone, everything else weakened, are known to be refuted.
+    pub(crate) fn proves(&mut self, members: &[usize]) -> bool {
+        self.attempt(members) == Some(true)
+    }
+
+    /// The shortest beginning that is refuted; all, if none is. About log₂ n attempts.
+    pub(crate) fn until_refuted(&mut self, members: &mut Vec<usize>) {
+        let (mut low, mut high) = (0, members.len());
+        while low + 1 < high {
+            let middle = low.midpoint(high);
+            if self.proves(&members[..middle]) {
+                high = middle;
+            } else {
+                low = middle;
+            }
+        }
+        members.truncate(high);
+    }
+
+    /// An irreducible part of entries that are a proof. Of two that can stand in for each other, the one that comes
+    /// first is kept.
+    pub(crate) fn core(&mut self, entries: &[usize]) -> Core {
+        let mut members = Vec::new();
+        self.explain(&mut Vec::new(), false, entries, &mut members);
+        members.sort_unstable();
+        if self.proves(&members) {
+            return self.confirmed(members);
+        }
+        // The budget is spent: what is known to be a proof is what it began with.
+        let mut members = entries.to_vec();
+        members.sort_unstable();
+        Core { members, irreducible: false }
+    }
+
+    /// Finds what is needed of `entries` when these others count too, `grown` since this was last asked.
+    fn explain(&mut self, others: &mut Vec<usize>, grown: bool, entries: &[usize], needed: &mut Vec<usize>) {
+        if entries.is_empty() || (grown && self.proves(others)) {
+            return;
+        }
+        if let &[entry] = entries {
+            needed.push(entry);
+            return;
+        }
+        let (first, second) = entries.split_at(entries.len() / 2);
+        let (before, found) = (others.len(), needed.len());
+        others.extend(first);
+        self.explain(others, true, second, needed);
+        others.truncate(before);
+        others.extend(&needed[found..]);
+        self.explain(others, others.len() > before, first, needed);
+        others.truncate(before);
+    }
+
+    /// Tries every member by itself once more: what nobody needs goes, and where that cannot be told, it is said.
+    fn confirmed(&mut self, mut members: Vec<usize>) -> Core {
+        let mut irreducible = true;
+        for at in (0..members.len()).rev() {
+            let mut rest = members.clone();
+            rest.remove(at);
+            match self.attempt(&rest) {
+                // One that was kept because an attempt ended undecided.
+                Some(true) => members = rest,
+                Some(false) => {}
+                None => irreducible = false,
+            }
+        }
+        Core { members, irreducible }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::history::Moment;
+
+    const PLENTY: Limits = Limits { steps: 1 << 20, bytes: 1 << 20 };
+
+    /// Refutes what has all of these among its members, and counts the attempts.
+    fn needing<'a>(
+        all: &'a [usize],
+        attempts: &'a mut u64,
+    ) -> impl FnMut(&[usize], Limits) -> (Answer, u64) + 'a {
+        |members, _| {
+            *attempts += 1;
+            let refuted = all.iter().all(|needed| members.contains(needed));
+            (if refuted { Answer::Not { at: Moment::START } } else { Answer::Linearizable }, 1)
+        }
+    }
+
+    #[test]
+    fn finds_what_is_needed_in_a_number_of_attempts_that_grows_with_the_logarithm() {
+        let entries: Vec<usize> = (0..100_000).collect();
+        for needed in [&[7][..], &[0, 99_999], &[3, 4, 5, 50_000]] {
+            let mut attempts = 0;
+            let core = Minimiser::new(PLENTY, needing(needed, &mut attempts)).core(&entries);
+            assert_eq!(core, Core { members: needed.to_vec(), irreducible: true });
+            let k = needed.len() as u64;
+            assert!(attempts <= 2 * k * 17 + 3 * k, "{attempts} attempts for {k} members");
+        }
+    }
+
+    #[test]
+    fn keeps_what_comes_first_of_two_that_can_stand_in_for_each_other() {
+        let either = |members: &[usize], _: Limits| {
+            let refuted = members.contains(&5) || members.contains(&9);
+            (if refuted { Answer::Not { at: Moment::START } } else { Answer::Linearizable }, 1)
+        };
+        assert_eq!(Minimiser::new(PLENTY, either).core(&[9, 1, 5, 3]).members, [9]);
+        assert_eq!(Minimiser::new(PLENTY, either).core(&[5, 3, 9, 1]).members, [5]);
+    }
+
+    #[test]
+    fn never_takes_an_undecided_attempt_for_an_answer() {
+        let unknown = Answer::Unknown {
+            from: Moment::START,
+            to: Moment::START,
+            why: crate::linearizability::general::Exhausted::Steps,
+        };
+        // Small sets cannot be decided.
+        let hard = |members: &[usize], _: Limits| {
+            (if members.len() < 4 { unknown } else { Answer::Not { at: Moment::START } }, 1)
+        };
+        let core = Minimiser::new(PLENTY, hard).core(&[0, 1, 2, 3, 4, 5, 6, 7]);
+        assert_eq!((core.members.len(), core.irreducible), (4, false));
+    }
+
+    #[test]
+    fn says_so_when_the_budget_ends_first() {
+        let mut attempts = 0;
+        let few = Limits { steps: 10, ..PLENTY };
+        let core = Minimiser::new(few, needing(&[3, 50], &mut attempts)).core(&(0..100).collect::<Vec<_>>());
+        assert!(!core.irreducible && core.members.contains(&3) && core.members.contains(&50), "{core:?}");
+        assert!(attempts <= 10);
+    }
+}

@@ -1,0 +1,231 @@
+//! The findings of one register so far, and what is left of its history without the observations that they exclude.
+//!
+//! Findings with one cause are merged. A verifier checks each finding against the history without what the earlier ones
+//! excluded, so a merge must not change the proof of any finding in between.
+//!
+//! A server may be wrong in every response, and each finding costs a search. So after every [`MOST`] findings about one
+//! facet, all remaining responses of the [`Kind`]s that were found wrong are excluded at once. Other kinds could have other
+//! names, and are still checked. After [`ROUNDS`] such rounds the whole facet is excluded, and the key is undecided.
+
+use std::borrow::Cow;
+
+use super::classify::{Classified, Denied};
+use crate::anomaly::STALE_READ;
+use crate::finding::Finding;
+use crate::history::Moment;
+use crate::linearizability::general::END;
+use crate::linearizability::register::exclusion::without;
+use crate::linearizability::register::object::{Action, Entry, Object};
+use crate::model::register::ABSENT;
+use crate::verdict::{Dropped, Facet};
+
+/// Findings of one item and facet that are searched for one by one.
+pub(crate) const MOST: usize = 64;
+
+/// See the module's comment.
+const ROUNDS: usize = 3;
+
+/// Responses that can be wrong in the same way.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Kind<'h> {
+    /// It shows a value of which no write had begun, and of which one may have failed or may begin later.
+    Unwritten { has_failed: bool, is_written_later: bool, api: Option<&'h str> },
+    /// It contradicts itself.
+    Contradictory,
+    /// A rejected condition.
+    Rejected,
+    /// A read by this API call that some acknowledged write follows, so that it cannot prove a loss.
+    EarlyRead(Option<&'h str>),
+    /// Any other condition or old image.
+    Plain,
+}
+
+/// What is needed to tell the kinds apart.
+struct Kinds<'o, 'h> {
+    object: &'o Object<'h>,
+    /// For each value, when its first write began, and the number of its writes.
+    writes: Vec<(Moment, usize)>,
+    /// For each value, when the first response that shows it ended.
+    known: Vec<Moment>,
+    /// For each value, when its first failed write began.
+    failed: Vec<Moment>,
+    /// When the last acknowledged write began.
+    last_write: Option<Moment>,
+}
+
+impl<'o, 'h> Kinds<'o, 'h> {
+    fn new(object: &'o Object<'h>) -> Self {
+        let (mut writes, mut last_write) = (vec![(END, 0); object.values.len()], None);
+        writes[ABSENT as usize] = (Moment::START, 1);
+        let mut known = vec![END; object.values.len()];
+        known[ABSENT as usize] = Moment::START;
+        for entry in &object.entries {
+            for value in entry.saw().into_iter().chain(entry.action.wrote()) {
+                known[value as usize] = known[value as usize].min(entry.ret.unwrap_or(END));
+            }
+            let Some(new) = entry.action.wrote() else { continue };
+            let (first, count) = &mut writes[new as usize];
+            (*first, *count) = (entry.call.min(*first), *count + 1);
+            last_write = entry.ret.map(|_| entry.call).or(last_write);
+        }
+        let mut failed = vec![END; object.values.len()];
+        for (new, call) in
+            object.failed.iter().rev().filter_map(|entry| entry.action.wrote().zip(Some(entry.call)))
+        {
+            failed[new as usize] = call;
+        }
+        Self { object, writes, known, failed, last_write }
+    }
+
+    /// The kind of an entry's observation, unless such observations are never excluded in bulk.
+    fn of(&self, entry: &Entry, facet: Facet) -> Option<Kind<'h>> {
+        let is_unwritten = entry.saw().is_some_and(|value| Some(self.writes[value as usize].0) > entry.ret);
+        entry.says(facet).then_some(())?;
+        match (facet, entry.action) {
+            (Facet::Acknowledgements, _) => None,
+            (Facet::Conditions, Action::Refused { .. }) => Some(Kind::Rejected),
+            (Facet::Conditions, Action::Cas { old, replaced: Some(replaced), .. }) if old != replaced => {
+                Some(Kind::Contradictory)
+            }
+            (Facet::Images, Action::Write { new, replaced })
+                if replaced == Some(new) && self.writes[new as usize].1 == 1 =>
+            {
+                Some(Kind::Contradictory)
+            }
+            _ if is_unwritten => entry.saw().map(|value| Kind::Unwritten {
+                has_failed: Some(self.failed[value as usize]) < entry.ret,
+                is_written_later: self.writes[value as usize].1 > 0,
+                api: self.object.ops[entry.op].api(),
+            }),
+            // It is the first proof that a write took effect, which other anomalies may need.
+            (Facet::Reads, Action::Read(value)) if entry.ret == Some(self.known[value as usize]) => None,
+            (Facet::Reads, _) => {
+                (entry.ret < self.last_write).then(|| Kind::EarlyRead(self.object.ops[entry.op].api()))
+            }
+            _ => Some(Kind::Plain),
+        }
+    }
+}
+
+/// A register in the course of its check.
+pub(crate) struct Remainder<'o, 'h> {
+    recorded: &'o Object<'h>,
+    pub(crate) left: Cow<'o, Object<'h>>,
+    /// The findings, each with its [`Classified::rollback`].
+    findings: Vec<(Finding, Option<usize>)>,
+    /// The observation that each search denied, and whether it was itself the wrong response.
+    denied: Vec<(Denied, bool)>,
+    /// Whether reads are excluded that no finding lists yet.
+    has_fewer_reads: bool,
+    /// A facet that was excluded although it might show other anomalies.
+    pub(crate) unchecked: Option<Facet>,
+}
+
+impl<'o, 'h> Remainder<'o, 'h> {
+    pub(crate) fn new(recorded: &'o Object<'h>) -> Self {
+        let left = Cow::Borrowed(recorded);
+        Self {
+            recorded,
+            left,
+            findings: Vec::new(),
+            denied: Vec::new(),
+            has_fewer_reads: false,
+            unchecked: None,
+        }
+    }
+
+    pub(crate) fn is_whole(&self) -> bool {
+        self.findings.is_empty()
+    }
+
+    /// Adds a finding, and excludes what it explains.
+    pub(crate) fn add(&mut self, classified: Classified) {
+        let Classified { mut finding, denied, excluded, rollback, is_local } = classified;
+        self.left.to_mut().set_aside(excluded.iter().map(|one| (one.op, one.facet)));
+        self.denied.push((denied, rollback.is_none()));
+        let is_same = |(earlier, its): &(Finding, Option<usize>)| {
+            let is_explained = finding.name() == earlier.name()
+                || finding.also_fits.iter().any(|name| name == earlier.name());
+            // Only an undone write explains responses of several facets.
+            let is_alike = its.is_some() || earlier.anomaly.dropped[0].facet == denied.facet;
+            (is_explained && is_alike && finding.cause.is_some() && finding.cause == earlier.cause)
+                || (finding.name() == earlier.name() && rollback.is_some() && rollback == *its)
+        };
+        let count = self.denied.iter().filter(|(other, _)| other.facet == denied.facet).count();
+        let ends_round = count.is_multiple_of(MOST);
+        let earlier = self.findings.iter().rposition(is_same).filter(|&at| {
+            let is_member =
+                |index: &u64| finding.anomaly.dropped.iter().any(|dropped| dropped.op == Some(*index));
+            let is_unaffected =
+                |(between, _): &(Finding, _)| is_local && !between.anomaly.ops.iter().any(is_member);
+            self.findings[at + 1..].iter().all(is_unaffected)
+        });
+        match earlier.map(|at| &mut self.findings[at]) {
+            Some((earlier, its)) => {
+                // The same responses show every write of a rollback.
+                if rollback.is_some() && its.is_some() {
+                    finding.count = finding.count.saturating_sub(earlier.count);
+                }
+                // A read that was certainly stale rules out the loss that fitted the others.
+                if finding.name() == STALE_READ && earlier.name() == STALE_READ {
+                    earlier.also_fits.retain(|name| finding.also_fits.contains(name));
+                }
+                earlier.absorb(finding);
+            }
+            None => self.findings.push((finding, rollback)),
+        }
+        if ends_round {
+            self.exclude_alike(denied.facet, count == ROUNDS * MOST);
+        }
+    }
+
+    /// Excludes all responses of the kinds that were found wrong, or all of the facet in the last round.
+    fn exclude_alike(&mut self, facet: Facet, is_last: bool) {
+        let kinds = Kinds::new(self.recorded);
+        let recorded = &self.recorded.entries;
+        let mut wrong = Vec::new();
+        for (denied, _) in self.denied.iter().filter(|(denied, is_wrong)| *is_wrong && denied.facet == facet)
+        {
+            let at = recorded.binary_search_by_key(&denied.op, |entry| entry.op).ok();
+            wrong.extend(
+                at.and_then(|at| kinds.of(&recorded[at], facet)).filter(|kind| !wrong.contains(kind)),
+            );
+        }
+        let (alike, others): (Vec<&Entry>, Vec<&Entry>) = { self.left.entries.iter() }
+            .filter(|entry| entry.says(facet))
+            .partition(|entry| kinds.of(entry, facet).is_some_and(|kind| wrong.contains(&kind)));
+        let Some((last, _)) = self.findings.last_mut() else { return };
+        // Failed writes are no entries, so some outcomes may be left in any case.
+        let is_any_left = !others.is_empty() || facet == Facet::Acknowledgements;
+        if is_last || !is_any_left {
+            self.unchecked = self.unchecked.or(is_any_left.then_some(facet));
+            last.anomaly.dropped.push(Dropped::whole(None, facet));
+            self.has_fewer_reads &= facet != Facet::Reads;
+            self.left = Cow::Owned(self.left.without_all(&[facet]));
+            return;
+        }
+        // If a value has several writes, any read of it may be the only proof of one.
+        let is_repeated = |value| value != ABSENT && kinds.writes[value as usize].1 > 1;
+        if facet == Facet::Reads && alike.iter().any(|entry| entry.saw().is_some_and(is_repeated)) {
+            self.unchecked = self.unchecked.or(Some(facet));
+        }
+        let alike: Vec<usize> = alike.into_iter().map(|entry| entry.op).collect();
+        // A read outside a proof does not affect it, so these need no list, and are recorded at the end.
+        if facet == Facet::Reads {
+            self.has_fewer_reads |= !alike.is_empty();
+        } else {
+            let index = |&op: &usize| Dropped::whole(Some(self.recorded.ops[op].index), facet);
+            last.anomaly.dropped.extend(alike.iter().map(index));
+        }
+        self.left.to_mut().set_aside(alike.into_iter().map(|op| (op, facet)));
+    }
+
+    /// The findings, and what they leave.
+    pub(crate) fn finish(mut self) -> (Vec<Finding>, Cow<'o, Object<'h>>) {
+        if let Some((last, _)) = self.findings.last_mut().filter(|_| self.has_fewer_reads) {
+            last.anomaly.dropped.push(Dropped::whole(None, Facet::Reads));
+            self.left.to_mut().entries.retain(|&entry| without(entry, Facet::Reads).is_some());
+        }
+        (self.findings.into_iter().map(|(finding, _)| finding).collect(), self.left)
+    }
+}

@@ -1,0 +1,342 @@
+//! Weakening: what is left of a history when only some operations count in full.
+//!
+//! `docs/contract.md#certificates` defines it. Of an operation outside the certificate, a read, a failed
+//! condition and every `observed` are dropped; a write or conditional write still does what it did, condition
+//! included, but at any moment of the run or not at all. A delete, and a write of a value that more than one
+//! operation may have written, is *timed*: it may not have happened, but if it did, then within its own
+//! interval. Indeterminate operations are weak already, but for the moment of their invocation.
+//!
+//! Minimising a certificate asks for many such problems on one history, and most of what is weakened cannot
+//! matter. So a problem is made from its members outwards:
+//!
+//! - A weakened write matters only if somebody needs its value: a member, or what brings a value that matters
+//!   (Lemma 1 of [`crate::linearizability::item`]).
+//! - *Chains.* A value that nobody but one weakened conditional write needs, and that one other weakened write
+//!   brings, is passed through at once: the two become one, on the condition of the first. Both are free in
+//!   time, and each is of use only with the other. So a chain of a million conditional writes between two
+//!   values that matter is one job. Where two chains that matter meet, the value in which they do is kept.
+//! - *The window.* Timed writes matter only while members are open ([`timed`]): what ended before can only have
+//!   brought what is in force at the start, and what began after matters to nobody. So a problem is as large as
+//!   the stretch of history around its members, not as the history.
+//! - *Opaque members* (the value was not e) are satisfied by any write in between. One blind write each, of a
+//!   value that nobody needs and that may come at any moment, is as good as all; where there are not so many,
+//!   every value matters.
+
+mod timed;
+
+use std::collections::HashMap;
+use std::rc::Rc;
+
+use rustc_hash::FxHashMap;
+use timed::{Timed, is_timed};
+
+use crate::history::Moment;
+use crate::linearizability::general::{END, Job};
+use crate::linearizability::register::buckets::Buckets;
+use crate::linearizability::register::exclusion::without;
+use crate::linearizability::register::object::{Action, Entry, Object};
+use crate::linearizability::register::problem::{Problem, as_recorded, bare};
+use crate::model::register::{ABSENT, Need, RegisterOp, Symbol, symbol};
+use crate::verdict::Facet;
+
+/// An object's history, ready to be weakened.
+#[derive(Debug)]
+pub(crate) struct Weakening<'o, 'h> {
+    pub(crate) object: &'o Object<'h>,
+    /// The entries that write each value.
+    pub(crate) writers: Rc<Buckets>,
+    timed: Timed,
+    /// What is known of each value.
+    marks: Vec<Mark>,
+    /// The round in which each entry was last a member.
+    strong: Vec<u32>,
+    /// Problems are made in rounds: what was noted in an earlier one says nothing.
+    round: u32,
+    /// The values that the problem has names for, by these.
+    named: Vec<Symbol>,
+    /// Those of them that somebody needs.
+    wanted: Vec<Symbol>,
+    /// The timed writes in the window, by what they write.
+    window: Vec<(Symbol, usize)>,
+    /// What was looked at in this round.
+    work: u64,
+    /// An observation that is left out: whose, and of which sort.
+    untold: Option<(usize, Facet)>,
+}
+
+/// What is known of a value in the round of this number.
+#[derive(Debug, Clone, Copy, Default)]
+struct Mark {
+    round: u32,
+    /// Its name in the problem; none where a chain passes through it.
+    name: Option<Symbol>,
+    /// Whether somebody needs it.
+    wanted: bool,
+    /// Whether a chain has been followed through it to the bottom.
+    followed: bool,
+}
+
+/// Who brings a value.
+enum Source {
+    /// One weakened write, at any moment, which needs this.
+    Weak(Need),
+    /// Others: none, several, or a member.
+    Other,
+}
+
+impl<'o, 'h> Weakening<'o, 'h> {
+    pub(crate) fn new(object: &'o Object<'h>) -> Self {
+        let wrote = object.entries.iter().map(|entry| entry.action.wrote());
+        let writers = Buckets::new(object.values.len(), wrote);
+        Self {
+            object,
+            timed: Timed::new(object, &writers),
+            writers: Rc::new(writers),
+            marks: vec![Mark::default(); object.values.len()],
+            strong: vec![0; object.entries.len()],
+            round: 0,
+            named: Vec::new(),
+            wanted: Vec::new(),
+            window: Vec::new(),
+            work: 0,
+            untold: None,
+        }
+    }
+
+    /// The same as [`Weakening::problem`], but that one member does not make one sort of observation.
+    pub(crate) fn problem_without(&mut self, members: &[usize], (at, facet): (usize, Facet)) -> Problem {
+        self.untold = Some((at, facet));
+        let says_nothing = without(self.object.entries[at], facet).is_none();
+        let members = members.iter().copied().filter(|&member| member != at || !says_nothing);
+        let problem = self.problem(&members.collect::<Vec<_>>());
+        self.untold = None;
+        problem
+    }
+
+    /// The problem in which these entries (by place) are as they were, and every other one is weakened.
+    pub(crate) fn problem(&mut self, members: &[usize]) -> Problem {
+        self.work = 0;
+        let entries = &self.object.entries;
+        let from = members.iter().map(|&at| entries[at].call).min().unwrap_or_default();
+        let to = members.iter().filter_map(|&at| entries[at].ret).max().unwrap_or_default();
+        let problem = self.within(members, (from, to));
+        let is_open = |&value: &Symbol| self.timed.is_open_at(value, from);
+        if self.wanted.iter().any(is_open) { self.within(members, (Moment::START, to)) } else { problem }
+    }
+
+    /// The problem, as far as timed writes in this window matter.
+    fn within(&mut self, members: &[usize], window: (Moment, Moment)) -> Problem {
+        self.round += 1;
+        self.named.clear();
+        self.wanted.clear();
+        self.name(ABSENT);
+        for &at in members {
+            self.strong[at] = self.round;
+        }
+        self.open(window, members.len() + 1);
+        for &at in members {
+            let RegisterOp { need, set } = self.member(at).op;
+            match need {
+                Need::Is(value) => self.want(value),
+                Need::Not(value) => self.name(value),
+                Need::Any | Need::Never => {}
+            }
+            set.into_iter().for_each(|value| self.name(value));
+        }
+        let traced = self.trace(0);
+        if !self.want_spare_writes(members) {
+            (0..symbol(self.object.values.len())).for_each(|value| self.want(value));
+            self.trace(traced);
+        }
+        let mut jobs: Vec<Job<RegisterOp>> = members.iter().map(|&at| self.member(at)).collect();
+        self.bring(&mut jobs);
+        for job in &mut jobs {
+            job.op = self.renamed(job.op);
+        }
+        jobs.sort_by_key(|job| job.call);
+        let settled = |&&value: &&Symbol| value != ABSENT && self.timed.is_settled_at(value, window.0);
+        let settled = self.wanted.iter().filter(settled).filter_map(|&value| self.marks[value as usize].name);
+        let initial = std::iter::once(ABSENT).chain(settled).collect();
+        let work = self.work + jobs.len() as u64;
+        Problem { jobs, values: self.named.len() + 1, initial, work }
+    }
+
+    /// A member at full strength.
+    fn member(&self, at: usize) -> Job<RegisterOp> {
+        let entry = self.object.entries[at];
+        let untold = self.untold.filter(|&(member, _)| member == at);
+        as_recorded(&untold.and_then(|(_, facet)| without(entry, facet)).unwrap_or(entry))
+    }
+
+    /// Lists the weakened timed writes in a window. Of equal ones that never ended, `plenty` are enough.
+    ///
+    /// Between two members a minimal order comes by no value twice (the way back to it could be cut out), so it takes
+    /// no more of a sort than there are members. One more than that, and the engine knows that it need not count them.
+    fn open(&mut self, window: (Moment, Moment), plenty: usize) {
+        self.window.clear();
+        let entries = &self.object.entries;
+        let mut alike: FxHashMap<RegisterOp, usize> = HashMap::default();
+        for at in self.timed.within(self.object, window) {
+            self.work += 1;
+            let Some(op) = bare(&entries[at]).filter(|_| self.strong[at] != self.round) else { continue };
+            if entries[at].ret.is_none() && entries[at].call <= window.0 {
+                let count = alike.entry(op).or_default();
+                *count += 1;
+                if *count > plenty {
+                    continue;
+                }
+            }
+            self.window.extend(op.set.map(|value| (value, at)));
+        }
+        self.window.sort_unstable();
+    }
+
+    /// The weakened timed writes of a value in the window.
+    fn timed(&self, value: Symbol) -> &[(Symbol, usize)] {
+        let from = self.window.partition_point(|&(other, _)| other < value);
+        let count = self.window[from..].partition_point(|&(other, _)| other == value);
+        &self.window[from..from + count]
+    }
+
+    /// Has a name for a value.
+    fn name(&mut self, value: Symbol) {
+        if self.is_named(value) {
+            return;
+        }
+        let mark = if self.is_marked(value) { self.marks[value as usize] } else { Mark::default() };
+        let name = Some(symbol(self.named.len()));
+        self.marks[value as usize] = Mark { round: self.round, name, ..mark };
+        self.named.push(value);
+    }
+
+    /// Notes that somebody needs a value.
+    fn want(&mut self, value: Symbol) {
+        self.name(value);
+        if !std::mem::replace(&mut self.marks[value as usize].wanted, true) {
+            self.wanted.push(value);
+        }
+    }
+
+    fn is_named(&self, value: Symbol) -> bool {
+        self.is_marked(value) && self.marks[value as usize].name.is_some()
+    }
+
+    /// Whether it has a name, or a chain passes through it.
+    fn is_marked(&self, value: Symbol) -> bool {
+        self.marks[value as usize].round == self.round
+    }
+
+    fn is_strong(&self, at: usize) -> bool {
+        self.strong[at] == self.round
+    }
+
+    fn source(&self, value: Symbol) -> Source {
+        match self.writers.of(value) {
+            &[at] if value != ABSENT && !self.is_strong(at) => {
+                bare(&self.object.entries[at]).map_or(Source::Other, |op| Source::Weak(op.need))
+            }
+            _ => Source::Other,
+        }
+    }
+
+    /// Finds all that is needed for what is wanted, from this place on. Returns where it ended.
+    fn trace(&mut self, mut next: usize) -> usize {
+        // By index: the list grows.
+        while let Some(&value) = self.wanted.get(next) {
+            next += 1;
+            if self.marks[value as usize].followed {
+                continue;
+            }
+            if let Source::Weak(need) = self.source(value) {
+                self.pass(need);
+            } else {
+                let needs = self.timed(value).iter().filter_map(|&(_, at)| bare(&self.object.entries[at]));
+                let needs: Vec<Need> = needs.map(|op| op.need).collect();
+                self.work += needs.len() as u64;
+                for need in needs {
+                    if let Need::Is(value) = need {
+                        self.want(value);
+                    }
+                }
+            }
+        }
+        next
+    }
+
+    /// Follows a chain down from what its top needs, to a value that is wanted or to its bottom.
+    fn pass(&mut self, mut need: Need) {
+        while let Need::Is(value) = need {
+            self.work += 1;
+            let Source::Weak(below) = self.source(value) else { return self.want(value) };
+            if self.is_marked(value) {
+                // It has a name already, or two chains meet.
+                return self.want(value);
+            }
+            self.marks[value as usize] =
+                Mark { round: self.round, name: None, wanted: false, followed: true };
+            need = below;
+        }
+    }
+
+    /// Wants, for every opaque member, the value of a blind write that nobody else does and that may come at any
+    /// moment; false if there are too few.
+    fn want_spare_writes(&mut self, members: &[usize]) -> bool {
+        let entries = &self.object.entries;
+        let opaque = |at: &&usize| matches!(self.member(**at).op.need, Need::Not(_));
+        let mut wanted = members.iter().filter(opaque).count();
+        for (at, entry) in entries.iter().enumerate() {
+            if wanted == 0 {
+                break;
+            }
+            self.work += 1;
+            if let Action::Write { new, .. } = entry.action
+                && !is_timed(&self.writers, new)
+                && !self.is_strong(at)
+                && !self.is_marked(new)
+            {
+                self.want(new);
+                wanted -= 1;
+            }
+        }
+        wanted == 0
+    }
+
+    /// Adds the weakened writes that bring what is wanted.
+    fn bring(&self, jobs: &mut Vec<Job<RegisterOp>>) {
+        for &value in &self.wanted {
+            let Source::Weak(mut need) = self.source(value) else {
+                let timed = self.timed(value).iter();
+                jobs.extend(timed.filter_map(|&(_, at)| in_time(&self.object.entries[at])));
+                continue;
+            };
+            while let Need::Is(under) = need
+                && !self.is_named(under)
+                && let Source::Weak(below) = self.source(under)
+            {
+                need = below;
+            }
+            let op = RegisterOp { need, set: Some(value) };
+            jobs.push(Job { op, call: Moment::START, ret: END, must: false });
+        }
+    }
+
+    /// The same operation, with the problem's names for its values. All that do not matter have one name.
+    fn renamed(&self, op: RegisterOp) -> RegisterOp {
+        let other = symbol(self.named.len());
+        let rename = |value: Symbol| {
+            if self.is_named(value) { self.marks[value as usize].name.unwrap_or(other) } else { other }
+        };
+        let need = match op.need {
+            Need::Is(value) => Need::Is(rename(value)),
+            Need::Not(value) => Need::Not(rename(value)),
+            other => other,
+        };
+        RegisterOp { need, set: op.set.map(rename) }
+    }
+}
+
+/// The job of a weakened write that keeps its interval.
+fn in_time(entry: &Entry) -> Option<Job<RegisterOp>> {
+    let (call, ret) = (entry.call, entry.ret.unwrap_or(END));
+    Some(Job { op: bare(entry)?, call, ret, must: false })
+}

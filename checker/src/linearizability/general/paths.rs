@@ -1,0 +1,116 @@
+//! The way to each configuration: who took effect, one link each, in an arena.
+//!
+//! A configuration holds the number of its last link, and a link that of the one before, so that ways share
+//! what they have in common. Ways that died are garbage; when there is as much of it as there can be of
+//! anything else, what is still reachable is moved together. After a while all live ways have a common
+//! beginning, so what stays is about one link for each operation.
+
+use super::JobId;
+use super::configuration::{self, Link};
+
+/// The way on which nothing has happened.
+pub(super) const START: Link = u32::MAX;
+
+/// Fewer links than this are not worth a collection.
+const FEW: usize = 1 << 16;
+
+/// All ways.
+#[derive(Debug, Default)]
+pub(super) struct Trail {
+    /// The job, and the link before.
+    links: Vec<(JobId, Link)>,
+    /// How many there were after the last collection.
+    kept: usize,
+}
+
+impl Trail {
+    /// The way that goes on with this job.
+    pub(super) fn extend(&mut self, way: Link, job: JobId) -> Link {
+        let link = Link::try_from(self.links.len()).unwrap_or(START);
+        self.links.push((job, way));
+        link
+    }
+
+    /// The jobs of a way, in order.
+    pub(super) fn order(&self, mut way: Link) -> Vec<JobId> {
+        let mut order = Vec::new();
+        while let Some(&(job, before)) = self.links.get(way as usize) {
+            order.push(job);
+            way = before;
+        }
+        order.reverse();
+        order
+    }
+
+    /// Forgets all but the ways of these rows, given by their first words, if that is worth the effort, and
+    /// renumbers them.
+    pub(super) fn collect<'r>(&mut self, heads: impl Iterator<Item = &'r mut u64>) {
+        if self.links.len() < FEW.max(2 * self.kept) {
+            return;
+        }
+        let heads: Vec<&mut u64> = heads.collect();
+        let mut moved = vec![START; self.links.len()];
+        for head in &heads {
+            let mut at = configuration::way(&[**head]);
+            while at != START && moved[at as usize] == START {
+                // Marked; the number comes below.
+                moved[at as usize] = 0;
+                at = self.links[at as usize].1;
+            }
+        }
+        // A link is younger than the one before it, so that one has its number already.
+        let mut kept = 0;
+        for at in 0..self.links.len() {
+            if moved[at] == START {
+                continue;
+            }
+            let (job, before) = self.links[at];
+            let before = if before == START { START } else { moved[before as usize] };
+            self.links[kept] = (job, before);
+            moved[at] = Link::try_from(kept).unwrap_or(START);
+            kept += 1;
+        }
+        self.links.truncate(kept);
+        self.kept = kept;
+        for head in heads {
+            let way = configuration::way(&[*head]);
+            if way != START {
+                *head = configuration::head(configuration::state(&[*head]), moved[way as usize]);
+            }
+        }
+    }
+
+    /// The memory of all links, in bytes.
+    pub(super) fn bytes(&self) -> u64 {
+        (self.links.len() * size_of::<(JobId, Link)>()) as u64
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::collections::ids::Id;
+
+    #[test]
+    fn a_collection_keeps_the_live_ways_and_nothing_else() {
+        let mut trail = Trail::default();
+        let mut common = START;
+        for job in 0..10 {
+            common = trail.extend(common, JobId::new(job));
+        }
+        let left = trail.extend(common, JobId::new(11));
+        for dead in 0..131_072 {
+            trail.extend(common, JobId::new(dead));
+        }
+        let mut right = trail.extend(common, JobId::new(12));
+        right = trail.extend(right, JobId::new(13));
+        let mut heads =
+            [configuration::head(5, left), configuration::head(6, right), configuration::head(7, START)];
+        trail.collect(heads.iter_mut());
+        let with = |rest: &[usize]| (0..10).chain(rest.iter().copied()).map(JobId::new).collect::<Vec<_>>();
+        assert_eq!(trail.order(configuration::way(&heads[..1])), with(&[11]));
+        assert_eq!(trail.order(configuration::way(&heads[1..])), with(&[12, 13]));
+        assert!(trail.order(configuration::way(&heads[2..])).is_empty());
+        assert_eq!(trail.links.len(), 13);
+    }
+}

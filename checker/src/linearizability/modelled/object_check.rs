@@ -1,0 +1,351 @@
+//! One object of any model, checked to the end: after each finding, again without what it explains.
+//!
+//! Once an object is refuted, the scans of [`crate::provenance::causes`] and of provenance name what they can. Each cause that is listed
+//! gets a certificate, and then what it explains is excluded.
+//!
+//! The rest is as with registers ([`crate::linearizability::register_check`]), but that a model does not tell what an operation saw from what it
+//! did. So one member of the certificate is weakened for good: a dequeue may have taken anything, an acquire may have
+//! been one. That is enough, since without any of its members a certificate proves nothing. It is one that only looked,
+//! if there is such; else one whose answer can be forgotten; else one that changed something. Of several, it is the one
+//! that ended last: what came before it can be explained. Where a vocabulary knows what is wrong, it says which ([`Fault`]).
+//!
+//! An answer may say something of many things, as a list does of its elements. Then it is wrong about one of them, and
+//! believed in the rest ([`Vocabulary::parts`]).
+//!
+//! Only the budget ends this early, and then the rest is undecided.
+
+use std::collections::BTreeSet;
+
+use super::super::general::{Answer, Limits};
+use super::super::merge::ObjectReport;
+use super::exclude::{Rest, indeterminate};
+use super::explain::is_same_lock_fault;
+use super::listing::{Listing, Tally};
+use super::{Fault, Modelled, Object, Vocabulary, Weak, certificate, rollbacks};
+use crate::anomaly::PHANTOM_VALUE;
+use crate::finding::wording::named;
+use crate::finding::{Facts, Op};
+use crate::history::Moment;
+use crate::linearizability::counterexample::minimise::{Core, Minimiser};
+use crate::linearizability::precheck::Unexplained;
+use crate::linearizability::register_check::{Course, undecided};
+use crate::model::register::Symbol;
+use crate::provenance;
+use crate::provenance::causes::{self, Cause, Exclusion};
+use crate::verdict::{Dropped, Facet};
+
+/// Steps for each operation that the certificate of a cause after the first may take, and so many in any case.
+const PROOF_EACH: u64 = 200;
+const PROOF_LEAST: u64 = 100_000;
+
+/// After so many causes without a proof of their own, no more proofs are attempted.
+const FAILED_ATTEMPTS: usize = 100;
+
+/// The state of checking one refuted object.
+struct Inquiry<'a, V> {
+    check: &'a Modelled<V>,
+    course: Course,
+    listing: Listing,
+    attempts_left: usize,
+    /// The places of the last proof that the search found.
+    last_proof: Vec<usize>,
+}
+
+impl<V: Vocabulary> Modelled<V> {
+    /// Checks one object.
+    pub(super) fn judge(&self, object: &Object<'_, V::Op>, limits: Limits) -> (ObjectReport, Tally) {
+        let course = Course::new(limits, object.entries.len());
+        let mut inquiry = Inquiry {
+            check: self,
+            course,
+            listing: Listing::default(),
+            attempts_left: FAILED_ATTEMPTS,
+            last_proof: Vec::new(),
+        };
+        let mut rest = inquiry.solve(object);
+        if matches!(rest, Answer::Not { .. }) {
+            rest = inquiry.explain(object, rest, limits);
+        }
+        let Inquiry { course, listing: Listing { findings, tally, .. }, .. } = inquiry;
+        let Course { same_until, steps, certificate_steps, .. } = course;
+        (ObjectReport { rest, findings, same_until, apart: None, steps, certificate_steps }, tally)
+    }
+
+    /// Whether these members are refuted with everything else weakened, and what that cost.
+    fn prove(&self, object: &Object<'_, V::Op>, members: &[usize], limits: Limits) -> (Answer, u64) {
+        let (answer, steps) = self.solve(object, Some(members), limits);
+        // Whatever the search takes, every entry was looked at.
+        (answer, steps + object.entries.len() as u64)
+    }
+
+    /// What the answer of a member is wrong about, if it says something of several things: with what it says of the others
+    /// alone, the certificate would prove nothing.
+    fn wrong_part(
+        &self,
+        object: &Object<'_, V::Op>,
+        certificate: &Core,
+        denied: usize,
+        course: &mut Course,
+    ) -> Option<Symbol> {
+        let calls: Vec<&V::Op> = object.entries.iter().map(|entry| &entry.said.op).collect();
+        let parts = self.vocabulary.parts(calls[denied], &calls);
+        if parts.is_empty() {
+            return None;
+        }
+        let mut trial = object.clone();
+        let prove = |told: &[usize], limits: Limits| {
+            let mut is_told = vec![false; parts.len()];
+            told.iter().for_each(|&at| is_told[at] = true);
+            let untold = (0..parts.len()).filter(|&at| !is_told[at]).map(|at| parts[at]);
+            let untold: Vec<Symbol> = untold.collect();
+            trial.entries[denied].said.op = self.vocabulary.without(calls[denied], &untold);
+            let (answer, steps) = self.solve(&trial, Some(&certificate.members), limits);
+            (answer, steps + trial.entries.len() as u64)
+        };
+        let mut search = Minimiser::new(course.to_prove(), prove);
+        let core = search.core(&(0..parts.len()).collect::<Vec<_>>());
+        course.proved(search.steps());
+        core.members.last().filter(|_| core.irreducible).map(|&at| parts[at])
+    }
+}
+
+impl<V: Vocabulary> Inquiry<'_, V> {
+    fn solve(&mut self, object: &Object<'_, V::Op>) -> Answer {
+        let (answer, steps) = self.check.solve(object, None, self.course.to_order());
+        self.course.ordered(steps);
+        answer
+    }
+
+    /// Finds all that is wrong with a refuted object, and returns the answer for what is left.
+    fn explain(&mut self, object: &Object<'_, V::Op>, mut answer: Answer, limits: Limits) -> Answer {
+        let model = self.check.vocabulary.name();
+        let origins = provenance::causes(model, &object.ops);
+        let mut causes: Vec<Cause<'_>> =
+            origins.iter().filter_map(|cause| object.strong_part(cause)).collect();
+        // Once a failure is excluded, its operation could explain an earlier phantom.
+        causes.sort_by_key(|cause| (cause.name != PHANTOM_VALUE, cause.name));
+        match model {
+            "set" => rollbacks::exclude_elements(&object.ops, &mut causes),
+            "kv" => rollbacks::exclude_strings(&object.ops, &mut causes, |operations| {
+                let trial = self.check.object(None, operations);
+                trial.is_ok_and(|trial| matches!(self.solve(&trial), Answer::Linearizable))
+            }),
+            _ => {}
+        }
+        causes.extend(causes::scan(model, &object.ops));
+        let completions = indeterminate(&object.ops, &causes);
+        let mut rest = Rest::new(object.clone(), &completions);
+        let unproved: Vec<&Cause<'_>> =
+            causes.iter().filter(|cause| !self.take(cause, object, &mut rest, limits)).collect();
+        let left = rest.object(self.check);
+        if unproved.len() < causes.len() {
+            answer = self.solve(left);
+        }
+        while let Answer::Not { at } = answer {
+            let has_budget = self.listing.findings.is_empty() || self.course.to_order().steps > 0;
+            answer =
+                if has_budget && self.find(left, at, &origins) { self.solve(left) } else { undecided(at) };
+        }
+        if let Some(cause) = unproved.iter().find(|cause| !self.listing.tally.has(cause.name)) {
+            self.listing.tally.unchecked.push(format!(
+                "{}: the response to event {} looks like a {}, but has no proof apart from the other findings",
+                named(object.key),
+                object.ops[cause.responses[0]].index,
+                cause.name
+            ));
+        }
+        answer
+    }
+
+    /// Lists or counts a cause, and excludes what it explains. Returns false if it lacks the proof that this needs.
+    fn take<'c>(
+        &mut self,
+        cause: &'c Cause<'c>,
+        object: &Object<'_, V::Op>,
+        rest: &mut Rest<'c, V::Op>,
+        limits: Limits,
+    ) -> bool {
+        let is_listed = !self.listing.is_full(cause.name) && self.attempts_left > 0;
+        let proof = is_listed.then(|| self.certify(rest.object(self.check), cause, limits)).flatten();
+        self.attempts_left -= usize::from(is_listed && proof.is_none());
+        if proof.is_none() && !self.listing.ends_with(cause.name) {
+            return false;
+        }
+        let dropped = rest.exclude(cause, object);
+        self.course.same_until(object.same_until(cause));
+        match proof {
+            Some((indexes, irreducible)) => {
+                let mut finding = cause.finding(&object.ops, indexes);
+                (finding.anomaly.irreducible, finding.anomaly.dropped) = (irreducible, dropped);
+                self.listing.list(finding);
+            }
+            None if is_listed => {
+                self.listing.count(cause.name, Vec::new());
+                dropped.into_iter().for_each(|dropped| self.listing.absorb(dropped));
+            }
+            None => self.listing.count(cause.name, dropped),
+        }
+        if cause.hides_rest {
+            self.listing.tally.unchecked.push(format!(
+                "{}: the responses after the {} at event {} cannot be checked, because no operation explains its value",
+                named(object.key),
+                cause.name,
+                object.ops[cause.responses[0]].index
+            ));
+        }
+        true
+    }
+
+    /// The indexes of a certificate for a cause, and whether it is irreducible.
+    fn certify(
+        &mut self,
+        object: &Object<'_, V::Op>,
+        cause: &Cause<'_>,
+        mut limits: Limits,
+    ) -> Option<(Vec<u64>, bool)> {
+        let mut suspects = vec![object.entry_of(cause.responses[0])?];
+        let mut known = BTreeSet::from([suspects[0]]);
+        suspects.extend(
+            cause.proof.iter().filter_map(|&place| object.entry_of(place)).filter(|&at| known.insert(at)),
+        );
+        if !self.listing.findings.is_empty() {
+            limits.steps = limits.steps.min(PROOF_LEAST.max(PROOF_EACH * object.entries.len() as u64));
+        }
+        let prove = |members: &[usize], limits: Limits| self.check.prove(object, members, limits);
+        let (certificate, steps) = certificate::among(&suspects, object.entries.len(), limits, prove);
+        self.course.certificate_steps += steps;
+        certificate.map(|certificate| (object.indexes(&certificate), certificate.irreducible))
+    }
+
+    /// Proves that there is no order, which was found out `at` this moment, and weakens what is not believed. Returns
+    /// false if the budget does not suffice.
+    fn find(&mut self, object: &mut Object<'_, V::Op>, at: Moment, origins: &[Cause<'_>]) -> bool {
+        let (check, vocabulary) = (self.check, &self.check.vocabulary);
+        let unexplained = vocabulary.unexplained(&object.jobs());
+        let fault = unexplained.as_ref().and_then(|found| found.fault);
+        if let Some(Fault { kind, denied, .. }) = fault
+            && self.listing.is_full(kind)
+            && object.entries[denied].must
+            && vocabulary.parts(&object.entries[denied].said.op, &[]).is_empty()
+        {
+            let dropped = self.deny(object, denied, None);
+            self.listing.count(kind, vec![dropped]);
+            return true;
+        }
+        let suspects = unexplained.as_ref().map(Unexplained::suspects).unwrap_or_default();
+        let spans: Vec<(Moment, Moment)> =
+            object.entries.iter().map(|entry| (entry.call, entry.ret)).collect();
+        let prove = |members: &[usize], limits: Limits| check.prove(object, members, limits);
+        let (certificate, steps) = certificate::find(&spans, at, &suspects, self.course.to_prove(), prove);
+        self.course.proved(steps);
+        if !certificate.irreducible && !self.listing.findings.is_empty() {
+            return false;
+        }
+        let fault = fault.filter(|fault| certificate.members.contains(&fault.denied));
+        let denied = fault.map_or_else(|| object.denied(&certificate), |fault| fault.denied);
+        let part = check.wrong_part(object, &certificate, denied, &mut self.course);
+        let about = part.and_then(|part| object.parts.get(part as usize)).map(|&name| name.clone());
+        let response =
+            unexplained.filter(|found| found.fault.is_none() && certificate.members.contains(&found.job));
+        let response = response.map(|found| object.entries[found.job].op);
+        let mut finding = match response.and_then(|place| Some((place, origin_of(origins, place)?))) {
+            Some((place, cause)) if cause.responses[0] == place => {
+                cause.finding(&object.ops, object.indexes(&certificate))
+            }
+            // Provenance has counted it under the first response with the same cause.
+            Some((_, cause)) if self.listing.ends_with(cause.name) => {
+                let dropped = self.deny(object, denied, part);
+                self.listing.absorb(dropped);
+                return true;
+            }
+            Some((_, cause)) => cause.finding(&object.ops, object.indexes(&certificate)),
+            None => object.finding(vocabulary.name(), &certificate, fault, about.into_iter().collect()),
+        };
+        let proof: Vec<usize> = certificate.members.iter().map(|&at| object.entries[at].op).collect();
+        let dropped = self.deny(object, denied, part);
+        if self.listing.extends(finding.name(), &dropped) {
+            return true;
+        }
+        let is_of_lock = vocabulary.name() == "mutex" && matches!(finding.facts, Facts::Object(_));
+        if is_of_lock && is_same_lock_fault(&object.ops, &self.last_proof, &proof) {
+            self.listing.recurs(dropped);
+            return true;
+        }
+        self.last_proof = if is_of_lock { proof } else { Vec::new() };
+        if self.listing.is_full(finding.name()) {
+            self.listing.count(finding.name(), vec![dropped]);
+        } else {
+            (finding.anomaly.irreducible, finding.anomaly.dropped) = (certificate.irreducible, vec![dropped]);
+            self.listing.list(finding);
+        }
+        true
+    }
+
+    /// Weakens an entry, or forgets what its answer says of one part.
+    fn deny(&mut self, object: &mut Object<'_, V::Op>, denied: usize, part: Option<Symbol>) -> Dropped {
+        let (said, operation) = (&object.entries[denied].said, *object.operation(denied));
+        let mut dropped = Dropped::whole(Some(operation.index), said.facet());
+        self.course.denies(dropped.facet);
+        if let Some(part) = part {
+            object.entries[denied].said.op = self.check.vocabulary.without(&said.op, &[part]);
+            dropped.about.extend(object.parts.get(part as usize).map(|&name| name.clone()));
+            self.course.same_until(operation.ret);
+        } else {
+            // What may happen at any moment may have happened before it was called.
+            self.course.same_until(operation.ret.filter(|_| !matches!(said.weak, Weak::Anytime(_))));
+            object.set_aside(|at, _| at == denied);
+        }
+        dropped
+    }
+}
+
+/// The cause of a response that shows a value without an origin.
+fn origin_of<'c, 'h>(origins: &'c [Cause<'h>], place: usize) -> Option<&'c Cause<'h>> {
+    origins.iter().find(|cause| cause.responses.contains(&place))
+}
+
+impl<O: Clone + Eq> Object<'_, O> {
+    /// The member of a certificate that is not believed.
+    fn denied(&self, certificate: &Core) -> usize {
+        let rank = |&at: &usize| {
+            let entry = &self.entries[at];
+            (matches!(entry.said.weak, Weak::Nothing), entry.said.facet() == Facet::Reads, entry.ret)
+        };
+        let musts = certificate.members.iter().copied().filter(|&at| self.entries[at].must);
+        musts.max_by_key(rank).expect("where nothing must have happened, nothing is refuted")
+    }
+
+    /// A cause that provenance found, if it says what to exclude, without the responses that this check ignores.
+    fn strong_part<'h>(&self, cause: &Cause<'h>) -> Option<Cause<'h>> {
+        let mut cause = (!cause.exclusions.is_empty()).then(|| cause.clone())?;
+        cause
+            .responses
+            .retain(|&place| self.examines(place) && !matches!(self.ops[place].f(), "add" | "remove"));
+        cause.exclusions.retain(|exclusion| match *exclusion {
+            Exclusion::Whole(place) | Exclusion::Part(place, _) => self.examines(place),
+            _ => true,
+        });
+        let first = Op::from(&self.ops[*cause.responses.first()?]);
+        if let Facts::Provenance(facts) = &mut cause.facts {
+            facts.replace_read(first);
+        }
+        Some(cause)
+    }
+
+    /// The position before which excluding a cause changes nothing.
+    fn same_until(&self, cause: &Cause<'_>) -> Option<usize> {
+        let until = |exclusion: &Exclusion<'_>| match *exclusion {
+            Exclusion::Part(place, _) | Exclusion::Repetitions(place, _) => self.ops[place].ret,
+            Exclusion::Once(place) | Exclusion::Failure(place) => {
+                self.ops[place].ret.or(Some(self.ops[place].call))
+            }
+            Exclusion::Whole(place) => {
+                let is_free = self
+                    .entry_of(place)
+                    .is_some_and(|at| matches!(self.entries[at].said.weak, Weak::Anytime(_)));
+                self.ops[place].ret.filter(|_| !is_free)
+            }
+        };
+        cause.exclusions.iter().map(until).min().flatten()
+    }
+}

@@ -1,0 +1,9 @@
+//! Turns the history of one register into a search problem, reduces it and solves it.
+
+pub(crate) mod buckets;
+pub(crate) mod exclusion;
+pub(crate) mod object;
+pub(crate) mod problem;
+pub(crate) mod reduce;
+pub(crate) mod solve;
+pub(crate) mod stale_reads;

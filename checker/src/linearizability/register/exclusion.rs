@@ -1,0 +1,88 @@
+//! Setting aside: what is left of an item's history without an observation.
+//!
+//! A server that is wrong in one thing is judged in all the rest. So when a finding was made, the observation that it
+//! denies is set aside, and the item is judged again ([`crate::linearizability::register_check`]). The table is that of
+//! [`Dropped`]; `evidence/exclusion.rs` applies it a second time, to the events.
+
+use rustc_hash::FxHashSet;
+
+use super::object::{Action, Entry, Object};
+use crate::verdict::{Dropped, Facet};
+
+/// What is left of an operation without one of its observations.
+pub(crate) fn without(entry: Entry, facet: Facet) -> Option<Entry> {
+    let action = match (facet, entry.action) {
+        (Facet::Acknowledgements, _) => return entry.unanswered().or(Some(entry)),
+        (Facet::Reads, Action::Read(_)) | (Facet::Images, Action::Met(_)) => return None,
+        (Facet::Conditions, Action::Cas { new, replaced, .. }) => Action::Write { new, replaced },
+        (Facet::Conditions, Action::Refused { met, .. }) => Action::Met(met?),
+        (Facet::Images, action) => action.without_image(),
+        (Facet::Reads | Facet::Conditions, action) => action,
+    };
+    Some(Entry { action, ..entry })
+}
+
+impl Entry {
+    /// Whether it makes an observation of this sort.
+    pub(crate) fn says(&self, facet: Facet) -> bool {
+        self.ret.is_some() && without(*self, facet).is_none_or(|left| left.action != self.action)
+    }
+}
+
+impl Object<'_> {
+    /// Sets observations aside. Each operation is given by its place in [`Object::ops`].
+    pub(crate) fn set_aside(&mut self, observations: impl Iterator<Item = (usize, Facet)>) {
+        // Entries are removed in one pass at the end, since there may be many.
+        let mut gone = FxHashSet::default();
+        for (op, facet) in observations {
+            let failed = self.failed.binary_search_by_key(&op, |failed| failed.op).ok();
+            let failed = failed.filter(|_| facet == Facet::Acknowledgements).map(|at| self.failed.remove(at));
+            match (self.entries.binary_search_by_key(&op, |entry| entry.op), failed) {
+                (Err(at), Some(failed)) => self.entries.insert(at, failed),
+                (Err(_), None) => {}
+                (Ok(at), Some(failed)) => {
+                    self.entries[at] = failed;
+                    gone.remove(&op);
+                }
+                (Ok(at), None) => match without(self.entries[at], facet) {
+                    Some(left) => self.entries[at] = left,
+                    None => gone.extend([op]),
+                },
+            }
+        }
+        if !gone.is_empty() {
+            self.entries.retain(|entry| !gone.contains(&entry.op));
+        }
+    }
+
+    /// Sets aside what findings of this object did.
+    pub(crate) fn set_all_aside<'d>(&mut self, dropped: impl Iterator<Item = &'d Dropped>) {
+        let mut each = Vec::new();
+        for &Dropped { op, facet, .. } in dropped {
+            if let Some(index) = op {
+                each.extend(self.ops.binary_search_by_key(&index, |op| op.index).map(|place| (place, facet)));
+            } else {
+                self.set_aside(each.drain(..));
+                *self = self.without_all(&[facet]);
+            }
+        }
+        self.set_aside(each.into_iter());
+    }
+
+    /// What is left without all observations of these sorts.
+    pub(crate) fn without_all(&self, facets: &[Facet]) -> Self {
+        let mut left = self.clone();
+        for &facet in facets {
+            let mut entries = Vec::with_capacity(left.entries.len());
+            if facet == Facet::Acknowledgements {
+                entries.append(&mut left.failed);
+            }
+            entries.extend(left.entries.iter().filter_map(|&entry| without(entry, facet)));
+            // What had failed, and may have happened now, stands before what else is left of it.
+            entries.sort_by_key(|entry| entry.op);
+            entries.dedup_by_key(|entry| entry.op);
+            left.entries = entries;
+        }
+        left
+    }
+}

@@ -1,0 +1,71 @@
+//! From an object's history to a list of jobs that are to be ordered.
+//!
+//! All of a history counts here; [`crate::linearizability::counterexample::weaken`] makes the problems in which only some operations count in full.
+
+use super::exclusion::without;
+use super::object::{Action, Entry, Object};
+use crate::collections::ids::{IdVec, numbered};
+use crate::linearizability::general::{END, Job, JobId};
+use crate::model::register::{ABSENT, Need, RegisterOp, Symbol};
+use crate::verdict::Facet;
+
+/// What is to be ordered.
+#[derive(Debug)]
+pub(crate) struct Problem {
+    /// The operations that count, as far as they do.
+    pub(crate) jobs: Vec<Job<RegisterOp>>,
+    /// All values are below this.
+    pub(crate) values: usize,
+    /// What may be in force at the beginning.
+    pub(crate) initial: Vec<Symbol>,
+    /// What was looked at to make it.
+    pub(crate) work: u64,
+}
+
+impl Problem {
+    /// These jobs, in order of their calls, on an item that is absent at first.
+    pub(crate) fn new(jobs: Vec<Job<RegisterOp>>, values: usize) -> Self {
+        Self { work: jobs.len() as u64, jobs, values, initial: vec![ABSENT] }
+    }
+
+    /// The whole history of an object.
+    pub(crate) fn whole(object: &Object<'_>) -> Self {
+        Self::new(object.entries.iter().map(as_recorded).collect(), object.values.len())
+    }
+
+    /// The history of an object without these sorts of observation, and which job of the whole one each job is.
+    pub(crate) fn without(object: &Object<'_>, untold: &[Facet]) -> (Self, IdVec<JobId, JobId>) {
+        let left = |&entry: &Entry| untold.iter().try_fold(entry, |entry, &facet| without(entry, facet));
+        let entries = numbered::<JobId, _>(&object.entries);
+        let left = entries.filter_map(|(place, entry)| Some((as_recorded(&left(entry)?), place)));
+        let (jobs, places): (_, Vec<JobId>) = left.unzip();
+        (Self::new(jobs, object.values.len()), places.into())
+    }
+}
+
+/// The job of an entry as it is.
+pub(crate) fn as_recorded(entry: &Entry) -> Job<RegisterOp> {
+    let (need, set) = match entry.action {
+        Action::Read(value) | Action::Met(value) => (Need::Is(value), None),
+        Action::Write { new, replaced } => (replaced.map_or(Need::Any, Need::Is), Some(new)),
+        Action::Cas { old, new, replaced } => {
+            let holds = replaced.is_none_or(|replaced| replaced == old);
+            (if holds { Need::Is(old) } else { Need::Never }, Some(new))
+        }
+        Action::Refused { old, met: None, .. } => (Need::Not(old), None),
+        Action::Refused { old, met: Some(met), .. } if met != old => (Need::Is(met), None),
+        Action::Refused { .. } => (Need::Never, None),
+    };
+    let (call, ret) = (entry.call, entry.ret.unwrap_or(END));
+    Job { op: RegisterOp { need, set }, call, ret, must: entry.ret.is_some() }
+}
+
+/// What a write still does when nothing is known of its answer.
+pub(crate) fn bare(entry: &Entry) -> Option<RegisterOp> {
+    let need = match entry.action {
+        Action::Read(_) | Action::Refused { .. } | Action::Met(_) => return None,
+        Action::Write { .. } => Need::Any,
+        Action::Cas { old, .. } => Need::Is(old),
+    };
+    Some(RegisterOp { need, set: entry.action.wrote() })
+}

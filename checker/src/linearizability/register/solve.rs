@@ -1,0 +1,116 @@
+//! From a problem to an answer.
+//!
+//! Whoever can answer, does: the [item] algorithm where every written value is unique, else [one look](crate::linearizability::precheck) at
+//! what nobody can have written, else the [general] engine, for which the problem is [reduced](super::reduce) first.
+//!
+//! Opaque refusals ("the value was not e at some moment") spoil the reductions, and make the question
+//! NP-complete even where every value is unique: any indeterminate write may be the one that let a refusal be
+//! true, even if nobody saw its value. But mostly none is needed for that. So the engine's first attempt is
+//! *bold*: it leaves such writes out. An order that it finds is one, since every refusal still counts; only
+//! where it finds none, a *careful* attempt with all of them decides.
+
+use super::problem::Problem;
+use super::reduce::{Manner, Reduced};
+use crate::collections::ids::Id;
+use crate::linearizability::general::{self, Answer, JobId, Limits, Outcome};
+use crate::linearizability::item::{self, Doubt};
+use crate::linearizability::precheck::{self, Unexplained};
+use crate::model::register::{ABSENT, Need, Register, RegisterOp, Symbol};
+
+/// Which algorithm answers.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Engine {
+    /// The item algorithm where it can, the general engine elsewhere.
+    #[default]
+    Auto,
+    /// The general engine always: for comparisons.
+    General,
+}
+
+/// What part of its limits the bold attempt may use.
+const BOLD_SHARE: u64 = 4;
+
+impl Problem {
+    /// Looks for an order.
+    pub(crate) fn solve(&self, engine: Engine, limits: Limits) -> Solution {
+        let solution = match engine {
+            Engine::Auto => self.solve_at_once(limits),
+            Engine::General => None,
+        };
+        let solution = solution.unwrap_or_else(|| self.solve_in_general(limits));
+        Solution { steps: self.work + solution.steps, ..solution }
+    }
+
+    /// The answer, if it can be had without a search.
+    fn solve_at_once(&self, limits: Limits) -> Option<Solution> {
+        let steps = self.jobs.len() as u64;
+        let solution =
+            |answer, suspects, order| Solution { answer, steps, clues: Vec::new(), suspects, order };
+        if self.initial == [ABSENT] {
+            match item::linearize(&self.jobs, self.values, limits) {
+                item::Answer::Linearizable { order } => {
+                    return Some(solution(Answer::Linearizable, Vec::new(), Some(order)));
+                }
+                item::Answer::Not(conflict) => {
+                    return Some(solution(Answer::Not { at: conflict.at }, conflict.suspects, None));
+                }
+                item::Answer::Unknown(Doubt::RepeatedValues | Doubt::Opaque | Doubt::Exhausted { .. }) => {}
+            }
+        }
+        let found = self.unexplained()?;
+        let suspects = found.suspects().into_iter().map(JobId::new).collect();
+        Some(solution(Answer::Not { at: self.jobs[found.job].ret }, suspects, None))
+    }
+
+    /// An operation that found in force what nobody can have written by then.
+    fn unexplained(&self) -> Option<Unexplained> {
+        let set = |op: &RegisterOp, each: &mut dyn FnMut(Symbol)| op.set.into_iter().for_each(each);
+        let need = |op: &RegisterOp, each: &mut dyn FnMut(Symbol)| match op.need {
+            Need::Is(value) if !self.initial.contains(&value) => each(value),
+            Need::Is(_) | Need::Not(_) | Need::Any | Need::Never => {}
+        };
+        precheck::find(&self.jobs, set, need)
+    }
+
+    fn solve_in_general(&self, limits: Limits) -> Solution {
+        if !self.jobs.iter().any(|job| matches!(job.op.need, Need::Not(_))) {
+            return self.search(Manner::Careful, limits);
+        }
+        let bold = self.search(Manner::Bold, Limits { steps: limits.steps / BOLD_SHARE, ..limits });
+        if bold.answer == Answer::Linearizable {
+            return bold;
+        }
+        let rest = Limits { steps: limits.steps.saturating_sub(bold.steps), ..limits };
+        let careful = self.search(Manner::Careful, rest);
+        Solution { steps: bold.steps + careful.steps, ..careful }
+    }
+
+    fn search(&self, manner: Manner, limits: Limits) -> Solution {
+        let Reduced { jobs, origins, lifetimes } = Reduced::new(self, manner);
+        let Outcome { answer, steps, stuck, order } =
+            general::search_from(&Register, &self.initial, &lifetimes, &jobs, limits);
+        let (job, mut clues) = stuck.unzip();
+        let op = job.map(|job| jobs[job.index()].op);
+        clues.get_or_insert_default().extend(op.and_then(|op| op.set));
+        if let Some(Need::Is(value) | Need::Not(value)) = op.map(|op| op.need) {
+            clues.get_or_insert_default().push(value);
+        }
+        let order = order.map(|order| order.into_iter().map(|job| origins[job]).collect());
+        Solution { answer, steps, clues: clues.unwrap_or_default(), suspects: Vec::new(), order }
+    }
+}
+
+/// What came out of solving a problem.
+#[derive(Debug)]
+pub(crate) struct Solution {
+    /// The answer.
+    pub(crate) answer: Answer,
+    /// The steps that it took.
+    pub(crate) steps: u64,
+    /// Where there is no order: values that may have to do with it.
+    pub(crate) clues: Vec<Symbol>,
+    /// Where there is no order: jobs that may be a proof of that.
+    pub(crate) suspects: Vec<JobId>,
+    /// Where there is one.
+    pub(crate) order: Option<Vec<JobId>>,
+}

@@ -1,0 +1,51 @@
+//! Whether stale reads alone explain a register's history.
+//!
+//! A stale read returned a value that once existed, so it is a read that may take effect before its invocation. But if the
+//! last two reads both missed a write and nothing follows them, that write is lost. So one of the two must be current.
+
+use super::object::{Action, Entry, Object};
+use super::problem::{Problem, as_recorded};
+use crate::history::Moment;
+use crate::linearizability::general::Job;
+use crate::model::register::{ABSENT, RegisterOp};
+use crate::verdict::Facet;
+
+/// Stale reads explain the history if one of these problems has an order.
+pub(crate) fn problems<'o>(object: &'o Object<'_>) -> impl Iterator<Item = Problem> + 'o {
+    let is_telling =
+        |entry: &&Entry| entry.ret.is_some() && (entry.saw().is_some() || entry.action.wrote().is_some());
+    let last = object.entries.iter().rev().filter(is_telling).take(2);
+    let current = match last.take_while(|entry| entry.says(Facet::Reads)).collect::<Vec<_>>()[..] {
+        [one, other] => vec![Some(one), Some(other)],
+        _ => vec![None],
+    };
+    current.into_iter().map(|current| relaxed(object, current))
+}
+
+/// The problem in which every read but the `current` one may be stale.
+fn relaxed(object: &Object<'_>, current: Option<&Entry>) -> Problem {
+    let mut jobs: Vec<Job<RegisterOp>> = current.map(as_recorded).into_iter().collect();
+    // Of the reads of one value, only the first to end matters.
+    let mut first: Vec<Option<&Entry>> = vec![None; object.values.len()];
+    for entry in &object.entries {
+        match entry.action {
+            Action::Read(ABSENT) => {}
+            Action::Read(value) => {
+                let first = &mut first[value as usize];
+                *first = first.filter(|first| first.ret < entry.ret).or(Some(entry));
+            }
+            _ => jobs.push(as_recorded(entry)),
+        }
+    }
+    // Beginning with the value's first write is as good as beginning earlier, and keeps the search narrow.
+    let mut written = vec![Moment::END; object.values.len()];
+    for job in &jobs {
+        if let Some(value) = job.op.set {
+            written[value as usize] = written[value as usize].min(job.call);
+        }
+    }
+    let reads = first.into_iter().zip(written).filter_map(|(read, written)| Some((read?, written)));
+    jobs.extend(reads.map(|(read, written)| Job { call: read.call.min(written), ..as_recorded(read) }));
+    jobs.sort_by_key(|job| job.call);
+    Problem::new(jobs, object.values.len())
+}

@@ -1,0 +1,333 @@
+//! The models of `docs/contract.md#functions-and-values`, and how to tell from a history which one it is.
+
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::finding::wording::clipped;
+use crate::history::{Event, EventType, INDEX_READ, INDEX_STATUS, POLL, Process, REPLICA_READ};
+
+/// One model, as `growler list models` shows it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub struct Info {
+    /// Its name after `--model`.
+    pub name: &'static str,
+    /// The object and its functions, in one line.
+    pub about: &'static str,
+    /// The functions in its histories, `replica-read` aside.
+    pub functions: &'static [&'static str],
+    /// Whether this version has a check for it.
+    pub checked: bool,
+}
+
+/// Every model.
+#[must_use]
+pub fn catalogue() -> &'static [Info] {
+    CATALOGUE
+}
+
+const CATALOGUE: &[Info] = &[
+    Info {
+        name: "register",
+        about: "one item per key: `write` v (null deletes), `read`",
+        functions: &["read", "write"],
+        checked: true,
+    },
+    Info {
+        name: "cas-register",
+        about: "a register with conditional writes: `cas` [old, new]",
+        functions: &["read", "write", "cas"],
+        checked: true,
+    },
+    Info {
+        name: "multi-register",
+        about: "several registers in one object: `txn` of `[\"r\", k, v]` and `[\"w\", k, v]`",
+        functions: &["txn"],
+        checked: true,
+    },
+    Info {
+        name: "counter",
+        about: "an integer: `add` d, `read` n",
+        functions: &["add", "read"],
+        checked: true,
+    },
+    Info {
+        name: "set",
+        about: "a set of elements: `add` e, `remove` e, `read` [e, …]",
+        functions: &["add", "remove", "read"],
+        checked: true,
+    },
+    Info {
+        name: "cart",
+        about: "a set whose siblings are merged on read: `add` e, `remove` e, `read` [e, …]",
+        functions: &["add", "remove", "read"],
+        checked: true,
+    },
+    Info {
+        name: "queue",
+        about: "a FIFO queue: `enqueue` e, `dequeue` (null if empty), `drain` [e, …] (dequeue until empty)",
+        functions: &["enqueue", "dequeue", "drain"],
+        checked: true,
+    },
+    Info {
+        name: "unordered-queue",
+        about: "a queue that may return any element next: `enqueue` e, `dequeue` (null if empty), `drain` \
+             [e, …] (dequeue until empty)",
+        functions: &["enqueue", "dequeue", "drain"],
+        checked: true,
+    },
+    Info {
+        name: "kv",
+        about: "one string per key, initially empty: `get`, `put`, `append`",
+        functions: &["get", "put", "append"],
+        checked: true,
+    },
+    Info {
+        name: "bank",
+        about: "accounts with a constant total: `transfer` {from, to, amount}, `read` {account: balance}",
+        functions: &["transfer", "read"],
+        checked: true,
+    },
+    Info {
+        name: "mutex",
+        about: "a lock: `acquire`, `release`, with the holder's fencing token",
+        functions: &["acquire", "release"],
+        checked: true,
+    },
+    Info {
+        name: "list-append",
+        about: "transactions that append to and read lists: `txn`, as in Elle",
+        functions: &["txn"],
+        checked: true,
+    },
+    Info {
+        name: "rw-register",
+        about: "transactions that write and read registers: `txn`, as in Elle",
+        functions: &["txn"],
+        checked: true,
+    },
+    Info {
+        name: "stream",
+        about: "items and their change stream: `write` v, `cas` [v, null], `poll` [record, …]",
+        functions: &["write", "cas", POLL],
+        checked: true,
+    },
+    Info {
+        name: "global-table",
+        about: "items in several regions, where the last writer wins: `write` v (null deletes), `read`, `final-read`",
+        functions: &["write", "read", "final-read"],
+        checked: true,
+    },
+    Info {
+        name: "restore",
+        about: "items and their restored copies: `write` v, `txn` of `[\"w\", k, v]`, `backup` n, `restore`",
+        functions: &["write", "txn", "read", "backup", "restore", "restore-step"],
+        checked: true,
+    },
+];
+
+/// The catalogue's entry of this name.
+#[must_use]
+pub fn find(name: &str) -> Option<&'static Info> {
+    CATALOGUE.iter().find(|model| model.name == name)
+}
+
+/// Why the model cannot be told from a history.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum InferError {
+    /// There is no operation.
+    #[error("the history has no client operations, so its model cannot be inferred; name it with --model")]
+    Empty,
+    /// Reads return lists, as of no register.
+    #[error(
+        "its functions are those of a register, but a `read` returned {read}, and no list was written; if \
+         the object is a set, call its writes `add`; if not, name its model with --model"
+    )]
+    ListRead {
+        /// The first such list.
+        read: String,
+    },
+    /// The functions fit several models.
+    #[error("the functions {functions} fit several models: {fitting}; name one with --model")]
+    Ambiguous {
+        /// The functions in the history.
+        functions: String,
+        /// The models that have all of them.
+        fitting: String,
+    },
+    /// The functions fit no model.
+    #[error(
+        "no model has all of the functions {functions}; use the function names in `growler list models \
+         --details`"
+    )]
+    Strange {
+        /// The functions in the history.
+        functions: String,
+    },
+}
+
+/// The model of a history, told from its functions (and, for transactions, from what they consist of).
+///
+/// # Errors
+///
+/// An [`InferError`] where they fit no model, or more than one.
+pub fn infer_model(events: &[Event]) -> Result<&'static str, InferError> {
+    let is_call = |event: &&Event| event.kind == EventType::Invoke && event.process != Process::Nemesis;
+    let calls = || {
+        events
+            .iter()
+            .filter(is_call)
+            .filter(|event| ![REPLICA_READ, INDEX_READ, INDEX_STATUS].contains(&event.f.as_str()))
+    };
+    // `collect` would sort a million names first.
+    let mut functions = BTreeSet::new();
+    functions.extend(calls().map(|event| event.f.as_str()));
+    if functions.is_empty() {
+        return Err(InferError::Empty);
+    }
+    let is_txn = |event: &Event| event.f == "txn" || event.value.is_transaction();
+    let mut fitting: Vec<&'static str> = if calls().all(is_txn) {
+        transactional(calls())
+    } else {
+        let fits = |known: &[&str]| functions.iter().all(|f| known.contains(f));
+        // Who means a cart, which has the functions of a set, says so.
+        let told = CATALOGUE.iter().filter(|model| model.name != "cart" && fits(model.functions));
+        told.map(|model| model.name).collect()
+    };
+    for (model, mark) in [("stream", POLL), ("global-table", "final-read"), ("restore", "restore")] {
+        fitting.retain(|&name| name != model || functions.contains(mark));
+    }
+    // Where a register will do, a cas-register says the same.
+    if fitting.starts_with(&["register", "cas-register"]) && functions.contains("write") {
+        fitting.truncate(1);
+    }
+    // Who puts in and takes out has a queue with an order, unless it is drained.
+    let other_queue = if functions.contains("drain") { "queue" } else { "unordered-queue" };
+    fitting.retain(|&name| name != other_queue);
+    // Sums are no lists of elements, and who adds the same number again means a sum.
+    if fitting.starts_with(&["counter", "set"]) {
+        let is_read = |event: &&Event| event.kind == EventType::Ok && event.f == "read";
+        let mut sums = events.iter().filter(is_read).map(|event| &*event.value);
+        let mut added = BTreeSet::new();
+        let mut numbers = calls().filter(|event| event.value.is_number());
+        match sums.find(|value| !value.is_null()) {
+            Some(Value::Number(_)) => fitting.retain(|&name| name == "counter"),
+            Some(Value::Array(_)) => fitting.retain(|&name| name == "set"),
+            _ if numbers.any(|event| !added.insert((&event.key, event.value.to_string()))) => {
+                fitting.retain(|&name| name == "counter");
+            }
+            _ => {}
+        }
+    }
+    // Reads alone: only a bank's are objects.
+    if functions.iter().eq(["read"].iter()) && !calls().all(is_txn) {
+        let is_read = |event: &&Event| event.kind == EventType::Ok && event.process != Process::Nemesis;
+        let mut read = events.iter().filter(is_read).map(|event| &*event.value);
+        fitting = match read.find(|value| !value.is_null()) {
+            Some(Value::Object(_)) => vec!["bank"],
+            Some(Value::Array(_)) => vec!["set"],
+            Some(_) | None => vec!["register"],
+        };
+    }
+    match fitting.as_slice() {
+        &["register" | "cas-register"] if let Some(list) = unwritten_list(events) => {
+            Err(InferError::ListRead { read: clipped(&list.to_string()) })
+        }
+        &[name] => Ok(name),
+        &[] => Err(InferError::Strange { functions: quoted(functions.iter().copied()) }),
+        fitting => Err(InferError::Ambiguous {
+            functions: quoted(functions.iter().copied()),
+            fitting: quoted(fitting.iter().copied()),
+        }),
+    }
+}
+
+/// The first list that a read returned, where nobody wrote one.
+fn unwritten_list(events: &[Event]) -> Option<&Value> {
+    let of_clients = || events.iter().filter(|event| event.process != Process::Nemesis);
+    let is_written = |event: &Event| match event.f.as_str() {
+        "write" => event.value.is_array(),
+        "cas" => event.value.get(1).is_some_and(Value::is_array),
+        _ => false,
+    };
+    let read = |event: &&Event| event.kind == EventType::Ok && event.f == "read" && event.value.is_array();
+    let list = of_clients().find(read)?;
+    (!of_clients().any(is_written)).then_some(&list.value)
+}
+
+fn quoted<'n>(names: impl Iterator<Item = &'n str>) -> String {
+    names.map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
+}
+
+/// Appends tell list-append, writes tell rw-register; reads alone have to do for registers.
+fn transactional<'e>(calls: impl Iterator<Item = &'e Event>) -> Vec<&'static str> {
+    let mut steps = BTreeSet::new();
+    for event in calls {
+        match event.value.steps() {
+            Some(packed) => steps.extend(packed.map(|step| step.act)),
+            None => {
+                let all = event.value.as_array().into_iter().flatten();
+                steps.extend(all.filter_map(|step| step.get(0).and_then(Value::as_str)));
+            }
+        }
+    }
+    match (steps.contains("append"), steps.contains("w") || steps.contains("write")) {
+        (true, false) => vec!["list-append"],
+        (false, _) => vec!["rw-register"],
+        (true, true) => vec!["list-append", "rw-register"],
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::history::HistoryBuilder;
+
+    #[test]
+    fn who_reads_a_list_that_nobody_wrote_reads_no_register() {
+        let list = HistoryBuilder::new().write(0, 1).read(1, json!([1])).events();
+        assert_eq!(infer_model(&list), Err(InferError::ListRead { read: "[1]".to_owned() }));
+        let written = HistoryBuilder::new().write(0, json!([1])).read(1, json!([1])).events();
+        assert_eq!(infer_model(&written), Ok("register"));
+    }
+
+    #[test]
+    fn the_functions_tell_the_model() {
+        let register = HistoryBuilder::new().write(0, 1).read(1, 1).events();
+        assert_eq!(infer_model(&register), Ok("register"));
+        let cas = HistoryBuilder::new().write(0, 1).cas(0, 1, 2).events();
+        assert_eq!(infer_model(&cas), Ok("cas-register"));
+        let bank = HistoryBuilder::new().invoke(0, "transfer", json!({})).read(1, json!({"a": 1})).events();
+        assert_eq!(infer_model(&bank), Ok("bank"));
+        let txn = HistoryBuilder::new().invoke(0, "txn", json!([["r", 1, null], ["append", 1, 2]])).events();
+        assert_eq!(infer_model(&txn), Ok("list-append"));
+        let called = HistoryBuilder::new().invoke(0, "read", json!([["r", 1, null]])).events();
+        assert_eq!(infer_model(&called), Ok("rw-register"), "whatever its transactions are called");
+        assert_eq!(infer_model(&HistoryBuilder::new().read(0, 4).events()), Ok("register"));
+        assert_eq!(infer_model(&HistoryBuilder::new().read(0, json!({"a": 4})).events()), Ok("bank"));
+    }
+
+    #[test]
+    fn what_is_read_tells_a_counter_from_a_set() {
+        let adds = || HistoryBuilder::new().invoke(0, "add", 1).ok(0, 1);
+        assert_eq!(infer_model(&adds().read(1, 1).events()), Ok("counter"));
+        assert_eq!(infer_model(&adds().read(1, json!([1])).events()), Ok("set"));
+        assert_eq!(infer_model(&adds().invoke(0, "add", 1).ok(0, 1).events()), Ok("counter"));
+    }
+
+    #[test]
+    fn what_cannot_be_told_is_asked_for() {
+        assert_eq!(infer_model(&[]), Err(InferError::Empty));
+        let adds = HistoryBuilder::new().invoke(0, "add", 1).invoke(1, "read", ()).events();
+        let message = infer_model(&adds).unwrap_err().to_string();
+        assert!(
+            message.contains("fit several models: `counter`, `set`") && message.contains("--model"),
+            "{message}"
+        );
+        let odd = HistoryBuilder::new().invoke(0, "dance", 1).events();
+        assert!(infer_model(&odd).unwrap_err().to_string().contains("no model"));
+    }
+}

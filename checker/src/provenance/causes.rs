@@ -1,0 +1,155 @@
+//! Traces the wrong responses of an object to their causes, without a search.
+//!
+//! A search proves that some response is wrong. Whether a write was lost or only read late follows from all later
+//! operations on the key, so each model has a scan that looks at them once. It groups the wrong responses by cause, and says
+//! what to exclude so that the rest can be checked. The checks of linearizability and of provenance share these scans, so
+//! one defect has one name in both.
+//!
+//! Operations are cited by their places in the slice that was scanned.
+
+pub(crate) mod counter;
+mod missed_writes;
+mod overwrites;
+mod queue;
+mod set;
+pub(crate) mod strings;
+pub(crate) mod sums;
+
+use std::collections::hash_map::Entry;
+
+use rustc_hash::FxHashMap;
+use serde_json::Value;
+
+use crate::finding::{Facts, Finding, Op};
+use crate::history::{Event, Moment, Operation, Outcome};
+
+/// One cause, with the responses that it explains.
+#[derive(Debug, Clone)]
+pub(crate) struct Cause<'h> {
+    pub(crate) name: &'static str,
+    pub(crate) also_fits: Vec<&'static str>,
+    pub(crate) facts: Facts,
+    /// The operation at fault. Where no write is, the first wrong response.
+    pub(crate) culprit: usize,
+    /// The wrong responses. The facts are about the first.
+    pub(crate) responses: Vec<usize>,
+    /// The operations that prove the first one wrong, together with it.
+    pub(crate) proof: Vec<usize>,
+    pub(crate) exclusions: Vec<Exclusion<'h>>,
+    /// Whether the excluded responses might have shown another defect.
+    pub(crate) hides_rest: bool,
+}
+
+/// What is no longer believed once a cause is known.
+#[derive(Debug, Clone)]
+pub(crate) enum Exclusion<'h> {
+    /// The operation is weakened.
+    Whole(usize),
+    /// What the response says about one element or register.
+    Part(usize, &'h Value),
+    /// That the operation failed. It is indeterminate instead.
+    Failure(usize),
+    /// That the response repeats elements, all of which are excluded. It gets this completion.
+    Repetitions(usize, Box<Event>),
+    /// That the operation was applied only once.
+    Once(usize),
+}
+
+impl Cause<'_> {
+    /// A cause whose first response is wrong by itself, and which excludes nothing yet.
+    pub(crate) fn new(name: &'static str, facts: impl Into<Facts>, culprit: usize, response: usize) -> Self {
+        Self {
+            name,
+            also_fits: Vec::new(),
+            facts: facts.into(),
+            culprit,
+            responses: vec![response],
+            proof: Vec::new(),
+            exclusions: Vec::new(),
+            hides_rest: false,
+        }
+    }
+
+    /// Its finding, with this proof.
+    pub(crate) fn finding(&self, operations: &[Operation<'_>], proof: Vec<u64>) -> Finding {
+        let (first, culprit) = (&operations[self.responses[0]], operations[self.culprit].index);
+        let mut finding = Finding::new(self.name, first.key(), proof, self.facts.clone());
+        finding.also_fits = self.also_fits.iter().map(|&name| name.to_owned()).collect();
+        finding.count = self.responses.len() as u64;
+        let mut cited = Vec::new();
+        finding.each_cited(&mut |op| cited.extend(op.index()));
+        finding.with_context(cited).caused_by(culprit)
+    }
+}
+
+/// Causes in the order of their first appearance. Those with the same name and culprit are one.
+#[derive(Debug, Default)]
+pub(crate) struct Causes<'h> {
+    all: Vec<Cause<'h>>,
+    places: FxHashMap<(&'static str, usize), usize>,
+}
+
+impl<'h> Causes<'h> {
+    pub(crate) fn add(&mut self, cause: Cause<'h>) {
+        match self.places.entry((cause.name, cause.culprit)) {
+            Entry::Occupied(place) => {
+                let known = &mut self.all[*place.get()];
+                known.responses.extend(cause.responses);
+                known.exclusions.extend(cause.exclusions);
+                known.hides_rest |= cause.hides_rest;
+            }
+            Entry::Vacant(place) => {
+                place.insert(self.all.len());
+                self.all.push(cause);
+            }
+        }
+    }
+
+    /// The causes, each of which lists a response once.
+    pub(crate) fn into_vec(mut self) -> Vec<Cause<'h>> {
+        for cause in &mut self.all {
+            let first = cause.responses[0];
+            cause.responses.sort_unstable_by_key(|&place| (place != first, place));
+            cause.responses.dedup();
+        }
+        self.all
+    }
+}
+
+/// The causes in the strongly consistent operations of one object, in the order in which they can be proved. Except for
+/// counters, values without an origin are left to the check of provenance.
+pub(crate) fn scan<'h>(model: &str, operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
+    match model {
+        "counter" => counter::scan(operations),
+        "set" => set::scan(operations),
+        "queue" | "unordered-queue" => queue::scan(operations),
+        "kv" => overwrites::of_string(operations),
+        "multi-register" => overwrites::of_registers(operations),
+        _ => Vec::new(),
+    }
+}
+
+fn cite(operations: &[Operation<'_>], place: usize) -> Op {
+    Op::from(&operations[place])
+}
+
+fn call(operation: &Operation<'_>) -> Moment {
+    Moment::of(operation.call)
+}
+
+/// The last moment at which an operation may take effect.
+fn end(operation: &Operation<'_>) -> Moment {
+    Moment::or_end(operation.ret.filter(|_| operation.outcome() != Outcome::Info))
+}
+
+/// The result of a successful, strongly consistent call of `f`.
+fn strong_result<'h>(operation: &Operation<'h>, f: &str) -> Option<&'h Value> {
+    operation
+        .result()
+        .filter(|_| operation.f() == f && operation.outcome() == Outcome::Ok && !operation.is_eventual())
+}
+
+/// The operation that was invoked at this moment.
+pub(crate) fn invoked_at(operations: &[Operation<'_>], moment: Moment) -> usize {
+    operations.partition_point(|operation| call(operation) < moment)
+}

@@ -1,0 +1,364 @@
+//! The causes in a counter.
+//!
+//! A sweep compares each response with the [`bounds`] that the earlier ones give. If the later responses do not recover from
+//! a violation, the counter has changed for good, and the sweep goes on from the new sum. So each fault is found once, and
+//! is then matched with increments of the right size ([`culprits`]).
+
+pub(crate) mod bounds;
+mod culprits;
+pub(crate) mod naming;
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+
+use bounds::{Floor, Shortfall, Span, Sweep, by_end, observations};
+use culprits::{Culprits, Gap, Increments};
+use rustc_hash::{FxHashMap, FxHashSet};
+use serde_json::Value;
+
+use super::{Cause, Causes, Exclusion, call, cite, end, strong_result};
+use crate::finding::Facts;
+use crate::finding::facts::object::{CounterFault, ObjectFacts, number};
+use crate::history::{Moment, Operation, Outcome};
+use crate::model::Job;
+use crate::model::counter::CounterOp;
+
+/// Violations of one fault that get a proof, which may have all increments. Only the first few are listed.
+const MOST_PROOFS: usize = 128;
+
+/// Later responses among which one must agree with the old sum, for a wrong sum to have been temporary.
+const LOOKAHEAD: usize = 64;
+
+/// An integer. A counter that does not exist is 0.
+pub(crate) fn sum(value: &Value) -> Option<i128> {
+    match value {
+        Value::Null => Some(0),
+        value => value.as_i64().map(i128::from).or_else(|| value.as_u64().map(i128::from)),
+    }
+}
+
+/// One job for each operation, in its place.
+fn jobs(operations: &[Operation<'_>]) -> Vec<Job<CounterOp>> {
+    let job = |operation: &Operation<'_>| {
+        let op = match (operation.f(), operation.outcome()) {
+            ("add", Outcome::Ok | Outcome::Info) => sum(operation.argument())
+                .map(|delta| CounterOp::Add { delta, observed: operation.observed().and_then(sum) }),
+            _ => strong_result(operation, "read").and_then(sum).map(CounterOp::Read),
+        };
+        let must = op.is_some() && operation.outcome() == Outcome::Ok;
+        Job { op: op.unwrap_or(CounterOp::Read(0)), call: call(operation), ret: end(operation), must }
+    };
+    operations.iter().map(job).collect()
+}
+
+/// The sums that the counter can have had, each with the first moment at which it can.
+struct Past(BTreeMap<i128, (i128, Moment)>);
+
+impl Past {
+    fn new(jobs: &[Job<CounterOp>], floors: &[Floor; 2]) -> Self {
+        let mut ranges = BTreeMap::from([(0, (0, Moment::START))]);
+        for job in jobs {
+            let CounterOp::Add { delta, .. } = job.op else { continue };
+            let now = Span { job: 0, call: job.call, ret: job.call.next(), value: 0, delta: 0 };
+            let (mut low, mut high) = (floors[0].of(&now), floors[1].of(&now));
+            // An increment that is open alone is applied or not.
+            if high - low == delta.abs() {
+                low = if delta > 0 { high } else { low };
+                high = low;
+            }
+            while low <= high {
+                match ranges.range(..=low).next_back() {
+                    Some((_, &(to, _))) if to >= low => low = to + 1,
+                    _ => {
+                        let to = ranges.range(low..=high).next().map_or(high, |(from, _)| from - 1);
+                        ranges.insert(low, (to, job.call));
+                    }
+                }
+                // Long ranges are mostly known; only their ends can be new.
+                let last = ranges.range(..=high).next_back().map_or(low, |(&from, _)| from);
+                if ranges.range(low..last.max(low)).nth(MOST_RANGES).is_some() {
+                    low = last;
+                }
+            }
+        }
+        Self(ranges)
+    }
+
+    fn had(&self, seen: &Span) -> bool {
+        let range = self.0.range(..=seen.value).next_back();
+        range.is_some_and(|(_, &(to, since))| seen.value <= to && since < seen.ret)
+    }
+}
+
+/// Known ranges that [`Past`] walks through to find the gaps between them.
+const MOST_RANGES: usize = 8;
+
+/// What the responses from each one on say about the excess over a [`Floor`].
+struct Future(Vec<Later>);
+
+#[derive(Clone, Copy)]
+struct Later {
+    /// The least of their upper limits.
+    lowest: i128,
+    /// The greatest of their lower limits, and the upper limit of that response.
+    highest: (i128, i128),
+}
+
+impl Future {
+    fn new(floor: &Floor, observations: &[Span]) -> Self {
+        let mut all =
+            vec![Later { lowest: i128::MAX, highest: (i128::MIN, i128::MIN) }; observations.len() + 1];
+        for (at, seen) in observations.iter().enumerate().rev() {
+            let (least, most, next) = (floor.least_excess(seen), floor.most_excess(seen), all[at + 1]);
+            all[at] = Later { lowest: next.lowest.min(most), highest: next.highest.max((least, most)) };
+        }
+        Self(all)
+    }
+}
+
+/// A response that violates a bound.
+#[derive(Clone, Copy)]
+struct Violation {
+    seen: Span,
+    /// 0 if it is too low, 1 if too high.
+    side: usize,
+    shortfall: Shortfall,
+}
+
+/// A violation from which the counter did not recover.
+struct Jump {
+    first: Violation,
+    /// The excess on both sides that the responses before it proved.
+    before: [Option<i128>; 2],
+    /// The least and the greatest size that fits the responses until the next jump.
+    size: (i128, i128),
+    responses: Vec<usize>,
+}
+
+struct Scan<'o, 'h> {
+    operations: &'o [Operation<'h>],
+    observations: Vec<Span>,
+    /// The last response among the observations up to each.
+    ends: Vec<Moment>,
+    floors: [Floor; 2],
+    futures: [Future; 2],
+    past: Past,
+    increments: Increments<'o, 'h>,
+    /// The violations so far, by fault.
+    proofs: [Cell<usize>; CounterFault::LostIncrement as usize + 1],
+}
+
+pub(super) fn scan<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
+    let jobs = jobs(operations);
+    let (observations, floors) = (observations(&jobs), [1, -1].map(|sign| Floor::new(&jobs, sign)));
+    let futures = [0, 1].map(|side| Future::new(&floors[side], &observations));
+    let (past, increments) = (Past::new(&jobs, &floors), Increments::new(operations));
+    let latest = |last: &mut Moment, seen: &Span| {
+        *last = seen.ret.max(*last);
+        Some(*last)
+    };
+    let ends = observations.iter().scan(Moment::START, latest).collect();
+    let scan = Scan {
+        operations,
+        observations,
+        ends,
+        floors,
+        futures,
+        past,
+        increments,
+        proofs: Default::default(),
+    };
+    let (transient, jumps) = scan.sweep();
+    let mut causes = transient.into_vec();
+    for jump in jumps {
+        let cause = scan.permanent(jump);
+        let is_last = cause.hides_rest;
+        causes.push(cause);
+        if is_last {
+            break;
+        }
+    }
+    // Sums that are too high are wrong by themselves, and would be all that the other proofs need.
+    causes.sort_by_key(|cause| match &cause.facts {
+        Facts::Object(ObjectFacts::CounterOutOfBounds { cause: own, .. }) => {
+            Some((cause.hides_rest, own.fault))
+        }
+        _ => None,
+    });
+    causes
+}
+
+impl<'h> Scan<'_, 'h> {
+    fn sweep(&self) -> (Causes<'h>, Vec<Jump>) {
+        let (mut transient, mut jumps) = (Causes::default(), Vec::<Jump>::new());
+        let mut sweeps = [Sweep::new(&self.floors[0]), Sweep::new(&self.floors[1])];
+        let (mut ended, mut wrong) = (by_end(&self.observations), FxHashSet::default());
+        // The first wrong response with each sum.
+        let mut firsts: FxHashMap<i128, usize> = FxHashMap::default();
+        for (at, &seen) in self.observations.iter().enumerate() {
+            let last = jumps.last().map(|jump| jump.first.seen);
+            // A response that overlaps a jump may show either sum.
+            let is_after = |span: &Span| last.is_none_or(|last| span.job == last.job || span.call > last.ret);
+            while let Some(earlier) = ended.next_if(|earlier| earlier.ret < seen.call) {
+                if is_after(&earlier) && !wrong.contains(&earlier.job) {
+                    sweeps.iter_mut().for_each(|sweep| sweep.believe(earlier));
+                }
+            }
+            let shortfalls = [0, 1].map(|side| Some((side, sweeps[side].shortfall(&seen)?)));
+            let Some((side, shortfall)) = shortfalls.into_iter().flatten().next() else {
+                jumps.last_mut().into_iter().for_each(|jump| self.follow(jump, &seen, is_after(&seen)));
+                continue;
+            };
+            let violation = Violation { seen, side, shortfall };
+            let before = [sweeps[0].excess(), sweeps[1].excess()];
+            if let Some(faults) = self.transient(at, violation, before, &jumps) {
+                wrong.insert(seen.job);
+                let culprits = Culprits { faults, increments: Vec::new() };
+                let first = *firsts.entry(seen.value).or_insert(seen.job);
+                let cause = self.cause(violation, &culprits);
+                transient.add(Cause {
+                    culprit: first,
+                    exclusions: vec![Exclusion::Whole(seen.job)],
+                    ..cause
+                });
+            } else {
+                let mut jump = Jump {
+                    first: violation,
+                    before,
+                    size: (shortfall.amount, i128::MAX),
+                    responses: Vec::new(),
+                };
+                self.follow(&mut jump, &seen, true);
+                jumps.push(jump);
+                sweeps.iter_mut().for_each(Sweep::restart);
+            }
+        }
+        (transient, jumps)
+    }
+
+    /// Takes in a response that agrees with the sum after a jump.
+    fn follow(&self, jump: &mut Jump, seen: &Span, is_after: bool) {
+        let [own, other] = [jump.first.side, 1 - jump.first.side]
+            .map(|side| jump.before[side].map(|before| before - self.floors[side].most_excess(seen)));
+        if own > Some(0) || seen.job == jump.first.seen.job {
+            jump.responses.push(seen.job);
+        }
+        jump.size.0 = jump.size.0.max(own.unwrap_or(0));
+        jump.size.1 = jump.size.1.min(other.filter(|_| is_after).map_or(i128::MAX, |other| -other));
+    }
+
+    /// The faults that fit a violation, if it can be blamed on that one response. The mildest comes first.
+    fn transient(
+        &self,
+        at: usize,
+        violation: Violation,
+        before: [Option<i128>; 2],
+        jumps: &[Jump],
+    ) -> Option<Vec<CounterFault>> {
+        let Violation { seen, side, shortfall } = violation;
+        let after = at + self.observations[at..].partition_point(|later| later.call < seen.ret);
+        let (floor, future) = (&self.floors[side], &self.futures[side].0);
+        let (bound, (least, most)) = (before[side], future[after].highest);
+        let recovers = least > floor.most_excess(&seen) && Some(most) >= bound;
+        let is_single = Some(future[at + 1].lowest) >= bound;
+        if !recovers && !is_single {
+            return None;
+        }
+        let may_last = self.futures[1 - side].0[after].lowest >= self.floors[1 - side].least_excess(&seen);
+        let gap = self.gap(violation, (shortfall.amount, shortfall.amount.max(self.widest(violation))));
+        let permanent = may_last.then(|| self.increments.permanent(&gap)).flatten();
+        let origin = self.increments.origin(&gap).map(|culprits| culprits.faults[0]);
+        // A response that is wrong in the other direction is no recovery.
+        let later = &self.observations[after..];
+        let agrees =
+            |later: &Span| (0..2).all(|side| Some(self.floors[side].most_excess(later)) >= before[side]);
+        let lasts = || !later.is_empty() && !later.iter().take(LOOKAHEAD).any(agrees);
+        // After a jump the earlier sums are not known. Only a rise can give one that the increments cannot.
+        let once_existed = match origin {
+            None => !jumps.is_empty() || self.past.had(&seen),
+            Some(_) => jumps.iter().any(|jump| jump.first.side == 1),
+        };
+        let mildest = match origin {
+            _ if seen.delta == 0
+                && once_existed
+                && floor.was_raised(&seen)
+                && (side == 0 || origin.is_none()) =>
+            {
+                CounterFault::StaleRead
+            }
+            Some(CounterFault::FutureRead) => CounterFault::FutureRead,
+            _ if permanent.is_some() && !recovers => return None,
+            Some(_) if lasts() && self.increments.permanent(&gap).is_some() => return None,
+            Some(CounterFault::Unknown) if self.increments.is_from_future(seen) => CounterFault::FutureRead,
+            origin => origin.unwrap_or(CounterFault::Unknown),
+        };
+        let others =
+            permanent.into_iter().flat_map(|culprits| culprits.faults).filter(|&fault| fault != mildest);
+        Some(std::iter::once(mildest).chain(others).collect())
+    }
+
+    /// The most by which a response can be off, given the one that it contradicts.
+    fn widest(&self, Violation { seen, side, shortfall }: Violation) -> i128 {
+        let other = &self.floors[1 - side];
+        other.most_excess(&seen) - shortfall.earlier.map_or(0, |earlier| other.least_excess(&earlier))
+    }
+
+    fn gap(&self, Violation { seen, side, shortfall }: Violation, size: (i128, i128)) -> Gap {
+        let since = shortfall.earlier.map_or(Moment::START, |earlier| earlier.call);
+        Gap {
+            seen,
+            since,
+            sign: -self.floors[side].sign,
+            least: size.0,
+            most: size.1.max(size.0),
+            may_be_loss: true,
+        }
+    }
+
+    fn cause(&self, Violation { seen, side, shortfall }: Violation, culprits: &Culprits) -> Cause<'h> {
+        let floor = &self.floors[side];
+        let facts = ObjectFacts::CounterOutOfBounds {
+            read: cite(self.operations, seen.job),
+            observed: number(seen.value),
+            bound: number(seen.value + floor.sign * shortfall.amount),
+            is_minimum: side == 0,
+            earlier_read: shortfall.earlier.map(|earlier| cite(self.operations, earlier.job)),
+            cause: culprits.facts(self.operations),
+        };
+        let proofs = &self.proofs[culprits.faults[0] as usize];
+        let is_needed = proofs.replace(proofs.get() + 1) < MOST_PROOFS;
+        let proof = if is_needed { floor.needed(&seen, shortfall) } else { Vec::new() };
+        Cause { proof, ..culprits.cause(facts, seen.job) }
+    }
+
+    fn permanent(&self, jump: Jump) -> Cause<'h> {
+        let Jump { first, size, responses, .. } = jump;
+        let (gap, seen) = (self.gap(first, size), first.seen);
+        let Some(culprits) = self.increments.permanent(&gap) else {
+            let fault = self.increments.origin(&gap).map_or(CounterFault::Unknown, |origin| origin.faults[0]);
+            let later = self.observations.iter().filter(|later| later.call >= seen.call);
+            let exclusions = later.map(|later| Exclusion::Whole(later.job)).collect();
+            let cause = self.cause(first, &Culprits::of(fault));
+            return Cause { responses, exclusions, hides_rest: true, ..cause };
+        };
+        let increments = culprits.increments.iter().copied();
+        let exclusions = match culprits.faults[0] {
+            CounterFault::FailedIncrement => increments.map(Exclusion::Failure).collect(),
+            CounterFault::RepeatedIncrement => increments.map(Exclusion::Once).collect(),
+            // Responses before the loss was certain may include the lost increments, or lack others.
+            _ => {
+                let since =
+                    increments.clone().map(|add| call(&self.operations[add])).min().unwrap_or(seen.call);
+                let until = self.observations.partition_point(|other| other.call < seen.ret);
+                let earlier = first.shortfall.earlier;
+                let since = since.min(earlier.map_or(Moment::START, |earlier| earlier.ret));
+                let from = self.ends[..until].partition_point(|&end| end <= since);
+                let unsure = self.observations[from..until]
+                    .iter()
+                    .filter(|other| other.ret > since && other.job != seen.job);
+                increments.chain(unsure.map(|other| other.job)).map(Exclusion::Whole).collect()
+            }
+        };
+        Cause { responses, exclusions, ..self.cause(first, &culprits) }
+    }
+}

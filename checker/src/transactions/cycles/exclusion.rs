@@ -1,0 +1,81 @@
+//! The reads and writes that reported cycles explain. The search continues without them, so that one cycle hides no other.
+//!
+//! A cycle that violates a weak level violates every stronger one, where it would mask all others. So its culprits are
+//! left out for those levels, and for no others.
+
+use rustc_hash::FxHashMap;
+
+use super::search::{Step, culprits};
+use crate::transactions::graph::Relation;
+use crate::transactions::phenomena::{Phenomenon, Strength, Within};
+
+/// For a transaction and a key, the strengths at which its reads or writes are explained, as bits.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Exclusions {
+    reads: FxHashMap<(u32, u32), u32>,
+    writes: FxHashMap<(u32, u32), u32>,
+    /// The original of each key, if some are copies. What is excluded from one copy is excluded from all.
+    pub(crate) originals: Vec<u32>,
+}
+
+/// What is left out of one search.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Excluded<'e> {
+    all: &'e Exclusions,
+    strengths: u32,
+}
+
+fn bit(Strength(phenomenon, within): Strength) -> u32 {
+    1 << (4 * phenomenon as u32 + within as u32)
+}
+
+impl Exclusions {
+    fn slot(&self, transaction: u32, key: u32) -> (u32, u32) {
+        (transaction, self.originals.get(key as usize).copied().unwrap_or(key))
+    }
+
+    /// Excludes a transaction's reads of a key. Returns whether they were not excluded before.
+    pub(crate) fn add_read(&mut self, strength: Strength, transaction: u32, key: u32) -> bool {
+        let strengths = self.reads.entry(self.slot(transaction, key)).or_default();
+        std::mem::replace(strengths, *strengths | bit(strength)) == 0
+    }
+
+    /// Excludes the position of a transaction's writes to a key.
+    pub(crate) fn add_write(&mut self, strength: Strength, transaction: u32, key: u32) {
+        *self.writes.entry(self.slot(transaction, key)).or_default() |= bit(strength);
+    }
+
+    /// Excludes the culprits of a cycle that violates `strength`.
+    pub(crate) fn add_cycle(&mut self, strength: Strength, steps: &[Step]) {
+        for step in culprits(steps) {
+            let key = step.label.key();
+            match step.label.relation() {
+                Relation::Write => self.add_write(strength, step.to, key),
+                Relation::Read => _ = self.add_read(strength, step.to, key),
+                _ => _ = self.add_read(strength, step.from, key),
+            }
+        }
+    }
+
+    /// What violates `strength` or a weaker level.
+    pub(crate) fn at(&self, strength: Strength) -> Excluded<'_> {
+        let all = Phenomenon::ALL.into_iter().flat_map(|one| Within::ALL.map(|within| Strength(one, within)));
+        Excluded { all: self, strengths: all.filter(|&weaker| strength.includes(weaker)).map(bit).sum() }
+    }
+}
+
+impl Excluded<'_> {
+    pub(crate) fn has_read(self, transaction: u32, key: u32) -> bool {
+        self.all
+            .reads
+            .get(&self.all.slot(transaction, key))
+            .is_some_and(|strengths| strengths & self.strengths != 0)
+    }
+
+    pub(crate) fn has_write(self, transaction: u32, key: u32) -> bool {
+        self.all
+            .writes
+            .get(&self.all.slot(transaction, key))
+            .is_some_and(|strengths| strengths & self.strengths != 0)
+    }
+}

@@ -1,0 +1,367 @@
+//! From the violations that the analysis finds to findings: one for each cause, named after it.
+//!
+//! Lost writes, rolled-back writes and misordered lists cause further anomalies, and keep others from being seen. So they
+//! are reported first and removed, and the rest is analyzed again. Then the [`Prefixes`] in which they still existed are added.
+
+pub(crate) mod causes;
+pub(crate) mod prefixes;
+pub(crate) mod proof;
+
+use std::collections::BTreeMap;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::analysis::{Analysis, Cycles, blame};
+use super::cycles::exclusion::Exclusions;
+use super::cycles::search::Step;
+use super::diagnosis::causes::{Causes, Symptom, Traces};
+use super::diagnosis::prefixes::Prefixes;
+use super::diagnosis::proof::Prover;
+use super::direct_anomalies::{Cause, Oddity, wrong_responses};
+use super::graph::Relation;
+use super::losses::{Missing, completions};
+use super::observations::step::Objects;
+use super::observations::{NONE, Reading, Selection};
+use super::phenomena::{Level, Within};
+use super::subhistory::Case;
+use super::versions::Versions;
+use crate::anomaly::{self, Anomaly};
+use crate::dynamodb::diagnosis::Diagnoser;
+use crate::finding::facts::isolation::{IsolationFacts, Loss};
+use crate::finding::{Finding, Op};
+use crate::verdict::collector::{Findings, KEPT};
+use crate::verdict::{Budget, Report};
+
+/// Checks a complete history.
+pub(crate) fn examine(level: &'static Level, mut reading: Reading<'_, '_>, budget: &Budget) -> Report {
+    let mut analysis = Analysis::new(level, &reading, Exclusions::default(), budget);
+    let mut reporter = Reporter::new(&analysis);
+    if analysis.oddities.is_empty() && analysis.cycles.is_empty() {
+        return reporter.report(&analysis);
+    }
+    let Causes { lost, unexplained, removal, prefixes, traces } = Causes::new(level, &reading, &analysis);
+    reporter.traces = traces;
+    let prover = Prover { reading: &reading, versions: &analysis.versions };
+    for (missing, symptom) in &lost {
+        reporter.findings.add(lost_write(prover, level, missing, symptom.as_ref()));
+    }
+    reporter.oddities(prover, &unexplained);
+    if let Some(key) = overwritten_yet_read(level, &reading, &analysis.oddities) {
+        reporter.findings.undecided(format!(
+            "key {} could not be checked for lost writes and stale reads, because a value that no committed transaction \
+             wrote was read after a later write had completed",
+            reading.name(key)
+        ));
+    }
+    if let Some(removal) = &removal {
+        reading.select(Selection::without(&reading, &removal.reads, &removal.writes));
+        analysis = Analysis::new(level, &reading, removal.exclusions.clone(), budget);
+        reporter.oddities(Prover { reading: &reading, versions: &analysis.versions }, &analysis.oddities);
+    }
+    reporter.cycles(Prover { reading: &reading, versions: &analysis.versions }, &analysis.cycles);
+    reporter.unchecked_keys(&reading, &analysis.versions);
+    if let Some((prefixes, removal)) = prefixes.zip(removal) {
+        reporter.prefixes(level, &prefixes, removal.exclusions, &analysis.cycles, budget);
+    }
+    reporter.report(&analysis)
+}
+
+/// A register from which an aborted or phantom value was read after a later write had completed. Such values have no place
+/// in the version order, so no cycle shows that the read missed that write.
+fn overwritten_yet_read(level: &Level, reading: &Reading<'_, '_>, oddities: &[Oddity]) -> Option<u32> {
+    if reading.objects == Objects::Lists || level.within == Within::Nothing {
+        return None;
+    }
+    // For each such value, the event by which it was written, and the start of its last read.
+    let mut spans: FxHashMap<_, (u32, u32)> = FxHashMap::default();
+    for &oddity in oddities {
+        let (read, failed) = match oddity {
+            Oddity::Aborted { read, write } => {
+                (read, reading.operation(reading.writes[write as usize].by).ret)
+            }
+            Oddity::Phantom { read, .. } => (read, None),
+            _ => continue,
+        };
+        let read = reading.reads[read as usize];
+        let (written, last) = spans.entry((read.key, read.seen)).or_insert((NONE, 0));
+        let known = failed.map(|end| end as u32).into_iter().chain(reading.acknowledged(read.by));
+        (*written, *last) = (known.fold(*written, u32::min), reading.began(read.by).max(*last));
+    }
+    let writes = completions(reading);
+    let is_overwritten = |key: u32, (written, last): (u32, u32)| {
+        let later = writes.get(writes.partition_point(|&(other, began, _)| (other, began) <= (key, written)));
+        later.is_some_and(|&(other, _, end)| other == key && end < last)
+    };
+    spans.into_iter().filter(|&((key, _), span)| is_overwritten(key, span)).map(|((key, _), _)| key).min()
+}
+
+/// Checks a part of a history that is still running, in which nothing is known to be permanent.
+pub(crate) fn examine_so_far(
+    level: &'static Level,
+    reading: &Reading<'_, '_>,
+    budget: &Budget,
+) -> (Report, Versions) {
+    let analysis = Analysis::new(level, reading, Exclusions::default(), budget);
+    let (mut reporter, prover) = (Reporter::new(&analysis), Prover { reading, versions: &analysis.versions });
+    reporter.oddities(prover, &analysis.oddities);
+    reporter.cycles(prover, &analysis.cycles);
+    (reporter.report(&analysis), analysis.versions)
+}
+
+struct Reporter {
+    findings: Findings,
+    /// The causes of the oddities that are reported.
+    reported: FxHashSet<Cause>,
+    traces: Traces,
+    /// How many more cycles may be diagnosed. Each may cost a pass over the history.
+    diagnoses: u64,
+}
+
+impl Reporter {
+    /// The stats are those of this analysis, which must be of the whole history.
+    fn new(analysis: &Analysis) -> Self {
+        let mut findings = Findings::new();
+        analysis.stats.iter().for_each(|(name, value)| findings.stat(name, value.clone()));
+        Self { findings, reported: FxHashSet::default(), traces: Traces::default(), diagnoses: KEPT }
+    }
+
+    /// Reports the first oddity of each new cause.
+    fn oddities(&mut self, prover: Prover<'_, '_, '_>, oddities: &[Oddity]) {
+        let reading = prover.reading;
+        let causes: Vec<Cause> = oddities.iter().map(|oddity| oddity.cause(reading)).collect();
+        let counts = wrong_responses(reading, oddities);
+        for (&oddity, cause) in oddities.iter().zip(causes).filter(|&(_, cause)| self.reported.insert(cause))
+        {
+            let facts = prover.oddity(oddity);
+            let mut finding = Finding::new(
+                oddity.kind(),
+                None,
+                prover.indexes(oddity.transactions(reading)),
+                facts.clone(),
+            );
+            match facts {
+                IsolationFacts::RepeatedElement { write, persists, .. } => {
+                    finding = finding.with_context(write.op.index());
+                    if persists {
+                        finding.specialise(anomaly::DOUBLE_APPLY);
+                    }
+                }
+                _ if oddity.victims(reading).iter().any(|&write| self.traces.is_missing(reading, write)) => {
+                    finding = finding.named_after_mildest(&[oddity.kind(), anomaly::LOST_WRITE]);
+                }
+                _ => {}
+            }
+            finding.count = counts[&cause];
+            self.findings.add(finding);
+        }
+    }
+
+    fn cycles(&mut self, prover: Prover<'_, '_, '_>, cycles: &[Cycles]) {
+        let is_merged = |found: &Cycles| !found.others.is_empty() || found.blamed.len() > 1;
+        let diagnoser = cycles.iter().find(|found| is_merged(found));
+        let diagnoser = diagnoser.and_then(|_| Diagnoser::new(prover.reading.operations));
+        for found in cycles {
+            let diagnoser = diagnoser.as_ref().filter(|_| is_merged(found));
+            let parts = diagnoser.and_then(|diagnoser| self.split(prover, diagnoser, found));
+            for part in parts.as_deref().unwrap_or(std::slice::from_ref(found)) {
+                self.findings.add_with(part.name, || cycle_finding(prover, &self.traces, part));
+            }
+        }
+    }
+
+    /// Splits cycles of one kind by the names that their API calls give them, so that allowing the name of the first does not
+    /// allow the others. None if the first keeps the name of the kind, which is true of all.
+    fn split(
+        &mut self,
+        prover: Prover<'_, '_, '_>,
+        diagnoser: &Diagnoser<'_, '_>,
+        found: &Cycles,
+    ) -> Option<Vec<Cycles>> {
+        let mut name_of = |part: &Cycles| {
+            self.diagnoses = self.diagnoses.checked_sub(1)?;
+            let mut finding = cycle_finding(prover, &self.traces, part);
+            diagnoser.diagnose(&mut finding);
+            Some(finding.anomaly.kind)
+        };
+        let first = name_of(found);
+        if first.as_deref() == Some(found.name) {
+            return None;
+        }
+        let part = |cases, blamed| Cycles { cases, blamed, others: Vec::new(), ..*found };
+        let (mut parts, mut undiagnosed) = (BTreeMap::<String, Cycles>::new(), 0);
+        for steps in &found.others {
+            let other = part(vec![Case::of(steps.clone())], Vec::new());
+            match name_of(&other) {
+                None => undiagnosed += 1,
+                name if name == first => {}
+                Some(name) => parts.entry(name).or_insert(other).blamed.extend(blame(steps).next()),
+            }
+        }
+        // A read without a traced cycle cannot be diagnosed. It is taken to be like a traced one only if its API call is.
+        let api = |(transaction, _): (u32, u32)| prover.reading.operation(transaction).api();
+        let traced = found.cases.iter().map(|case| &case.steps).chain(&found.others);
+        let apis: FxHashSet<_> = traced.flat_map(|steps| blame(steps)).map(api).collect();
+        undiagnosed += found.blamed.iter().filter(|&&culprit| !apis.contains(&api(culprit))).count();
+        self.findings.undiagnosed(found.name, undiagnosed as u64);
+
+        let moved: FxHashSet<_> = parts.values().flat_map(|part| &part.blamed).collect();
+        let rest = found.blamed.iter().filter(|culprit| !moved.contains(culprit)).copied().collect();
+        Some(std::iter::once(part(found.cases.clone(), rest)).chain(parts.into_values()).collect())
+    }
+
+    /// Reports the anomalies that only the removed reads show.
+    fn prefixes(
+        &mut self,
+        level: &'static Level,
+        Prefixes { reading, is_complete }: &Prefixes<'_, '_>,
+        mut exclusions: Exclusions,
+        reported: &[Cycles],
+        budget: &Budget,
+    ) {
+        exclusions.originals.clone_from(&reading.originals);
+        let Analysis { versions, mut oddities, cycles, unknown, .. } =
+            Analysis::new(level, reading, exclusions, budget);
+        // A prefix has a transaction's later write only while it existed, so no loss explains an intermediate read there.
+        oddities.retain(|oddity| {
+            matches!(oddity, Oddity::Intermediate { .. })
+                || !oddity.victims(reading).iter().any(|&write| self.traces.is_missing(reading, write))
+        });
+        let cycles = unreported(reading, cycles, reported);
+        let prover = Prover { reading, versions: &versions };
+        self.oddities(prover, &oddities);
+        self.cycles(prover, &cycles);
+        let is_unclear = (0..reading.keys.len() as u32).any(|key| !versions.is_clear(key));
+        if !is_complete || !unknown.is_empty() || is_unclear {
+            let why =
+                "some reads of writes that later disappeared could not be checked for further anomalies";
+            self.findings.undecided(why.to_owned());
+        }
+    }
+
+    /// A key without a version order could hide other anomalies. Repeated values are reported by the analysis.
+    fn unchecked_keys(&mut self, reading: &Reading<'_, '_>, versions: &Versions) {
+        let mut keys = (0..reading.keys.len() as u32).filter(|&key| !versions.is_clear(key));
+        if let Some(key) = keys.next().filter(|_| reading.repeated.is_empty()) {
+            let others = match keys.count() {
+                0 => String::new(),
+                count => format!(" and {count} more"),
+            };
+            self.findings.undecided(format!(
+                "key {}{others} could not be checked for further anomalies, because the reads give no order of the writes",
+                reading.name(key)
+            ));
+        }
+    }
+
+    fn report(mut self, analysis: &Analysis) -> Report {
+        analysis.unknown.iter().for_each(|reason| self.findings.undecided(reason.clone()));
+        self.findings.report()
+    }
+}
+
+/// The cycles that share no culprit with a reported one of their kind. The kind alone does not tell, since a diagnosis may
+/// give two cycles of one kind different names.
+fn unreported(reading: &Reading<'_, '_>, cycles: Vec<Cycles>, reported: &[Cycles]) -> Vec<Cycles> {
+    let mut known = FxHashSet::default();
+    for found in reported {
+        let all = found.cases.iter().map(|case| &case.steps).chain(&found.others);
+        let culprits = all.flat_map(|steps| blame(steps)).chain(found.blamed.iter().copied());
+        known.extend(culprits.map(|(transaction, key)| (found.name, transaction, key)));
+    }
+    let rest = |mut found: Cycles| {
+        let name = found.name;
+        let is_new = |(transaction, key)| !known.contains(&(name, transaction, reading.original(key)));
+        found.blamed.retain(|&culprit| is_new(culprit));
+        found.others.retain(|steps| blame(steps).all(is_new));
+        if !found.cases.iter().flat_map(|case| blame(&case.steps)).all(is_new) {
+            found.cases = vec![Case::of(found.others.pop()?)];
+        }
+        Some(found)
+    };
+    cycles.into_iter().filter_map(rest).collect()
+}
+
+/// Whether a cycle is one read that missed a write which had completed.
+fn is_stale_read(steps: &[Step]) -> bool {
+    let count = |relations: &[Relation]| {
+        steps.iter().filter(|step| relations.contains(&step.label.relation())).count()
+    };
+    count(&[Relation::Anti, Relation::Update]) == 1
+        && count(&[Relation::Session, Relation::Item, Relation::RealTime]) > 0
+}
+
+fn cycle_finding(prover: Prover<'_, '_, '_>, traces: &Traces, found: &Cycles) -> Finding {
+    let (reading, steps) = (prover.reading, &found.cases[0].steps);
+    let missed = || steps.iter().flat_map(|step| step.missed_writes(reading));
+    let vanished = || missed().filter(|&write| traces.is_missing(reading, write));
+    let unseen = vanished().chain(missed()).find(|&write| traces.is_unseen(reading, write));
+    let (anomaly, facts) = cycle(prover, found, &found.cases, unseen);
+    let mut finding = Finding { count: found.count(), ..Finding::of(anomaly, facts) };
+    // A cycle keeps its name, which says what level it violates.
+    finding.also_fits.extend(is_stale_read(steps).then(|| anomaly::STALE_READ.to_owned()));
+    finding.also_fits.extend(vanished().next().map(|_| anomaly::LOST_WRITE.to_owned()));
+    finding
+}
+
+fn cycle(
+    prover: Prover<'_, '_, '_>,
+    found: &Cycles,
+    cases: &[Case],
+    unseen: Option<u32>,
+) -> (Anomaly, IsolationFacts) {
+    let (anomaly, cycle) = prover.cycle(found.name, cases);
+    let facts = IsolationFacts::DependencyCycle { cycle, unseen: unseen.map(|write| prover.write(write)) };
+    (Anomaly { irreducible: found.is_minimal, ..anomaly }, facts)
+}
+
+/// A level that respects real time forbids the loss itself. For any other, the proof includes a symptom.
+fn lost_write(
+    prover: Prover<'_, '_, '_>,
+    level: &Level,
+    missing: &Missing,
+    symptom: Option<&Symptom<'_>>,
+) -> Finding {
+    let loss = Loss {
+        write: prover.write(missing.write),
+        last_seen: missing.last_seen.map(|read| prover.read_at(read)),
+        read: prover.read_at(missing.read),
+        older: missing.older.map(|write| prover.write(write)),
+        successor: missing.successor.map(|write| prover.write(write)),
+        later_reads: missing.later_reads,
+    };
+    let (mut proof, contradiction) = match symptom.filter(|_| !level.forbids_stale_reads()) {
+        None => (Anomaly::claim(anomaly::LOST_WRITE, &[]), None),
+        Some(Symptom::Oddity(oddity)) => {
+            let ops = prover.indexes(oddity.transactions(prover.reading));
+            (Anomaly::claim(oddity.kind(), &ops), Some(prover.oddity(*oddity)))
+        }
+        Some(Symptom::Cycle(found, cases)) => {
+            let (proof, facts) = cycle(prover, found, cases, None);
+            (proof, Some(facts))
+        }
+    };
+    let reads = loss.last_seen.iter().chain([&loss.read]).map(|read| read.op);
+    let writes = loss.older.iter().chain(&loss.successor).chain([&loss.write]).map(|write| write.op);
+    proof.ops.extend(reads.chain(writes).filter_map(Op::index));
+    proof.ops.sort_unstable();
+    proof.ops.dedup();
+    anomaly::LOST_WRITE.clone_into(&mut proof.kind);
+
+    // The names of cycles must not match, since they also stand for stale reads. Under real time, a lost update has one too.
+    let general = symptom.and_then(|symptom| match symptom {
+        Symptom::Oddity(Oddity::LostUpdate { .. }) if level.forbids_stale_reads() => None,
+        Symptom::Oddity(oddity) => Some(oddity.kind()),
+        Symptom::Cycle(..) => None,
+    });
+    let general_names = general.into_iter().chain([anomaly::NONSERIALIZABLE]).map(str::to_owned).collect();
+    let (cause, count) =
+        (Some(loss.write.op), if loss.write.is_append { loss.later_reads as u64 } else { 1 });
+    // An older value also comes back if its write is applied again.
+    let may_be_repeated =
+        !loss.write.is_append && !prover.reading.reads[missing.read as usize].seen.is_null();
+    let facts =
+        IsolationFacts::LostWrite { loss: Box::new(loss), contradiction: contradiction.map(Box::new) };
+    let mut finding = Finding { general_names, cause, count, ..Finding::of(proof, facts) };
+    finding.also_fits.extend(may_be_repeated.then(|| anomaly::DOUBLE_APPLY.to_owned()));
+    finding
+}

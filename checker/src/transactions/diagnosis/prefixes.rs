@@ -1,0 +1,168 @@
+//! Each key as it was before each loss showed.
+//!
+//! The reads of a write that disappeared are removed with it, but they may have anomalies of their own. So the prefix of the key's
+//! history in which that write still exists is added to the rest as a separate key. A cycle may then use reads from both sides
+//! of a loss, but no read that only missed the write because it was lost.
+
+use crate::collections::groups::Groups;
+use crate::transactions::losses::Losses;
+use crate::transactions::observations::{NONE, Reading, Selection};
+use crate::transactions::phenomena::{Level, Within};
+
+/// The most prefixes of one key.
+const MOST: usize = 64;
+
+/// All prefixes together may have this many more reads and writes than the history.
+const SPARE: usize = 1_000_000;
+
+/// A write that was read, and then disappeared. All but the first two fields are events.
+#[derive(Clone, Copy)]
+struct Vanished {
+    write: u32,
+    key: u32,
+    /// The start of the last read that had it.
+    last_seen: u32,
+    /// No read returned it after this.
+    since: u32,
+}
+
+/// For each read and each write, whether it is marked.
+#[derive(Clone, Copy)]
+pub(crate) struct Marks<'m> {
+    pub(crate) reads: &'m [bool],
+    pub(crate) writes: &'m [bool],
+}
+
+/// The rest of a history, with the prefixes of its keys.
+pub(crate) struct Prefixes<'a, 'h> {
+    pub(crate) reading: Reading<'a, 'h>,
+    /// Whether every read of a write that disappeared is in a prefix.
+    pub(crate) is_complete: bool,
+}
+
+impl<'a, 'h> Prefixes<'a, 'h> {
+    /// `lost` marks the writes that disappeared and the reads that returned them, and `removed` all that the rest lacks.
+    /// `None` if there are no such reads, or if repeated values leave the history undecided anyway.
+    pub(crate) fn new(
+        level: &Level,
+        whole: &Reading<'a, 'h>,
+        losses: &Losses,
+        lost: Marks<'_>,
+        removed: Marks<'_>,
+    ) -> Option<Self> {
+        if !lost.reads.contains(&true) || !whole.repeated.is_empty() {
+            return None;
+        }
+        let vanished = vanished(whole, losses, lost.writes);
+        let (mut gone, mut rest) = (lost.writes.to_vec(), removed.writes.to_vec());
+        for one in &vanished {
+            (gone[one.write as usize], rest[one.write as usize]) = (false, true);
+        }
+        let mut is_witness = vec![false; whole.operations.len()];
+        for (read, &is_dependent) in whole.reads.iter().zip(lost.reads) {
+            is_witness[read.by as usize] |= is_dependent;
+        }
+        let is_undisputed = |&(_, at): &(u32, u32)| lost.reads[at as usize] || !removed.reads[at as usize];
+        let reads: Vec<_> = whole.reads.iter().map(|read| read.key).zip(0..).filter(is_undisputed).collect();
+        let writes: Vec<_> = whole.writes.iter().map(|write| write.key).zip(0..).collect();
+        let mut builder = Builder {
+            whole,
+            reads: Groups::new(whole.keys.len(), &reads),
+            writes: Groups::new(whole.keys.len(), &writes),
+            is_witness,
+            has_later_writes: !level.within.includes(Within::Items),
+            absent: gone.clone(),
+            gone,
+            selection: Selection::without(whole, removed.reads, &rest),
+        };
+        vanished.chunk_by(|one, other| one.key == other.key).for_each(|of_key| builder.key(of_key));
+
+        let mut unchecked = lost.reads.to_vec();
+        builder.selection.reads.iter().for_each(|&(at, _)| unchecked[at as usize] = false);
+        let mut reading = whole.clone();
+        reading.select(builder.selection);
+        Some(Self { reading, is_complete: !unchecked.contains(&true) })
+    }
+}
+
+/// Those of the lost writes that were read, sorted by key and `since`.
+fn vanished(whole: &Reading<'_, '_>, losses: &Losses, lost: &[bool]) -> Vec<Vanished> {
+    let seen = losses.missing.iter().filter(|one| lost[one.write as usize]).filter_map(|one| {
+        let read = whole.reads[one.last_seen? as usize];
+        Some(Vanished { write: one.write, key: read.key, last_seen: one.intact, since: one.since })
+    });
+    let seen: Vec<Vanished> = seen.collect();
+    let by = |one: &Vanished| whole.writes[one.write as usize].by;
+    let mut vanished = seen.clone();
+    // Only these reads show that an unacknowledged transaction committed, so its unread writes disappeared with the others.
+    for own in seen.chunk_by(|one, other| by(one) == by(other)) {
+        let Some(last) = own.iter().max_by_key(|one| one.since) else { continue };
+        let others = || whole.writes_of(by(last)).filter(|&(_, at)| !lost[at as usize]);
+        if whole.acknowledged(by(last)).is_none() && !others().any(|(_, at)| losses.is_seen(at)) {
+            let unread = others().filter(|&(_, at)| whole.is_removable(at));
+            vanished.extend(unread.map(|(write, at)| Vanished { write: at, key: write.key, ..*last }));
+        }
+    }
+    vanished.sort_by_key(|one| (one.key, one.since));
+    vanished
+}
+
+struct Builder<'b, 'a, 'h> {
+    whole: &'b Reading<'a, 'h>,
+    /// By key.
+    reads: Groups<u32, u32>,
+    writes: Groups<u32, u32>,
+    /// The transactions that read a write that disappeared.
+    is_witness: Vec<bool>,
+    /// The reads of a prefix precede all later writes. Where real time says so too, these are left out.
+    has_later_writes: bool,
+    /// The writes that no further prefix has, and those that the current one lacks.
+    gone: Vec<bool>,
+    absent: Vec<bool>,
+    selection: Selection,
+}
+
+impl Builder<'_, '_, '_> {
+    /// Adds the prefixes for the writes that disappeared from one key.
+    fn key(&mut self, mut vanished: &[Vanished]) {
+        let whole = self.whole;
+        let began = |&read: &u32| whole.began(whole.reads[read as usize].by);
+        let room = 2 * (whole.reads.len() + whole.writes.len()) + SPARE;
+        for _ in 0..MOST {
+            let size = self.selection.reads.len() + self.selection.writes.len();
+            let Some(first) = vanished.first().filter(|_| size < room) else { return };
+            // The loss shows in the next read. The writes that disappeared before it share a prefix.
+            let reads = self.reads.of(first.key);
+            let shows =
+                reads.get(reads.partition_point(|read| began(read) <= first.since)).map_or(NONE, began);
+            let (now, later) = vanished.split_at(vanished.partition_point(|one| one.since < shows));
+            let intact = vanished.iter().map(|one| one.last_seen).fold(NONE, u32::min);
+            self.prefix(first.key, now.last().unwrap_or(first).since, intact);
+            now.iter().for_each(|one| self.gone[one.write as usize] = true);
+            vanished = later;
+        }
+    }
+
+    /// Adds a key's history up to the event `end`. No write disappeared from it before the event `intact`.
+    fn prefix(&mut self, key: u32, end: u32, intact: u32) {
+        let (whole, copy) = (self.whole, self.selection.copy(key));
+        for &at in self.writes.of(key) {
+            let is_later = whole.began(whole.writes[at as usize].by) > end && whole.is_removable(at);
+            self.absent[at as usize] = self.gone[at as usize] || (is_later && !self.has_later_writes);
+            self.selection.writes.extend((!self.absent[at as usize]).then_some((at, copy)));
+        }
+        for &at in self.reads.of(key) {
+            let read = &whole.reads[at as usize];
+            let completed = whole.acknowledged(read.by);
+            // A read that overlaps the last sight of a write may follow its loss, unless its transaction saw such a write.
+            let is_in_time = if self.is_witness[read.by as usize] {
+                completed.unwrap_or(whole.began(read.by)) <= end
+            } else {
+                completed.is_some_and(|completed| completed <= end.min(intact))
+            };
+            if is_in_time && !whole.depends_on(read, &self.absent) {
+                self.selection.reads.push((at, copy));
+            }
+        }
+    }
+}

@@ -1,0 +1,259 @@
+//! Turns oddities and cycles into facts: the reads and writes that show them, straight from the history.
+//!
+//! So [`evidence::dependencies`](crate::evidence::dependencies) can verify a cycle without knowing how it was found.
+
+use rustc_hash::FxHashSet;
+
+use crate::anomaly::Anomaly;
+use crate::finding::Op;
+use crate::finding::facts::isolation::{self as facts, Cycle, Edge, IsolationFacts, Order, Sighting, Update};
+use crate::transactions::cycles::search::Step;
+use crate::transactions::direct_anomalies::Oddity;
+use crate::transactions::graph::Relation;
+use crate::transactions::observations::step::Objects;
+use crate::transactions::observations::{NONE, Read, Reading};
+use crate::transactions::subhistory::Case;
+use crate::transactions::versions::Versions;
+use crate::transactions::versions::lists::Lists;
+
+/// The number of cases that the facts spell out.
+const CASES: usize = 4;
+
+/// The number of a list's last elements that the facts hold.
+const TAIL: usize = 4;
+
+/// Looks up the evidence for findings.
+#[derive(Clone, Copy)]
+pub(crate) struct Prover<'c, 'a, 'h> {
+    pub(crate) reading: &'c Reading<'a, 'h>,
+    pub(crate) versions: &'c Versions,
+}
+
+impl Prover<'_, '_, '_> {
+    /// The indexes of these transactions in the history.
+    pub(crate) fn indexes(&self, transactions: Vec<u32>) -> Vec<u64> {
+        transactions.into_iter().map(|transaction| self.reading.operation(transaction).index).collect()
+    }
+
+    fn op(&self, transaction: u32) -> Op {
+        self.reading.operation(transaction).into()
+    }
+
+    pub(crate) fn write(&self, at: u32) -> facts::Write {
+        let (reading, write) = (self.reading, self.reading.writes[at as usize]);
+        let (key, value) = (reading.name(write.key), reading.value(write.value));
+        facts::Write { op: self.op(write.by), key, value, is_append: reading.objects == Objects::Lists }
+    }
+
+    fn read(&self, read: &Read) -> facts::Read {
+        let (reading, elements) = (self.reading, self.reading.elements(read));
+        let (observed, length) = match reading.objects {
+            Objects::Registers => (reading.value(read.seen), None),
+            Objects::Lists => {
+                let tail = elements[elements.len().saturating_sub(TAIL)..].iter();
+                (
+                    tail.map(|&element| reading.value(element)).collect(),
+                    Some((read.skipped + read.list.1).into()),
+                )
+            }
+        };
+        facts::Read {
+            op: self.op(read.by),
+            key: reading.name(read.key),
+            step: read.step as usize,
+            observed,
+            length,
+        }
+    }
+
+    /// [`Prover::read`] of an index into the reads.
+    pub(crate) fn read_at(&self, at: u32) -> facts::Read {
+        self.read(&self.reading.reads[at as usize])
+    }
+
+    pub(crate) fn oddity(&self, oddity: Oddity) -> IsolationFacts {
+        let reading = self.reading;
+        let value = |read: u32, place: u32| reading.value(Oddity::value(reading, read, place));
+        let sighting = |read: u32, place: u32| Sighting {
+            read: self.read_at(read),
+            position: u64::from(place) + 1,
+            element: value(read, place),
+        };
+        let update = |write: u32| Update {
+            read: self.read_at(reading.writes[write as usize].after),
+            write: self.write(write),
+        };
+        match oddity {
+            Oddity::Internal { at } => self.internal(&reading.odd[at as usize]),
+            Oddity::Phantom { read, place } => {
+                IsolationFacts::PhantomValue { read: self.read_at(read), value: value(read, place) }
+            }
+            Oddity::Duplicate { write, read, place, earlier, first } => IsolationFacts::RepeatedElement {
+                write: self.write(write),
+                first: sighting(earlier, first),
+                second: sighting(read, place),
+                persists: !reading.past.goes_on && self.versions.is_clear(reading.writes[write as usize].key),
+            },
+            Oddity::Aborted { read, write } => {
+                IsolationFacts::AbortedRead { write: self.write(write), read: self.read_at(read) }
+            }
+            Oddity::Intermediate { read, write, next } => IsolationFacts::IntermediateRead {
+                write: self.write(write),
+                next: self.write(next),
+                read: self.read_at(read),
+            },
+            Oddity::Future { read, write } => {
+                IsolationFacts::FutureRead { read: self.read_at(read), write: self.write(write) }
+            }
+            Oddity::Incompatible { read, longest, place } => {
+                let (first, second) =
+                    (sighting(read.min(longest), place), sighting(read.max(longest), place));
+                IsolationFacts::ConflictingLists { first, second }
+            }
+            Oddity::Reordered { write, read } => IsolationFacts::ReorderedAppends {
+                first: self.write(reading.writes[write as usize].before),
+                second: self.write(write),
+                read: self.read_at(read),
+            },
+            Oddity::LostUpdate { one, other } => {
+                IsolationFacts::LostUpdate { first: update(one), second: update(other) }
+            }
+        }
+    }
+
+    /// A read that lacks its own transaction's writes, with the last of these that is not in its place.
+    fn internal(&self, read: &Read) -> IsolationFacts {
+        let own: Vec<u32> = self.writes(read.by, read.key).take(read.own as usize).collect();
+        let seen = self.reading.elements(read).iter().rev();
+        let is_in_place =
+            |&(&write, &element): &(&u32, &_)| self.reading.writes[write as usize].value == element;
+        let in_place = own.iter().rev().zip(seen).take_while(is_in_place).count();
+        IsolationFacts::MissedOwnWrite {
+            write: self.write(own[own.len() - 1 - in_place]),
+            read: self.read(read),
+        }
+    }
+
+    /// The proof and the facts of transactions that have a cycle in every version order. The dependencies are those of the
+    /// first case.
+    pub(crate) fn cycle(&self, name: &str, cases: &[Case]) -> (Anomaly, Cycle) {
+        let mut anomaly = Anomaly::claim(name, &[]);
+        let mut cycle = Cycle { transactions: Vec::new(), cases: Vec::new(), case_count: cases.len() };
+        let mut seen = FxHashSet::default();
+        for (at, case) in cases.iter().enumerate() {
+            let members = rotated(&case.steps).map(|step| step.from).chain(case.writers(self.reading));
+            let members: Vec<Op> =
+                members.filter(|&member| seen.insert(member)).map(|member| self.op(member)).collect();
+            // Without evidence for an edge, the verifier rejects the cycle.
+            let edges: Vec<Edge> = rotated(&case.steps).filter_map(|step| self.edge(step, case)).collect();
+            let dependencies: Vec<_> = edges.iter().filter_map(Edge::dependency).collect();
+            anomaly.ops.extend(members.iter().filter_map(|member| member.index()));
+            anomaly.ops.extend(dependencies.iter().filter_map(|dependency| dependency.witness));
+            if at == 0 {
+                anomaly.dependencies = dependencies;
+            }
+            if at < CASES {
+                let order =
+                    |&(earlier, later)| Order { earlier: self.write(earlier), later: self.write(later) };
+                cycle.transactions.extend(members);
+                cycle
+                    .cases
+                    .push(facts::Case { assumed: case.assumptions.iter().map(order).collect(), edges });
+            }
+        }
+        anomaly.ops.sort_unstable();
+        anomaly.ops.dedup();
+        (anomaly, cycle)
+    }
+
+    fn edge(&self, step: Step, case: &Case) -> Option<Edge> {
+        let (before, after) = (self.op(step.from), self.op(step.to));
+        Some(match step.label.relation() {
+            Relation::Write => match (self.assumed(step, case), self.versions) {
+                (Some(edge), _) => edge,
+                (None, Versions::Lists(lists)) => self.appended(step, lists)?,
+                (None, Versions::Registers(_)) => self.replaced(step)?,
+            },
+            Relation::Read => {
+                let (read, write) = self.pairs(step.to, step.from, step.label.key(), true).last()?;
+                Edge::Observed { write: self.write(write), read: self.read(read) }
+            }
+            relation @ (Relation::Anti | Relation::Update) => {
+                let (read, write) = self.missed(step, case)?;
+                Edge::Missed {
+                    read: self.read(read),
+                    write: self.write(write),
+                    updates: relation == Relation::Update,
+                }
+            }
+            Relation::Session => Edge::Session { before, after },
+            Relation::Item => Edge::SharedKey { before, after, key: self.reading.name(step.label.key()) },
+            Relation::RealTime | Relation::On => Edge::RealTime { before, after },
+        })
+    }
+
+    /// The assumed pairs of writes to a step's key in which the step's target wrote the later one.
+    fn overwritten(&self, step: Step, case: &Case) -> impl Iterator<Item = (u32, u32)> {
+        case.assumptions.iter().copied().filter(move |&(_, later)| {
+            let later = self.reading.writes[later as usize];
+            later.by == step.to && later.key == step.label.key()
+        })
+    }
+
+    /// A write-write dependency that a case assumes.
+    fn assumed(&self, step: Step, case: &Case) -> Option<Edge> {
+        let mut pairs = self.overwritten(step, case);
+        let (earlier, later) =
+            pairs.find(|&(earlier, _)| self.reading.writes[earlier as usize].by == step.from)?;
+        Some(Edge::AssumedOrder { earlier: self.write(earlier), later: self.write(later) })
+    }
+
+    fn writes(&self, by: u32, key: u32) -> impl Iterator<Item = u32> {
+        self.reading.writes_of(by).filter(move |(write, _)| write.key == key).map(|(_, at)| at)
+    }
+
+    fn replaced(&self, step: Step) -> Option<Edge> {
+        let (reading, key) = (self.reading, step.label.key());
+        let later = self.writes(step.to, key).last()?;
+        let earlier =
+            reading.writer(key, reading.reads.get(reading.writes[later as usize].after as usize)?.seen)?;
+        Some(Edge::Replaced { earlier: self.write(earlier), later: self.write(later) })
+    }
+
+    fn appended(&self, step: Step, lists: &Lists) -> Option<Edge> {
+        let key = step.label.key();
+        let placed = |by| self.writes(by, key).filter(|&at| !lists.may_be_unseen(key, at));
+        let one = placed(step.from).min_by_key(|&at| lists.place(at))?;
+        let other = placed(step.to).max_by_key(|&at| lists.place(at))?;
+        let place = [other, one].into_iter().map(|at| lists.place(at)).find(|&place| place != NONE)?;
+        let read = self.read(self.reading.reads.get(lists.shown_by(key, place) as usize)?);
+        let (earlier, later) = (self.write(one), self.write(other));
+        Some(match lists.place(other) {
+            NONE => Edge::UnreadAppend { earlier, later, read },
+            _ => Edge::ListOrder { earlier, later, read },
+        })
+    }
+
+    /// The read and the write of an anti-dependency.
+    fn missed(&self, step: Step, case: &Case) -> Option<(&Read, u32)> {
+        let assumed = self.overwritten(step, case).find_map(|(earlier, later)| {
+            let (earlier, mut reads) =
+                (self.reading.writes[earlier as usize], self.reading.reads_of(step.from).iter());
+            Some((reads.find(|read| read.key == earlier.key && read.seen == earlier.value)?, later))
+        });
+        assumed.or_else(|| self.pairs(step.from, step.to, step.label.key(), false).next())
+    }
+
+    /// A reader's reads of a key, each with the writes of another transaction that it shows, or that it certainly lacks.
+    fn pairs(&self, reader: u32, writer: u32, key: u32, shows: bool) -> impl Iterator<Item = (&Read, u32)> {
+        let reads = self.reading.reads_of(reader).iter().filter(move |read| read.key == key);
+        let pairs = reads.flat_map(move |read| self.writes(writer, key).map(move |write| (read, write)));
+        pairs.filter(move |&(read, write)| self.versions.shows(self.reading, read, write) == Some(shows))
+    }
+}
+
+/// The steps of a cycle, from its earliest transaction.
+fn rotated(steps: &[Step]) -> impl Iterator<Item = Step> {
+    let first = (0..steps.len()).min_by_key(|&at| steps[at].from).unwrap_or(0);
+    steps[first..].iter().chain(&steps[..first]).copied()
+}

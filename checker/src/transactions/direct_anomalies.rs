@@ -1,0 +1,179 @@
+//! Anomalies that one or two responses show without any cycle.
+
+use std::mem::{Discriminant, discriminant};
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::observations::atom::Atom;
+use super::observations::step::Objects;
+use super::observations::{Reading, Write};
+use super::phenomena::Phenomenon;
+use crate::anomaly;
+use crate::dynamodb::pagination::is_paged;
+
+/// What oddities with one cause have in common: their kind, and a transaction or a key with a value.
+/// The flag marks an item that pages repeat, since that name is not true of other reads of the same value.
+pub(crate) type Cause = (Discriminant<Oddity>, u32, Atom, bool);
+
+/// Something wrong. Numbers are places among the reads and writes of a [`Reading`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Oddity {
+    /// A transaction did not see what it had written itself: a place in [`Reading::odd`].
+    Internal { at: u32 },
+    /// The element at a place of what was read, or the value, was written by nobody.
+    Phantom { read: u32, place: u32 },
+    /// The element at a place of a list is also at the place `first`, as an earlier read or the same one shows.
+    Duplicate { write: u32, read: u32, place: u32, earlier: u32, first: u32 },
+    /// What was read was written by a transaction that certainly failed.
+    Aborted { read: u32, write: u32 },
+    /// What was read was replaced, or followed, by another write of the same transaction.
+    Intermediate { read: u32, write: u32, next: u32 },
+    /// A transaction read what it wrote only later.
+    Future { read: u32, write: u32 },
+    /// Two reads of a list have different elements at a place.
+    Incompatible { read: u32, longest: u32, place: u32 },
+    /// A transaction's own appends stand in another order.
+    Reordered { write: u32, read: u32 },
+    /// Two transactions read the same, and both replaced it.
+    LostUpdate { one: u32, other: u32 },
+}
+
+impl Oddity {
+    /// Its name in the catalogue.
+    pub(crate) fn kind(self) -> &'static str {
+        match self {
+            Self::Internal { .. } => anomaly::INTERNAL,
+            Self::Phantom { .. } => anomaly::PHANTOM_VALUE,
+            Self::Duplicate { .. } => anomaly::DUPLICATE_ELEMENT,
+            Self::Aborted { .. } => anomaly::ABORTED_READ,
+            Self::Intermediate { .. } => anomaly::INTERMEDIATE_READ,
+            Self::Future { .. } => anomaly::FUTURE_READ,
+            Self::Incompatible { .. } | Self::Reordered { .. } => anomaly::INCOMPATIBLE_ORDER,
+            Self::LostUpdate { .. } => anomaly::LOST_UPDATE,
+        }
+    }
+
+    /// The weakest levels forbid it that forbid this. That a transaction sees its own writes, and no other than what was
+    /// written, belongs to every history (Adya, §3.1.1).
+    pub(crate) fn phenomenon(self) -> Phenomenon {
+        match self {
+            Self::Aborted { .. } | Self::Intermediate { .. } => Phenomenon::CircularInformation,
+            Self::LostUpdate { .. } => Phenomenon::Single,
+            _ => Phenomenon::DirtyWrite,
+        }
+    }
+
+    /// The transactions that show it: places among the operations.
+    pub(crate) fn transactions(self, reading: &Reading<'_, '_>) -> Vec<u32> {
+        let (reader, writer) =
+            (|read: u32| reading.reads[read as usize].by, |write: u32| reading.writes[write as usize].by);
+        match self {
+            Self::Internal { at } => vec![reading.odd[at as usize].by],
+            Self::Phantom { read, .. } | Self::Future { read, .. } => vec![reader(read)],
+            Self::Duplicate { read, earlier, .. } if read == earlier => vec![reader(read)],
+            Self::Duplicate { read, earlier, .. } => vec![reader(read), reader(earlier)],
+            Self::Aborted { read, write }
+            | Self::Intermediate { read, write, .. }
+            | Self::Reordered { write, read } => vec![reader(read), writer(write)],
+            Self::Incompatible { read, longest, .. } => vec![reader(read), reader(longest)],
+            Self::LostUpdate { one, other } => vec![writer(one), writer(other)],
+        }
+    }
+
+    /// The value or the element at a place of a read.
+    pub(crate) fn value(reading: &Reading<'_, '_>, read: u32, place: u32) -> Atom {
+        let read = &reading.reads[read as usize];
+        if reading.objects == Objects::Lists { reading.element(read, place) } else { read.seen }
+    }
+
+    pub(crate) fn cause(self, reading: &Reading<'_, '_>) -> Cause {
+        let (read_at, writer) =
+            (|at: u32| &reading.reads[at as usize], |at: u32| reading.writes[at as usize].by);
+        let key = |read: u32| reading.original(read_at(read).key);
+        let (number, value) = match self {
+            Self::Internal { at } => (reading.odd[at as usize].by, Atom::NULL),
+            Self::Future { read, .. } => (read_at(read).by, Atom::NULL),
+            Self::Phantom { read, place } => (key(read), Self::value(reading, read, place)),
+            Self::Duplicate { write, .. }
+            | Self::Aborted { write, .. }
+            | Self::Intermediate { write, .. }
+            | Self::Reordered { write, .. } => (writer(write), Atom::NULL),
+            Self::Incompatible { read, .. } => (key(read), Atom::NULL),
+            Self::LostUpdate { one, .. } => {
+                let read = reading.writes[one as usize].after;
+                (key(read), read_at(read).seen)
+            }
+        };
+        let is_repeated_item = matches!(self, Self::Phantom { read, .. } if {
+            let reader = reading.operation(read_at(read).by);
+            is_paged(reader) && reader.result().is_some_and(|steps| steps[0][2].is_array())
+        });
+        (discriminant(&self), number, value, is_repeated_item)
+    }
+
+    /// The writes whose loss would explain it.
+    pub(crate) fn victims(self, reading: &Reading<'_, '_>) -> Vec<u32> {
+        match self {
+            Self::Incompatible { read, longest, place } => {
+                let writer = |read: u32| {
+                    reading.writer(reading.reads[read as usize].key, Self::value(reading, read, place))
+                };
+                [read, longest].into_iter().filter_map(writer).collect()
+            }
+            Self::Reordered { write, .. } => vec![reading.writes[write as usize].before],
+            Self::Intermediate { next, .. } => vec![next],
+            Self::LostUpdate { one, other } => vec![one, other],
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// For each cause of these oddities, the number of transactions whose responses show it.
+pub(crate) fn wrong_responses(reading: &Reading<'_, '_>, oddities: &[Oddity]) -> FxHashMap<Cause, u64> {
+    // A wrong element of a list is one oddity, however many reads return it. A duplicate is wrong only at its position.
+    let mut elements: FxHashMap<(u32, Atom, Option<u32>), Cause> = FxHashMap::default();
+    let mut responses: FxHashSet<(Cause, u32)> = FxHashSet::default();
+    for &oddity in oddities {
+        let (cause, transactions) = (oddity.cause(reading), oddity.transactions(reading));
+        responses.insert((cause, transactions[usize::from(matches!(oddity, Oddity::LostUpdate { .. }))]));
+        let (read, value, place) = match oddity {
+            _ if reading.objects == Objects::Registers => continue,
+            Oddity::Aborted { read, write } => (read, reading.writes[write as usize].value, None),
+            Oddity::Phantom { read, place } => (read, Oddity::value(reading, read, place), None),
+            Oddity::Duplicate { read, write, place, .. } => {
+                (read, reading.writes[write as usize].value, Some(place))
+            }
+            _ => continue,
+        };
+        elements.insert((reading.reads[read as usize].key, value, place), cause);
+    }
+    let mut counts: FxHashMap<Cause, u64> = FxHashMap::default();
+    responses.iter().for_each(|&(cause, _)| *counts.entry(cause).or_default() += 1);
+    let keys: FxHashSet<u32> = elements.keys().map(|&(key, ..)| key).collect();
+    let mut last_reader: FxHashMap<Cause, u32> = FxHashMap::default();
+    for read in reading.reads.iter().filter(|read| keys.contains(&read.key)) {
+        for (&value, place) in reading.others(read).iter().zip(read.skipped..) {
+            for &cause in
+                [None, Some(place)].iter().filter_map(|&place| elements.get(&(read.key, value, place)))
+            {
+                if last_reader.insert(cause, read.by) != Some(read.by)
+                    && !responses.contains(&(cause, read.by))
+                {
+                    *counts.entry(cause).or_default() += 1;
+                }
+            }
+        }
+    }
+    counts
+}
+
+/// Keys to which a transaction wrote that failed and took place all the same, and to which somebody else wrote the same value:
+/// nobody knows whose was read.
+pub(crate) fn written_again(reading: &Reading<'_, '_>, odd: &[Oddity]) -> impl Iterator<Item = u32> {
+    let took_place = odd.iter().filter_map(|oddity| match oddity {
+        Oddity::Aborted { write, .. } => Some(reading.writes[*write as usize].by),
+        _ => None,
+    });
+    let again = |(write, at): &(&Write, u32)| reading.writer(write.key, write.value) != Some(*at);
+    took_place.flat_map(|by| reading.writes_of(by)).filter(again).map(|(write, _)| write.key)
+}

@@ -1,0 +1,259 @@
+//! Decides read atomic and causal consistency in polynomial time.
+//!
+//! If a transaction reads one version of a key while the writer of another version is visible to it, the other version is the
+//! earlier one. Visibility does not depend on the version order, so the level holds if and only if these inferences, write-read
+//! dependencies and session order form no cycle (Biswas and Enea, "On the Complexity of Checking Transactional Consistency", 2019).
+//!
+//! Under read atomic, a transaction sees those that it reads from. Under causal consistency it sees its whole causal past, which
+//! vector clocks represent, as in AWDIT (Møldrup and Pavlogiannis, 2025). The clocks count chains of causally ordered writers, not
+//! sessions, because a history has a new session for every indeterminate transaction.
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::dag::Dag;
+use crate::collections::groups::Groups;
+use crate::transactions::cycles::real_time;
+use crate::transactions::cycles::search::{Exhausted, Step};
+use crate::transactions::graph::{Edge, Edges, Label, Relation};
+use crate::transactions::observations::NONE;
+use crate::transactions::phenomena::Within;
+use crate::transactions::subhistory::{Case, Decision, Observation, Subhistory};
+use crate::verdict::Budget;
+
+/// A read, and another version of its key whose writer is visible to the reader.
+type Inference = (Observation, u32);
+
+/// The graph of what each transaction sees, and what follows from it. None if the graph has a cycle or memory runs out.
+fn infer(
+    history: &Subhistory<'_, '_, '_>,
+    is_causal: bool,
+    budget: &Budget,
+) -> Option<(Dag, Vec<Inference>)> {
+    let mut edges = Edges::new(history.members.len() as u32);
+    if is_causal {
+        real_time::order(history.reading, history.members, Within::Sessions, &mut edges);
+    }
+    // A read of a list shows all earlier versions too, so it depends on a joint that stands for that prefix.
+    let mut sources = Vec::new();
+    for versions in history.versions.chunk_by(|one, other| one.key == other.key) {
+        for (at, version) in versions.iter().enumerate() {
+            if version.place == NONE {
+                sources.push((version.writer, Relation::Read));
+                continue;
+            }
+            let prefix = edges.joint();
+            edges.add(version.writer, prefix, Relation::Read, version.key);
+            if at > 0 {
+                edges.add(prefix - 1, prefix, Relation::On, version.key);
+            }
+            sources.push((prefix, Relation::On));
+        }
+    }
+    for read in history.reads.iter().filter(|read| read.version != NONE) {
+        let (source, relation) = sources[read.version as usize];
+        edges.add(source, read.reader, relation, read.key);
+    }
+    let mut dag = Dag::new(edges);
+    let order = dag.sort(history.completions()).ok()?;
+    let written: Vec<_> =
+        history.versions.iter().zip(0..).map(|(version, at)| (version.writer, at)).collect();
+    let written = Groups::new(history.members.len(), &written);
+    let inferences =
+        if is_causal { causal(history, &written, &dag, &order, budget)? } else { atomic(history, &written) };
+    Some((dag, inferences))
+}
+
+/// Whether an inference says more than the read does. A list shows the order of all versions up to its last.
+fn is_new(history: &Subhistory<'_, '_, '_>, (read, visible): Inference) -> bool {
+    let is_list = history.versions.get(read.version as usize).is_some_and(|version| version.place != NONE);
+    if is_list { visible > read.version } else { visible != read.version }
+}
+
+/// A cycle for each read of a list that lacks the append of a visible transaction, a short one first; and whether the steps
+/// sufficed to find them all.
+///
+/// # Errors
+///
+/// It could not be decided whether there is one.
+pub(crate) fn missed_appends(
+    history: &Subhistory<'_, '_, '_>,
+    is_causal: bool,
+    steps: u64,
+) -> Result<(Vec<Vec<Step>>, bool), Exhausted> {
+    /// The first cycle is the shortest of this many.
+    const TRIED: usize = 64;
+    let (mut dag, inferences) = infer(history, is_causal, &Budget::default()).ok_or(Exhausted)?;
+    let tried = inferences
+        .iter()
+        .take(TRIED)
+        .map(|&inference| (inference.0, missed(history, &mut dag, inference).steps));
+    let Some((read, first)) = tried.min_by_key(|(_, cycle)| cycle.len()) else {
+        return Ok((Vec::new(), true));
+    };
+    let (mut cycles, mut blamed) = (vec![first], FxHashSet::from_iter([(read.reader, read.key)]));
+    for inference in inferences.into_iter().filter(|(read, _)| blamed.insert((read.reader, read.key))) {
+        if dag.work > steps {
+            return Ok((cycles, false));
+        }
+        cycles.push(missed(history, &mut dag, inference).steps);
+    }
+    Ok((cycles, true))
+}
+
+/// Decides causal consistency of registers, or else read atomic.
+pub(crate) fn decide(history: &Subhistory<'_, '_, '_>, is_causal: bool, budget: &Budget) -> Decision {
+    let Some((mut dag, inferences)) = infer(history, is_causal, budget) else { return Decision::Unknown };
+    if let Some(&inference) = inferences.iter().find(|(read, _)| read.version == NONE) {
+        return Decision::Refuted(vec![missed(history, &mut dag, inference)]);
+    }
+    let known = dag.edges.len();
+    for &(read, earlier) in &inferences {
+        let label = Label::new(Relation::Write, read.key);
+        dag.push(Edge { from: history.writer(earlier), to: history.writer(read.version), label });
+    }
+    let Err(cycle) = dag.sort(Vec::new()) else { return Decision::Satisfied };
+    let used = || cycle.iter().filter_map(|&id| Some(inferences[(id as usize).checked_sub(known)?]));
+    let edges: Vec<Edge> = cycle.iter().map(|&id| dag.edges[id as usize]).collect();
+    dag.truncate(known);
+    let mut cases: Vec<Case> = used().map(|inference| missed(history, &mut dag, inference)).collect();
+    cases.push(history.case(&edges, used().map(|(read, earlier)| (earlier, read.version))));
+    Decision::Refuted(cases)
+}
+
+/// The cycle that exists if an inference is false: the read missed a visible write.
+fn missed(history: &Subhistory<'_, '_, '_>, dag: &mut Dag, (read, visible): Inference) -> Case {
+    let writer = history.writer(visible);
+    let path = dag.path(writer, read.reader, |_| 1);
+    let mut cycle: Vec<Edge> = path.iter().map(|&id| dag.edges[id as usize]).collect();
+    cycle.push(Edge { from: read.reader, to: writer, label: Label::new(Relation::Anti, read.key) });
+    history.case(&cycle, (read.version != NONE).then_some((read.version, visible)))
+}
+
+fn atomic(history: &Subhistory<'_, '_, '_>, written: &Groups<u32, u32>) -> Vec<Inference> {
+    let key = |version: u32| history.versions[version as usize].key;
+    let mut inferences = Vec::new();
+    for reads in
+        history.reads.chunk_by(|one, other| one.reader == other.reader).filter(|reads| reads.len() > 1)
+    {
+        let mut writers = Vec::new();
+        for read in reads.iter().filter(|read| read.version != NONE) {
+            let earlier = history.versions[..read.version as usize].iter().rev();
+            let listed = earlier.take_while(|version| version.key == read.key && version.place != NONE);
+            writers.extend(listed.map(|version| version.writer).chain([history.writer(read.version)]));
+        }
+        writers.sort_unstable();
+        writers.dedup();
+        for versions in writers.into_iter().map(|writer| written.of(writer)) {
+            for &read in reads {
+                let last = versions[..versions.partition_point(|&version| key(version) <= read.key)].last();
+                let inference = last.filter(|&&last| key(last) == read.key).map(|&last| (read, last));
+                inferences.extend(inference.filter(|&inference| is_new(history, inference)));
+            }
+        }
+    }
+    inferences
+}
+
+/// For each member, a position after which no transaction both sees it and reads one of its keys.
+fn horizons(history: &Subhistory<'_, '_, '_>, dag: &Dag, order: &[u32]) -> Vec<u32> {
+    let (mut visible, mut last_reads) = (vec![0; order.len()], FxHashMap::<u32, u32>::default());
+    for read in &history.reads {
+        let position = dag.position[read.reader as usize];
+        visible[read.reader as usize] = position;
+        last_reads.entry(read.key).and_modify(|last| *last = position.max(*last)).or_insert(position);
+    }
+    for &node in order.iter().rev() {
+        visible[node as usize] =
+            dag.successors(node).map(|to| visible[to as usize]).fold(visible[node as usize], u32::max);
+    }
+    let mut horizons = vec![0; history.members.len()];
+    for version in &history.versions {
+        let (writer, last_read) =
+            (version.writer as usize, last_reads.get(&version.key).copied().unwrap_or(0));
+        horizons[writer] = last_read.min(visible[writer]).max(horizons[writer]);
+    }
+    horizons
+}
+
+/// None if the clocks and inferences do not fit in the memory budget.
+fn causal(
+    history: &Subhistory<'_, '_, '_>,
+    written: &Groups<u32, u32>,
+    dag: &Dag,
+    order: &[u32],
+    budget: &Budget,
+) -> Option<Vec<Inference>> {
+    // A clock has the time of the latest visible writer in each chain, or 0.
+    let time = |node: u32| dag.position[node as usize] + 1;
+    let entry = |clock: &[u32], chain: usize| clock.get(chain).copied().unwrap_or(0);
+    let key = |version: u32| history.versions[version as usize].key;
+    let horizons = horizons(history, dag, order);
+    let mut uses: Vec<usize> = (0..order.len() as u32).map(|node| dag.successors(node).count()).collect();
+    let reads: Vec<_> = history.reads.iter().map(|&read| (read.reader, read)).collect();
+    let reads = Groups::new(order.len(), &reads);
+    let (mut clocks, mut chains) = (vec![Vec::<u32>::new(); order.len()], Vec::<Vec<u32>>::new());
+    // For each key, the chains that write it, and their versions in order.
+    let mut writes: FxHashMap<u32, FxHashMap<usize, Vec<u32>>> = FxHashMap::default();
+    let (mut inferences, mut entries) = (Vec::new(), 0);
+    for &node in order {
+        let mut clock = vec![0; chains.len()];
+        for from in dag.predecessors(node) {
+            clock.iter_mut().zip(&clocks[from as usize]).for_each(|(own, &other)| *own = other.max(*own));
+        }
+        for &read in reads.of(node) {
+            let implied = clocks.get(history.writer(read.version) as usize).map_or(&[][..], Vec::as_slice);
+            for (&chain, versions) in writes.get(&read.key).into_iter().flatten() {
+                let visible =
+                    versions.partition_point(|&version| time(history.writer(version)) <= clock[chain]);
+                let latest = versions[..visible]
+                    .last()
+                    .filter(|&&last| time(history.writer(last)) > entry(implied, chain));
+                inferences.extend(
+                    latest.map(|&version| (read, version)).filter(|&inference| is_new(history, inference)),
+                );
+            }
+        }
+        for from in dag.predecessors(node) {
+            uses[from as usize] -= 1;
+            if uses[from as usize] == 0 {
+                entries -= std::mem::take(&mut clocks[from as usize]).len();
+            }
+        }
+        if uses[node as usize] == 0 {
+            continue;
+        }
+        if (node as usize) < history.members.len() && !written.of(node).is_empty() {
+            // Removing the writers that no longer matter frees their chains.
+            for (chain, writers) in chains.iter_mut().enumerate() {
+                while let Some(writer) =
+                    writers.pop_if(|writer| horizons[*writer as usize] <= dag.position[node as usize])
+                {
+                    for &version in written.of(writer) {
+                        writes.entry(key(version)).or_default().entry(chain).or_default().pop();
+                    }
+                }
+            }
+            let is_visible =
+                |&chain: &usize| chains[chain].last().is_none_or(|&last| time(last) <= clock[chain]);
+            let chain = (0..chains.len())
+                .filter(is_visible)
+                .max_by_key(|&chain| clock[chain])
+                .unwrap_or(chains.len());
+            if chain == chains.len() {
+                chains.push(Vec::new());
+                clock.push(0);
+            }
+            chains[chain].push(node);
+            clock[chain] = time(node);
+            for &version in written.of(node) {
+                writes.entry(key(version)).or_default().entry(chain).or_default().push(version);
+            }
+        }
+        entries += clock.len();
+        clocks[node as usize] = clock;
+        if (4 * entries + 48 * inferences.len()) as u64 > budget.bytes {
+            return None;
+        }
+    }
+    Some(inferences)
+}

@@ -1,0 +1,137 @@
+//! Values as numbers: four bytes each, that are equal where the values are.
+//!
+//! Most values in histories of transactions are small integers, and stand for themselves. Others are kept once, and numbered.
+
+use rustc_hash::FxHashMap;
+use serde_json::Value;
+
+use crate::history::Scalar;
+
+/// A value. The first bit tells what is kept from what stands for itself.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct Atom(u32);
+
+const KEPT: u32 = 1 << 31;
+
+/// The values that are no small integers.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Atoms {
+    kept: Vec<Value>,
+    texts: FxHashMap<Box<str>, Atom>,
+    others: FxHashMap<Value, Atom>,
+}
+
+impl Atom {
+    /// JSON's null.
+    pub(crate) const NULL: Self = Self(u32::MAX);
+
+    /// A place in a row of all small integers; behind all of them, if it is none.
+    pub(crate) fn place(self) -> usize {
+        self.0 as usize
+    }
+
+    pub(crate) fn is_null(self) -> bool {
+        self == Self::NULL
+    }
+}
+
+impl Atoms {
+    /// The atom of a value.
+    pub(crate) fn of(&mut self, value: &Value) -> Atom {
+        match value {
+            Value::Null => Atom::NULL,
+            Value::Number(number) if number.as_u64().is_some_and(|number| number < KEPT.into()) => {
+                Atom(number.as_u64().unwrap_or_default() as u32)
+            }
+            Value::String(text) => self.of_text(text),
+            _ => match self.others.get(value) {
+                Some(&known) => known,
+                None => {
+                    let atom = self.keep(value.clone());
+                    self.others.insert(value.clone(), atom);
+                    atom
+                }
+            },
+        }
+    }
+
+    /// The atom of a value in a packed step.
+    #[inline]
+    pub(crate) fn of_scalar(&mut self, scalar: Scalar<'_>) -> Atom {
+        match scalar {
+            Scalar::Integer(number) if (0..KEPT.into()).contains(&number) => Atom(number as u32),
+            Scalar::Integer(number) => self.of(&number.into()),
+            Scalar::Null => Atom::NULL,
+            Scalar::Text(text) => self.of_text(text),
+        }
+    }
+
+    fn of_text(&mut self, text: &str) -> Atom {
+        if let Some(&known) = self.texts.get(text) {
+            return known;
+        }
+        let atom = self.keep(text.into());
+        self.texts.insert(text.into(), atom);
+        atom
+    }
+
+    fn keep(&mut self, value: Value) -> Atom {
+        self.kept.push(value);
+        Atom(KEPT + self.kept.len() as u32 - 1)
+    }
+
+    /// Whether there are nearly more values than can be numbered.
+    pub(crate) fn is_full(&self) -> bool {
+        self.kept.len() > KEPT as usize / 2
+    }
+
+    /// The value of an atom.
+    pub(crate) fn value(&self, atom: Atom) -> Value {
+        match atom {
+            Atom::NULL => Value::Null,
+            Atom(number) if number < KEPT => number.into(),
+            Atom(kept) => self.kept[(kept - KEPT) as usize].clone(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn values_come_back_and_are_equal_where_they_were() {
+        let values = [
+            json!(null),
+            json!(0),
+            json!(-1),
+            json!((1_u64 << 31) - 1),
+            json!(1_u64 << 31),
+            json!(i64::MAX),
+            json!(i64::MIN),
+            json!(u64::MAX),
+            json!(1),
+            json!(1.0),
+            json!("1"),
+            json!("null"),
+            json!(""),
+            json!([]),
+            json!([1]),
+            json!({"a": 1}),
+            json!(true),
+        ];
+        let mut atoms = Atoms::default();
+        for (value, at) in values.iter().zip(0..) {
+            let atom = atoms.of(value);
+            assert_eq!(atoms.value(atom), *value);
+            let equal = (0..values.len()).filter(|&other| atoms.of(&values[other]) == atom);
+            assert_eq!(equal.collect::<Vec<_>>(), [at], "{value}");
+        }
+        let numbers = [0, -1, (1 << 31) - 1, 1 << 31, i64::MAX].map(Scalar::Integer);
+        for scalar in [Scalar::Null, Scalar::Text("1"), Scalar::Text("")].into_iter().chain(numbers) {
+            assert_eq!(atoms.of_scalar(scalar), atoms.of(&scalar.into()), "{scalar:?}");
+        }
+    }
+}

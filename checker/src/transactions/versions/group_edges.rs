@@ -1,0 +1,91 @@
+//! Everybody but one: how each member of a group comes before all others, without an edge for every pair.
+//!
+//! Who read all that there was to see of a key comes before everyone who wrote what nobody saw. Often the reader is one of
+//! them. Two rows of joints solve that: one passes on to the members before a place, the other to those behind it.
+
+use crate::transactions::graph::{Edges, Relation};
+
+/// The groups of all keys.
+pub(crate) struct Rest {
+    /// Of each key, where its members begin; and where the last one's end.
+    starts: Vec<u32>,
+    members: Vec<u32>,
+    /// Of each member, the joint that leads to it and to all before it.
+    up_to: Vec<u32>,
+    /// Of each member, the joint that leads to it and to all behind it.
+    from: Vec<u32>,
+}
+
+/// Makes the joints for groups of transactions: pairs of a key and a member, sorted, each once.
+pub(crate) fn everybody_else(keys: usize, pairs: &[(u32, u32)], edges: &mut Edges) -> Rest {
+    let mut starts = vec![0_u32; keys + 1];
+    for &(key, _) in pairs {
+        starts[key as usize + 1] += 1;
+    }
+    for key in 0..keys {
+        starts[key + 1] += starts[key];
+    }
+    let mut row = |pairs: &mut dyn Iterator<Item = &(u32, u32)>| {
+        let (mut last, mut row) = (None, Vec::new());
+        for &(key, member) in pairs {
+            let joint = edges.joint();
+            edges.add(joint, member, Relation::On, key);
+            if let Some((_, before)) = last.filter(|&(of, _)| of == key) {
+                edges.add(joint, before, Relation::On, key);
+            }
+            last = Some((key, joint));
+            row.push(joint);
+        }
+        row
+    };
+    let up_to = row(&mut pairs.iter());
+    let mut from = row(&mut pairs.iter().rev());
+    from.reverse();
+    Rest { starts, members: pairs.iter().map(|&(_, member)| member).collect(), up_to, from }
+}
+
+impl Rest {
+    /// Adds that a transaction did not see what the members of a key's group wrote, itself aside.
+    pub(crate) fn after(&self, edges: &mut Edges, who: u32, key: u32, missed: Relation) {
+        let (start, end) = (self.starts[key as usize] as usize, self.starts[key as usize + 1] as usize);
+        let mut miss = |joint: Option<&u32>| {
+            if let Some(&joint) = joint {
+                edges.add(who, joint, missed, key);
+            }
+        };
+        match self.members[start..end].binary_search(&who) {
+            Ok(place) => {
+                miss(self.up_to[start..start + place].last());
+                miss(self.from[start + place + 1..end].first());
+            }
+            Err(_) => miss(self.up_to[start..end].last()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::transactions::graph::Graph;
+
+    #[test]
+    fn each_member_comes_before_all_others_and_a_stranger_before_everybody() {
+        let pairs: Vec<(u32, u32)> = vec![(0, 1), (0, 3), (0, 4), (0, 6), (2, 5)];
+        for who in 0..8 {
+            let mut edges = Edges::new(8);
+            let rest = everybody_else(3, &pairs, &mut edges);
+            rest.after(&mut edges, who, 0, Relation::Anti);
+            rest.after(&mut edges, who, 1, Relation::Anti);
+            let graph = Graph::new(&edges);
+            let (mut open, mut found) = (vec![who], Vec::new());
+            while let Some(node) = open.pop() {
+                for &(to, _) in graph.from(node) {
+                    if to < 8 { found.push(to) } else { open.push(to) }
+                }
+            }
+            found.sort_unstable();
+            let expected: Vec<u32> = [1, 3, 4, 6].into_iter().filter(|&member| member != who).collect();
+            assert_eq!(found, expected, "{who}");
+        }
+    }
+}
