@@ -162,7 +162,7 @@ fn the_store_asks_its_world_and_nobody_else() {
         // openraft wants a handle for each task that it begins.
         ("leader/runtime.rs", "tokio::spawn"),
         // A secret, and what proves that somebody knows it, must not follow from a seed.
-        ("peer/greeting.rs", "rand::random"),
+        ("peer/handshake.rs", "rand::random"),
         ("peer/secret.rs", "rand::random"),
     ]);
     let mut found = BTreeSet::new();

@@ -7,50 +7,25 @@
 //! projections and returned values are worked out here, above the trait, so that a replication style only has to keep
 //! items. [`memory`] is the simplest backend.
 
-mod account;
-mod alter;
 mod arn;
 pub mod backend;
-mod backups;
-mod batch;
-mod body;
-mod bounds;
-mod capacity;
-mod collection;
-mod constraint;
-mod definition;
-mod description;
-mod draft;
 pub mod error;
 pub mod extension;
 pub(crate) mod features;
-mod global_tables;
-mod items;
-mod legacy;
+pub(crate) mod handlers;
 pub mod memory;
-mod on_demand;
 mod operations;
-mod pages;
-mod parameters;
-mod record;
-mod reply;
-mod serialization;
+pub(crate) mod request;
+pub(crate) mod response;
 pub mod server;
-mod signature;
-mod start_key;
-mod statements;
-mod streams;
-mod tables;
-mod tags;
 pub(crate) mod throttling;
-mod time_to_live;
-mod transactions;
+pub(crate) mod transport;
 
 pub use backend::{Ask, Backend, BackendError, Consistency};
-pub use bounds::Bounds;
 pub use features::Features;
 pub use memory::MemoryBackend;
 pub use server::{Service, Status, serve};
+pub use transport::client_limits::Bounds;
 
 #[allow(deprecated)]
 pub use crate::deprecated::serve_connection;

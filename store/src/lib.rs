@@ -18,7 +18,6 @@
 
 pub mod admin;
 pub mod api;
-mod archive;
 pub mod bugs;
 mod cells;
 pub mod deployment;

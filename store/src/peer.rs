@@ -5,7 +5,7 @@
 //! answered is the business of the store's style, which gives a [`Service`].
 //!
 //! Strangers can connect too. Before anything else is said, both sides prove that they know the cluster's secret
-//! ([`greeting`]); nothing that comes before is decoded, and it holds next to nothing.
+//! ([`handshake`]); nothing that comes before is decoded, and it holds next to nothing.
 //!
 //! The network may be cut at any moment in a way that swallows bytes silently, so a connection that
 //! looks alive proves nothing. While calls are open a link wants to hear something, if only the
@@ -18,7 +18,7 @@
 
 mod connector;
 mod frame;
-mod greeting;
+mod handshake;
 mod link;
 mod listener;
 mod secret;
@@ -30,7 +30,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use connector::Connector;
-pub use greeting::Identity;
+pub use handshake::Identity;
 pub use link::{Link, Links};
 pub(crate) use listener::GREETINGS;
 pub use listener::serve;

@@ -11,31 +11,22 @@
 //!
 //! Each of these is a type with a state of its own; [`member`] makes them and gives each what it needs.
 
-mod anti_entropy;
-mod balance;
 pub mod catalogue;
 mod cluster;
-mod coordinator;
-mod extension;
-mod handoff;
 pub mod hints;
 pub mod member;
 pub mod membership;
 pub mod merkle;
 pub mod options;
-mod pager;
 mod peers;
-mod reader;
-mod reconciler;
+pub(crate) mod placement;
+pub(crate) mod rebalance;
+pub(crate) mod repair;
 pub mod replica;
+pub(crate) mod requests;
 pub mod ring;
-mod roster;
 mod service;
 pub mod store;
 mod tables;
-mod tombstones;
-mod topology;
-mod transfer;
 pub mod version;
-mod view;
 pub mod wire;

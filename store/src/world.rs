@@ -10,16 +10,16 @@
 //! What a part must never do: keep global state, or reach around another part (a disk that asks the
 //! host for the time, a clock that draws randomness).
 
+mod acceptor;
 mod clock;
 mod clock_page;
 mod disk;
-mod door;
 mod extents;
 mod host_disk;
 mod http_timer;
 mod manual_clock;
+mod memory_disk;
 mod net;
-mod platter;
 mod rng;
 mod sim_disk;
 mod sim_net;
@@ -28,10 +28,10 @@ mod volatile_disk;
 
 use std::sync::Arc;
 
+pub(crate) use acceptor::Seldom;
 pub use clock::{Clock, HostClock, Mono, WallNanos};
 pub use clock_page::{ClockPage, ClockPageError};
 pub use disk::{Disk, DiskFile, DiskLock, OpenMode};
-pub(crate) use door::Seldom;
 pub use host_disk::HostDisk;
 pub(crate) use http_timer::HttpTimer;
 pub use manual_clock::ManualClock;

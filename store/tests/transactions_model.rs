@@ -2,7 +2,7 @@
 //!
 //! Each partition has one item. Every step that somebody can take is taken from every state, in every order: a coordinator
 //! goes on, or dies before or after it has sent something; what it has sent arrives at any later time, or never; partitions lose
-//! their patience at any time, also with those who are alive. What partitions do is what `leader/ledger.rs` does.
+//! their patience at any time, also with those who are alive. What partitions do is what `leader/state_machine/participant.rs` does.
 //!
 //! Left out are replication (an entry of a partition's log is one step, and never lost), tokens, tables that come and go, and
 //! transactions within one partition, which are one step.

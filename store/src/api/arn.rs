@@ -6,11 +6,11 @@ use crate::item::Stream;
 
 tokio::task_local! {
     /// The region of the node that serves the current request. Errors name ARNs too, and serde gives them no context.
-    pub(super) static REGION: Option<Arc<str>>;
+    pub(crate) static REGION: Option<Arc<str>>;
 }
 
 /// The region that the store says it is in.
-pub(super) fn region() -> Arc<str> {
+pub(crate) fn region() -> Arc<str> {
     REGION.try_with(Clone::clone).ok().flatten().unwrap_or_else(|| Arc::from("us-east-1"))
 }
 /// The account to which all that is in the store belongs.
@@ -19,11 +19,11 @@ const ACCOUNT: &str = "123456789012";
 const DAY_MS: u64 = 24 * 3600 * 1000;
 
 /// The shortest name that a table can have.
-pub(super) const SHORTEST_TABLE_NAME: usize = 3;
+pub(crate) const SHORTEST_TABLE_NAME: usize = 3;
 
 /// A name that says nothing to this store.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum WrongArn {
+pub(crate) enum WrongArn {
     /// It is no name of a table.
     #[error("Invalid TableArn: Invalid ResourceArn provided as input {0}")]
     NoTable(String),
@@ -40,21 +40,21 @@ pub(super) enum WrongArn {
 }
 
 /// The name of a table.
-pub(super) fn of_table(table: &str) -> String {
+pub(crate) fn of_table(table: &str) -> String {
     format!("arn:aws:dynamodb:{}:{ACCOUNT}:table/{table}", region())
 }
 
-pub(super) fn of_backup(table: &str, id: &str) -> String {
+pub(crate) fn of_backup(table: &str, id: &str) -> String {
     format!("{}/backup/{id}", of_table(table))
 }
 
 /// The name of a stream, which is told from others of its table by the time when it began.
-pub(super) fn of_stream(table: &str, stream: &Stream) -> String {
+pub(crate) fn of_stream(table: &str, stream: &Stream) -> String {
     format!("{}/stream/{}", of_table(table), label(stream))
 }
 
 /// What tells a stream from others of its table: `2026-12-19T23:54:39.123`.
-pub(super) fn label(stream: &Stream) -> String {
+pub(crate) fn label(stream: &Stream) -> String {
     let (days, ms) = (stream.created_ms / DAY_MS, stream.created_ms % DAY_MS);
     // Civil days from a number of days, by H. Hinnant: years begin in March, so that the odd day is the last one.
     let days = days + 719_468;
@@ -72,7 +72,7 @@ pub(super) fn label(stream: &Stream) -> String {
 ///
 /// # Errors
 /// See [`WrongArn`].
-pub(super) fn read<'a>(arn: &'a str, operation: &str) -> Result<(&'a str, Option<&'a str>), WrongArn> {
+pub(crate) fn read<'a>(arn: &'a str, operation: &str) -> Result<(&'a str, Option<&'a str>), WrongArn> {
     let wrong = || WrongArn::NoTable(arn.to_owned());
     let mut parts = arn.strip_prefix("arn:aws:dynamodb:").ok_or_else(wrong)?.splitn(3, ':').skip(1);
     let (account, resource) = parts.next().zip(parts.next()).ok_or_else(wrong)?;
@@ -91,7 +91,7 @@ pub(super) fn read<'a>(arn: &'a str, operation: &str) -> Result<(&'a str, Option
 ///
 /// # Errors
 /// See [`WrongArn`]. The ARN of an index or a stream names no table.
-pub(super) fn table_name(given: &str) -> Result<&str, WrongArn> {
+pub(crate) fn table_name(given: &str) -> Result<&str, WrongArn> {
     if !given.starts_with("arn:") {
         return Ok(given);
     }

@@ -212,7 +212,7 @@ impl ApiError {
     }
 
     /// Its code in responses that carry several errors.
-    pub(super) fn code(&self) -> &'static str {
+    pub(crate) fn code(&self) -> &'static str {
         if self.is_throttling() {
             "ThrottlingError"
         } else if NamedException::split(&self.message).is_some() {
@@ -224,12 +224,12 @@ impl ApiError {
     }
 
     /// What the client is told.
-    pub(super) fn text(&self) -> &str {
+    pub(crate) fn text(&self) -> &str {
         NamedException::split(&self.message).map_or(&self.message, |(_, text)| text)
     }
 
     /// The error of a step that followed a change. It must not look like a rejection.
-    pub(super) fn after_success(error: &BackendError) -> Self {
+    pub(crate) fn after_success(error: &BackendError) -> Self {
         Self::new(
             Exception::InternalServerError,
             format!("the change was made, but cannot be described: {error}"),
@@ -276,7 +276,7 @@ impl ApiError {
 
     /// The same error; that of an insertion where there is such an item has a name of its own.
     #[must_use]
-    pub(super) fn of_insertion(self, inserts: bool) -> Self {
+    pub(crate) fn of_insertion(self, inserts: bool) -> Self {
         if !inserts || self.exception != Exception::ConditionalCheckFailed {
             return self;
         }

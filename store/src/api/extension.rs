@@ -31,7 +31,7 @@ pub const TIMESTAMP_HEADER: HeaderName = HeaderName::from_static("x-growler-time
 
 /// The extension's headers of one request, each well-formed.
 #[derive(Debug, Default)]
-pub(super) struct Asked {
+pub(crate) struct Asked {
     r: Option<u32>,
     w: Option<u32>,
     context: Option<String>,
@@ -44,7 +44,7 @@ impl Asked {
     ///
     /// # Errors
     /// A ValidationException that names the header which is not as it must be.
-    pub(super) fn read(headers: &HeaderMap) -> Result<Self, ApiError> {
+    pub(crate) fn read(headers: &HeaderMap) -> Result<Self, ApiError> {
         let mut asked = Self::default();
         if let Some(quorum) = text(headers, &QUORUM_HEADER)? {
             asked.read_quorum(quorum)?;
@@ -80,7 +80,7 @@ impl Asked {
     }
 
     /// What a GetItem asks for.
-    pub(super) fn of_read(self) -> Result<Ask, ApiError> {
+    pub(crate) fn of_read(self) -> Result<Ask, ApiError> {
         if self.context.is_some() {
             return Err(misplaced(&CONTEXT_HEADER, "PutItem, DeleteItem and UpdateItem"));
         }
@@ -89,13 +89,13 @@ impl Asked {
     }
 
     /// What a write asks for; `old_image`: its answer shows the item as it was.
-    pub(super) fn of_write(self, old_image: bool) -> Result<Ask, ApiError> {
+    pub(crate) fn of_write(self, old_image: bool) -> Result<Ask, ApiError> {
         self.refuse_flags()?;
         Ok(Ask { r: self.r, w: self.w, context: self.context, old_image, ..Ask::default() })
     }
 
     /// Operations on several items take none.
-    pub(super) fn of_several(self) -> Result<(), ApiError> {
+    pub(crate) fn of_several(self) -> Result<(), ApiError> {
         if self.r.is_some() || self.w.is_some() {
             return Err(misplaced(&QUORUM_HEADER, "GetItem, PutItem, DeleteItem and UpdateItem"));
         }
@@ -145,7 +145,7 @@ fn misplaced(name: &HeaderName, operations: &str) -> ApiError {
 }
 
 /// Puts what an answer says into its headers.
-pub(super) fn write(extension: &Extension, headers: &mut HeaderMap) {
+pub(crate) fn write(extension: &Extension, headers: &mut HeaderMap) {
     // a map of strings and numbers always has a JSON form
     let clock = serde_json::to_string(&extension.clock).unwrap_or_default();
     let timestamp = extension.timestamp.as_ref().map(|at| format!("{},{}", at.ns, at.node));

@@ -124,7 +124,7 @@ impl NamedException {
     }
 
     /// The name and the text in a message that [`error`](Self::error) made.
-    pub(super) fn split(message: &str) -> Option<(&str, &str)> {
+    pub(crate) fn split(message: &str) -> Option<(&str, &str)> {
         message.strip_prefix(Self::MARK)?.split_once(Self::MARK)
     }
 }

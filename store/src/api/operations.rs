@@ -6,12 +6,12 @@ use super::backend::Backend;
 use super::error::{ApiError, Exception};
 use super::extension::Asked;
 use super::features::Features;
-use super::reply::Reply;
-use super::serialization::read;
-use super::{
-    account, alter, backups, batch, items, pages, statements, streams, tables, tags, time_to_live,
-    transactions,
+use super::handlers::{
+    account, backups, batch, items, query_scan, statements, streams, tables, tags, time_to_live,
+    transactions, update_table,
 };
+use super::request::serialization::read;
+use super::response::reply::Reply;
 
 /// What every `X-Amz-Target` starts with: the API's version.
 const TARGET_PREFIX: &str = "DynamoDB_20120810.";
@@ -20,7 +20,7 @@ const STREAMS_PREFIX: &str = "DynamoDBStreams_20120810.";
 
 /// The operations of the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Operation {
+pub(crate) enum Operation {
     CreateTable,
     DescribeTable,
     ListTables,
@@ -55,7 +55,7 @@ pub(super) enum Operation {
 
 impl Operation {
     /// The operation that an `X-Amz-Target` names.
-    pub(super) fn from_target(target: &str) -> Result<Self, ApiError> {
+    pub(crate) fn from_target(target: &str) -> Result<Self, ApiError> {
         if let Some(operation) = target.strip_prefix(STREAMS_PREFIX).and_then(Self::of_streams) {
             return Ok(operation);
         }
@@ -111,7 +111,7 @@ impl Operation {
     }
 
     /// Runs the operation. Only those on items look at the extension's headers.
-    pub(super) async fn run(
+    pub(crate) async fn run(
         self,
         backend: &dyn Backend,
         features: &Features,
@@ -131,8 +131,8 @@ impl Operation {
             Self::GetItem => items::get_item(backend, read(body)?, asked()?).await,
             Self::DeleteItem => items::delete_item(backend, read(body)?, asked()?).await,
             Self::UpdateItem => items::update_item(backend, read(body)?, asked()?).await,
-            Self::Query => pages::query(backend, read(body)?).await,
-            Self::Scan => pages::scan(backend, read(body)?).await,
+            Self::Query => query_scan::query(backend, read(body)?).await,
+            Self::Scan => query_scan::scan(backend, read(body)?).await,
             Self::BatchGetItem => batch::batch_get_item(backend, read(body)?).await,
             Self::BatchWriteItem => batch::batch_write_item(backend, read(body)?).await,
             Self::ExecuteStatement => statements::execute_statement(backend, read(body)?).await,
@@ -142,7 +142,7 @@ impl Operation {
             Self::ExecuteTransaction => transactions::execute_transaction(backend, read(body)?).await,
             Self::DescribeLimits => account::describe_limits(),
             Self::DescribeEndpoints => account::describe_endpoints(headers),
-            Self::UpdateTable => alter::update_table(backend, features, read(body)?).await,
+            Self::UpdateTable => update_table::update_table(backend, features, read(body)?).await,
             Self::Backups(operation) => Box::pin(operation.run(backend, features, body)).await,
             Self::TagResource => tags::tag_resource(backend, read(body)?).await,
             Self::UntagResource => tags::untag_resource(backend, read(body)?).await,

@@ -32,15 +32,18 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use super::arn;
 use super::backend::{Backend, Extension};
-use super::body::{Bodies, NoBody};
-use super::bounds::Bounds;
 use super::error::ApiError;
 use super::extension;
 use super::features::Features;
+use super::handlers::global_tables;
 use super::operations::Operation;
-use super::reply::Reply;
-use super::{arn, global_tables, serialization, signature};
+use super::request::serialization;
+use super::response::reply::Reply;
+use super::transport::body::{Bodies, NoBody};
+use super::transport::client_limits::Bounds;
+use super::transport::signature;
 use crate::world::{BoxStream, Clock, HttpTimer, Listener, Seldom, Spawn};
 
 #[allow(deprecated)]

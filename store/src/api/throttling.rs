@@ -30,14 +30,14 @@ impl Throttled {
     }
 
     /// The limit, and the table's name.
-    pub(super) fn limit(&self) -> (Limit, &str) {
+    pub(crate) fn limit(&self) -> (Limit, &str) {
         let marked = |(limit, suffix)| Some((limit, self.table.strip_suffix(suffix)?));
         let found = [(Limit::OnDemand, ON_DEMAND), (Limit::Queue, QUEUE)].into_iter().find_map(marked);
         found.unwrap_or((Limit::Provisioned, &self.table))
     }
 
     /// What the client is told.
-    pub(super) fn message(&self) -> String {
+    pub(crate) fn message(&self) -> String {
         match self.limit().0 {
             Limit::Provisioned => self.to_string(),
             Limit::OnDemand => {

@@ -15,7 +15,7 @@
 mod backend;
 mod buffer;
 mod keys;
-mod moment;
+mod read_view;
 mod rows;
 mod seed;
 mod snapshot;
@@ -35,7 +35,7 @@ pub(crate) use self::seed::{Seeded, Seeder};
 pub use self::snapshot::GroupSnapshot;
 
 use self::backend::Backend;
-use self::moment::{FileTables, Moment};
+use self::read_view::{FileTables, Moment};
 use super::spool::Chunks;
 use super::{EngineError, GroupId};
 use crate::world::{Disk, OpenMode, Spawn};

@@ -13,12 +13,12 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::command::{Command, Reply, TableEntry, TableId};
-use super::control::CONTROL_TABLE;
-use super::map::PartitionMap;
-use super::transaction::{Part, Prepared};
-use super::usage::{Account, Resource};
-use super::wire::{GroupId, Operation, Outcome};
+use super::protocol::command::{Command, Reply, TableEntry, TableId};
+use super::protocol::control::CONTROL_TABLE;
+use super::protocol::map::PartitionMap;
+use super::protocol::transaction::{Part, Prepared};
+use super::protocol::usage::{Account, Resource};
+use super::protocol::wire::{GroupId, Operation, Outcome};
 use crate::api::throttling::Limit;
 use crate::bugs::{Bug, Bugs};
 use crate::item::index::IndexId;
@@ -28,10 +28,10 @@ use crate::mutation::{Action, Mutation, MutationRefused, Throttled};
 use crate::world::{Clock, Mono};
 
 /// Tables by number.
-pub(super) type Entries = BTreeMap<TableId, TableEntry>;
+pub(crate) type Entries = BTreeMap<TableId, TableEntry>;
 
 /// The buckets of the partitions that a node serves.
-pub(super) struct Admission {
+pub(crate) struct Admission {
     clock: Arc<dyn Clock>,
     map: watch::Receiver<Arc<PartitionMap>>,
     /// The units a second of each table and index.
@@ -43,7 +43,7 @@ pub(super) struct Admission {
 }
 
 /// What a request will have to pay for.
-pub(super) enum Bill {
+pub(crate) enum Bill {
     /// What it reads.
     Read(TableId, Option<IndexId>),
     /// What it writes; and the item that it brings, if that comes whole.
@@ -53,7 +53,7 @@ pub(super) enum Bill {
 }
 
 impl Admission {
-    pub(super) fn new(
+    pub(crate) fn new(
         clock: Arc<dyn Clock>,
         map: watch::Receiver<Arc<PartitionMap>>,
         capacity: u32,
@@ -76,7 +76,7 @@ impl Admission {
     }
 
     /// Whose capacity a request lacks, if any.
-    pub(super) fn lacks(&self, group: GroupId, tables: &Entries, bill: &Bill) -> Option<Throttled> {
+    pub(crate) fn lacks(&self, group: GroupId, tables: &Entries, bill: &Bill) -> Option<Throttled> {
         let is_empty = |resource: &Resource| self.change((*resource, group), 0.0) <= 0.0;
         let resource = bill.resources(tables).into_iter().find(is_empty)?;
         if self.bugs.has(Bug::RejectionsCharged) {
@@ -86,7 +86,7 @@ impl Admission {
     }
 
     /// Has a request pay what it took, at some price.
-    pub(super) fn charge(&self, group: GroupId, tables: &Entries, bill: Bill, outcome: &Outcome, price: f64) {
+    pub(crate) fn charge(&self, group: GroupId, tables: &Entries, bill: Bill, outcome: &Outcome, price: f64) {
         for (resource, units) in bill.costs(tables, outcome) {
             self.change((resource, group), -units * price);
         }
@@ -94,7 +94,7 @@ impl Admission {
 }
 
 /// A partition's part of the hash space. One that this node has not heard of yet counts as an average one.
-pub(super) fn share(map: &PartitionMap, group: GroupId) -> f64 {
+pub(crate) fn share(map: &PartitionMap, group: GroupId) -> f64 {
     match map.partitions.get(&group) {
         Some(partition) => ((partition.range.1 - partition.range.0) as f64 + 1.0) / u64::MAX as f64,
         None => 1.0 / map.open().count() as f64,
@@ -102,13 +102,13 @@ pub(super) fn share(map: &PartitionMap, group: GroupId) -> f64 {
 }
 
 /// The error for a resource that has no capacity left.
-pub(super) fn throttled(limit: Limit, table: &TableEntry, resource: Resource) -> Throttled {
+pub(crate) fn throttled(limit: Limit, table: &TableEntry, resource: Resource) -> Throttled {
     let index = table.schema.extras.indexes().find(|index| Some(index.id) == resource.index);
     Throttled::by(limit, &table.schema.name, index.map(|index| index.name.clone()), resource.reads)
 }
 
 /// The units of a write, for the table first and then for each global index.
-pub(super) fn write_costs(
+pub(crate) fn write_costs(
     tables: &Entries,
     table: TableId,
     old: Option<&Item>,
@@ -127,7 +127,7 @@ pub(super) fn write_costs(
 }
 
 /// The item that a mutation brings whole.
-pub(super) fn put(mutation: &Mutation) -> Option<&Item> {
+pub(crate) fn put(mutation: &Mutation) -> Option<&Item> {
     match &mutation.action {
         Action::Put(item) => Some(item),
         _ => None,
@@ -136,7 +136,7 @@ pub(super) fn put(mutation: &Mutation) -> Option<&Item> {
 
 impl Bill {
     /// What an operation will have to pay for, if it is a client's.
-    pub(super) fn of(operation: &Operation) -> Option<Self> {
+    pub(crate) fn of(operation: &Operation) -> Option<Self> {
         match operation {
             Operation::Get { table, .. } if *table != CONTROL_TABLE => Some(Self::Read(*table, None)),
             Operation::Range(range) => Some(Self::Read(range.table, range.index)),
@@ -158,7 +158,7 @@ impl Bill {
     }
 
     /// What must have capacity left. A write needs its table, and then each of the global indexes.
-    pub(super) fn resources(&self, tables: &Entries) -> Vec<Resource> {
+    pub(crate) fn resources(&self, tables: &Entries) -> Vec<Resource> {
         let read = |table, index| Resource { table, index, reads: true };
         let write = |table: TableId| {
             let indexes = tables.get(&table).into_iter().flat_map(|entry| &entry.schema.extras.global);
@@ -176,7 +176,7 @@ impl Bill {
     }
 
     /// The units that the request took.
-    pub(super) fn costs(self, tables: &Entries, outcome: &Outcome) -> Vec<(Resource, f64)> {
+    pub(crate) fn costs(self, tables: &Entries, outcome: &Outcome) -> Vec<(Resource, f64)> {
         let read = |table, index, bytes| vec![(Resource { table, index, reads: true }, read_units(bytes))];
         match (self, outcome) {
             (Self::Read(table, index), Outcome::Item(item)) => {
@@ -202,7 +202,7 @@ impl Bill {
 }
 
 /// The response to an operation for which there is no capacity.
-pub(super) fn refusal(operation: &Operation, throttled: Throttled) -> Outcome {
+pub(crate) fn refusal(operation: &Operation, throttled: Throttled) -> Outcome {
     match operation {
         Operation::Propose(Command::Write { .. }) => {
             Outcome::Applied(Reply::Written(Err(MutationRefused::Throttled(throttled))))

@@ -20,13 +20,13 @@ use self::allocator::Allocator;
 use self::buckets::Buckets;
 use self::queue::{Queue, Slot};
 use super::admission::{Bill, Entries, put, share, throttled, write_costs};
-use super::catalogue::by_name;
-use super::command::TableId;
-use super::message::Message;
+use super::protocol::cluster_message::Message;
+use super::protocol::command::TableId;
+use super::protocol::usage::{Account, Grants, Report, Resource};
+use super::protocol::wire::{CATALOGUE, GroupId, Operation, Outcome};
 use super::route::Router;
+use super::state_machine::catalogue::by_name;
 use super::tables::Tables;
-use super::usage::{Account, Grants, Report, Resource};
-use super::wire::{CATALOGUE, GroupId, Operation, Outcome};
 use crate::api::backend::{Together, Transaction};
 use crate::api::throttling::Limit;
 use crate::api::{BackendError, Consistency};
@@ -41,7 +41,7 @@ use crate::world::Clock;
 const ROUND: Duration = Duration::from_millis(250);
 
 /// A node's admission control.
-pub(super) struct Capacity {
+pub(crate) struct Capacity {
     clock: Arc<dyn Clock>,
     router: Arc<Router>,
     tables: Arc<Tables>,
@@ -53,7 +53,7 @@ pub(super) struct Capacity {
 }
 
 /// An admitted request. It has paid the least that it can cost, and holds a slot until it is dropped.
-pub(super) struct Ticket<'a> {
+pub(crate) struct Ticket<'a> {
     capacity: &'a Capacity,
     _slot: Slot<'a>,
     prepaid: Vec<(Account, f64)>,
@@ -62,7 +62,7 @@ pub(super) struct Ticket<'a> {
 }
 
 impl Capacity {
-    pub(super) fn new(
+    pub(crate) fn new(
         clock: Arc<dyn Clock>,
         router: Arc<Router>,
         tables: Arc<Tables>,
@@ -87,7 +87,7 @@ impl Capacity {
     }
 
     /// Admits an operation on one partition.
-    pub(super) async fn admit(
+    pub(crate) async fn admit(
         &self,
         table: &str,
         hash: u64,
@@ -114,7 +114,7 @@ impl Capacity {
     }
 
     /// Admits a whole transaction. It is priced by its request, since its outcome need not show the items.
-    pub(super) async fn admit_writes(&self, transaction: &Transaction) -> Result<Ticket<'_>, BackendError> {
+    pub(crate) async fn admit_writes(&self, transaction: &Transaction) -> Result<Ticket<'_>, BackendError> {
         let mut prepaid = Vec::new();
         if let Some(tables) = self.enforced() {
             for mutation in &transaction.mutations {
@@ -133,7 +133,7 @@ impl Capacity {
     }
 
     /// Admits a transaction that reads.
-    pub(super) async fn admit_reads(
+    pub(crate) async fn admit_reads(
         &self,
         keys: &[(String, PrimaryKey)],
     ) -> Result<Ticket<'_>, BackendError> {
@@ -197,7 +197,7 @@ impl Capacity {
     }
 
     /// Responds to a node's report, as the catalogue's leader.
-    pub(super) fn allocate(&self, report: Report) -> Result<Grants, BackendError> {
+    pub(crate) fn allocate(&self, report: Report) -> Result<Grants, BackendError> {
         if !self.router.leads(CATALOGUE) {
             return Err(BackendError::Unavailable(String::from("this node does not lead the catalogue")));
         }
@@ -213,7 +213,7 @@ impl Capacity {
     }
 
     /// Reports use and scales tables, as far as the settings ask for it, for as long as it is polled.
-    pub(super) async fn run(&self) {
+    pub(crate) async fn run(&self) {
         match &self.options.scaling {
             Some(bounds) => join(self.report(), self.scale(bounds)).await.0,
             None if self.options.per_table => self.report().await,
@@ -288,7 +288,7 @@ fn refund(paid: &[(Account, f64)]) -> impl Iterator<Item = (Account, f64)> {
 
 impl Ticket<'_> {
     /// Pays the rest of what an operation took.
-    pub(super) fn settle(self, outcome: &Outcome) {
+    pub(crate) fn settle(self, outcome: &Outcome) {
         let Some((bill, group, price)) = self.open else { return };
         let costs = bill.costs(&self.capacity.tables.copy(), outcome).into_iter();
         let costs = costs.map(|(resource, units)| ((resource, group), units * price));
@@ -296,7 +296,7 @@ impl Ticket<'_> {
     }
 
     /// Pays the rest of what a transaction read.
-    pub(super) fn settle_reads(self, read: &Together) {
+    pub(crate) fn settle_reads(self, read: &Together) {
         if let Together::Items(items) = read
             && !self.prepaid.is_empty()
         {

@@ -4,37 +4,37 @@ use std::sync::Arc;
 
 use futures_util::future::{OptionFuture, join3};
 
-use super::archiver::Archiver;
-use super::command::{TableEntry, TableState};
-use super::global_tables::GlobalTables;
-use super::regions::Regions;
-use super::replica_service::ReplicaService;
-use super::replicator::Replicator;
-use super::restorer::Restorer;
+use super::backup::archiver::Archiver;
+use super::backup::restorer::Restorer;
+use super::global::lifecycle::GlobalTables;
+use super::global::regions::Regions;
+use super::global::replica_service::ReplicaService;
+use super::global::replicator::Replicator;
+use super::global::strong::StrongTables;
+use super::protocol::command::{TableEntry, TableState};
 use super::route::Router;
-use super::splitter::Splitter;
-use super::strong::StrongTables;
 use super::tables::Tables;
+use super::topology::splitter::Splitter;
 use crate::api::backend::TableStatus;
 use crate::api::{BackendError, Features};
-use crate::archive::Archive;
 use crate::deployment::Deployment;
 use crate::item::global::ReplicaState;
+use crate::leader::backup::archive::Archive;
 use crate::peer::Connector;
 
 /// Global tables and backups on one node.
 #[derive(Default)]
-pub(super) struct Extensions {
+pub(crate) struct Extensions {
     region: Option<Arc<str>>,
-    pub(super) global_tables: Option<Arc<GlobalTables>>,
-    pub(super) replicator: Option<Replicator>,
-    pub(super) strong: Option<StrongTables>,
+    pub(crate) global_tables: Option<Arc<GlobalTables>>,
+    pub(crate) replicator: Option<Replicator>,
+    pub(crate) strong: Option<StrongTables>,
     archiver: Option<Arc<Archiver>>,
     restorer: Option<Restorer>,
 }
 
 impl Extensions {
-    pub(super) fn new(
+    pub(crate) fn new(
         name: &str,
         deployment: &Deployment,
         connector: &Connector,
@@ -70,7 +70,7 @@ impl Extensions {
         all
     }
 
-    pub(super) fn features(&self) -> Features {
+    pub(crate) fn features(&self) -> Features {
         Features {
             region: self.region.clone(),
             global_tables: self.global_tables.clone().map(|all| all as _),
@@ -79,14 +79,14 @@ impl Extensions {
     }
 
     /// Does the work of the catalogue's leader, for as long as it is polled.
-    pub(super) async fn run(&self) {
+    pub(crate) async fn run(&self) {
         let global_tables = OptionFuture::from(self.global_tables.as_deref().map(GlobalTables::run));
         let archiver = OptionFuture::from(self.archiver.as_deref().map(Archiver::run));
         join3(global_tables, archiver, OptionFuture::from(self.restorer.as_ref().map(Restorer::run))).await;
     }
 
     /// Prepares the deletion of a table. Returns it if it is a replica, which deletes itself once its writes have been sent.
-    pub(super) async fn before_deletion(
+    pub(crate) async fn before_deletion(
         &self,
         entry: TableEntry,
     ) -> Result<Option<TableEntry>, BackendError> {
@@ -105,7 +105,7 @@ impl Extensions {
 }
 
 /// A table's status, which a restore or a change of replicas also decides.
-pub(super) fn status_of(entry: &TableEntry) -> TableStatus {
+pub(crate) fn status_of(entry: &TableEntry) -> TableStatus {
     let extras = &entry.schema.extras;
     match (entry.state, extras.global_table()) {
         (TableState::Creating, _) => TableStatus::Creating,

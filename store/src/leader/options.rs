@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use openraft::{Config, SnapshotPolicy};
 
-use super::types::NodeId;
-use super::wire::GroupId;
+use super::protocol::types::NodeId;
+use super::protocol::wire::GroupId;
 use crate::bugs::{Bug, Bugs};
 
 /// Settings of the leader style that fit together.
@@ -27,7 +27,7 @@ pub struct Options {
 
 impl Options {
     /// How often partitions are told how much time has passed: five times in the shortest time that matters.
-    pub(super) fn ages(&self) -> Duration {
+    pub(crate) fn ages(&self) -> Duration {
         (self.token_window / 5).clamp(Duration::from_secs(1), Duration::from_secs(60))
     }
 }
@@ -54,18 +54,18 @@ impl Timing {
     /// How long after sending an acknowledged heartbeat a leader may answer reads by itself: with
     /// this node's clock 5 % slow and a follower's 5 % fast it still ends before the follower's
     /// election timeout (0.88 / 0.95 < 1 / 1.05).
-    pub(super) fn read_lease(&self) -> Duration {
+    pub(crate) fn read_lease(&self) -> Duration {
         self.election * 88 / 100
     }
 
     /// How long a restarted node stays out of elections: an election timeout and its own drift.
-    pub(super) fn wait_after_restart(&self) -> Duration {
+    pub(crate) fn wait_after_restart(&self) -> Duration {
         self.election * 5 / 4
     }
 
     /// After loyalty ended a follower waits between 3/5 and 1 of an election timeout before it
     /// stands for election.
-    pub(super) fn config(&self, group: GroupId, me: NodeId, options: &GroupOptions) -> Config {
+    pub(crate) fn config(&self, group: GroupId, me: NodeId, options: &GroupOptions) -> Config {
         let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         // A node that lost what it had acknowledged breaks the protocol. Elsewhere that is a reason
         // to stop; with these bugs it is the point, and the others must live with it.

@@ -10,6 +10,7 @@
 //! anything, and the router then asks its peers for a newer map.
 
 mod maps;
+pub(crate) mod partitions;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -21,18 +22,18 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
 use super::admission::{Admission, Bill, refusal};
-use super::command::Command;
-use super::control::{CONTROL_TABLE, SEALED};
-use super::group::{ProposeError, Role};
-use super::map::PartitionMap;
-use super::message::Message;
 use super::options::Options;
-use super::peers::Peers;
-use super::query;
-use super::raft_group::RaftGroup;
-use super::state::NoSuchTable;
-use super::types::NodeId;
-use super::wire::{Answer, GroupId, Operation, Outcome, Refusal, Request, encode};
+use super::protocol::cluster_message::Message;
+use super::protocol::command::Command;
+use super::protocol::control::{CONTROL_TABLE, SEALED};
+use super::protocol::group::{ProposeError, Role};
+use super::protocol::map::PartitionMap;
+use super::protocol::types::NodeId;
+use super::protocol::wire::{Answer, GroupId, Operation, Outcome, Refusal, Request, encode};
+use super::raft::peers::Peers;
+use super::raft::raft_group::RaftGroup;
+use super::state_machine::query;
+use super::state_machine::state::NoSuchTable;
 use crate::api::BackendError;
 use crate::bugs::{Bug, Bugs};
 use crate::deployment::Deployment;
@@ -54,7 +55,7 @@ impl Operation {
 }
 
 /// Things by the partition that they are of, with their places among all.
-pub(super) type Split<T> = BTreeMap<GroupId, (Vec<usize>, Vec<T>)>;
+pub(crate) type Split<T> = BTreeMap<GroupId, (Vec<usize>, Vec<T>)>;
 
 /// The way to the leader of each group, and this node's own member of it.
 pub struct Router {
@@ -76,7 +77,7 @@ pub struct Router {
 }
 
 impl Router {
-    pub(super) fn new(
+    pub(crate) fn new(
         me: NodeId,
         map: PartitionMap,
         connector: Connector,
@@ -104,33 +105,33 @@ impl Router {
         }
     }
 
-    pub(super) fn me(&self) -> NodeId {
+    pub(crate) fn me(&self) -> NodeId {
         self.me
     }
 
-    pub(super) fn cluster(&self) -> &str {
+    pub(crate) fn cluster(&self) -> &str {
         &self.connector.identity.cluster
     }
 
-    pub(super) fn peers(&self) -> &Arc<Peers> {
+    pub(crate) fn peers(&self) -> &Arc<Peers> {
         &self.peers
     }
 
     /// The newest map that this node knows.
-    pub(super) fn map(&self) -> Arc<PartitionMap> {
+    pub(crate) fn map(&self) -> Arc<PartitionMap> {
         self.map.borrow().clone()
     }
 
-    pub(super) fn watch_map(&self) -> watch::Receiver<Arc<PartitionMap>> {
+    pub(crate) fn watch_map(&self) -> watch::Receiver<Arc<PartitionMap>> {
         self.map.subscribe()
     }
 
-    pub(super) fn bugs(&self) -> Bugs {
+    pub(crate) fn bugs(&self) -> Bugs {
         self.bugs
     }
 
     /// The result of some work, unless it takes too long.
-    pub(super) async fn within<T>(&self, limit: Duration, work: impl Future<Output = T>) -> Option<T> {
+    pub(crate) async fn within<T>(&self, limit: Duration, work: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
             biased;
             result = work => Some(result),
@@ -139,54 +140,54 @@ impl Router {
     }
 
     /// See the field.
-    pub(super) fn hosted(&self) -> u64 {
+    pub(crate) fn hosted(&self) -> u64 {
         self.hosted.load(Ordering::Acquire)
     }
 
-    pub(super) fn note_hosted(&self, version: u64) {
+    pub(crate) fn note_hosted(&self, version: u64) {
         self.hosted.store(version, Ordering::Release);
     }
 
-    pub(super) fn attach(&self, replica: Arc<RaftGroup>) {
+    pub(crate) fn attach(&self, replica: Arc<RaftGroup>) {
         self.groups.write().insert(replica.id(), replica);
     }
 
-    pub(super) fn detach(&self, group: GroupId) -> Option<Arc<RaftGroup>> {
+    pub(crate) fn detach(&self, group: GroupId) -> Option<Arc<RaftGroup>> {
         self.groups.write().remove(&group)
     }
 
     /// This node's wall clock, in milliseconds since the Unix epoch.
-    pub(super) fn wall_ms(&self) -> u64 {
+    pub(crate) fn wall_ms(&self) -> u64 {
         u64::try_from(self.clock.wall() / 1_000_000).unwrap_or(0)
     }
 
     /// This node's replicas, the catalogue's first.
-    pub(super) fn groups(&self) -> Vec<Arc<RaftGroup>> {
+    pub(crate) fn groups(&self) -> Vec<Arc<RaftGroup>> {
         self.groups.read().values().cloned().collect()
     }
 
     /// This node's replica of a group.
-    pub(super) fn member(&self, group: GroupId) -> Option<Arc<RaftGroup>> {
+    pub(crate) fn member(&self, group: GroupId) -> Option<Arc<RaftGroup>> {
         self.groups.read().get(&group).cloned()
     }
 
     /// Whether this node believes that it leads a group.
-    pub(super) fn leads(&self, group: GroupId) -> bool {
+    pub(crate) fn leads(&self, group: GroupId) -> bool {
         self.member(group).is_some_and(|member| member.status().role == Role::Leader)
     }
 
     /// The partitions that serve.
-    pub(super) fn partitions(&self) -> Vec<GroupId> {
+    pub(crate) fn partitions(&self) -> Vec<GroupId> {
         self.map().open().map(|(group, _)| group).collect()
     }
 
     /// The partition that serves a hash.
-    pub(super) fn group_of(&self, hash: u64) -> GroupId {
+    pub(crate) fn group_of(&self, hash: u64) -> GroupId {
         self.map.borrow().locate(hash).0
     }
 
     /// Puts things together that are of one partition, by their places in the hash space.
-    pub(super) fn split<T>(&self, things: Vec<(u64, T)>) -> Split<T> {
+    pub(crate) fn split<T>(&self, things: Vec<(u64, T)>) -> Split<T> {
         let (mut split, map) = (Split::new(), self.map());
         for (place, (hash, thing)) in things.into_iter().enumerate() {
             let (places, of_group): &mut (Vec<usize>, Vec<T>) = split.entry(map.locate(hash).0).or_default();
@@ -197,7 +198,7 @@ impl Router {
     }
 
     /// Has an operation done by the leader of a group, wherever that is. A group that has left the map counts as sealed.
-    pub(super) async fn route(&self, group: GroupId, operation: Operation) -> Result<Outcome, BackendError> {
+    pub(crate) async fn route(&self, group: GroupId, operation: Operation) -> Result<Outcome, BackendError> {
         let clock = &self.clock;
         let deadline = self.deadline();
         let mut hint = None;
@@ -265,7 +266,7 @@ impl Router {
     }
 
     /// Reads from any replica, this node's if it has one.
-    pub(super) async fn read_any(&self, group: GroupId, read: &Operation) -> Result<Outcome, BackendError> {
+    pub(crate) async fn read_any(&self, group: GroupId, read: &Operation) -> Result<Outcome, BackendError> {
         let map = self.map();
         let Some(replicas) = map.replicas(group) else { return Ok(Outcome::Applied(SEALED)) };
         if replicas.voters.contains(&self.me)
@@ -319,7 +320,7 @@ impl Router {
     }
 
     /// Does an operation on this node's member of a group, as its leader, if there is capacity for it.
-    pub(super) async fn serve(
+    pub(crate) async fn serve(
         &self,
         group: GroupId,
         operation: Operation,
@@ -343,7 +344,7 @@ impl Router {
     }
 
     /// Reads from this node's own replica, whatever it has, at half the price; none if it has no usable one.
-    pub(super) fn read_here(
+    pub(crate) fn read_here(
         &self,
         group: GroupId,
         read: &Operation,
@@ -439,12 +440,12 @@ fn read_from(member: &RaftGroup, read: &Operation) -> io::Result<Outcome> {
 }
 
 /// Whether a partition did nothing because its children take its place.
-pub(super) fn is_sealed(outcome: &Outcome) -> bool {
+pub(crate) fn is_sealed(outcome: &Outcome) -> bool {
     matches!(outcome, Outcome::Applied(reply) if *reply == SEALED)
 }
 
 /// The error for an outcome that does not belong to its operation, or is a refusal. A write may have happened.
-pub(super) fn odd(outcome: &Outcome) -> BackendError {
+pub(crate) fn odd(outcome: &Outcome) -> BackendError {
     if let Outcome::Throttled(throttled) = outcome {
         return throttled.clone().into();
     }
@@ -455,7 +456,7 @@ pub(super) fn odd(outcome: &Outcome) -> BackendError {
 }
 
 /// The error for a read that this node's own state refused.
-pub(super) fn unreadable(error: &io::Error) -> BackendError {
+pub(crate) fn unreadable(error: &io::Error) -> BackendError {
     BackendError::Unavailable(error.to_string())
 }
 

@@ -59,7 +59,7 @@ impl NodeContext {
     }
 
     /// That of the task which asks.
-    pub(super) fn current() -> Arc<Self> {
+    pub(crate) fn current() -> Arc<Self> {
         CONTEXT.with(Arc::clone)
     }
 }

@@ -9,20 +9,20 @@ use serde::Serialize;
 
 use super::capacity::Capacity;
 use super::extensions::Extensions;
-use super::founding::Confirmation;
-use super::joining;
-use super::message::Message;
-use super::moves;
-use super::raft_group::{NotServed, RaftGroup};
-use super::regions::RegionRequest;
+use super::global::regions::RegionRequest;
+use super::protocol::cluster_message::Message;
+use super::protocol::wire::{Answer, GroupId, Request, encode};
+use super::raft::raft_group::{NotServed, RaftGroup};
+use super::raft::snapshot_transfer::Transfers;
 use super::route::Router;
-use super::snapshot_transfer::Transfers;
-use super::wire::{Answer, GroupId, Request, encode};
+use super::topology::founding::Confirmation;
+use super::topology::joining;
+use super::topology::moves;
 use crate::api::BackendError;
 use crate::peer::Service;
 
 /// Answers for this node.
-pub(super) struct PeerService {
+pub(crate) struct PeerService {
     router: Arc<Router>,
     capacity: Arc<Capacity>,
     transfers: Arc<Transfers>,
@@ -63,7 +63,7 @@ impl Service for PeerService {
 }
 
 impl PeerService {
-    pub(super) fn new(
+    pub(crate) fn new(
         router: Arc<Router>,
         capacity: Arc<Capacity>,
         transfers: Arc<Transfers>,

@@ -1,8 +1,8 @@
 //! The leader style as a backend of the API: any node takes a request and finds the partition's
 //! leader.
 //!
-//! A hash key's place in the [map](super::map) decides its partition; partition `p` is replica group
-//! `p + 1`, and group 0 is the [catalogue](super::catalogue). Strong reads and writes go to the
+//! A hash key's place in the [map](super::protocol::map) decides its partition; partition `p` is replica group
+//! `p + 1`, and group 0 is the [catalogue](super::state_machine::catalogue). Strong reads and writes go to the
 //! group's leader ([`super::route`]); a read that is not strong is answered by any replica,
 //! whatever it has. A table's number is looked up in this node's copy of the catalogue, and asked of
 //! the catalogue's leader when it is not there or when a partition does not know it ([`super::tables`]).
@@ -15,18 +15,18 @@ use async_trait::async_trait;
 use futures_util::future::join_all;
 
 use super::capacity::Capacity;
-use super::command::{Command, Reply, TableEntry, TableId};
-use super::coordinator::Coordinator;
 use super::extensions::{Extensions, status_of};
-use super::items::NEEDS_CONSENSUS;
-use super::map::PartitionState;
-use super::raft_group::RaftGroup;
-use super::reader::Reader;
+use super::global::strong::StrongTable;
+use super::protocol::command::{Command, Reply, TableEntry, TableId};
+use super::protocol::map::PartitionState;
+pub use super::protocol::wire::{CATALOGUE, partition_name};
+use super::protocol::wire::{GroupId, Operation, Outcome, RangeRead};
+use super::raft::raft_group::RaftGroup;
 use super::route::{Router, is_sealed, odd};
-use super::strong::StrongTable;
+use super::state_machine::items::NEEDS_CONSENSUS;
 use super::tables::Tables;
-pub use super::wire::{CATALOGUE, partition_name};
-use super::wire::{GroupId, Operation, Outcome, RangeRead};
+use super::transactions::coordinator::Coordinator;
+use super::transactions::reader::Reader;
 use crate::api::backend::{
     Alteration, Got, IndexRange, Page, QueryRange, ScanRange, TableDescription, Together, Transacted,
     Transaction, Written,
@@ -57,7 +57,7 @@ pub struct LeaderStore {
 }
 
 impl LeaderStore {
-    pub(super) fn new(
+    pub(crate) fn new(
         router: Arc<Router>,
         tables: Arc<Tables>,
         coordinator: Arc<Coordinator>,

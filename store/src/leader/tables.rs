@@ -10,10 +10,10 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 
-use super::catalogue::by_name;
-use super::command::{Command, Reply, TableEntry, TableId, TableState};
+use super::protocol::command::{Command, Reply, TableEntry, TableId, TableState};
+use super::protocol::wire::{CATALOGUE, Operation, Outcome};
 use super::route::{Router, is_sealed, odd};
-use super::wire::{CATALOGUE, Operation, Outcome};
+use super::state_machine::catalogue::by_name;
 use crate::api::BackendError;
 use crate::api::backend::Alteration;
 use crate::item::{Extras, TableSchema};
@@ -33,12 +33,12 @@ pub(crate) struct Tables {
 }
 
 impl Tables {
-    pub(super) fn new(clock: Arc<dyn Clock>, router: Arc<Router>) -> Self {
+    pub(crate) fn new(clock: Arc<dyn Clock>, router: Arc<Router>) -> Self {
         Self { clock, router }
     }
 
     /// The tables as this node's copy of the catalogue has them.
-    pub(super) fn copy(&self) -> Arc<BTreeMap<TableId, TableEntry>> {
+    pub(crate) fn copy(&self) -> Arc<BTreeMap<TableId, TableEntry>> {
         self.router.member(CATALOGUE).map(|catalogue| catalogue.state().tables()).unwrap_or_default()
     }
 
@@ -48,7 +48,7 @@ impl Tables {
     }
 
     /// The table as this node's copy of the catalogue has it, if it serves there.
-    pub(super) fn known(&self, name: &str) -> Option<TableEntry> {
+    pub(crate) fn known(&self, name: &str) -> Option<TableEntry> {
         // A state that soon passes is not taken from a copy that may be behind.
         let is_settled = |extras: &Extras| {
             !extras.is_restoring() && extras.global_table().is_none_or(|global| global.is_settled())
@@ -59,7 +59,7 @@ impl Tables {
     }
 
     /// All tables, as the catalogue's leader has them.
-    pub(super) async fn all(&self) -> Result<Arc<BTreeMap<TableId, TableEntry>>, BackendError> {
+    pub(crate) async fn all(&self) -> Result<Arc<BTreeMap<TableId, TableEntry>>, BackendError> {
         match self.router.route(CATALOGUE, Operation::Tables).await? {
             Outcome::Tables(tables) => Ok(tables),
             other => Err(odd(&other)),
@@ -67,17 +67,17 @@ impl Tables {
     }
 
     /// The table as the catalogue's leader has it.
-    pub(super) async fn looked_up(&self, name: &str) -> Result<TableEntry, BackendError> {
+    pub(crate) async fn looked_up(&self, name: &str) -> Result<TableEntry, BackendError> {
         self.find(name).await?.ok_or_else(|| BackendError::TableNotFound(name.to_owned()))
     }
 
     /// The same, if there is one.
-    pub(super) async fn find(&self, name: &str) -> Result<Option<TableEntry>, BackendError> {
+    pub(crate) async fn find(&self, name: &str) -> Result<Option<TableEntry>, BackendError> {
         Ok(by_name(&*self.all().await?, name).cloned())
     }
 
     /// The table of a name, from here if it is known here to serve.
-    pub(super) async fn entry(&self, name: &str) -> Result<TableEntry, BackendError> {
+    pub(crate) async fn entry(&self, name: &str) -> Result<TableEntry, BackendError> {
         match self.known(name) {
             Some(entry) => Ok(entry),
             None => self.looked_up(name).await,
@@ -85,12 +85,12 @@ impl Tables {
     }
 
     /// The number of a table that serves, as it is known here, or as it `is_looked_up`.
-    pub(super) async fn number(&self, name: &str, is_looked_up: bool) -> Result<TableId, BackendError> {
+    pub(crate) async fn number(&self, name: &str, is_looked_up: bool) -> Result<TableId, BackendError> {
         let entry = if is_looked_up { self.looked_up(name).await? } else { self.entry(name).await? };
         if entry.serves() { Ok(entry.id) } else { Err(BackendError::TableNotFound(name.to_owned())) }
     }
 
-    pub(super) async fn create(&self, mut schema: TableSchema) -> Result<TableEntry, BackendError> {
+    pub(crate) async fn create(&self, mut schema: TableSchema) -> Result<TableEntry, BackendError> {
         schema.extras.date(self.router.wall_ms());
         let name = schema.name.clone();
         let command = Command::CreateTable { schema, created_ns: self.clock.wall() };
@@ -107,7 +107,7 @@ impl Tables {
     }
 
     /// Marks a table as one that goes; [`Tables::drop_everywhere`] is what follows.
-    pub(super) async fn delete(&self, name: &str) -> Result<TableEntry, BackendError> {
+    pub(crate) async fn delete(&self, name: &str) -> Result<TableEntry, BackendError> {
         let command = Command::DeleteTable { name: name.to_owned() };
         match self.router.route(CATALOGUE, Operation::Propose(command)).await? {
             Outcome::Applied(Reply::Table(entry)) => Ok(entry),
@@ -118,12 +118,12 @@ impl Tables {
     }
 
     /// Deletes a table, with all steps.
-    pub(super) async fn remove(&self, name: &str) -> Result<(), BackendError> {
+    pub(crate) async fn remove(&self, name: &str) -> Result<(), BackendError> {
         self.drop_everywhere(&self.delete(name).await?).await
     }
 
     /// Makes sure that every partition has this version of a table.
-    pub(super) async fn spread(&self, entry: &TableEntry) -> Result<(), BackendError> {
+    pub(crate) async fn spread(&self, entry: &TableEntry) -> Result<(), BackendError> {
         if matches!(entry.state, TableState::Creating | TableState::Updating) {
             self.open_everywhere(entry).await?;
         }
@@ -131,7 +131,7 @@ impl Tables {
     }
 
     /// Alters a table, unless another one has taken its name.
-    pub(super) async fn amend(
+    pub(crate) async fn amend(
         &self,
         entry: &TableEntry,
         change: &Alteration<'_>,
@@ -148,7 +148,7 @@ impl Tables {
     }
 
     /// Makes a table what `change` makes of it.
-    pub(super) async fn alter(
+    pub(crate) async fn alter(
         &self,
         name: &str,
         change: &Alteration<'_>,
@@ -202,7 +202,7 @@ impl Tables {
     }
 
     /// Drops a table in every partition, then frees its name.
-    pub(super) async fn drop_everywhere(&self, entry: &TableEntry) -> Result<(), BackendError> {
+    pub(crate) async fn drop_everywhere(&self, entry: &TableEntry) -> Result<(), BackendError> {
         self.in_every_partition(|| Command::DropTable { table: entry.id }).await?;
         match self.catalogue_step(Command::ForgetTable { table: entry.id }).await {
             // Somebody else took the last step.

@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::engine::{Converter, EngineError, GroupId, GroupRead, GroupRows, TableId, Value};
 use crate::item::{Billing, Extras, Item, KeyAttribute, TableSchema};
-use crate::leader::command::{Command, TableEntry, TableState};
-use crate::leader::types::{Entry, LogId, NodeId, StoredMembership};
+use crate::leader::protocol::command::{Command, TableEntry, TableState};
+use crate::leader::protocol::types::{Entry, LogId, NodeId, StoredMembership};
 use crate::mutation::{FORMAT_1, Mutation};
 use crate::quorum::catalogue;
 use crate::quorum::replica::Row;

@@ -2,7 +2,7 @@
 
 use tokio_util::sync::CancellationToken;
 
-use super::greeting::{Identity, base_name};
+use super::handshake::{Identity, base_name};
 use super::{Lane, Link, Links};
 use crate::bugs::Bugs;
 use crate::world::World;

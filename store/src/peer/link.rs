@@ -13,7 +13,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::frame::{Frame, FrameKind, MAX_FRAME};
-use super::greeting::{Identity, base_name, greet};
+use super::handshake::{Identity, base_name, greet};
 use super::{CallError, DIAL, Lane, RETRY, SILENCE};
 use crate::bugs::{Bug, Bugs};
 use crate::world::{BoxStream, Mono, Seldom, World};

@@ -10,7 +10,7 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 
 use super::frame::{Frame, FrameKind, MAX_FRAME};
-use super::greeting::{self, Identity};
+use super::handshake::{self, Identity};
 use super::{DIAL, Service};
 use crate::world::{BoxStream, Listener, Seldom, World};
 
@@ -62,7 +62,7 @@ pub async fn serve(
 async fn meet(world: &World, mut stream: BoxStream, me: &Identity) -> io::Result<(String, BoxStream)> {
     tokio::select! {
         biased;
-        from = greeting::answer(me, &mut stream) => Ok((from?, stream)),
+        from = handshake::answer(me, &mut stream) => Ok((from?, stream)),
         () = world.clock.sleep(DIAL * 2) => Err(io::Error::new(io::ErrorKind::TimedOut, "no greeting came")),
     }
 }

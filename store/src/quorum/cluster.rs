@@ -9,9 +9,9 @@ use parking_lot::{Mutex, RwLock};
 use super::membership::Membership;
 use super::options::Quorum;
 use super::peers::Peers;
+use super::placement::roster::name_of;
+use super::placement::view::{Placement, View};
 use super::ring::{Ring, partition_name};
-use super::roster::name_of;
-use super::view::{Placement, View};
 
 /// The owner lists that callers have borrowed. They outlive their view, so each distinct list is kept for good.
 static BORROWED: Mutex<BTreeSet<&'static [String]>> = Mutex::new(BTreeSet::new());
@@ -31,7 +31,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    pub(super) fn new(
+    pub(crate) fn new(
         me: &str,
         ring: Arc<Ring>,
         view: View,
@@ -44,12 +44,12 @@ impl Cluster {
     }
 
     /// This node's id.
-    pub(super) fn me(&self) -> &str {
+    pub(crate) fn me(&self) -> &str {
         &self.me
     }
 
     /// The founders' ring, which fixes the partitions' ranges. Their owners are in the [`View`].
-    pub(super) fn ring(&self) -> &Ring {
+    pub(crate) fn ring(&self) -> &Ring {
         &self.ring
     }
 
@@ -59,29 +59,29 @@ impl Cluster {
     }
 
     /// The other nodes, to be asked.
-    pub(super) fn peers(&self) -> &Peers {
+    pub(crate) fn peers(&self) -> &Peers {
         &self.peers
     }
 
     /// The current view. Hold it while acting on it: a move waits until older views are dropped.
-    pub(super) fn view(&self) -> Arc<View> {
+    pub(crate) fn view(&self) -> Arc<View> {
         self.view.read().clone()
     }
 
-    pub(super) fn install(&self, view: View) {
+    pub(crate) fn install(&self, view: View) {
         let mut retired = self.retired.lock();
         let old = std::mem::replace(&mut *self.view.write(), Arc::new(view));
         retired.push(Arc::downgrade(&old));
     }
 
     /// Whether nothing uses an earlier view any more.
-    pub(super) fn is_drained(&self) -> bool {
+    pub(crate) fn is_drained(&self) -> bool {
         let mut retired = self.retired.lock();
         retired.retain(|view| view.strong_count() > 0);
         retired.is_empty()
     }
 
-    pub(super) fn set_removed(&self, is_removed: bool) {
+    pub(crate) fn set_removed(&self, is_removed: bool) {
         self.is_removed.store(is_removed, Ordering::Relaxed);
     }
 
@@ -96,12 +96,12 @@ impl Cluster {
     }
 
     /// Whether this node is an owner there, old or new.
-    pub(super) fn owns(&self, place: &Placement) -> bool {
+    pub(crate) fn owns(&self, place: &Placement) -> bool {
         place.owners.contains(&self.me)
     }
 
     /// Whether this node may coordinate writes there.
-    pub(super) fn may_coordinate(&self, place: &Placement) -> bool {
+    pub(crate) fn may_coordinate(&self, place: &Placement) -> bool {
         self.owns(place) || place.stand_ins.contains(&self.me)
     }
 
@@ -112,13 +112,13 @@ impl Cluster {
         owned.map(|place| partition_name(place.partition)).collect()
     }
 
-    pub(super) fn is_up(&self, node: &str) -> bool {
+    pub(crate) fn is_up(&self, node: &str) -> bool {
         self.membership.is_up(node) || self.is_removed.load(Ordering::Relaxed)
     }
 
     /// Whether `quorum` nodes of each group of a moving partition have responded. A sloppy quorum does not wait for
     /// those that are down.
-    pub(super) fn has_groups(
+    pub(crate) fn has_groups(
         &self,
         place: &Placement,
         quorum: usize,
@@ -130,7 +130,7 @@ impl Cluster {
 
     /// The nodes to be asked for a key, and those to be asked when one of them does not answer: owners that are up,
     /// and stand-ins in the places of the others.
-    pub(super) fn readers(&self, place: &Placement) -> (Vec<String>, Vec<String>) {
+    pub(crate) fn readers(&self, place: &Placement) -> (Vec<String>, Vec<String>) {
         let up = place.owners.iter().chain(&place.stand_ins).filter(|node| self.is_up(node));
         let mut readers: Vec<String> = up.cloned().collect();
         let spares = readers.split_off(place.owners.len().min(readers.len()));

@@ -4,7 +4,7 @@
 //! beside the tables (Dynamo's hinted handoff). It is durable before it counts, goes when its owner has
 //! the state, and is given up after a while: an owner that stays away longer is brought up to date by
 //! anti-entropy. This module names the rows and keeps the list of them; [`super::replica`] stores them
-//! and [`super::handoff`] delivers.
+//! and [`super::repair::handoff`] delivers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,7 +15,7 @@ use super::catalogue::TableId;
 use crate::world::Mono;
 
 /// The engine's table that hints are rows of.
-pub(super) const HINTS: TableId = 1;
+pub(crate) const HINTS: TableId = 1;
 
 /// A key of a table: its storage key.
 pub type Key = Vec<u8>;
@@ -33,32 +33,32 @@ pub struct HintKey {
 
 impl HintKey {
     /// The hint's own storage key.
-    pub(super) fn to_bytes(&self) -> Vec<u8> {
+    pub(crate) fn to_bytes(&self) -> Vec<u8> {
         // Strings, numbers and bytes always encode.
         postcard::to_stdvec(self).unwrap_or_default()
     }
 
-    pub(super) fn from_bytes(bytes: &[u8]) -> Option<Self> {
+    pub(crate) fn from_bytes(bytes: &[u8]) -> Option<Self> {
         postcard::from_bytes(bytes).ok()
     }
 }
 
 /// Which hints there are, and since when.
 #[derive(Debug, Default)]
-pub(super) struct HintList {
+pub(crate) struct HintList {
     by_node: BTreeMap<String, BTreeMap<(TableId, Key), Mono>>,
     by_key: BTreeMap<(TableId, Key), BTreeSet<String>>,
 }
 
 impl HintList {
     /// Notes a hint; one that is there keeps its age.
-    pub(super) fn insert(&mut self, hint: &HintKey, now: Mono) {
+    pub(crate) fn insert(&mut self, hint: &HintKey, now: Mono) {
         let key = (hint.table, hint.key.clone());
         self.by_node.entry(hint.node.clone()).or_default().entry(key.clone()).or_insert(now);
         self.by_key.entry(key).or_default().insert(hint.node.clone());
     }
 
-    pub(super) fn remove(&mut self, hint: &HintKey) {
+    pub(crate) fn remove(&mut self, hint: &HintKey) {
         let key = (hint.table, hint.key.clone());
         if let Some(keys) = self.by_node.get_mut(&hint.node) {
             keys.remove(&key);
@@ -75,24 +75,24 @@ impl HintList {
     }
 
     /// The nodes that hints are kept for, and how many.
-    pub(super) fn nodes(&self) -> BTreeMap<String, usize> {
+    pub(crate) fn nodes(&self) -> BTreeMap<String, usize> {
         self.by_node.iter().map(|(node, keys)| (node.clone(), keys.len())).collect()
     }
 
     /// Up to `limit` hints for a node.
-    pub(super) fn of_node(&self, node: &str, limit: usize) -> Vec<HintKey> {
+    pub(crate) fn of_node(&self, node: &str, limit: usize) -> Vec<HintKey> {
         let keys = self.by_node.get(node).into_iter().flat_map(BTreeMap::keys).take(limit);
         keys.map(|(table, key)| HintKey { node: node.to_owned(), table: *table, key: key.clone() }).collect()
     }
 
     /// The hints for a key, whosever they are.
-    pub(super) fn of_key(&self, table: TableId, key: &[u8]) -> Vec<HintKey> {
+    pub(crate) fn of_key(&self, table: TableId, key: &[u8]) -> Vec<HintKey> {
         let nodes = self.by_key.get(&(table, key.to_vec())).into_iter().flatten();
         nodes.map(|node| HintKey { node: node.clone(), table, key: key.to_vec() }).collect()
     }
 
     /// The keys of a table that there are hints for, in order.
-    pub(super) fn keys_of(&self, table: TableId) -> impl Iterator<Item = &Key> {
+    pub(crate) fn keys_of(&self, table: TableId) -> impl Iterator<Item = &Key> {
         self.by_key
             .range((table, Vec::new())..)
             .take_while(move |((at, _), _)| *at == table)
@@ -100,12 +100,12 @@ impl HintList {
     }
 
     /// The hints of a table.
-    pub(super) fn of_table(&self, table: TableId) -> Vec<HintKey> {
+    pub(crate) fn of_table(&self, table: TableId) -> Vec<HintKey> {
         self.keys_of(table).flat_map(|key| self.of_key(table, key)).collect()
     }
 
     /// The hints that are older than `age`.
-    pub(super) fn expired(&self, now: Mono, age: Duration) -> Vec<HintKey> {
+    pub(crate) fn expired(&self, now: Mono, age: Duration) -> Vec<HintKey> {
         let all = self
             .by_node
             .iter()

@@ -108,7 +108,7 @@ impl Membership {
     }
 
     /// Watches exactly these other nodes from now on.
-    pub(super) fn follow(&self, others: &[String]) {
+    pub(crate) fn follow(&self, others: &[String]) {
         let mut up = self.inner.up.write();
         up.retain(|node, _| others.contains(node));
         let new = others.iter().filter(|node| !up.contains_key(*node));
@@ -148,7 +148,7 @@ impl Membership {
     /// Knocks at nodes that are believed to be down, for as long as it is polled. The detector does so
     /// too, but only while it believes somebody to be up: nodes that all lost each other would stay
     /// alone for ever.
-    pub(super) async fn knock(&self) {
+    pub(crate) async fn knock(&self) {
         loop {
             self.inner.world.clock.sleep(self.inner.knock_every).await;
             let down = self.view().into_iter().filter(|(_, is_up)| !is_up);

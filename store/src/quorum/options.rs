@@ -47,7 +47,7 @@ impl Options {
     ///
     /// # Errors
     /// There are not so many copies.
-    pub(super) fn quorum(&self, ask: &Ask) -> Result<(usize, usize), BackendError> {
+    pub(crate) fn quorum(&self, ask: &Ask) -> Result<(usize, usize), BackendError> {
         let (n, r, w) = (self.n, ask.r.unwrap_or(self.r), ask.w.unwrap_or(self.w));
         for (name, value) in [("r", r), ("w", w)] {
             if value < 1 || value > n {
@@ -61,7 +61,7 @@ impl Options {
     }
 
     /// How many nodes a strong read asks: so many that one of them has every acknowledged write.
-    pub(super) fn strong(&self) -> usize {
+    pub(crate) fn strong(&self) -> usize {
         self.r.max((self.n + 1).saturating_sub(self.w)) as usize
     }
 
@@ -69,13 +69,13 @@ impl Options {
     ///
     /// # Errors
     /// As [`Options::quorum`].
-    pub(super) fn readers(&self, consistency: Consistency, ask: &Ask) -> Result<usize, BackendError> {
+    pub(crate) fn readers(&self, consistency: Consistency, ask: &Ask) -> Result<usize, BackendError> {
         let (r, _) = self.quorum(ask)?;
         Ok(if consistency == Consistency::Strong { r.max(self.strong()) } else { r })
     }
 
     /// How long a coordinator waits for an owner before somebody stands in for it: a part of its time.
-    pub(super) fn impatience(&self) -> Duration {
+    pub(crate) fn impatience(&self) -> Duration {
         self.request_timeout / 3
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::RwLock;
 
-use super::roster::{Roster, name_of};
+use super::placement::roster::{Roster, name_of};
 use super::wire::{Answer, Request, encode};
 use crate::peer::{CallError, Connector, Link, Links};
 
@@ -15,7 +15,7 @@ const IN_BACKGROUND: Duration = Duration::from_secs(5);
 
 /// Why there is no answer that could be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum AskError {
+pub(crate) enum AskError {
     /// The other node certainly did nothing.
     #[error("{0}")]
     Refused(String),
@@ -26,18 +26,18 @@ pub(super) enum AskError {
 
 /// The ways to all other nodes.
 #[derive(Debug)]
-pub(super) struct Peers {
+pub(crate) struct Peers {
     connector: Connector,
     links: RwLock<BTreeMap<String, Links>>,
 }
 
 impl Peers {
-    pub(super) fn new(connector: Connector) -> Self {
+    pub(crate) fn new(connector: Connector) -> Self {
         Self { connector, links: RwLock::default() }
     }
 
     /// Keeps links to exactly the other live nodes.
-    pub(super) fn follow(&self, roster: &Roster) {
+    pub(crate) fn follow(&self, roster: &Roster) {
         let mut links = self.links.write();
         let mut known = std::mem::take(&mut *links);
         for (id, node) in roster.live().filter(|(id, _)| **id != self.connector.identity.node) {
@@ -49,21 +49,21 @@ impl Peers {
     }
 
     /// The other nodes' ids.
-    pub(super) fn names(&self) -> Vec<String> {
+    pub(crate) fn names(&self) -> Vec<String> {
         self.links.read().keys().cloned().collect()
     }
 
-    pub(super) fn contains(&self, node: &str) -> bool {
+    pub(crate) fn contains(&self, node: &str) -> bool {
         self.links.read().contains_key(node)
     }
 
     /// Whether a node was there when it was dialled last.
-    pub(super) fn is_reached(&self, node: &str) -> bool {
+    pub(crate) fn is_reached(&self, node: &str) -> bool {
         self.links.read().get(node).is_none_or(|links| links.main.is_reached())
     }
 
     /// Asks a node, on the lane for what clients wait for.
-    pub(super) async fn ask(
+    pub(crate) async fn ask(
         &self,
         node: &str,
         request: &Request,
@@ -73,7 +73,7 @@ impl Peers {
     }
 
     /// The same with a request that is written already.
-    pub(super) async fn ask_encoded(
+    pub(crate) async fn ask_encoded(
         &self,
         node: &str,
         request: Bytes,
@@ -84,12 +84,12 @@ impl Peers {
     }
 
     /// Asks a node in the background: what may be long must not delay what clients wait for.
-    pub(super) async fn ask_in_background(&self, node: &str, request: &Request) -> Result<Answer, AskError> {
+    pub(crate) async fn ask_in_background(&self, node: &str, request: &Request) -> Result<Answer, AskError> {
         let link = self.link(node, |links| &links.bulk)?;
         answer_of(link.call(encoded(request)?, IN_BACKGROUND).await)
     }
 
-    pub(super) fn link(&self, node: &str, lane: fn(&Links) -> &Link) -> Result<Link, AskError> {
+    pub(crate) fn link(&self, node: &str, lane: fn(&Links) -> &Link) -> Result<Link, AskError> {
         self.links
             .read()
             .get(node)
@@ -99,7 +99,7 @@ impl Peers {
 }
 
 /// Writes a request.
-pub(super) fn encoded(request: &Request) -> Result<Bytes, AskError> {
+pub(crate) fn encoded(request: &Request) -> Result<Bytes, AskError> {
     encode(request).map_err(|error| AskError::Refused(error.to_string()))
 }
 
@@ -117,6 +117,6 @@ fn answer_of(called: Result<Bytes, CallError>) -> Result<Answer, AskError> {
 }
 
 /// The error for an answer that does not belong to its question.
-pub(super) fn odd(answer: &Answer) -> AskError {
+pub(crate) fn odd(answer: &Answer) -> AskError {
     AskError::Lost(format!("an answer that does not belong to the question: {answer:?}"))
 }

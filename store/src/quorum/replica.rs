@@ -322,7 +322,7 @@ impl Replica {
     }
 
     /// With a seed, the next write moves to epochs that no earlier node of this name has used.
-    pub(super) fn avoid_earlier_epochs(&self, seed: Option<u64>) {
+    pub(crate) fn avoid_earlier_epochs(&self, seed: Option<u64>) {
         self.inner.live.lock().epoch_seed = seed;
     }
 

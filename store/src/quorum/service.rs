@@ -11,13 +11,13 @@ use bytes::Bytes;
 
 use super::catalogue::TableId;
 use super::cluster::Cluster;
-use super::coordinator::Coordinator;
 use super::hints::Key;
+use super::rebalance::topology::{MARKER, Topology};
+use super::repair::tombstones::TombstoneCollector;
 use super::replica::{Limits, Replica};
+use super::requests::coordinator::Coordinator;
 use super::ring::PartitionId;
 use super::tables::Tables;
-use super::tombstones::TombstoneCollector;
-use super::topology::{MARKER, Topology};
 use super::version::State;
 use super::wire::{Answer, Keyed, Request, encode};
 use crate::peer::Service;
@@ -28,7 +28,7 @@ fn failed(error: impl std::fmt::Display) -> Answer {
 }
 
 /// Answers for this node.
-pub(super) struct PeerService {
+pub(crate) struct PeerService {
     cluster: Arc<Cluster>,
     replica: Replica,
     tables: Arc<Tables>,
@@ -58,7 +58,7 @@ impl Service for PeerService {
 }
 
 impl PeerService {
-    pub(super) fn new(
+    pub(crate) fn new(
         cluster: Arc<Cluster>,
         replica: Replica,
         tables: Arc<Tables>,

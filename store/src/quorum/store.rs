@@ -1,8 +1,8 @@
 //! The quorum style as a backend of the API: any node takes a request.
 //!
 //! Tables are known locally and told to everybody ([`super::tables`]); reads are coordinated here
-//! ([`super::reader`]), writes by an owner of their key ([`super::coordinator`]), pages partition by partition
-//! ([`super::pager`]).
+//! ([`super::requests::reader`]), writes by an owner of their key ([`super::requests::coordinator`]), pages partition by partition
+//! ([`super::requests::pager`]).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,11 +11,11 @@ use async_trait::async_trait;
 
 use super::catalogue::TableEntry;
 use super::cluster::Cluster;
-use super::coordinator::Coordinator;
-use super::extension::extension;
 use super::options::Options;
-use super::pager::Pager;
-use super::reader::Reader;
+use super::requests::coordinator::Coordinator;
+use super::requests::extension::extension;
+use super::requests::pager::Pager;
+use super::requests::reader::Reader;
 use super::ring::partition_name;
 use super::tables::Tables;
 use crate::api::backend::{Ask, Got, Page, QueryRange, ScanRange, TableDescription, TableStatus, Written};
@@ -34,7 +34,7 @@ pub struct QuorumStore {
 }
 
 impl QuorumStore {
-    pub(super) fn new(
+    pub(crate) fn new(
         options: Options,
         cluster: Arc<Cluster>,
         tables: Arc<Tables>,

@@ -31,7 +31,7 @@ pub(crate) struct Tables {
 }
 
 impl Tables {
-    pub(super) fn new(world: World, cluster: Arc<Cluster>, replica: Replica, patience: Duration) -> Self {
+    pub(crate) fn new(world: World, cluster: Arc<Cluster>, replica: Replica, patience: Duration) -> Self {
         Self { world, cluster, replica, patience }
     }
 
@@ -42,12 +42,12 @@ impl Tables {
         })
     }
 
-    pub(super) fn entry(&self, name: &str) -> Result<TableEntry, BackendError> {
+    pub(crate) fn entry(&self, name: &str) -> Result<TableEntry, BackendError> {
         let found = self.replica.tables(|tables| tables.live(name).cloned());
         found.ok_or_else(|| BackendError::TableNotFound(name.to_owned()))
     }
 
-    pub(super) async fn create(&self, schema: TableSchema) -> Result<TableEntry, BackendError> {
+    pub(crate) async fn create(&self, schema: TableSchema) -> Result<TableEntry, BackendError> {
         let known = self.replica.tables(|tables| tables.entry(&schema.name).cloned());
         if known.as_ref().is_some_and(|known| !known.deleted) {
             return Err(BackendError::TableInUse(schema.name));
@@ -60,7 +60,7 @@ impl Tables {
     }
 
     /// Deletes a table, and returns what it was.
-    pub(super) async fn delete(&self, name: &str) -> Result<TableEntry, BackendError> {
+    pub(crate) async fn delete(&self, name: &str) -> Result<TableEntry, BackendError> {
         let entry = self.entry(name)?;
         self.announce(&TableEntry { deleted: true, ..entry.clone() }).await?;
         Ok(entry)
@@ -76,7 +76,7 @@ impl Tables {
     }
 
     /// Exchanges catalogues with all nodes that are up.
-    pub(super) async fn exchange_with_all(&self) {
+    pub(crate) async fn exchange_with_all(&self) {
         let all = self.cluster.peers().names();
         join_all(all.iter().filter(|node| self.cluster.is_up(node)).map(|node| self.tell(node))).await;
     }
@@ -94,7 +94,7 @@ impl Tables {
     }
 
     /// Takes over what another node knows, and returns what is known here then.
-    pub(super) async fn hear(&self, theirs: Vec<TableEntry>) -> io::Result<Vec<TableEntry>> {
+    pub(crate) async fn hear(&self, theirs: Vec<TableEntry>) -> io::Result<Vec<TableEntry>> {
         let merged: io::Result<Vec<_>> =
             theirs.into_iter().map(|entry| Ok(self.replica.merge_table(entry)?.1)).collect();
         for durable in merged? {
@@ -104,7 +104,7 @@ impl Tables {
     }
 
     /// Tells others of tables, all at first and then one after the other, for as long as it is polled.
-    pub(super) async fn spread(&self) {
+    pub(crate) async fn spread(&self) {
         self.exchange_with_all().await;
         let mut rng = self.world.rng.stream("tables");
         loop {

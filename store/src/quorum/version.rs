@@ -212,7 +212,7 @@ impl Rules {
 
 /// FNV-1a with MurmurHash3's 64-bit finaliser.
 #[derive(Debug)]
-pub(super) struct Hasher(u64);
+pub(crate) struct Hasher(u64);
 
 impl Default for Hasher {
     fn default() -> Self {
@@ -221,7 +221,7 @@ impl Default for Hasher {
 }
 
 impl Hasher {
-    pub(super) fn bytes(&mut self, bytes: &[u8]) {
+    pub(crate) fn bytes(&mut self, bytes: &[u8]) {
         for byte in bytes {
             self.0 = (self.0 ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3);
         }
@@ -234,7 +234,7 @@ impl Hasher {
         self.bytes(&counter.to_le_bytes());
     }
 
-    pub(super) fn finish(&self) -> u64 {
+    pub(crate) fn finish(&self) -> u64 {
         let mut hash = self.0;
         hash = (hash ^ (hash >> 33)).wrapping_mul(0xff51_afd7_ed55_8ccd);
         hash = (hash ^ (hash >> 33)).wrapping_mul(0xc4ce_b9fe_1a85_ec53);

@@ -15,7 +15,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
 use super::disk::{Disk, DiskFile, DiskLock, OpenMode};
-use super::platter::Platter;
+use super::memory_disk::Platter;
 use super::volatile_disk::VolatileDisk;
 
 /// What survives of unsynced bytes and names when the power goes.

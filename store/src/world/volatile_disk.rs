@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 
 use super::disk::{Disk, DiskFile, DiskLock, OpenMode};
 use super::extents::Extents;
-use super::platter::MemoryFile;
+use super::memory_disk::MemoryFile;
 
 /// How much a power loss tears at once: a disk writes whole sectors.
 const SECTOR: usize = 512;

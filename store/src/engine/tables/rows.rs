@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::buffer::{Direction, Visit};
 use super::keys::{self, KeyRange};
-use super::moment::Moment;
+use super::read_view::Moment;
 use crate::engine::{EngineError, GroupId, TableId};
 
 /// The rows of one group, as a reader or a writer sees them.

@@ -4,7 +4,7 @@ use std::io;
 use std::ops::ControlFlow;
 
 use super::buffer::Direction;
-use super::moment::FileTables;
+use super::read_view::FileTables;
 use super::rows::GroupRead;
 use super::{FILE, keys, refused};
 use crate::engine::{EngineError, GroupId, TableId};

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::buffer::Direction;
-use super::moment::FileTables;
+use super::read_view::FileTables;
 use super::rows::{GroupRead, GroupRows};
 use super::{keys, refused};
 use crate::engine::spool::Chunks;

@@ -8,7 +8,7 @@ use redb::Database;
 
 use super::backend::Backend;
 use super::buffer::{Buffered, Direction, Saving};
-use super::moment::FileTables;
+use super::read_view::FileTables;
 use super::{FILE, Tables, keys};
 use crate::engine::EngineError;
 use crate::engine::staging::{self, Converter, Value};

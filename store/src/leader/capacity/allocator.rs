@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use super::buckets::LEASE;
 use crate::leader::admission::share;
-use crate::leader::map::PartitionMap;
-use crate::leader::types::NodeId;
-use crate::leader::usage::{Grants, Report, Resource};
+use crate::leader::protocol::map::PartitionMap;
+use crate::leader::protocol::types::NodeId;
+use crate::leader::protocol::usage::{Grants, Report, Resource};
 use crate::world::Mono;
 
 /// The seconds over which a balance is granted. Buckets hold one second, and reports lag by less than another.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::leader::usage::{Account, Grants, Usage};
+use crate::leader::protocol::usage::{Account, Grants, Usage};
 use crate::world::Mono;
 
 /// How long a grant, or a report of demand, counts.

@@ -5,7 +5,7 @@
 
 use crate::deployment::Scaling;
 use crate::item::{Billing, TableSchema};
-use crate::leader::usage::Resource;
+use crate::leader::protocol::usage::Resource;
 
 /// The capacity after a window in which this part of it was used.
 pub(super) fn scaled(units: u64, utilization: f64, bounds: &Scaling) -> u64 {

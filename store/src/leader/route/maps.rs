@@ -4,16 +4,16 @@ use std::sync::Arc;
 
 use super::{LOOKUP, PATIENCE, PAUSE, Router, odd, unreadable};
 use crate::api::BackendError;
-use crate::leader::command::Reply;
-use crate::leader::control::Control;
-use crate::leader::map::PartitionMap;
-use crate::leader::message::Message;
-use crate::leader::wire::{CATALOGUE, GroupId, Operation, Outcome};
+use crate::leader::protocol::cluster_message::Message;
+use crate::leader::protocol::command::Reply;
+use crate::leader::protocol::control::Control;
+use crate::leader::protocol::map::PartitionMap;
+use crate::leader::protocol::wire::{CATALOGUE, GroupId, Operation, Outcome};
 use crate::world::Mono;
 
 impl Router {
     /// Takes a committed map, if it is newer.
-    pub(in crate::leader) fn adopt(&self, map: PartitionMap) {
+    pub(crate) fn adopt(&self, map: PartitionMap) {
         self.map.send_if_modified(|known| {
             let is_newer = map.version > known.version;
             if is_newer {
@@ -26,7 +26,7 @@ impl Router {
     }
 
     /// Asks the next peer for a newer map, unless one was asked a moment ago.
-    pub(in crate::leader) async fn refresh_map(&self) {
+    pub(crate) async fn refresh_map(&self) {
         let map = self.map();
         let turn = {
             let (mut refresh, now) = (self.refresh.lock(), self.clock.now());
@@ -46,7 +46,7 @@ impl Router {
     }
 
     /// Changes the current map by compare-and-set, and returns the result. `change` may be called several times.
-    pub(in crate::leader) async fn change_map(
+    pub(crate) async fn change_map(
         &self,
         change: impl Fn(&mut PartitionMap) -> Result<(), BackendError>,
     ) -> Result<PartitionMap, BackendError> {
@@ -68,11 +68,7 @@ impl Router {
     }
 
     /// Logs a change of shape in a group, and says whether it took effect.
-    pub(in crate::leader) async fn control(
-        &self,
-        group: GroupId,
-        control: &Control,
-    ) -> Result<bool, BackendError> {
+    pub(crate) async fn control(&self, group: GroupId, control: &Control) -> Result<bool, BackendError> {
         let command = control.to_command().map_err(|error| unreadable(&error))?;
         match self.route(group, Operation::Propose(command)).await? {
             Outcome::Applied(Reply::Decided(took_effect)) => Ok(took_effect),
@@ -81,12 +77,12 @@ impl Router {
     }
 
     /// When a request that arrives now must be over.
-    pub(in crate::leader) fn deadline(&self) -> Mono {
+    pub(crate) fn deadline(&self) -> Mono {
         self.clock.now() + PATIENCE
     }
 
     /// Waits a moment for a newer map, after a request that the known one led astray.
-    pub(in crate::leader) async fn await_map(&self, deadline: Mono) -> Result<(), BackendError> {
+    pub(crate) async fn await_map(&self, deadline: Mono) -> Result<(), BackendError> {
         if self.clock.now() + PAUSE >= deadline {
             return Err(BackendError::Unavailable(String::from("the partition map is changing")));
         }

@@ -29,7 +29,7 @@ pub(super) struct Index {
 }
 
 /// The place of a storage key in the hash space.
-pub(in crate::quorum) fn hash_of(key: &[u8]) -> u64 {
+pub(crate) fn hash_of(key: &[u8]) -> u64 {
     key.first_chunk().map_or(0, |hash| u64::from_be_bytes(*hash))
 }
 

@@ -1,0 +1,31 @@
+//! DescribeLimits and DescribeEndpoints: what an account may have, and where it is served.
+//!
+//! The store has no accounts. The limits are the defaults that DynamoDB gives to new ones, which nothing here holds
+//! anybody to; the endpoint is the one that was asked.
+
+use http::HeaderMap;
+use http::header::HOST;
+use serde_json::json;
+
+use crate::api::error::ApiError;
+use crate::api::response::reply::{Reply, reply};
+
+/// The most capacity units of all tables together.
+const OF_ACCOUNT: u32 = 80_000;
+/// The most of one table.
+const OF_TABLE: u32 = 40_000;
+/// How long a client may remember an endpoint, in minutes.
+const REMEMBERED: u32 = 1440;
+
+pub(crate) fn describe_limits() -> Result<Reply, ApiError> {
+    let limits = json!({
+        "AccountMaxReadCapacityUnits": OF_ACCOUNT, "AccountMaxWriteCapacityUnits": OF_ACCOUNT,
+        "TableMaxReadCapacityUnits": OF_TABLE, "TableMaxWriteCapacityUnits": OF_TABLE,
+    });
+    reply(&limits, None)
+}
+
+pub(crate) fn describe_endpoints(headers: &HeaderMap) -> Result<Reply, ApiError> {
+    let address = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+    reply(&json!({"Endpoints": [{"Address": address, "CachePeriodInMinutes": REMEMBERED}]}), None)
+}

@@ -1,0 +1,349 @@
+//! The operations on backups, and point-in-time recovery.
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::tables::Described;
+use crate::api::arn;
+use crate::api::backend::{Backend, BackendError};
+use crate::api::error::{ApiError, Exception};
+use crate::api::features::{Backup, Backups, Features, NamedException, Recovery, Source};
+use crate::api::request::constraint::Constraints;
+use crate::api::request::definition::{
+    IndexDefinition, KeySchemaElement, ProjectionDefinition, Throughput, billing,
+};
+use crate::api::request::serialization::read;
+use crate::api::response::description::{Description, seconds, uuid_text};
+use crate::api::response::reply::{Reply, reply};
+use crate::item::extras::LIMITS_TAG;
+use crate::item::{Billing, Index, TableSchema};
+
+/// The longest retention, which is also the default.
+const MAX_DAYS: i64 = 35;
+
+/// The most backups in one response.
+const MAX_LISTED: i64 = 100;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Operation {
+    CreateBackup,
+    DescribeBackup,
+    DeleteBackup,
+    ListBackups,
+    RestoreTableFromBackup,
+    UpdateContinuousBackups,
+    DescribeContinuousBackups,
+    RestoreTableToPointInTime,
+}
+
+/// The parameters of all of them. Those about encryption are ignored.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct Request {
+    table_name: Option<String>,
+    backup_name: Option<String>,
+    backup_arn: Option<String>,
+    limit: Option<i64>,
+    exclusive_start_backup_arn: Option<String>,
+    time_range_lower_bound: Option<f64>,
+    time_range_upper_bound: Option<f64>,
+    backup_type: Option<String>,
+    point_in_time_recovery_specification: Option<Specification>,
+    source_table_name: Option<String>,
+    source_table_arn: Option<String>,
+    target_table_name: Option<String>,
+    restore_date_time: Option<f64>,
+    use_latest_restorable_time: Option<bool>,
+    billing_mode_override: Option<String>,
+    provisioned_throughput_override: Option<Throughput>,
+    global_secondary_index_override: Option<Vec<IndexDefinition>>,
+    local_secondary_index_override: Option<Vec<IndexDefinition>>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename = "PointInTimeRecoverySpecification", rename_all = "PascalCase", default)]
+struct Specification {
+    point_in_time_recovery_enabled: Option<bool>,
+    recovery_period_in_days: Option<i64>,
+}
+
+impl Operation {
+    pub(crate) fn named(name: &str) -> Option<Self> {
+        Some(match name {
+            "CreateBackup" => Self::CreateBackup,
+            "DescribeBackup" => Self::DescribeBackup,
+            "DeleteBackup" => Self::DeleteBackup,
+            "ListBackups" => Self::ListBackups,
+            "RestoreTableFromBackup" => Self::RestoreTableFromBackup,
+            "UpdateContinuousBackups" => Self::UpdateContinuousBackups,
+            "DescribeContinuousBackups" => Self::DescribeContinuousBackups,
+            "RestoreTableToPointInTime" => Self::RestoreTableToPointInTime,
+            _ => return None,
+        })
+    }
+
+    pub(crate) async fn run(
+        self,
+        backend: &dyn Backend,
+        features: &Features,
+        body: &[u8],
+    ) -> Result<Reply, ApiError> {
+        let Some(backups) = features.backups.as_deref() else {
+            let why = format!(
+                "The operation {self:?} is not supported by this store: it has no archive (--archive, in leader mode)"
+            );
+            return Err(ApiError::new(Exception::UnknownOperation, why));
+        };
+        let request: Request = read(body)?;
+        let response = match self {
+            Self::CreateBackup => {
+                let mut constraints = Constraints::default();
+                constraints.required("backupName", request.backup_name.as_ref());
+                constraints.index_name("backupName", request.backup_name.as_deref());
+                let table = request.table(constraints)?;
+                let backup = backups.create(table, request.backup_name.clone().unwrap_or_default()).await?;
+                json!({"BackupDetails": details(&backup)})
+            }
+            Self::DescribeBackup => description(&backups.describe(request.backup()?).await?),
+            Self::DeleteBackup => {
+                let mut response = description(&backups.delete(request.backup()?).await?);
+                response["BackupDescription"]["BackupDetails"]["BackupStatus"] = json!("DELETED");
+                response
+            }
+            Self::ListBackups => request.list(backups).await?,
+            Self::UpdateContinuousBackups => request.update_recovery(backups).await?,
+            Self::DescribeContinuousBackups => {
+                continuous(backups.recovery(request.table(Constraints::default())?).await?)
+            }
+            Self::RestoreTableFromBackup => {
+                return request.restore(backend, backups, Source::Backup(request.backup()?)).await;
+            }
+            Self::RestoreTableToPointInTime => {
+                return request.restore(backend, backups, request.point_in_time()?).await;
+            }
+        };
+        reply(&response, None)
+    }
+}
+
+fn backup_id(given: &str) -> Result<&str, ApiError> {
+    let id = arn::read(given, "*").ok().and_then(|(_, rest)| rest?.strip_prefix("backup/"));
+    id.ok_or_else(|| ApiError::validation(format!("Invalid BackupArn: {given}")))
+}
+
+impl Request {
+    fn table(&self, mut constraints: Constraints) -> Result<&str, ApiError> {
+        constraints.table_name("tableName", self.table_name.as_deref(), 1);
+        constraints.finish()?;
+        Ok(arn::table_name(self.table_name.as_deref().unwrap_or_default())?)
+    }
+
+    fn backup(&self) -> Result<&str, ApiError> {
+        let mut constraints = Constraints::default();
+        constraints.required("backupArn", self.backup_arn.as_ref());
+        constraints.finish()?;
+        backup_id(self.backup_arn.as_deref().unwrap_or_default())
+    }
+
+    async fn list(&self, backups: &dyn Backups) -> Result<Value, ApiError> {
+        let mut constraints = Constraints::default();
+        constraints.between("limit", self.limit, 1, MAX_LISTED);
+        constraints.one_of(
+            "backupType",
+            self.backup_type.as_deref(),
+            &["USER", "SYSTEM", "AWS_BACKUP", "ALL"],
+        );
+        constraints.finish()?;
+        let table = self.table_name.as_deref().map(arn::table_name).transpose()?;
+        let start = self.exclusive_start_backup_arn.as_deref().map(backup_id).transpose()?;
+        let times =
+            self.time_range_lower_bound.unwrap_or(f64::MIN)..self.time_range_upper_bound.unwrap_or(f64::MAX);
+        let mut all = backups.list().await?;
+        all.retain(|backup| {
+            table.is_none_or(|table| table == backup.schema.name)
+                && start.is_none_or(|start| start < backup.id.as_str())
+                && times.contains(&seconds(backup.created_ms))
+                && matches!(self.backup_type.as_deref(), None | Some("USER" | "ALL"))
+        });
+        let page = &all[..all.len().min(self.limit.unwrap_or(MAX_LISTED) as usize)];
+        let summary = |backup: &Backup| {
+            let (mut summary, table) = (details(backup), source_table(backup));
+            ["TableName", "TableId", "TableArn"]
+                .into_iter()
+                .for_each(|name| summary[name] = table[name].clone());
+            summary
+        };
+        let mut response = json!({"BackupSummaries": page.iter().map(summary).collect::<Vec<_>>()});
+        if let Some(last) = page.last().filter(|_| page.len() < all.len()) {
+            response["LastEvaluatedBackupArn"] = json!(arn::of_backup(&last.schema.name, &last.id));
+        }
+        Ok(response)
+    }
+
+    async fn update_recovery(&self, backups: &dyn Backups) -> Result<Value, ApiError> {
+        let (mut constraints, asked) =
+            (Constraints::default(), self.point_in_time_recovery_specification.as_ref());
+        let (is_on, days) = asked.map_or((None, None), |asked| {
+            (asked.point_in_time_recovery_enabled, asked.recovery_period_in_days)
+        });
+        constraints.required("pointInTimeRecoverySpecification.pointInTimeRecoveryEnabled", is_on.as_ref());
+        constraints.between("pointInTimeRecoverySpecification.recoveryPeriodInDays", days, 1, MAX_DAYS);
+        let table = self.table(constraints)?;
+        backups.set_recovery(table, (is_on == Some(true)).then_some(days.unwrap_or(MAX_DAYS) as u32)).await?;
+        Ok(continuous(backups.recovery(table).await.map_err(|error| ApiError::after_success(&error))?))
+    }
+
+    fn point_in_time(&self) -> Result<Source<'_>, ApiError> {
+        let table = match (&self.source_table_name, &self.source_table_arn) {
+            (Some(table), None) | (None, Some(table)) => arn::table_name(table)?,
+            _ => {
+                return Err(ApiError::validation(
+                    "Exactly one of SourceTableName and SourceTableArn is required",
+                ));
+            }
+        };
+        match (self.restore_date_time, self.use_latest_restorable_time == Some(true)) {
+            (Some(time), false) if time < 0.0 => {
+                Err(NamedException::InvalidRestoreTime.error("The time is before 1970").into())
+            }
+            (Some(time), false) => Ok(Source::Table(table, Some((time * 1000.0).round() as u64))),
+            (None, true) => Ok(Source::Table(table, None)),
+            _ => Err(ApiError::validation(
+                "Exactly one of RestoreDateTime and UseLatestRestorableTime is required",
+            )),
+        }
+    }
+
+    async fn restore(
+        &self,
+        backend: &dyn Backend,
+        backups: &dyn Backups,
+        source: Source<'_>,
+    ) -> Result<Reply, ApiError> {
+        let (mut constraints, name) = (Constraints::default(), self.target_table_name.as_deref());
+        constraints.required("targetTableName", name.as_ref());
+        if let Some(name) = name {
+            constraints.plain_table_name("targetTableName", name, 3);
+        }
+        constraints.one_of(
+            "billingModeOverride",
+            self.billing_mode_override.as_deref(),
+            &["PROVISIONED", "PAY_PER_REQUEST"],
+        );
+        if let Some(throughput) = &self.provisioned_throughput_override {
+            throughput.check("provisionedThroughputOverride", &mut constraints);
+        }
+        constraints.finish()?;
+        let target = |source: &TableSchema| {
+            self.target(source).map_err(|error| BackendError::Validation(error.message))
+        };
+        backups.restore(source, &target).await?;
+        let table = backend
+            .describe_table(name.unwrap_or_default())
+            .await
+            .map_err(|error| ApiError::after_success(&error))?;
+        reply(&Described { table_description: Description::of(&table).being_created() }, None)
+    }
+
+    /// The new table: the source's definition with the request's overrides.
+    fn target(&self, source: &TableSchema) -> Result<TableSchema, ApiError> {
+        let mut schema =
+            TableSchema { name: self.target_table_name.clone().unwrap_or_default(), ..source.clone() };
+        let extras = &mut schema.extras;
+        let overrides = [
+            (&self.global_secondary_index_override, &mut extras.global),
+            (&self.local_secondary_index_override, &mut extras.local),
+        ];
+        for (kept, indexes) in overrides {
+            let Some(kept) = kept else { continue };
+            let is_named =
+                |index: &Index| kept.iter().any(|kept| kept.index_name.as_ref() == Some(&index.name));
+            indexes.retain(is_named);
+            if indexes.len() < kept.len() {
+                return Err(ApiError::validation(
+                    "An index override may only name indexes that the source table has",
+                ));
+            }
+        }
+        let throughput = self.provisioned_throughput_override.as_ref();
+        if self.billing_mode_override.is_some() || throughput.is_some() {
+            schema.billing = billing(self.billing_mode_override.as_deref(), throughput)?;
+        }
+        let units = if let Billing::Provisioned { read, write } = schema.billing {
+            Some((read, write))
+        } else {
+            None
+        };
+        for index in &mut schema.extras.global {
+            index.throughput = units.map(|units| index.throughput.unwrap_or(units));
+        }
+        schema.extras.tags.retain(|key, _| key != LIMITS_TAG || units.is_none());
+        Ok(schema)
+    }
+}
+
+fn details(backup: &Backup) -> Value {
+    json!({
+        "BackupArn": arn::of_backup(&backup.schema.name, &backup.id),
+        "BackupName": backup.name,
+        "BackupSizeBytes": backup.size.unwrap_or_default().1,
+        "BackupStatus": if backup.size.is_some() { "AVAILABLE" } else { "CREATING" },
+        "BackupType": "USER",
+        "BackupCreationDateTime": seconds(backup.created_ms),
+    })
+}
+
+fn source_table(backup: &Backup) -> Value {
+    let (schema, (items, bytes)) = (&backup.schema, backup.size.unwrap_or_default());
+    let (mode, read, write) = match schema.billing {
+        Billing::PayPerRequest => ("PAY_PER_REQUEST", 0, 0),
+        Billing::Provisioned { read, write } => ("PROVISIONED", read, write),
+    };
+    json!({
+        "TableName": schema.name,
+        "TableId": uuid_text(backup.table_id.into()),
+        "TableArn": arn::of_table(&schema.name),
+        "TableSizeBytes": bytes,
+        "KeySchema": KeySchemaElement::all(schema.key_attributes()),
+        "TableCreationDateTime": seconds(backup.table_created_ms),
+        "ProvisionedThroughput": {"ReadCapacityUnits": read, "WriteCapacityUnits": write},
+        "ItemCount": items,
+        "BillingMode": mode,
+    })
+}
+
+fn description(backup: &Backup) -> Value {
+    let index = |index: &Index| {
+        let (keys, projection) =
+            (KeySchemaElement::all(index.key_attributes()), ProjectionDefinition::of(&index.projected));
+        json!({"IndexName": index.name, "KeySchema": keys, "Projection": projection})
+    };
+    let (extras, mut features) = (&backup.schema.extras, json!({}));
+    for (name, indexes) in
+        [("LocalSecondaryIndexes", &extras.local), ("GlobalSecondaryIndexes", &extras.global)]
+    {
+        if !indexes.is_empty() {
+            features[name] = indexes.iter().map(index).collect();
+        }
+    }
+    json!({"BackupDescription": {
+        "BackupDetails": details(backup),
+        "SourceTableDetails": source_table(backup),
+        "SourceTableFeatureDetails": features,
+    }})
+}
+
+fn continuous(recovery: Option<Recovery>) -> Value {
+    let shown = recovery.map_or_else(
+        || json!({"PointInTimeRecoveryStatus": "DISABLED"}),
+        |recovery| {
+            json!({
+                "PointInTimeRecoveryStatus": "ENABLED",
+                "RecoveryPeriodInDays": recovery.days,
+                "EarliestRestorableDateTime": seconds(recovery.earliest_ms),
+                "LatestRestorableDateTime": seconds(recovery.latest_ms),
+            })
+        },
+    );
+    json!({"ContinuousBackupsDescription": {"ContinuousBackupsStatus": "ENABLED", "PointInTimeRecoveryDescription": shown}})
+}

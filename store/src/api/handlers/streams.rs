@@ -1,0 +1,367 @@
+//! ListStreams, DescribeStream, GetShardIterator and GetRecords.
+//!
+//! A stream has a shard for each partition of its table; a split closes it and opens two children. Sequence numbers are places
+//! in the partition's log. An iterator says all that it stands for and needs no memory of the store: it does not expire,
+//! and goes on as long as the records do.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::api::arn;
+use crate::api::backend::Backend;
+use crate::api::error::{ApiError, Exception};
+use crate::api::request::constraint::Constraints;
+use crate::api::request::definition::KeySchemaElement;
+use crate::api::response::description::view_name;
+use crate::api::response::reply::{Reply, reply};
+use crate::api::response::stream_record::Told;
+use crate::item::{Stream, TableSchema};
+use crate::record::{ShardPart, ShardRead};
+
+/// The most streams, or shards, in one answer.
+const MAX_LISTED: i64 = 100;
+/// The most records in one answer.
+const MAX_RECORDS: i64 = 1000;
+/// The most bytes of items in one answer.
+const MAX_BYTES: usize = 1 << 20;
+/// What stands before a sequence number, so that it is as long as AWS's are and begins with no zero.
+const SEQUENCE_MARK: &str = "1";
+
+/// The parameters of all operations on streams; each looks at its own.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(crate) struct StreamRequest {
+    table_name: Option<String>,
+    stream_arn: Option<String>,
+    exclusive_start_stream_arn: Option<String>,
+    exclusive_start_shard_id: Option<String>,
+    shard_filter: Option<ShardFilter>,
+    shard_id: Option<String>,
+    shard_iterator_type: Option<String>,
+    sequence_number: Option<String>,
+    shard_iterator: Option<String>,
+    limit: Option<i64>,
+}
+
+/// Asks for the shards that follow another one.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct ShardFilter {
+    r#type: Option<String>,
+    shard_id: Option<String>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Listed {
+    streams: Vec<ListedStream>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_evaluated_stream_arn: Option<String>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct ListedStream {
+    stream_arn: String,
+    stream_label: String,
+    table_name: String,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Described {
+    stream_description: Description,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Description {
+    #[serde(flatten)]
+    stream: ListedStream,
+    stream_status: &'static str,
+    stream_view_type: &'static str,
+    creation_request_date_time: f64,
+    key_schema: Vec<KeySchemaElement>,
+    shards: Vec<Shard>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_evaluated_shard_id: Option<String>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Shard {
+    shard_id: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    parent_shard_id: Option<String>,
+    sequence_number_range: Range,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Range {
+    starting_sequence_number: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ending_sequence_number: Option<String>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Iterator {
+    shard_iterator: String,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Records {
+    records: Vec<Told>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_shard_iterator: Option<String>,
+}
+
+/// A stream that there is, with its table.
+struct Found {
+    schema: Arc<TableSchema>,
+    stream: Stream,
+}
+
+pub(crate) async fn list_streams(backend: &dyn Backend, request: StreamRequest) -> Result<Reply, ApiError> {
+    let mut constraints = Constraints::default();
+    constraints.between("limit", request.limit, 1, MAX_LISTED);
+    constraints.finish()?;
+    let mut streams = Vec::new();
+    let mut start: Option<String> = None;
+    loop {
+        let (names, more) = match &request.table_name {
+            Some(name) => (vec![arn::table_name(name)?.to_owned()], false),
+            None => backend.list_tables(start.as_deref(), 100).await?,
+        };
+        start = names.last().cloned();
+        for name in names {
+            // One that went meanwhile has no streams.
+            let Ok(table) = backend.describe_table(&name).await else { continue };
+            streams.extend(table.schema.extras.streams.iter().map(|stream| listed(&name, stream)));
+        }
+        if !more {
+            break;
+        }
+    }
+    let behind = request.exclusive_start_stream_arn.as_ref();
+    streams.sort_by(|one, other| one.stream_arn.cmp(&other.stream_arn));
+    streams.retain(|stream| behind.is_none_or(|behind| stream.stream_arn > *behind));
+    let limit = limit(request.limit, MAX_LISTED);
+    let more = streams.len() > limit;
+    streams.truncate(limit);
+    let last = streams.last().filter(|_| more).map(|stream| stream.stream_arn.clone());
+    reply(&Listed { streams, last_evaluated_stream_arn: last }, None)
+}
+
+pub(crate) async fn describe_stream(
+    backend: &dyn Backend,
+    request: StreamRequest,
+) -> Result<Reply, ApiError> {
+    let mut constraints = Constraints::default();
+    constraints.required("streamArn", request.stream_arn.as_ref());
+    constraints.between("limit", request.limit, 1, MAX_LISTED);
+    if let Some(filter) = &request.shard_filter {
+        constraints.required("shardFilter.type", filter.r#type.as_ref());
+        constraints.required("shardFilter.shardId", filter.shard_id.as_ref());
+        constraints.one_of("shardFilter.type", filter.r#type.as_deref(), &["CHILD_SHARDS"]);
+    }
+    constraints.finish()?;
+    let Found { schema, stream } = request.stream(backend).await?;
+    let parent = request.shard_filter.as_ref().and_then(|filter| filter.shard_id.as_deref());
+    let start = match &request.exclusive_start_shard_id {
+        Some(id) => read_shard_id(id, &stream)?.saturating_add(1),
+        None => 0,
+    };
+    let is_wanted = |number: &u32| {
+        parent.is_none_or(|id| backend.parent_shard(*number).is_some_and(|of| shard_id(of, &stream) == id))
+    };
+    let mut numbers = (start..backend.shards()).filter(is_wanted).collect::<Vec<_>>().into_iter();
+    let mut shards = Vec::new();
+    while shards.len() < limit(request.limit, MAX_LISTED)
+        && let Some(number) = numbers.next()
+    {
+        shards.extend(describe_shard(backend, &schema.name, number, &stream).await?);
+    }
+    let is_last = numbers.len() == 0;
+    let description = Description {
+        stream: listed(&schema.name, &stream),
+        stream_status: if stream.is_on { "ENABLED" } else { "DISABLED" },
+        stream_view_type: view_name(stream.view),
+        creation_request_date_time: Duration::from_millis(stream.created_ms).as_secs_f64(),
+        key_schema: KeySchemaElement::all(schema.key_attributes()),
+        last_evaluated_shard_id: shards.last().filter(|_| !is_last).map(|shard| shard.shard_id.clone()),
+        shards,
+    };
+    reply(&Described { stream_description: description }, None)
+}
+
+/// None if the partition has not heard of the stream yet, or was closed before it.
+async fn describe_shard(
+    backend: &dyn Backend,
+    table: &str,
+    number: u32,
+    stream: &Stream,
+) -> Result<Option<Shard>, ApiError> {
+    let read = ShardRead { stream: stream.id, from: 0, max_records: 0, max_bytes: 0 };
+    let Some(part) = backend.shard(table, number, read).await? else { return Ok(None) };
+    let parent = match backend.parent_shard(number) {
+        Some(parent) => backend.shard(table, parent, read).await?.map(|_| parent),
+        None => None,
+    };
+    Ok(Some(Shard {
+        shard_id: shard_id(number, stream),
+        parent_shard_id: parent.map(|parent| shard_id(parent, stream)),
+        sequence_number_range: Range {
+            starting_sequence_number: sequence_text(part.first),
+            ending_sequence_number: part.last.map(sequence_text),
+        },
+    }))
+}
+
+pub(crate) async fn get_shard_iterator(
+    backend: &dyn Backend,
+    request: StreamRequest,
+) -> Result<Reply, ApiError> {
+    let mut constraints = Constraints::default();
+    constraints.required("streamArn", request.stream_arn.as_ref());
+    constraints.required("shardId", request.shard_id.as_ref());
+    constraints.required("shardIteratorType", request.shard_iterator_type.as_ref());
+    let kinds = ["TRIM_HORIZON", "LATEST", "AT_SEQUENCE_NUMBER", "AFTER_SEQUENCE_NUMBER"];
+    constraints.one_of("shardIteratorType", request.shard_iterator_type.as_deref(), &kinds);
+    constraints.finish()?;
+    let Found { schema, stream } = request.stream(backend).await?;
+    let shard = read_shard_id(request.shard_id.as_deref().unwrap_or_default(), &stream)?;
+    let part = part(backend, &schema.name, shard, &stream, 0, 0).await?;
+    let kind = request.shard_iterator_type.as_deref().unwrap_or_default();
+    let from = match (kind, &request.sequence_number) {
+        ("TRIM_HORIZON", None) => part.first.max(part.trimmed + 1),
+        ("LATEST", None) => part.end,
+        ("TRIM_HORIZON" | "LATEST", Some(_)) => {
+            return Err(ApiError::validation(format!(
+                "Invalid SequenceNumber: ShardIteratorType {kind} takes none"
+            )));
+        }
+        (_, None) => {
+            return Err(ApiError::validation(format!(
+                "Invalid SequenceNumber: ShardIteratorType {kind} needs one"
+            )));
+        }
+        (_, Some(text)) => {
+            let at = read_sequence(text)?;
+            check_trimmed(at, &part)?;
+            if kind == "AT_SEQUENCE_NUMBER" { at } else { at + 1 }
+        }
+    };
+    let arn = arn::of_stream(&schema.name, &stream);
+    reply(&Iterator { shard_iterator: iterator(&arn, shard, from) }, None)
+}
+
+pub(crate) async fn get_records(backend: &dyn Backend, request: StreamRequest) -> Result<Reply, ApiError> {
+    let mut constraints = Constraints::default();
+    constraints.required("shardIterator", request.shard_iterator.as_ref());
+    constraints.between("limit", request.limit, 1, MAX_RECORDS);
+    constraints.finish()?;
+    let wrong = || ApiError::validation("Invalid ShardIterator");
+    let mut parts = request.shard_iterator.as_deref().unwrap_or_default().rsplitn(3, '|');
+    let (from, shard, arn) = (parts.next(), parts.next(), parts.next());
+    let from: u64 = from.and_then(|from| from.parse().ok()).ok_or_else(wrong)?;
+    let shard: u32 = shard.and_then(|shard| shard.parse().ok()).ok_or_else(wrong)?;
+    let arn = arn.ok_or_else(wrong)?;
+    let Found { schema, stream } = found(backend, arn, "GetRecords").await?;
+    let part = part(backend, &schema.name, shard, &stream, from, limit(request.limit, MAX_RECORDS)).await?;
+    check_trimmed(from, &part)?;
+    let next = part.records.last().map_or(from, |(at, _)| at + 1);
+    // What was read may be all that there is without being all that there will be.
+    let is_over = part.last.is_some_and(|last| next >= last || part.records.is_empty());
+    let records = part.records.iter().map(|(at, record)| {
+        let event_id = format!("{:012x}{shard:04x}{at:016x}", stream.id);
+        Told::new(&schema, stream.view, event_id, sequence_text(*at), record)
+    });
+    let next_shard_iterator = (!is_over).then(|| iterator(arn, shard, next));
+    reply(&Records { records: records.collect(), next_shard_iterator }, None)
+}
+
+impl StreamRequest {
+    async fn stream(&self, backend: &dyn Backend) -> Result<Found, ApiError> {
+        found(backend, self.stream_arn.as_deref().unwrap_or_default(), "DescribeStream").await
+    }
+}
+
+/// The stream of a name.
+async fn found(backend: &dyn Backend, arn: &str, operation: &str) -> Result<Found, ApiError> {
+    let none = || {
+        let message = format!("Requested resource not found: Stream: {arn} not found");
+        ApiError::new(Exception::ResourceNotFound, message)
+    };
+    let (table, _) = arn::read(arn, operation)?;
+    let schema = backend.describe_table(table).await.map_err(|_| none())?.schema;
+    let stream = schema.extras.streams.iter().find(|stream| arn::of_stream(table, stream) == arn);
+    let stream = stream.cloned().ok_or_else(none)?;
+    Ok(Found { schema, stream })
+}
+
+async fn part(
+    backend: &dyn Backend,
+    table: &str,
+    shard: u32,
+    stream: &Stream,
+    from: u64,
+    max_records: usize,
+) -> Result<ShardPart, ApiError> {
+    let read = ShardRead { stream: stream.id, from, max_records, max_bytes: MAX_BYTES };
+    let part = if backend.has_shard(shard).await? { backend.shard(table, shard, read).await? } else { None };
+    part.ok_or_else(no_shard)
+}
+
+fn no_shard() -> ApiError {
+    ApiError::new(Exception::ResourceNotFound, "Requested resource not found: Shard does not exist")
+}
+
+fn listed(table: &str, stream: &Stream) -> ListedStream {
+    ListedStream {
+        stream_arn: arn::of_stream(table, stream),
+        stream_label: arn::label(stream),
+        table_name: table.to_owned(),
+    }
+}
+
+fn check_trimmed(from: u64, part: &ShardPart) -> Result<(), ApiError> {
+    if from > part.trimmed {
+        return Ok(());
+    }
+    Err(ApiError::new(
+        Exception::TrimmedDataAccess,
+        "The operation attempted to read past the oldest stream record in a shard",
+    ))
+}
+
+fn limit(asked: Option<i64>, most: i64) -> usize {
+    usize::try_from(asked.unwrap_or(most)).unwrap_or_default()
+}
+
+fn shard_id(number: u32, stream: &Stream) -> String {
+    format!("shardId-{number:020}-{:08x}", stream.id)
+}
+
+fn read_shard_id(id: &str, stream: &Stream) -> Result<u32, ApiError> {
+    let number = id.strip_prefix("shardId-").and_then(|rest| rest.split('-').next()?.parse().ok());
+    number.filter(|number| shard_id(*number, stream) == id).ok_or_else(no_shard)
+}
+
+fn iterator(arn: &str, shard: u32, from: u64) -> String {
+    format!("{arn}|{shard}|{from}")
+}
+
+fn sequence_text(at: u64) -> String {
+    format!("{SEQUENCE_MARK}{at:020}")
+}
+
+fn read_sequence(text: &str) -> Result<u64, ApiError> {
+    let at =
+        text.strip_prefix(SEQUENCE_MARK).filter(|rest| rest.len() == 20).and_then(|rest| rest.parse().ok());
+    at.ok_or_else(|| ApiError::validation(format!("Invalid SequenceNumber: {text} is none of this store")))
+}

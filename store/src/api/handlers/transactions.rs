@@ -1,0 +1,223 @@
+//! TransactWriteItems, TransactGetItems and ExecuteTransaction: many requests for single items that take place together or
+//! not at all.
+//!
+//! What is wrong with the request as such is told as always. What is wrong with one of its parts, by itself or because of the
+//! item that it meets, cancels the transaction, and the client is told so part by part.
+
+mod get;
+mod statements;
+mod write;
+
+pub(crate) use get::transact_get_items;
+pub(crate) use statements::execute_transaction;
+pub(crate) use write::transact_write_items;
+
+use std::collections::{BTreeMap, HashSet};
+
+use serde::Serialize;
+
+use crate::api::backend::{Backend, Consistency, TableDescription, Together, Transacted, Transaction};
+use crate::api::error::{ApiError, Exception};
+use crate::api::request::constraint::Constraints;
+use crate::api::request::parameters::description;
+use crate::api::response::consumed_capacity::{Used, UsedByTable};
+use crate::item::json::Wire;
+use crate::item::size::item_size;
+use crate::item::{Item, PrimaryKey, SchemaMismatch, TableSchema};
+use crate::mutation::{Action, Mutation, MutationRefused};
+use crate::partiql::StatementError;
+
+/// The most parts of a transaction.
+const MAX_PARTS: usize = 100;
+/// The most bytes of all items of a transaction.
+const MAX_BYTES: usize = 4 * 1024 * 1024;
+
+/// A change or a check on its way into a transaction.
+struct Change {
+    /// The table's name or ARN in the request, which the response repeats.
+    given: String,
+    table: TableDescription,
+    mutation: Mutation,
+    /// Whether the item is shown that a failed condition met.
+    shows_item: bool,
+    /// Whether the condition is that there is no such item, so that there is a better name for its failure.
+    inserts: bool,
+}
+
+/// An item of an answer; absent ones are empty.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct ItemResponse<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    item: Option<Wire<'a, Item>>,
+}
+
+fn responses(items: &[Option<Item>]) -> Vec<ItemResponse<'_>> {
+    items.iter().map(|item| ItemResponse { item: item.as_ref().map(Wire) }).collect()
+}
+
+/// The constraint on how many parts there are.
+fn constrain_parts<T>(constraints: &mut Constraints, field: &str, parts: Option<&Vec<T>>) {
+    constraints.required(field, parts);
+    if let Some(parts) = parts {
+        let shown = || if parts.is_empty() { "[]".to_owned() } else { format!("[{} parts]", parts.len()) };
+        constraints.size(field, parts.len(), 1..=MAX_PARTS, shown);
+    }
+}
+
+fn constrain_token(constraints: &mut Constraints, token: Option<&String>) {
+    if let Some(token) = token {
+        constraints.size("clientRequestToken", token.len(), 1..=36, || token.clone());
+    }
+}
+
+/// The parts, if all are valid. Otherwise the transaction is cancelled; like DynamoDB, this names only the first invalid part.
+fn all_valid<T>(parts: Vec<Result<T, ApiError>>) -> Result<Vec<T>, ApiError> {
+    let count = parts.len();
+    let valid = |(place, part): (usize, Result<T, ApiError>)| {
+        part.map_err(|error| {
+            // A table that is not there is no matter of the transaction.
+            if error.exception != Exception::Validation {
+                return error;
+            }
+            let mut reasons = vec![None; count];
+            reasons[place] = Some(error);
+            ApiError::cancelled(reasons)
+        })
+    };
+    parts.into_iter().enumerate().map(valid).collect()
+}
+
+/// The same for writes. An empty value in a key of the table or an index is an error of the whole request.
+fn all_valid_changes(changes: Vec<Result<Change, StatementError>>) -> Result<Vec<Change>, ApiError> {
+    let mut parts = Vec::with_capacity(changes.len());
+    for change in changes {
+        match change {
+            Err(StatementError::Key(
+                empty @ (SchemaMismatch::Empty { .. } | SchemaMismatch::EmptyIndexKey { .. }),
+            )) => return Err(empty.into()),
+            other => parts.push(other.map_err(ApiError::from)),
+        }
+    }
+    all_valid(parts)
+}
+
+/// Refuses two parts about one item.
+fn check_distinct<'a>(keys: impl Iterator<Item = (&'a str, &'a PrimaryKey)>) -> Result<(), ApiError> {
+    let mut seen = HashSet::new();
+    for key in keys {
+        if !seen.insert(key) {
+            return Err(ApiError::validation(
+                "Transaction request cannot include multiple operations on one item",
+            ));
+        }
+    }
+    Ok(())
+}
+
+fn check_size(bytes: usize) -> Result<(), ApiError> {
+    if bytes <= MAX_BYTES {
+        return Ok(());
+    }
+    Err(ApiError::validation(format!(
+        "Transaction request cannot be larger than {MAX_BYTES} bytes: its items have {bytes}"
+    )))
+}
+
+/// The tables that are asked for, each looked up once.
+async fn tables<'a>(
+    backend: &dyn Backend,
+    names: impl Iterator<Item = &'a str>,
+) -> Result<BTreeMap<String, TableDescription>, ApiError> {
+    let mut tables = BTreeMap::new();
+    for name in names {
+        if !tables.contains_key(name) {
+            tables.insert(name.to_owned(), description(backend, name).await?);
+        }
+    }
+    Ok(tables)
+}
+
+/// Makes the changes, and says what was used.
+async fn write<'a>(
+    backend: &dyn Backend,
+    changes: &'a [Change],
+    token: Option<String>,
+    with_images: bool,
+) -> Result<UsedByTable<'a>, ApiError> {
+    check_distinct(changes.iter().map(|change| (change.mutation.table.as_str(), &change.mutation.key)))?;
+    check_size(changes.iter().filter_map(Change::put).map(item_size).sum())?;
+    let mutations = changes.iter().map(|change| change.mutation.clone()).collect();
+    let mut used = UsedByTable::new();
+    match backend.transact(Transaction { mutations, token, with_images }).await? {
+        Transacted::Done(images) => {
+            for (change, image) in changes.iter().zip(&images) {
+                let more = Used::by_write(&change.table.schema, image, change.put());
+                *used.entry(&change.given).or_default() += more;
+            }
+            Ok(used)
+        }
+        Transacted::Repeated => {
+            for change in changes {
+                let bytes = change.put().map_or(0, item_size);
+                let more = Used::by_read(bytes, Consistency::Strong);
+                *used.entry(&change.given).or_default() += more;
+            }
+            Ok(used)
+        }
+        Transacted::Cancelled(reasons) => {
+            let reason =
+                |(change, refused): (&Change, Option<MutationRefused>)| Some(change.refused(refused?));
+            Err(ApiError::cancelled(changes.iter().zip(reasons).map(reason).collect()))
+        }
+        Transacted::InProgress => Err(ApiError::new(
+            Exception::TransactionInProgress,
+            "The transaction with the given request token is already in progress.",
+        )),
+        Transacted::Mismatch => Err(ApiError::new(
+            Exception::IdempotentParameterMismatch,
+            "The request uses the same client token as a previous, but non-identical request. Do not reuse a client \
+             token with different requests, unless the requests are identical",
+        )),
+    }
+}
+
+/// Reads items as of one moment. Who is refused is told of which items.
+async fn read(backend: &dyn Backend, keys: &[(String, PrimaryKey)]) -> Result<Vec<Option<Item>>, ApiError> {
+    check_distinct(keys.iter().map(|(table, key)| (table.as_str(), key)))?;
+    match backend.get_together(keys).await? {
+        Together::Items(items) => {
+            check_size(items.iter().flatten().map(item_size).sum())?;
+            Ok(items)
+        }
+        Together::Conflicts(conflicts) => {
+            let conflict = || ApiError::refused(MutationRefused::Conflict, String::new(), false);
+            Err(ApiError::cancelled(conflicts.into_iter().map(|is_one| is_one.then(conflict)).collect()))
+        }
+    }
+}
+
+impl Change {
+    /// The item that comes whole.
+    fn put(&self) -> Option<&Item> {
+        if let Action::Put(item) = &self.mutation.action { Some(item) } else { None }
+    }
+
+    fn refused(&self, refused: MutationRefused) -> ApiError {
+        ApiError::refused(refused, String::new(), self.shows_item).of_insertion(self.inserts)
+    }
+}
+
+/// What a read of an item used.
+fn used_by_read(item: Option<&Item>) -> Used {
+    Used::by_read(item.map_or(0, item_size), Consistency::Strong)
+}
+
+/// The schema of a table that was looked up.
+fn schema<'a>(
+    tables: &'a BTreeMap<String, TableDescription>,
+    name: &str,
+) -> Result<&'a TableSchema, ApiError> {
+    let table = tables.get(name).map(|table| table.schema.as_ref());
+    table.ok_or_else(|| ApiError::new(Exception::ResourceNotFound, "Requested resource not found"))
+}

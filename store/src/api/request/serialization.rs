@@ -1,0 +1,260 @@
+//! Requests as JSON, read by DynamoDB's rules.
+//!
+//! DynamoDB takes a boolean that comes as a word and a number with a fraction where it wants a whole one, and has texts of
+//! its own for whatever else is of the wrong type. Those rules are in [`Checked`], which stands between serde and the
+//! JSON: a request's types say what they want, [`Wanted`], and what comes is held against it. So no type of a request
+//! says anything about mistakes, and structures must carry the names that DynamoDB has for them
+//! (`#[serde(rename = "…")]` where ours differ), since its texts name them.
+
+mod access;
+mod name;
+
+use std::fmt;
+
+use serde::Deserializer;
+use serde::de::{DeserializeOwned, Error, MapAccess, SeqAccess, Visitor};
+use serde::forward_to_deserialize_any;
+use serde_json::error::Category;
+
+use self::access::Inside;
+use self::name::{name_of_map, structure};
+use crate::api::error::{ApiError, Exception};
+
+/// Reads a request's parameters.
+///
+/// # Errors
+/// A SerializationException: with DynamoDB's text when something has a wrong type, without one when the body is no JSON.
+pub(crate) fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
+    let mut json = serde_json::Deserializer::from_slice(body);
+    let read = T::deserialize(Checked { inner: &mut json, place: Place::Member });
+    read.and_then(|request| json.end().map(|()| request)).map_err(|error| {
+        let (text, is_typed) = (error.to_string(), error.classify() == Category::Data);
+        // serde_json adds where it was
+        let text = text.rsplit_once(" at line ").map_or(text.as_str(), |(text, _)| text);
+        ApiError::new(Exception::Serialization, if is_typed { text } else { "" })
+    })
+}
+
+/// Where something stands, which some texts depend on.
+#[derive(Clone, Copy)]
+enum Place {
+    /// A member of a structure.
+    Member,
+    /// An element of a list or map.
+    Element,
+}
+
+/// What a type wants of the JSON.
+#[derive(Clone, Copy)]
+enum Wanted {
+    Boolean,
+    /// A number of the Java type with this name.
+    Number(&'static str),
+    Text,
+    Bytes,
+    List,
+    Map,
+    Structure(&'static str),
+}
+
+/// A deserializer that holds what comes against what is wanted.
+struct Checked<D> {
+    inner: D,
+    place: Place,
+}
+
+impl<'de, D: Deserializer<'de>> Checked<D> {
+    fn want<V: Visitor<'de>>(self, wanted: Wanted, visitor: V) -> Result<V::Value, D::Error> {
+        let found = Found { visitor, wanted, place: self.place, name_of_map: |_| String::new() };
+        self.inner.deserialize_any(found)
+    }
+}
+
+impl<'de, D: Deserializer<'de>> Deserializer<'de> for Checked<D> {
+    type Error = D::Error;
+
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
+        self.inner.deserialize_any(visitor)
+    }
+    fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
+        self.inner.deserialize_ignored_any(visitor)
+    }
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
+        self.inner.deserialize_option(Optional { visitor, place: self.place })
+    }
+    fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
+        self.want(Wanted::Boolean, visitor)
+    }
+    fn deserialize_i32<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
+        self.want(Wanted::Number("Integer"), visitor)
+    }
+    fn deserialize_i64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
+        self.want(Wanted::Number("Long"), visitor)
+    }
+    fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
+        self.want(Wanted::Text, visitor)
+    }
+    fn deserialize_byte_buf<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
+        self.want(Wanted::Bytes, visitor)
+    }
+    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
+        self.want(Wanted::List, visitor)
+    }
+    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
+        self.inner.deserialize_any(Found { visitor, wanted: Wanted::Map, place: self.place, name_of_map })
+    }
+    fn deserialize_struct<V: Visitor<'de>>(
+        self,
+        name: &'static str,
+        _: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, D::Error> {
+        self.want(Wanted::Structure(name), OnlyMap(visitor))
+    }
+
+    // no request has any of these
+    forward_to_deserialize_any! {
+        i8 i16 i128 u8 u16 u32 u64 u128 f32 f64 char str bytes unit unit_struct newtype_struct tuple tuple_struct enum
+        identifier
+    }
+}
+
+/// What may be left out, or null.
+struct Optional<V> {
+    visitor: V,
+    place: Place,
+}
+
+impl<'de, V: Visitor<'de>> Visitor<'de> for Optional<V> {
+    type Value = V::Value;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.visitor.expecting(f)
+    }
+    fn visit_none<E: Error>(self) -> Result<V::Value, E> {
+        self.visitor.visit_none()
+    }
+    fn visit_unit<E: Error>(self) -> Result<V::Value, E> {
+        self.visitor.visit_none()
+    }
+    fn visit_some<D: Deserializer<'de>>(self, inner: D) -> Result<V::Value, D::Error> {
+        self.visitor.visit_some(Checked { inner, place: self.place })
+    }
+}
+
+/// Hands on what fits, and refuses the rest.
+struct Found<V> {
+    visitor: V,
+    wanted: Wanted,
+    place: Place,
+    /// How to find the name of a map. Nothing else asks for it, and it is much code for each structure.
+    name_of_map: fn(V) -> String,
+}
+
+/// A structure's visitor. It never sees a list, and what it would do with one need not be built.
+struct OnlyMap<V>(V);
+
+impl<'de, V: Visitor<'de>> Visitor<'de> for OnlyMap<V> {
+    type Value = V::Value;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.expecting(f)
+    }
+    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<V::Value, A::Error> {
+        self.0.visit_map(map)
+    }
+}
+
+impl<V> Found<V> {
+    fn scalar<E: Error>(&self, found: &str) -> E {
+        E::custom(self.wanted.instead_of(found, self.place))
+    }
+}
+
+impl Wanted {
+    /// That a scalar, which the parser calls so, is not what is wanted.
+    fn instead_of(self, found: &str, place: Place) -> String {
+        const NO_CAST: &str = "class sun.reflect.generics.reflectiveObjects.ParameterizedTypeImpl cannot be cast to class java.lang.Class (sun.reflect.generics.reflectiveObjects.ParameterizedTypeImpl and java.lang.Class are in module java.base of loader 'bootstrap')";
+        match (self, place) {
+            (Wanted::Boolean, _) => format!("{found} cannot be converted to Boolean"),
+            (Wanted::Number(name), _) => format!("{found} cannot be converted to {name}"),
+            (Wanted::Text, _) => format!("{found} cannot be converted to String"),
+            (Wanted::Bytes, _) => "only base-64-encoded strings are convertible to bytes".to_owned(),
+            (Wanted::Structure(_), Place::Element) => "Unexpected value type in payload".to_owned(),
+            (Wanted::List | Wanted::Map, Place::Element) => NO_CAST.to_owned(),
+            (_, Place::Member) => "Unexpected field type".to_owned(),
+        }
+    }
+}
+
+impl<'de, V: Visitor<'de>> Visitor<'de> for Found<V> {
+    type Value = V::Value;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.visitor.expecting(f)
+    }
+
+    fn visit_bool<E: Error>(self, value: bool) -> Result<V::Value, E> {
+        match self.wanted {
+            Wanted::Boolean => self.visitor.visit_bool(value),
+            _ => Err(self.scalar(if value { "TRUE_VALUE" } else { "FALSE_VALUE" })),
+        }
+    }
+
+    fn visit_i64<E: Error>(self, value: i64) -> Result<V::Value, E> {
+        match self.wanted {
+            Wanted::Number(_) => self.visitor.visit_i64(value),
+            _ => Err(self.scalar("NUMBER_VALUE")),
+        }
+    }
+
+    fn visit_u64<E: Error>(self, value: u64) -> Result<V::Value, E> {
+        match self.wanted {
+            Wanted::Number(_) => self.visitor.visit_u64(value),
+            _ => Err(self.scalar("NUMBER_VALUE")),
+        }
+    }
+
+    #[allow(clippy::cast_possible_truncation, reason = "a fraction is left out, as DynamoDB does")]
+    fn visit_f64<E: Error>(self, value: f64) -> Result<V::Value, E> {
+        match self.wanted {
+            Wanted::Number(_) => self.visitor.visit_i64(value as i64),
+            _ => Err(self.scalar("DECIMAL_VALUE")),
+        }
+    }
+
+    fn visit_str<E: Error>(self, text: &str) -> Result<V::Value, E> {
+        match self.wanted {
+            Wanted::Text => self.visitor.visit_str(text),
+            Wanted::Bytes => self.visitor.visit_bytes(text.as_bytes()),
+            Wanted::Boolean => match text.to_ascii_lowercase().as_str() {
+                "true" | "yes" | "1" => self.visitor.visit_bool(true),
+                "false" | "no" | "0" => self.visitor.visit_bool(false),
+                _ => Err(E::custom("Unexpected token received from parser")),
+            },
+            _ => Err(self.scalar("STRING_VALUE")),
+        }
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, list: A) -> Result<V::Value, A::Error> {
+        let kind = match self.wanted {
+            Wanted::List => return self.visitor.visit_seq(Inside { inner: list, place: Place::Element }),
+            Wanted::Map => (self.name_of_map)(self.visitor),
+            Wanted::Structure(name) => format!("class {}", structure(name)),
+            Wanted::Boolean => "class java.lang.Boolean".to_owned(),
+            Wanted::Number(name) => format!("class java.lang.{name}"),
+            Wanted::Text => "class java.lang.String".to_owned(),
+            Wanted::Bytes => "class java.nio.ByteBuffer".to_owned(),
+        };
+        Err(A::Error::custom(format_args!("Unrecognized collection type {kind}")))
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<V::Value, A::Error> {
+        let place = match self.wanted {
+            Wanted::Map => Place::Element,
+            Wanted::Structure(_) => Place::Member,
+            _ => return Err(A::Error::custom("Start of structure or map found where not expected")),
+        };
+        self.visitor.visit_map(Inside { inner: map, place })
+    }
+}

@@ -1,0 +1,75 @@
+//! `ExclusiveStartKey`: the item after which a page begins.
+//!
+//! The item need not exist, but its key must be one that the request can have come to. DynamoDB has a text of its own
+//! for each way in which it is not, and Query has others than Scan.
+
+use std::ops::RangeBounds;
+
+use crate::api::error::ApiError;
+use crate::expression::error::shown;
+use crate::item::json::{RawItem, ValueError, check_item};
+use crate::item::{Item, KeyValue, PrimaryKey, SortCondition, TableSchema, key};
+
+/// The values of the key as it came.
+pub(crate) fn read(raw: RawItem) -> Result<Item, ApiError> {
+    check_item(raw).map_err(|error| match error {
+        // the mistakes of which DynamoDB does not say where they are
+        ValueError::Number(_) | ValueError::Duplicates(_) | ValueError::DuplicateNumbers => error.into(),
+        ValueError::EmptySet(kind) if kind.contains("number") => error.into(),
+        _ => ApiError::validation(format!("The provided starting key is invalid: {error}")),
+    })
+}
+
+/// A key of the table, by which a query may go on.
+pub(crate) fn of_table(schema: &TableSchema, map: &Item) -> Result<PrimaryKey, ApiError> {
+    let count = schema.key_attributes().count();
+    if map.len() != count || !schema.key_attributes().all(|key| map.contains_key(&key.name)) {
+        return Err(ApiError::validation("The provided starting key is invalid"));
+    }
+    Ok(schema.key_of_map(map)?)
+}
+
+/// The same key, when a query under these conditions can have come to it.
+pub(crate) fn of_query(
+    schema: &TableSchema,
+    start: PrimaryKey,
+    hash: &KeyValue,
+    sort: &SortCondition,
+) -> Result<PrimaryKey, ApiError> {
+    if schema.range.is_none() {
+        // one item is all there is
+        return Err(ApiError::validation(format!(
+            "The provided exclusive start key is invalid: ExclusiveStartKey: {{{}=AttributeValue: {}}}",
+            schema.hash.name,
+            shown(&start.hash.to_attribute())
+        )));
+    }
+    let fits = sort.storage_range(&start.hash).contains(&start.storage_key());
+    let wrong = match sort {
+        _ if fits && start.hash == *hash => return Ok(start),
+        SortCondition::Any => {
+            "The provided starting key is outside query boundaries based on provided conditions"
+        }
+        _ if fits => "The query can return at most one row and cannot be restarted",
+        _ => "The provided starting key does not match the range key predicate",
+    };
+    Err(ApiError::validation(wrong))
+}
+
+/// The key after which a scan goes on, which is one of its segment.
+pub(crate) fn of_scan(
+    schema: &TableSchema,
+    map: &Item,
+    segment: Option<(u32, u32)>,
+) -> Result<PrimaryKey, ApiError> {
+    let invalid = |why: String| ApiError::validation(format!("The provided starting key is invalid: {why}"));
+    let start = schema.key_of_map(map).map_err(|error| invalid(error.to_string()))?;
+    match segment {
+        Some((segment, total)) if !key::segment_range(segment, total).contains(&start.storage_key()) => {
+            Err(invalid(format!(
+                "Invalid ExclusiveStartKey. Please use ExclusiveStartKey with correct Segment. TotalSegments: {total} Segment: {segment}"
+            )))
+        }
+        _ => Ok(start),
+    }
+}

@@ -1,0 +1,429 @@
+//! How global indexes follow their tables.
+//!
+//! The leader of a partition sends what its items give to an index, to the partitions that hold the entries. First come the
+//! items that were there before the index, page by page as they are found; then the changes that the partition remembers
+//! ([`crate::leader::state_machine::changelog`]), in order, from the place on at which the index came. An item that changed while the pages were
+//! read is sent as it was found and then goes through its changes again, the last of which leaves the right entry and no
+//! other one. Nothing is sent before all that came before it has arrived.
+//!
+//! How far an index is, the leader notes in its partition's log now and then: whoever leads next begins there. So things are
+//! sent twice, or late by one who no longer leads, and that does no harm: entries take from each partition only what is newer
+//! than what they took ([`crate::leader::state_machine::index_entries`]). When nothing changes any more, each index is the projection of its table.
+//!
+//! Marks do not order what different partitions send. So the children of a split wait until their parent has sent everything.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{join_all, try_join_all};
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+
+use crate::api::BackendError;
+use crate::bugs::{Bug, Bugs};
+use crate::item::index::{Index, IndexId};
+use crate::item::{EntryChange, Item, TableSchema};
+use crate::leader::protocol::command::{Command, Reply, TableEntry};
+use crate::leader::protocol::control::Phase;
+use crate::leader::protocol::derived::{FINISHED, Feed, IndexUpdate};
+use crate::leader::protocol::group::Role;
+use crate::leader::protocol::row_format::{entry_at, hash_of, place};
+use crate::leader::protocol::wire::{CATALOGUE, GroupId, Operation, Outcome, partition_name};
+use crate::leader::raft::raft_group::RaftGroup;
+use crate::leader::route::partitions;
+use crate::leader::route::{Router, is_sealed, odd, unreadable};
+use crate::leader::state_machine::state::GroupState;
+use crate::leader::tables::Tables;
+use crate::record::Record;
+use crate::world::{Clock, Mono};
+
+/// How long a leader that hears of no changes waits until it looks whether there are any.
+const IDLE: Duration = Duration::from_millis(500);
+/// How long it waits after something could not be sent.
+const PAUSE: Duration = Duration::from_millis(50);
+/// How often it notes how far an index is. The changes since are sent again after it.
+const NOTES: Duration = Duration::from_secs(1);
+/// How often somebody looks whether new indexes have all that they need.
+const LOOKS: Duration = Duration::from_millis(200);
+/// How late a message comes with the planted bug `index-overtaken`.
+const LATE: Duration = Duration::from_secs(1);
+
+/// Feeds the global indexes from the partitions that this node leads.
+pub(crate) struct Feeder {
+    clock: Arc<dyn Clock>,
+    router: Arc<Router>,
+    tables: Arc<Tables>,
+    bugs: Bugs,
+    lags: Mutex<BTreeMap<(GroupId, IndexId), Lag>>,
+}
+
+/// How far behind its table an index is, as one partition sees it.
+#[derive(Clone, Copy, Debug, Default)]
+struct Lag {
+    /// When the oldest change was made that is not in the index yet, in milliseconds by the wall clock.
+    oldest: Option<u64>,
+    /// How old the last change was when it had arrived, in milliseconds.
+    last: u64,
+}
+
+/// Where the feeding of an index stands.
+struct Cursor {
+    feed: Feed,
+    /// The key of the last item that was sent of those that were there before.
+    filled: Option<Vec<u8>>,
+    noted: (Feed, Mono),
+    /// Whether the partition's parent may still have something to send.
+    awaits_parent: bool,
+    /// Planted bug `index-overtaken`: what is sent again, and when.
+    stray: Option<(Mono, Vec<(u64, EntryChange)>)>,
+}
+
+impl Feeder {
+    pub(crate) fn new(clock: Arc<dyn Clock>, router: Arc<Router>, tables: Arc<Tables>, bugs: Bugs) -> Self {
+        Self { clock, router, tables, bugs, lags: Mutex::default() }
+    }
+
+    /// Feeds all indexes from one partition whenever this node leads it, for as long as it is polled.
+    pub(crate) async fn feed(&self, member: &RaftGroup) {
+        let group = member.id();
+        let mut cursors = BTreeMap::new();
+        // Whether another node has been feeding.
+        let mut takes_over = false;
+        loop {
+            let mut wait = IDLE;
+            if member.status().role == Role::Leader {
+                match self.feed_all(group, &mut cursors, std::mem::take(&mut takes_over)).await {
+                    Ok(true) => continue,
+                    Ok(false) => {}
+                    Err(error) => {
+                        tracing::debug!(group, %error, "indexes wait");
+                        wait = PAUSE;
+                    }
+                }
+            } else {
+                takes_over = member.state().tables().values().any(|entry| !entry.derived.feeds.is_empty());
+                cursors.clear();
+                self.lags.lock().retain(|(of, _), _| *of != group);
+            }
+            tokio::select! {
+                biased;
+                () = member.state().remembered(), if wait == IDLE => {}
+                () = self.clock.sleep(wait) => {}
+            }
+        }
+    }
+
+    /// Takes a step for each index; says whether there is more to do at once.
+    async fn feed_all(
+        &self,
+        group: GroupId,
+        cursors: &mut BTreeMap<IndexId, Cursor>,
+        takes_over: bool,
+    ) -> Result<bool, BackendError> {
+        let tables = self.state(group)?.tables();
+        let mut wanted = BTreeMap::new();
+        for entry in tables.values() {
+            for index in &entry.schema.extras.global {
+                wanted
+                    .extend(entry.derived.feeds.get(&index.id).map(|feed| (index.id, (entry, index, *feed))));
+            }
+        }
+        cursors.retain(|index, _| wanted.contains_key(index));
+        self.lags.lock().retain(|(of, index), _| *of != group || wanted.contains_key(index));
+        for (id, (.., feed)) in &wanted {
+            cursors.entry(*id).or_insert_with(|| self.begin(group, *feed, takes_over));
+        }
+        let steps = cursors.iter_mut().map(|(id, cursor)| {
+            let (entry, index, _) = wanted[id];
+            self.step(group, entry, index, cursor)
+        });
+        let mut has_more = false;
+        for step in join_all(steps).await {
+            has_more |= step?;
+        }
+        Ok(has_more)
+    }
+
+    fn state(&self, group: GroupId) -> Result<Arc<GroupState>, BackendError> {
+        let gone = || BackendError::Unavailable(String::from("the replica has moved"));
+        self.router.member(group).map(|member| member.state().clone()).ok_or_else(gone)
+    }
+
+    /// Where a leader begins with an index that is new, or that it takes over.
+    fn begin(&self, group: GroupId, mut feed: Feed, takes_over: bool) -> Cursor {
+        if takes_over && self.bugs.has(Bug::IndexForgetsOnFailover) {
+            let last = self.router.member(group).and_then(|member| member.status().last_log);
+            feed.through = feed.through.max(place(last.unwrap_or(0), 0));
+        }
+        Cursor { feed, filled: None, noted: (feed, self.clock.now()), awaits_parent: true, stray: None }
+    }
+
+    async fn step(
+        &self,
+        group: GroupId,
+        entry: &TableEntry,
+        index: &Index,
+        cursor: &mut Cursor,
+    ) -> Result<bool, BackendError> {
+        if cursor.feed.through == FINISHED {
+            return Ok(false);
+        }
+        if cursor.awaits_parent {
+            self.check_parent(group, entry, index).await?;
+            cursor.awaits_parent = false;
+        }
+        if cursor.feed.is_filled {
+            self.send_changes(group, entry, index, cursor).await
+        } else {
+            self.fill(group, entry, index, cursor).await
+        }
+    }
+
+    /// Fails while the partition's parent has something to send. That one has waited for its own parent.
+    async fn check_parent(
+        &self,
+        group: GroupId,
+        entry: &TableEntry,
+        index: &Index,
+    ) -> Result<(), BackendError> {
+        let map = self.router.map();
+        let waits = || Err(BackendError::Unavailable(String::from("the parent partition has not finished")));
+        let Some(partition) = map.partitions.get(&group) else { return waits() };
+        let Some(parent) = partition.parent else { return Ok(()) };
+        let tables = match self.router.route(parent, Operation::Tables).await? {
+            Outcome::Tables(tables) => tables,
+            // It has left the map.
+            other if is_sealed(&other) => return Ok(()),
+            other => return Err(odd(&other)),
+        };
+        let feed = tables.get(&entry.id).and_then(|part| part.derived.feeds.get(&index.id));
+        if feed.is_some_and(|feed| feed.through != FINISHED) { waits() } else { Ok(()) }
+    }
+
+    /// Tells every partition to take nothing more from a sealed one, and then lets its children go ahead.
+    async fn finish(
+        &self,
+        group: GroupId,
+        entry: &TableEntry,
+        index: &Index,
+        cursor: &mut Cursor,
+    ) -> Result<(), BackendError> {
+        let parts = self.router.partitions().into_iter().map(|target| (target, Vec::new())).collect();
+        self.deliver(group, entry, index, parts).await?;
+        let feed = Feed { through: FINISHED, is_filled: true };
+        self.note(group, entry, index, feed, cursor).await?;
+        cursor.feed = feed;
+        Ok(())
+    }
+
+    /// Sends a page of the items that are there.
+    async fn fill(
+        &self,
+        group: GroupId,
+        entry: &TableEntry,
+        index: &Index,
+        cursor: &mut Cursor,
+    ) -> Result<bool, BackendError> {
+        let page = self.state(group)?.items_behind(entry.id, cursor.filled.clone());
+        let (items, has_more) = page.map_err(|error| unreadable(&error))?;
+        let found = |item: &Item| entry.schema.entry(index, item);
+        let found = items.iter().filter_map(found);
+        let changes = found.map(|(key, item)| (0, EntryChange { key, item: Some(item) })).collect();
+        self.send(group, entry, index, changes).await?;
+        if let Some(last) = items.last().and_then(|item| entry.schema.key_of_item(item).ok()) {
+            cursor.filled = Some(last.storage_key());
+        }
+        if !has_more {
+            let feed = Feed { is_filled: true, ..cursor.feed };
+            self.note(group, entry, index, feed, cursor).await?;
+            cursor.feed = feed;
+        }
+        Ok(true)
+    }
+
+    /// Sends the next changes that the partition remembers.
+    async fn send_changes(
+        &self,
+        group: GroupId,
+        entry: &TableEntry,
+        index: &Index,
+        cursor: &mut Cursor,
+    ) -> Result<bool, BackendError> {
+        if let Some((_, stray)) = cursor.stray.take_if(|(at, _)| *at <= self.clock.now()) {
+            self.send(group, entry, index, stray).await?;
+        }
+        let state = self.state(group)?;
+        // Before the records are read, so that none can follow them.
+        let phase = state.position().phase;
+        let (is_sealed, drops) = (phase.is_sealed(), self.bugs.has(Bug::SplitDropsIndexUpdates));
+        if drops && phase == Phase::Draining {
+            return Ok(false);
+        }
+        let records = state.behind(entry.id, cursor.feed.through).map_err(|error| unreadable(&error))?;
+        if is_sealed && (records.is_empty() || drops) {
+            return self.finish(group, entry, index, cursor).await.map(|()| false);
+        }
+        let Some((last, newest)) = records.last() else {
+            let (noted, at) = cursor.noted;
+            if noted != cursor.feed && self.clock.now() - at >= NOTES {
+                self.note(group, entry, index, cursor.feed, cursor).await?;
+            }
+            return Ok(false);
+        };
+        self.lags.lock().entry((group, index.id)).or_default().oldest =
+            records.first().map(|(_, record)| record.at_ms);
+        let changes = records.iter().flat_map(|(at, record)| self.changes(entry, index, *at, record));
+        let changes: Vec<_> = changes.collect();
+        if self.bugs.has(Bug::IndexOvertaken) && cursor.stray.is_none() {
+            cursor.stray = Some((self.clock.now() + LATE, changes.clone()));
+        }
+        self.send(group, entry, index, changes).await?;
+        cursor.feed.through = *last;
+        let took = self.router.wall_ms().saturating_sub(newest.at_ms);
+        self.lags.lock().insert((group, index.id), Lag { oldest: None, last: took });
+        if self.clock.now() - cursor.noted.1 >= NOTES {
+            self.note(group, entry, index, cursor.feed, cursor).await?;
+        }
+        Ok(true)
+    }
+
+    /// What one change of an item changes in an index.
+    fn changes(
+        &self,
+        entry: &TableEntry,
+        index: &Index,
+        at: u64,
+        record: &Record,
+    ) -> Vec<(u64, EntryChange)> {
+        let changes = entry.schema.entry_changes(index, record.old.as_ref(), record.new.as_ref());
+        let stays = |change: &EntryChange| {
+            self.bugs.has(Bug::IndexEntryStays) && change.item.is_none() && entry_at(at) % 4 == 1
+        };
+        changes.into_iter().filter(|change| !stays(change)).map(|change| (at, change)).collect()
+    }
+
+    /// Sends changes to the partitions that hold the entries, and waits until all have them.
+    async fn send(
+        &self,
+        source: GroupId,
+        entry: &TableEntry,
+        index: &Index,
+        changes: Vec<(u64, EntryChange)>,
+    ) -> Result<(), BackendError> {
+        let mut parts: BTreeMap<GroupId, Vec<(u64, EntryChange)>> = BTreeMap::new();
+        // By one map: a child that got only the later changes would reject the earlier ones when they are sent again.
+        let map = self.router.map();
+        for (at, change) in changes {
+            parts.entry(map.locate(hash_of(&change.key)).0).or_default().push((at, change));
+        }
+        self.deliver(source, entry, index, parts).await
+    }
+
+    async fn deliver(
+        &self,
+        source: GroupId,
+        entry: &TableEntry,
+        index: &Index,
+        parts: BTreeMap<GroupId, Vec<(u64, EntryChange)>>,
+    ) -> Result<(), BackendError> {
+        let sent = parts.into_iter().map(|(group, changes)| async move {
+            let update = IndexUpdate { table: entry.id, index: index.id, source, changes };
+            let command = Command::UpdateIndex(Box::new(update));
+            match self.router.route(group, Operation::Propose(command)).await? {
+                Outcome::Applied(Reply::Done) => Ok(()),
+                // The partition will hear of the index, or this one will hear that it is gone.
+                Outcome::Applied(Reply::NoSuchTable) => {
+                    Err(BackendError::Unavailable(format!("a partition does not know index {}", index.name)))
+                }
+                other => Err(odd(&other)),
+            }
+        });
+        try_join_all(sent).await.map(drop)
+    }
+
+    /// Notes in the partition's log how far an index is.
+    async fn note(
+        &self,
+        group: GroupId,
+        entry: &TableEntry,
+        index: &Index,
+        feed: Feed,
+        cursor: &mut Cursor,
+    ) -> Result<(), BackendError> {
+        partitions::note(&self.router, group, entry.id, index.id, feed).await?;
+        cursor.noted = (feed, self.clock.now());
+        Ok(())
+    }
+
+    /// Lets indexes be read that have all that they need, for as long as it is polled. The node that leads the catalogue
+    /// does it.
+    pub(crate) async fn open_filled(&self) {
+        loop {
+            self.clock.sleep(LOOKS).await;
+            if !self.router.leads(CATALOGUE) {
+                continue;
+            }
+            for entry in self.tables.copy().values().filter(|entry| entry.serves()) {
+                let mut filled = Vec::new();
+                for index in entry.schema.extras.global.iter().filter(|index| !index.is_ready) {
+                    if self.is_filled(entry, index).await {
+                        filled.push(index.id);
+                    }
+                }
+                if filled.is_empty() {
+                    continue;
+                }
+                let open = |schema: &TableSchema| {
+                    let mut schema = schema.clone();
+                    for index in &mut schema.extras.global {
+                        index.is_ready |= filled.contains(&index.id);
+                    }
+                    Ok(schema)
+                };
+                if let Err(error) = self.tables.alter(&entry.schema.name, &open).await {
+                    tracing::debug!(table = entry.schema.name, %error, "an index has to wait until it can be read");
+                }
+            }
+        }
+    }
+
+    /// Whether all partitions have sent what they had before an index, as far as this node knows.
+    async fn is_filled(&self, entry: &TableEntry, index: &Index) -> bool {
+        let is_filled = async |group| {
+            let Ok(Outcome::Tables(tables)) = self.router.read_any(group, &Operation::Tables).await else {
+                return false;
+            };
+            let feed = tables.get(&entry.id).and_then(|part| part.derived.feeds.get(&index.id));
+            feed.is_some_and(|feed| feed.is_filled)
+        };
+        for group in self.router.partitions() {
+            if !is_filled(group).await {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// How far behind the indexes are, as the partitions see it that this node leads.
+    pub(crate) fn status(&self) -> Value {
+        let now = self.router.wall_ms();
+        let lags = self.lags.lock().clone();
+        let shown = lags.iter().map(|((group, id), lag)| {
+            let tables = self.state(*group).map(|state| state.tables()).unwrap_or_default();
+            let named = tables.values().find_map(|entry| {
+                let index = entry.schema.extras.global.iter().find(|index| index.id == *id)?;
+                Some((entry.schema.name.clone(), index.name.clone()))
+            });
+            let (table, index) = named.unwrap_or_default();
+            json!({
+                "table": table,
+                "index": index,
+                "partition": partition_name(*group),
+                "behind_ms": lag.oldest.map_or(0, |oldest| now.saturating_sub(oldest)),
+                "last_took_ms": lag.last,
+            })
+        });
+        shown.collect()
+    }
+}

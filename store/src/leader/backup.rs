@@ -1,0 +1,7 @@
+//! Backups and point-in-time recovery: the archive, and how tables are written to it and restored from it.
+
+pub(crate) mod archive;
+pub(crate) mod archiver;
+pub(crate) mod consistent_cut;
+pub(crate) mod operations;
+pub(crate) mod restorer;

@@ -1,0 +1,143 @@
+//! Loads the archive into tables that are being restored. The catalogue's leader does it.
+//!
+//! A table serves nothing until all of it is there, its global indexes included. After any failure a new attempt fences off
+//! the earlier one, whose writes may still be on their way, and repeats the files that were not known to be loaded.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+
+use crate::api::BackendError;
+use crate::item::archiving::{Restoring, Selection};
+use crate::item::{Item, TableSchema};
+use crate::leader::background::jobs::{POLL, supervise};
+use crate::leader::backup::archive::Archive;
+use crate::leader::backup::archive::manifest::{Items, Segment, part_name, segment_name};
+use crate::leader::backup::archive::selection::Window;
+use crate::leader::protocol::command::{TableEntry, TableId};
+use crate::leader::protocol::control::Import;
+use crate::leader::route::Router;
+use crate::leader::route::partitions::{import_all, is_drained, unavailable};
+use crate::leader::tables::Tables;
+use crate::leader::topology::splitter::Splitter;
+use crate::world::Clock;
+
+/// Writes by storage key; none deletes.
+type Writes = Vec<(Vec<u8>, Option<Item>)>;
+
+/// How many parts of a snapshot are loaded at once. They have no key in common.
+const PARTS_AT_ONCE: usize = 3;
+
+/// Restores tables while this node leads the catalogue.
+pub(crate) struct Restorer {
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) router: Arc<Router>,
+    pub(crate) tables: Arc<Tables>,
+    pub(crate) splitter: Arc<Splitter>,
+    pub(crate) archive: Archive,
+}
+
+impl Restorer {
+    /// Runs for as long as it is polled.
+    pub(crate) async fn run(&self) {
+        let find = || {
+            let is_due = |entry: &&TableEntry| entry.serves() && entry.schema.extras.is_restoring();
+            self.tables.copy().values().filter(is_due).map(|entry| entry.id).collect()
+        };
+        supervise(&self.router, &*self.clock, find, |table| self.restore(table)).await;
+    }
+
+    async fn restore(&self, table: TableId) -> Result<(), BackendError> {
+        let Some(entry) = self.tables.copy().get(&table).cloned() else { return Ok(()) };
+        // The last attempt, and how many files it is known to have loaded.
+        let mut progress = (0, 0);
+        loop {
+            match self.attempt(&entry, &mut progress).await {
+                Ok(()) | Err(BackendError::TableNotFound(_)) => return Ok(()),
+                Err(BackendError::Validation(why)) => {
+                    tracing::error!("table {} cannot be restored, and is deleted: {why}", entry.schema.name);
+                    return self.tables.remove(&entry.schema.name).await;
+                }
+                Err(error) => tracing::debug!(table, %error, "a restore begins another attempt"),
+            }
+            self.clock.sleep(POLL).await;
+        }
+    }
+
+    /// Changes a table's restore, if that is still under way and `change` agrees.
+    async fn change(
+        &self,
+        entry: &TableEntry,
+        change: impl Fn(Restoring) -> Option<Option<Restoring>> + Send + Sync,
+    ) -> Result<TableEntry, BackendError> {
+        let altered = |schema: &TableSchema| {
+            let mut schema = schema.clone();
+            let restoring =
+                schema.extras.restoring().ok_or_else(|| BackendError::TableNotFound(schema.name.clone()))?;
+            let changed =
+                change(restoring).ok_or_else(|| unavailable("another node has begun an attempt"))?;
+            schema.extras.set_restoring(changed.as_ref());
+            Ok(schema)
+        };
+        self.tables.amend(entry, &altered).await
+    }
+
+    async fn attempt(
+        &self,
+        entry: &TableEntry,
+        (last, loaded): &mut (u64, usize),
+    ) -> Result<(), BackendError> {
+        let begin =
+            |restoring: Restoring| Some(Some(Restoring { attempt: restoring.attempt + 1, ..restoring }));
+        let entry = self.change(entry, begin).await?;
+        let Some(Restoring { selection, attempt }) = entry.schema.extras.restoring() else { return Ok(()) };
+        // Another node's attempt starts from the first file, and so may have overwritten later ones.
+        if std::mem::replace(last, attempt) + 1 != attempt {
+            *loaded = 0;
+        }
+        self.tables.spread(&entry).await?;
+        let Selection { series, snapshot, window, end, at_ms } = selection;
+        if *loaded == 0 {
+            self.splitter.make_room(snapshot.bytes).await;
+        }
+        let load = |writes| self.load(entry.id, attempt, writes);
+        let names: Vec<_> =
+            (*loaded as u32..snapshot.files).map(|part| part_name(&series, &snapshot, part)).collect();
+        let parts: Vec<_> = names.into_iter().map(|name| self.load_part(entry.id, attempt, name)).collect();
+        let mut parts = stream::iter(parts).buffered(PARTS_AT_ONCE);
+        while parts.try_next().await?.is_some() {
+            *loaded += 1;
+        }
+        for number in snapshot.first + (*loaded as u64 - u64::from(snapshot.files))..window {
+            let segment: Segment = self.archive.read(segment_name(&series, number)).await?;
+            load(segment.changes.into_iter().map(|change| (change.key, change.new)).collect()).await?;
+            *loaded += 1;
+        }
+        let mut rest = Window::new(at_ms, self.router.bugs());
+        for number in window..end {
+            let segment: Segment = self.archive.read(segment_name(&series, number)).await?;
+            load(rest.writes(segment.changes)).await?;
+        }
+        let indexes: Vec<_> = entry.schema.extras.global.iter().map(|index| index.id).collect();
+        while !is_drained(&self.router, &entry, &indexes).await? {
+            self.clock.sleep(POLL / 2).await;
+        }
+        self.change(&entry, |restoring| (restoring.attempt == attempt).then_some(None)).await?;
+        tracing::info!("restored table {} from {series}", entry.schema.name);
+        Ok(())
+    }
+
+    async fn load_part(&self, table: TableId, attempt: u64, name: String) -> Result<(), BackendError> {
+        let items: Items = self.archive.read(name).await?;
+        self.load(table, attempt, items.into_iter().map(|(key, item)| (key, Some(item))).collect()).await
+    }
+
+    async fn load(&self, table: TableId, attempt: u64, writes: Writes) -> Result<(), BackendError> {
+        // Only the last write of an item matters.
+        let writes: Writes = writes.into_iter().collect::<BTreeMap<_, _>>().into_iter().collect();
+        import_all(&self.router, table, writes, Option::as_ref, move |chunk| Import::Restore(attempt, chunk))
+            .await
+            .map(drop)
+    }
+}

@@ -1,0 +1,300 @@
+//! Adds and removes the replicas of global tables, and keeps their definitions alike.
+//!
+//! A request changes only this region's catalogue. The catalogue's leader then announces each version of the table to the other
+//! regions, which merge it and respond with theirs. A region that is announced as new creates its table. Each region advances
+//! its own replica: to active once all others have backfilled it, and to deleted once it has sent them its last writes.
+
+use std::collections::BTreeMap;
+use std::ops::Bound;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use serde::Serialize;
+
+use super::regions::{Announcement, RegionRequest, Regions};
+use super::replica_service::ReplicaService;
+use crate::api::BackendError;
+use crate::api::features::{self, Conflict, NamedException};
+use crate::item::global::{GlobalTable, Mode, ReplicaState};
+use crate::item::replicas::{ReplicaChange, merge, replica_of};
+use crate::item::{TableSchema, cursor};
+use crate::leader::background::jobs::supervise;
+use crate::leader::protocol::command::{TableEntry, TableId, TableState};
+use crate::leader::protocol::row_format::{conflicts_of, decode};
+use crate::leader::protocol::wire::{Operation, Outcome, encode};
+use crate::leader::route::partitions::{is_drained, rows, unavailable};
+use crate::leader::route::{Router, unreadable};
+use crate::leader::tables::Tables;
+use crate::world::Clock;
+
+/// This region's side of all global tables.
+pub(crate) struct GlobalTables {
+    clock: Arc<dyn Clock>,
+    router: Arc<Router>,
+    tables: Arc<Tables>,
+    regions: Arc<Regions>,
+    service: Arc<ReplicaService>,
+    /// The version of each table that all other regions have acknowledged.
+    announced: Mutex<BTreeMap<TableId, u64>>,
+}
+
+impl GlobalTables {
+    pub(crate) fn new(clock: Arc<dyn Clock>, regions: Arc<Regions>, service: Arc<ReplicaService>) -> Self {
+        let (router, tables) = (service.router.clone(), service.tables.clone());
+        Self { clock, router, tables, regions, service, announced: Mutex::default() }
+    }
+
+    /// Responds to another region.
+    pub(crate) async fn respond(&self, request: Result<RegionRequest, BackendError>) -> Option<Bytes> {
+        fn encoded<T: Serialize>(response: &Result<T, BackendError>) -> Option<Bytes> {
+            encode(response).ok()
+        }
+        match request {
+            Ok(RegionRequest::HasTable(name)) => encoded(&self.has_table(&name).await),
+            Ok(RegionRequest::Announce(schema)) => encoded(&self.hear(&schema).await),
+            Ok(RegionRequest::Replicate(target, updates)) => {
+                encoded(&self.service.replicate(&target, updates).await)
+            }
+            Ok(RegionRequest::Paxos(target, key, step)) => {
+                encoded(&self.service.paxos(&target, key, step).await)
+            }
+            Ok(RegionRequest::Heads(target, range)) => encoded(&self.service.heads(&target, &range).await),
+            Err(error) => encoded::<()>(&Err(error)),
+        }
+    }
+
+    async fn has_table(&self, name: &str) -> Result<bool, BackendError> {
+        let entry = self.tables.find(name).await?.filter(|entry| entry.state != TableState::Deleting);
+        Ok(entry.is_some_and(|entry| {
+            entry.schema.extras.global_table().is_none_or(|global| !global.is_leaving())
+        }))
+    }
+
+    async fn hear(&self, schema: &TableSchema) -> Result<Option<Announcement>, BackendError> {
+        let Some(theirs) = schema.extras.global_table() else { return Ok(None) };
+        let is_new = theirs.state_of(&self.regions.own) == ReplicaState::Creating;
+        let entry = match self.tables.find(&schema.name).await? {
+            Some(entry) => entry,
+            None if is_new => self.tables.create(replica_of(schema, &self.regions.own)).await?,
+            None => return Ok(None),
+        };
+        let global = entry.schema.extras.global_table();
+        let is_going =
+            entry.state == TableState::Deleting || global.as_ref().is_some_and(GlobalTable::is_leaving);
+        let is_same =
+            global.as_ref().is_some_and(|global| global.own_id() == theirs.id_of(&self.regions.own));
+        if is_new && is_going && !is_same {
+            return Err(unavailable("an earlier table of this name is still being deleted"));
+        }
+        if entry.state == TableState::Deleting || global.is_none_or(|global| global.id != theirs.id) {
+            return Ok(None);
+        }
+        let entry = self.change(entry, |own| merge(own, schema)).await?;
+        let has_backfilled =
+            theirs.state() == ReplicaState::Creating && self.has_backfilled(&entry, &theirs.region).await?;
+        Ok(Some(Announcement { schema: TableSchema::clone(&entry.schema), has_backfilled }))
+    }
+
+    /// Alters a table only if that changes it, since every new version is announced again.
+    async fn change(
+        &self,
+        entry: TableEntry,
+        change: impl Fn(&TableSchema) -> TableSchema + Send + Sync,
+    ) -> Result<TableEntry, BackendError> {
+        if change(&entry.schema) == *entry.schema {
+            return Ok(entry);
+        }
+        self.tables.amend(&entry, &|schema| Ok(change(schema))).await
+    }
+
+    async fn advance(
+        &self,
+        entry: TableEntry,
+        region: &str,
+        state: ReplicaState,
+    ) -> Result<TableEntry, BackendError> {
+        let id = entry.schema.extras.global_table().map(|global| global.id_of(region));
+        let advanced = |schema: &TableSchema| {
+            let mut schema = schema.clone();
+            if let Some(mut global) =
+                schema.extras.global_table().filter(|global| Some(global.id_of(region)) == id)
+            {
+                global.advance(region, state);
+                schema.extras.set_global_table(Some(&global));
+            }
+            schema
+        };
+        self.change(entry, advanced).await
+    }
+
+    async fn has_backfilled(&self, entry: &TableEntry, region: &str) -> Result<bool, BackendError> {
+        let global = entry.schema.extras.global_table();
+        let Some(cursor) = global.and_then(|global| cursor::of_region(&global, region)) else {
+            return Ok(false);
+        };
+        let is_filled =
+            |part: &TableEntry| part.derived.feeds.get(&cursor).is_some_and(|feed| feed.is_filled);
+        Ok(self.parts(entry).await?.iter().all(|part| part.as_ref().is_some_and(is_filled)))
+    }
+
+    /// What each open partition has of a table.
+    async fn parts(&self, entry: &TableEntry) -> Result<Vec<Option<TableEntry>>, BackendError> {
+        let asked =
+            self.router.partitions().into_iter().map(|group| self.router.route(group, Operation::Tables));
+        let part = |outcome| {
+            if let Outcome::Tables(tables) = outcome { tables.get(&entry.id).cloned() } else { None }
+        };
+        join_all(asked).await.into_iter().map(|outcome| outcome.map(part)).collect()
+    }
+
+    /// Begins to remove this region's replica.
+    pub(crate) async fn leave(&self, entry: TableEntry) -> Result<TableEntry, BackendError> {
+        if entry
+            .schema
+            .extras
+            .global_table()
+            .is_some_and(|global| global.mode == Mode::Strong && !global.is_leaving())
+        {
+            return Err(BackendError::Validation(String::from(
+                "A table with MultiRegionConsistency STRONG cannot be deleted while it has replicas: delete both with UpdateTable",
+            )));
+        }
+        self.advance(entry, &self.regions.own, ReplicaState::Deleting).await
+    }
+
+    /// Runs for as long as it is polled.
+    pub(crate) async fn run(&self) {
+        let find = || {
+            let (tables, mut announced) = (self.tables.copy(), self.announced.lock());
+            announced.retain(|table, _| tables.contains_key(table));
+            let is_due = |entry: &&TableEntry| {
+                entry.serves()
+                    && entry.schema.extras.global_table().is_some_and(|global| {
+                        global.state() != ReplicaState::Active
+                            || announced.get(&entry.id) != Some(&entry.version)
+                    })
+            };
+            tables.values().filter(is_due).map(|entry| entry.schema.name.clone()).collect()
+        };
+        supervise(&self.router, &*self.clock, find, |name| self.reconcile(name)).await;
+    }
+
+    async fn reconcile(&self, name: String) -> Result<(), BackendError> {
+        let mut entry = self.tables.looked_up(&name).await?;
+        let Some(global) = entry.schema.extras.global_table() else { return Ok(()) };
+        self.tables.spread(&entry).await?;
+        let (version, request) = (entry.version, RegionRequest::Announce(TableSchema::clone(&entry.schema)));
+        let others: Vec<_> = global.others().map(|(region, _)| region).collect();
+        let asked: Vec<_> =
+            others.iter().map(|region| self.regions.call::<Option<Announcement>>(region, &request)).collect();
+        let (mut is_backfilled, mut outcome) = (true, Ok(()));
+        for (region, response) in others.iter().zip(join_all(asked).await) {
+            match response {
+                Ok(Some(Announcement { schema, has_backfilled })) => {
+                    is_backfilled &= has_backfilled;
+                    entry = self.change(entry, |own| merge(own, &schema)).await?;
+                }
+                Ok(None) => entry = self.advance(entry, region, ReplicaState::Deleted).await?,
+                Err(error) => outcome = Err(error),
+            }
+        }
+        outcome?;
+        if entry.version != version {
+            return Ok(());
+        }
+        let next = match global.state() {
+            ReplicaState::Deleted => return self.tables.remove(&name).await,
+            ReplicaState::Creating if is_backfilled => ReplicaState::Active,
+            ReplicaState::Active if others.is_empty() => return self.dissolve(entry).await,
+            ReplicaState::Deleting => {
+                let cursors: Vec<_> =
+                    others.iter().filter_map(|region| cursor::of_region(&global, region)).collect();
+                if !is_drained(&self.router, &entry, &cursors).await? {
+                    return Ok(());
+                }
+                ReplicaState::Deleted
+            }
+            _ => {
+                self.announced.lock().insert(entry.id, version);
+                return Ok(());
+            }
+        };
+        tracing::info!("the replica of table {name} in {} is now {next:?}", global.region);
+        self.advance(entry, &global.region, next).await.map(drop)
+    }
+
+    /// Makes the last replica an ordinary table.
+    async fn dissolve(&self, entry: TableEntry) -> Result<(), BackendError> {
+        let ordinary = |schema: &TableSchema| {
+            let mut schema = schema.clone();
+            if schema
+                .extras
+                .global_table()
+                .is_some_and(|global| !global.is_leaving() && global.others().count() == 0)
+            {
+                schema.extras.set_global_table(None);
+            }
+            schema
+        };
+        self.change(entry, ordinary).await.map(drop)
+    }
+
+    async fn check(&self, entry: &TableEntry, change: &ReplicaChange) -> Result<(), BackendError> {
+        let (name, invalid) = (&entry.schema.name, |why| Err(BackendError::Validation(why)));
+        for region in &change.create {
+            if self.regions.others().all(|other| other != region) {
+                let others = Vec::from_iter(self.regions.others()).join(", ");
+                return invalid(format!("{region} is not another region of this store, which has: {others}"));
+            }
+            if self.regions.call(region, &RegionRequest::HasTable(name.clone())).await? {
+                return invalid(format!("A table named {name} already exists in {region}"));
+            }
+        }
+        let converts = change.is_strong == Some(true) && !change.create.is_empty();
+        if converts && self.parts(entry).await?.iter().flatten().any(|part| part.items > 0) {
+            return invalid(String::from("Only an empty table can get MultiRegionConsistency STRONG"));
+        }
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl features::GlobalTables for GlobalTables {
+    async fn update_replicas(&self, table: &str, change: &ReplicaChange) -> Result<(), BackendError> {
+        let (entry, id) = (self.tables.looked_up(table).await?, self.clock.wall().cast_unsigned());
+        let changed = |schema: &TableSchema| {
+            if schema.extras.is_restoring()
+                || schema.extras.global_table().is_some_and(|global| !global.is_settled())
+            {
+                return Err(NamedException::ResourceInUse
+                    .error(format!("Table {table} or one of its replicas is not ACTIVE")));
+            }
+            change.apply(schema, &self.regions.own, id).map_err(BackendError::Validation)
+        };
+        changed(&entry.schema)?;
+        self.check(&entry, change).await?;
+        self.tables.amend(&entry, &changed).await.map(drop)
+    }
+
+    async fn conflicts(
+        &self,
+        table: &str,
+        from: Vec<u8>,
+    ) -> Result<(Vec<Conflict>, Option<Vec<u8>>), BackendError> {
+        let (table, mut conflicts, mut next) =
+            (self.tables.number(table, true).await?, Vec::new(), Some(from));
+        while let Some(from) = next.take_if(|_| conflicts.is_empty()) {
+            let found;
+            (found, next) =
+                rows(&self.router, (table, conflicts_of(table)), &(Bound::Included(from), Bound::Unbounded))
+                    .await?;
+            for (_, row) in found {
+                conflicts.extend(decode::<Vec<Conflict>>(&row).map_err(|error| unreadable(&error))?);
+            }
+        }
+        Ok((conflicts, next))
+    }
+}

@@ -1,0 +1,15 @@
+//! The data that nodes log, store and exchange: commands, messages, the partition map and row formats.
+
+pub(crate) mod cluster_message;
+pub mod command;
+pub(crate) mod control;
+pub mod derived;
+pub(crate) mod global_items;
+pub mod group;
+pub(crate) mod map;
+pub(crate) mod reconfiguration;
+pub(crate) mod row_format;
+pub mod transaction;
+pub mod types;
+pub(crate) mod usage;
+pub mod wire;

@@ -1,0 +1,120 @@
+//! Where the rows of a partition stand in the engine, and how they are encoded.
+//!
+//! The engine's tables have numbers. A table's items are under its own; what is kept beside them is under numbers that no
+//! table ever has.
+
+use std::io;
+
+use serde::{Deserialize, Serialize};
+
+use super::command::{TableEntry, TableId};
+use crate::engine::{GroupRows, TableId as EngineTable};
+use crate::item::Item;
+use crate::item::index::IndexId;
+
+/// Above all numbers of tables, and of indexes too.
+const RECORDS: EngineTable = 0xffff << 48;
+const HOLDS: EngineTable = 0xfffe << 48;
+const VERSIONS: EngineTable = 0xfffc << 48;
+const CONFLICTS: EngineTable = 0xfffb << 48;
+
+/// The parts of attempts that have not ended here, by attempt.
+pub(crate) const PARTS: EngineTable = 0xfffd << 48;
+/// The attempts that took place and of which some partition may not have heard, by attempt.
+pub(crate) const COMMITTED: EngineTable = PARTS + 1;
+/// What clients' tokens stand for, by token.
+pub(crate) const TOKENS: EngineTable = PARTS + 2;
+/// The same tokens by the age at which they are forgotten.
+pub(crate) const TOKENS_BY_END: EngineTable = PARTS + 3;
+
+/// How many changes one entry of the log may make, in bits: more than a transaction has.
+const CHANGES_BITS: u32 = 7;
+
+/// An item as it stands in its table, or an entry as it stands in an index: where the change stands that made it so
+/// ([`place`]), and what it is.
+pub(crate) type Row = (u64, Item);
+
+/// Where a change stands in a partition: by the entry of the log that made it, and then by its number among the changes of
+/// that entry. Later changes stand behind earlier ones.
+pub(crate) fn place(entry: u64, number: usize) -> u64 {
+    (entry << CHANGES_BITS) + number as u64
+}
+
+/// The entry of the log that made the change at a place.
+pub(crate) fn entry_at(place: u64) -> u64 {
+    place >> CHANGES_BITS
+}
+
+/// Where the change stands that made a row as it is.
+pub(crate) fn place_of(row: &[u8]) -> io::Result<u64> {
+    let place = postcard::take_from_bytes(row);
+    place.map(|(place, _)| place).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
+}
+
+/// The hash with which the storage key of an item or an index entry begins.
+pub(crate) fn hash_of(key: &[u8]) -> u64 {
+    key.first_chunk().map_or(0, |hash| u64::from_be_bytes(*hash))
+}
+
+/// The item, or the entry, under a key.
+pub(crate) fn item(rows: &impl GroupRows, table: EngineTable, key: &[u8]) -> io::Result<Option<Item>> {
+    let row: Option<Row> = rows.get(table, key)?.as_deref().map(decode).transpose()?;
+    Ok(row.map(|(_, item)| item))
+}
+
+/// Whether a transaction holds the item under a key.
+pub(crate) fn is_held(rows: &impl GroupRows, entry: &TableEntry, key: &[u8]) -> io::Result<bool> {
+    Ok(entry.held > 0 && rows.get(holds_of(entry.id), key)?.is_some())
+}
+
+/// Where the entries of an index stand.
+pub(crate) fn entries_of(index: IndexId) -> EngineTable {
+    index
+}
+
+/// Where the records of a table's changes stand.
+pub(crate) fn records_of(table: TableId) -> EngineTable {
+    RECORDS | table
+}
+
+/// Where it stands which attempt holds an item of a table.
+pub(crate) fn holds_of(table: TableId) -> EngineTable {
+    HOLDS | table
+}
+
+/// Where a global table keeps what it knows of an item's versions, under the item's key. A deleted item keeps its row here.
+pub(crate) fn versions_of(table: TableId) -> EngineTable {
+    VERSIONS | table
+}
+
+/// Where a global table logs an item's conflicts, under the item's key.
+pub(crate) fn conflicts_of(table: TableId) -> EngineTable {
+    CONFLICTS | table
+}
+
+/// The engine tables of a global table that are keyed like its items.
+pub(crate) fn side_tables(table: TableId) -> [EngineTable; 2] {
+    [versions_of(table), conflicts_of(table)]
+}
+
+pub(crate) fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {
+    postcard::to_stdvec(value).map_err(io::Error::other)
+}
+
+pub(crate) fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> io::Result<T> {
+    postcard::from_bytes(bytes).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::record::Record;
+
+    /// Format 4 reserves these bytes.
+    #[test]
+    fn a_trailer_after_a_change_record_is_ignored() {
+        let record = Record { at_ms: 1, old: None, new: Some(Item::default()), has_expired: false };
+        let trailer = (1_u8, 5_u64, 6_u32, "eu-west-1", Some([9_u8; 16]));
+        assert_eq!(decode::<Record>(&encode(&(&record, trailer)).unwrap()).unwrap(), record);
+    }
+}

@@ -1,0 +1,164 @@
+//! The catalogue: which tables there are. It is the state of group 0.
+//!
+//! A table becomes visible in three steps, so that nobody ever meets half of one: its name is
+//! reserved and numbered here, every partition opens it, and only then is it active here. It goes the
+//! other way round. Whoever repeats a step finds it done. The two do not overlap: a table that is being created
+//! cannot be deleted, else a partition might open it after it was dropped everywhere.
+//!
+//! What a table is may change while it serves: first here, under a version of its own, and then in every partition. Who
+//! wants to change it names the version that he knows, so that of two changes at once neither is lost.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+
+use crate::engine::{GroupRows, GroupWrite};
+use crate::item::TableSchema;
+use crate::leader::protocol::command::{Command, Reply, TableEntry, TableId, TableState};
+use crate::leader::protocol::control::MAP;
+use crate::leader::protocol::map::PartitionMap;
+use crate::leader::protocol::row_format::{decode, encode};
+use crate::mutation::FORMAT_1;
+
+/// Applies one of the catalogue's commands at a position of its log.
+pub(crate) fn apply(tables: &mut BTreeMap<TableId, TableEntry>, index: u64, command: Command) -> Reply {
+    match command {
+        Command::CreateTable { mut schema, created_ns } => {
+            if let Some(taken) = by_name(tables, &schema.name) {
+                return Reply::NameTaken(taken.clone());
+            }
+            schema.extras.number(index);
+            let entry = TableEntry::new(index, schema, TableState::Creating, created_ns);
+            tables.insert(index, entry.clone());
+            Reply::Table(entry)
+        }
+        Command::ActivateTable { table, version } => match tables.get(&table) {
+            // Some partitions may not know what it has become since.
+            Some(entry) if entry.version != version => Reply::Table(entry.clone()),
+            _ => change(tables, table, TableState::Active),
+        },
+        Command::AlterTable { table, version, schema } => alter(tables, index, table, version, schema),
+        Command::DeleteTable { name } => {
+            // Format 1 also deleted tables that were still being created.
+            let migrated = name.strip_prefix(FORMAT_1);
+            match by_name(tables, migrated.unwrap_or(&name)).map(|entry| (entry.id, entry.state)) {
+                Some((_, TableState::Creating)) if migrated.is_none() => Reply::BeingCreated,
+                Some((table, _)) => change(tables, table, TableState::Deleting),
+                None => Reply::NoSuchTable,
+            }
+        }
+        Command::ForgetTable { table } => tables.remove(&table).map_or(Reply::NoSuchTable, Reply::Table),
+        // A partition's command in the catalogue's log: there is nothing that it could change.
+        Command::Write { .. }
+        | Command::OpenTable { .. }
+        | Command::DropTable { .. }
+        | Command::Expire { .. }
+        | Command::UpdateIndex(_)
+        | Command::NoteFeed { .. }
+        | Command::Age { .. }
+        | Command::Prepare(_)
+        | Command::Decide { .. }
+        | Command::Settle { .. }
+        | Command::Forget(_)
+        | Command::Claim(_) => Reply::NoSuchTable,
+    }
+}
+
+/// Replaces the partition map if `map` is its next version, and says whether it was.
+pub(crate) fn swap_map(rows: &mut GroupWrite<'_>, map: &PartitionMap) -> io::Result<bool> {
+    let current: Option<PartitionMap> = rows.meta(MAP)?.as_deref().map(decode).transpose()?;
+    let follows = map.version == current.map_or(0, |current| current.version) + 1;
+    if follows {
+        rows.set_meta(MAP, Some(&encode(map)?))?;
+    }
+    Ok(follows)
+}
+
+/// Makes a table what somebody wants it to be who knew its last version.
+fn alter(
+    tables: &mut BTreeMap<TableId, TableEntry>,
+    index: u64,
+    table: TableId,
+    version: u64,
+    mut schema: TableSchema,
+) -> Reply {
+    let Some(entry) = tables.get_mut(&table) else { return Reply::NoSuchTable };
+    match entry.state {
+        TableState::Creating => return Reply::BeingCreated,
+        TableState::Deleting => return Reply::NoSuchTable,
+        TableState::Active | TableState::Updating if entry.version != version => return Reply::Altered,
+        TableState::Active | TableState::Updating => {}
+    }
+    schema.extras.number(index);
+    (entry.schema, entry.version, entry.state) = (Arc::new(schema), index, TableState::Updating);
+    Reply::Table(entry.clone())
+}
+
+/// The table of a name.
+pub(crate) fn by_name<'a>(tables: &'a BTreeMap<TableId, TableEntry>, name: &str) -> Option<&'a TableEntry> {
+    tables.values().find(|entry| entry.schema.name == name)
+}
+
+fn change(tables: &mut BTreeMap<TableId, TableEntry>, table: TableId, state: TableState) -> Reply {
+    match tables.get_mut(&table) {
+        Some(entry) => {
+            // A table that is being deleted does not come back.
+            if entry.state != TableState::Deleting {
+                entry.state = state;
+            }
+            Reply::Table(entry.clone())
+        }
+        None => Reply::NoSuchTable,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::item::{Billing, Extras, KeyAttribute, KeyType};
+
+    fn schema() -> TableSchema {
+        let hash = KeyAttribute { name: String::from("k"), kind: KeyType::S };
+        let (name, billing, extras) = (String::from("a"), Billing::PayPerRequest, Extras::default());
+        TableSchema { name, hash, range: None, billing, extras }
+    }
+
+    #[test]
+    fn of_two_who_change_a_table_at_once_one_has_to_look_again() {
+        let mut tables = BTreeMap::new();
+        apply(&mut tables, 1, Command::CreateTable { schema: schema(), created_ns: 0 });
+        let alter = |version| Command::AlterTable { table: 1, version, schema: schema() };
+        assert_eq!(apply(&mut tables, 2, alter(1)), Reply::BeingCreated);
+        apply(&mut tables, 3, Command::ActivateTable { table: 1, version: 1 });
+        assert!(matches!(apply(&mut tables, 4, alter(1)), Reply::Table(_)));
+        assert_eq!(apply(&mut tables, 5, alter(1)), Reply::Altered);
+        // Somebody says late that everybody has the first version: that is not the last one.
+        apply(&mut tables, 6, Command::ActivateTable { table: 1, version: 1 });
+        assert_eq!(tables[&1].state, TableState::Updating);
+        apply(&mut tables, 7, Command::ActivateTable { table: 1, version: 4 });
+        assert_eq!(tables[&1].state, TableState::Active);
+    }
+
+    #[test]
+    fn a_deletion_from_format_1_also_applies_during_creation() {
+        let mut tables = BTreeMap::new();
+        apply(&mut tables, 1, Command::CreateTable { schema: schema(), created_ns: 0 });
+        apply(&mut tables, 2, Command::DeleteTable { name: format!("{FORMAT_1}a") });
+        apply(&mut tables, 3, Command::ActivateTable { table: 1, version: 1 });
+        assert_eq!(tables[&1].state, TableState::Deleting);
+    }
+
+    #[test]
+    fn a_table_can_be_deleted_as_soon_as_every_partition_has_it() {
+        let mut tables = BTreeMap::new();
+        apply(&mut tables, 1, Command::CreateTable { schema: schema(), created_ns: 0 });
+        let delete = || Command::DeleteTable { name: String::from("a") };
+        assert_eq!(apply(&mut tables, 2, delete()), Reply::BeingCreated);
+        assert_eq!(tables[&1].state, TableState::Creating);
+        apply(&mut tables, 3, Command::ActivateTable { table: 1, version: 1 });
+        for index in [4, 5] {
+            assert!(matches!(apply(&mut tables, index, delete()), Reply::Table(_)));
+            assert_eq!(tables[&1].state, TableState::Deleting);
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! How a table comes into a partition, becomes something else there, and goes.
+//!
+//! A partition may hear of the versions of a table in any order, and of one more than once: only a newer one changes
+//! anything. What a version brings or takes counts from its place in the partition's log on. A global index that comes when
+//! there are items already has nothing of them yet: its feed says so.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+
+use super::changelog;
+use super::index_entries;
+use crate::engine::GroupWrite;
+use crate::item::TableSchema;
+use crate::item::index::{Index, IndexId};
+use crate::leader::protocol::command::{TableEntry, TableId, TableState};
+use crate::leader::protocol::derived::{Feed, Shard};
+use crate::leader::protocol::row_format::{holds_of, place, records_of, side_tables};
+
+/// Opens a table at an entry of the partition's log, or makes it what it is in a newer version.
+pub(crate) fn open(
+    rows: &mut GroupWrite<'_>,
+    tables: &mut BTreeMap<TableId, TableEntry>,
+    (table, version): (TableId, u64),
+    schema: TableSchema,
+    log_entry: u64,
+) -> io::Result<()> {
+    let at = place(log_entry, 0);
+    let is_new = !tables.contains_key(&table);
+    // A table changes only when every partition has it: here it was dropped since.
+    if is_new && version != table {
+        return Ok(());
+    }
+    let entry =
+        tables.entry(table).or_insert_with(|| TableEntry::new(table, schema.clone(), TableState::Active, 0));
+    if !is_new && version <= entry.version {
+        return Ok(());
+    }
+    let was = std::mem::replace(&mut entry.schema, Arc::new(schema));
+    entry.version = version;
+    let schema = entry.schema.clone();
+    let is_gone = |index: &&Index| schema.extras.indexes().all(|other| other.id != index.id);
+    for index in was.extras.indexes().filter(is_gone) {
+        index_entries::remove(rows, entry, index.id)?;
+    }
+    let cursors = schema.extras.cursors();
+    entry.derived().feeds.retain(|id, _| cursors.iter().any(|cursor| cursor.id == *id));
+    for cursor in cursors {
+        let is_filled = is_new || !cursor.needs_backfill;
+        entry.derived().feeds.entry(cursor.id).or_insert(Feed { through: at, is_filled });
+    }
+    let global = |schema: &TableSchema| schema.extras.global_table().map(|global| global.id);
+    if global(&was) != global(&schema) {
+        side_tables(table).into_iter().try_for_each(|side| rows.clear_table(side))?;
+    }
+    let on = schema.extras.stream().map(|stream| stream.id);
+    for (id, shard) in &mut entry.derived().shards {
+        if Some(*id) != on && shard.last.is_none() {
+            shard.last = Some(at);
+        }
+    }
+    if let Some(id) = on {
+        entry.derived().shards.entry(id).or_insert(Shard { first: at, last: None });
+    }
+    entry.derived().shards.retain(|id, _| schema.extras.streams.iter().any(|stream| stream.id == *id));
+    changelog::trim(rows, entry, 0)
+}
+
+/// Removes all that the partition has of a table.
+pub(crate) fn close(
+    rows: &mut GroupWrite<'_>,
+    tables: &mut BTreeMap<TableId, TableEntry>,
+    table: TableId,
+) -> io::Result<()> {
+    rows.clear_table(table)?;
+    let Some(mut entry) = tables.remove(&table) else { return Ok(()) };
+    for index in entry.schema.clone().extras.indexes() {
+        index_entries::remove(rows, &mut entry, index.id)?;
+    }
+    rows.clear_table(holds_of(table))?;
+    side_tables(table).into_iter().try_for_each(|side| rows.clear_table(side))?;
+    Ok(rows.clear_table(records_of(table))?)
+}
+
+/// Notes how far an index has the changes of this partition.
+pub(crate) fn note(entry: &mut TableEntry, index: IndexId, feed: Feed) {
+    if let Some(known) = entry.derived().feeds.get_mut(&index) {
+        known.through = known.through.max(feed.through);
+        known.is_filled |= feed.is_filled;
+    }
+}

@@ -1,0 +1,93 @@
+//! The rows of indexes, as a partition's log writes them.
+//!
+//! Entries of a local index change in the transaction of their item, which lies in the same partition: a reader sees both or
+//! neither. Those of a global index come from the partitions of the items ([`crate::leader::background::index_updater`]), from each of them in the order
+//! of its log. A message may come twice, and late: so each index remembers of each partition the last change that it took,
+//! and takes nothing that is not newer. No mark is needed of what was removed.
+
+use std::io;
+
+use crate::engine::{GroupRows, GroupWrite};
+use crate::item::index::IndexId;
+use crate::item::size::item_size;
+use crate::item::{EntryChange, Index, Item, TableSchema};
+use crate::leader::protocol::command::TableEntry;
+use crate::leader::protocol::derived::{FINISHED, IndexUpdate, Tally};
+use crate::leader::protocol::row_format::{decode, encode, entries_of, item};
+
+/// What a change of an item changes in the local indexes of its table.
+pub(crate) fn of_local(
+    schema: &TableSchema,
+    old: Option<&Item>,
+    new: Option<&Item>,
+) -> Vec<(IndexId, EntryChange)> {
+    let changes = |index: &Index| {
+        let id = index.id;
+        schema.entry_changes(index, old, new).into_iter().map(move |change| (id, change))
+    };
+    schema.extras.local.iter().flat_map(changes).collect()
+}
+
+/// Changes one entry, as an item was changed at a place.
+pub(crate) fn put(
+    rows: &mut GroupWrite<'_>,
+    entry: &mut TableEntry,
+    index: IndexId,
+    at: u64,
+    change: &EntryChange,
+) -> io::Result<()> {
+    let old = item(rows, entries_of(index), &change.key)?;
+    match &change.item {
+        Some(item) => rows.put(entries_of(index), &change.key, &encode(&(at, item))?)?,
+        None => rows.delete(entries_of(index), &change.key)?,
+    }
+    entry.derived().tallies.entry(index).or_default().change(old.as_ref(), change.item.as_ref());
+    Ok(())
+}
+
+/// Takes the entries that another partition sends, but for those that are older than what it sent before.
+pub(crate) fn take(
+    rows: &mut GroupWrite<'_>,
+    entry: &mut TableEntry,
+    update: &IndexUpdate,
+    takes_anything: bool,
+) -> io::Result<()> {
+    let name = format!("{}{}", marks_of(update.index), update.source);
+    let mark: Option<u64> = rows.meta(&name)?.as_deref().map(decode).transpose()?;
+    for (at, change) in &update.changes {
+        if takes_anything || mark.is_none_or(|mark| *at > mark) {
+            put(rows, entry, update.index, *at, change)?;
+        }
+    }
+    // A late page of a sealed partition's backfill must not overwrite what its children sent.
+    let last = update.changes.last().map_or(FINISHED, |(at, _)| *at);
+    if last > mark.unwrap_or(0) {
+        rows.set_meta(&name, Some(&encode(&last)?))?;
+    }
+    Ok(())
+}
+
+/// Removes all that a partition has of an index.
+pub(crate) fn remove(rows: &mut GroupWrite<'_>, entry: &mut TableEntry, index: IndexId) -> io::Result<()> {
+    rows.clear_table(entries_of(index))?;
+    for (name, _) in rows.metas(&marks_of(index))? {
+        rows.set_meta(&name, None)?;
+    }
+    entry.derived().tallies.remove(&index);
+    entry.derived().feeds.remove(&index);
+    Ok(())
+}
+
+/// How the names begin under which an index remembers what it took of each partition.
+pub(crate) fn marks_of(index: IndexId) -> String {
+    format!("index {index} ")
+}
+
+impl Tally {
+    /// Counts one thing that changed.
+    pub(crate) fn change(&mut self, old: Option<&Item>, new: Option<&Item>) {
+        let size = |item: Option<&Item>| item.map_or(0, |item| item_size(item) as u64);
+        self.items = (self.items + u64::from(new.is_some())).saturating_sub(u64::from(old.is_some()));
+        self.bytes = (self.bytes + size(new)).saturating_sub(size(old));
+    }
+}

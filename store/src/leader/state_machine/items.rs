@@ -1,0 +1,260 @@
+//! How a partition's log changes its items, and what follows from that in the same step: the entries of local indexes, the
+//! records for streams and global indexes, and the counts.
+
+use std::io;
+use std::sync::Arc;
+
+use super::changelog;
+use super::index_entries;
+use super::load::Heat;
+use crate::bugs::{Bug, Bugs};
+use crate::engine::{GroupRows, GroupWrite, TableId as EngineTable};
+use crate::item::global::Mode;
+use crate::item::index::IndexId;
+use crate::item::size::item_size;
+use crate::item::{EntryChange, Item};
+use crate::leader::protocol::command::{Reply, TableEntry, TableId};
+use crate::leader::protocol::global_items::update::{Trailer, Update};
+use crate::leader::protocol::global_items::versions::Versions;
+use crate::leader::protocol::row_format::{encode, is_held, item, place};
+use crate::leader::protocol::transaction::AttemptId;
+use crate::mutation::{Action, Applied, Change, Mutation, MutationRefused, apply};
+use crate::record::Record;
+
+/// Changes the items of a partition; with the memory of the planted bugs.
+pub(crate) struct Items {
+    pub(crate) bugs: Bugs,
+    pub(crate) heat: Arc<Heat>,
+    /// Planted bug `no-replay`: writes below this index are not made again.
+    forgotten: u64,
+    graveyard: Vec<Buried>,
+    /// Planted bug `local-index-apart`: entries that are not written yet.
+    put_off: Vec<(TableId, IndexId, EntryChange)>,
+    /// Whether changes were remembered that nobody was told of yet.
+    pub(crate) has_news: bool,
+}
+
+/// What made a partition change an item.
+#[derive(Clone, Copy)]
+pub(crate) struct Cause {
+    /// The entry of the log.
+    pub(crate) entry: u64,
+    /// Which of the changes that it makes.
+    pub(crate) number: usize,
+    /// The term of the leader that put it there.
+    pub(crate) term: u64,
+    /// As in [`Command::Write`](crate::leader::protocol::command::Command::Write).
+    pub(crate) at_ms: u64,
+    /// The age of the group.
+    pub(crate) age_ms: u64,
+    pub(crate) has_expired: bool,
+    /// The transaction that it belongs to.
+    pub(crate) attempt: Option<AttemptId>,
+}
+
+impl Cause {
+    fn place(&self) -> u64 {
+        place(self.entry, self.number)
+    }
+}
+
+/// A deleted item that the planted bug `deleted-comes-back` will dig up.
+struct Buried {
+    due: u64,
+    table: EngineTable,
+    key: Vec<u8>,
+    value: Vec<u8>,
+}
+
+impl Items {
+    /// `forgotten` is the end of what was applied in a former life.
+    pub(crate) fn new(bugs: Bugs, forgotten: u64, heat: Arc<Heat>) -> Self {
+        let forgotten = if bugs.has(Bug::NoReplay) { forgotten } else { 0 };
+        Self { bugs, heat, forgotten, graveyard: Vec::new(), put_off: Vec::new(), has_news: false }
+    }
+
+    /// Another replica's state takes the place of this one's.
+    pub(crate) fn replaced(&mut self) {
+        self.graveyard.clear();
+    }
+
+    /// Makes a change that stands for itself, if its condition holds and no transaction is at the item.
+    pub(crate) fn write(
+        &mut self,
+        rows: &mut GroupWrite<'_>,
+        entry: &mut TableEntry,
+        cause: &Cause,
+        mut mutation: Box<Mutation>,
+    ) -> io::Result<Reply> {
+        if cause.entry < self.forgotten {
+            return Ok(Reply::Done);
+        }
+        if let Some(reply) = rejection(entry) {
+            return Ok(reply);
+        }
+        self.dig_up(rows, cause.entry)?;
+        if self.bugs.has(Bug::ConditionIgnored) && cause.entry % 16 == 5 {
+            mutation.condition = None;
+        }
+        let key = mutation.key.storage_key();
+        self.heat.note(&key);
+        if is_held(rows, entry, &key)? {
+            return Ok(Reply::Written(Err(MutationRefused::Conflict)));
+        }
+        let old = item(rows, entry.id, &key)?;
+        let applied = decide(&mutation, entry, old.as_ref());
+        if mutation.action == Action::Delete && applied.change == Change::Delete {
+            self.bury(rows, entry.id, cause.entry, &key)?;
+        }
+        self.change(rows, entry, cause, &key, old.as_ref(), &applied.change)?;
+        Ok(Reply::Written(applied.reply))
+    }
+
+    /// Changes an item that is `old`, for a client of this region.
+    pub(crate) fn change(
+        &mut self,
+        rows: &mut GroupWrite<'_>,
+        entry: &mut TableEntry,
+        cause: &Cause,
+        key: &[u8],
+        old: Option<&Item>,
+        change: &Change,
+    ) -> io::Result<()> {
+        let new = match change {
+            Change::Keep => return Ok(()),
+            Change::Put(item) => Some(item),
+            Change::Delete => None,
+        };
+        let mut update = None;
+        if let Some(global) = entry.schema.extras.global_table().filter(|global| global.mode != Mode::Strong)
+        {
+            let version =
+                Versions::load(rows, entry.id, key, None)?.next(&global.region, cause.at_ms, new.cloned());
+            Versions(vec![version.clone()]).store(rows, entry.id, key, self.bugs)?;
+            update = Some(Update::Eventual(version));
+        }
+        self.store(rows, entry, cause, key, (old, new), update)
+    }
+
+    /// Replaces an item. Other regions are sent `update`.
+    pub(crate) fn store(
+        &mut self,
+        rows: &mut GroupWrite<'_>,
+        entry: &mut TableEntry,
+        cause: &Cause,
+        key: &[u8],
+        (old, new): (Option<&Item>, Option<&Item>),
+        update: Option<Update>,
+    ) -> io::Result<()> {
+        if let Some(item) = new {
+            rows.put(entry.id, key, &encode(&(cause.place(), item))?)?;
+        } else {
+            rows.delete(entry.id, key)?;
+            entry.last_deletion = cause.place();
+        }
+        count(entry, old, new);
+        if entry.schema.extras.follow_changes() && (old != new || update.is_some()) {
+            let trailer = entry.schema.extras.exports_changes().then(|| Trailer {
+                key: key.to_vec(),
+                attempt: cause.attempt,
+                update: update.map(|update| update.with_item(None)),
+            });
+            self.follow(rows, entry, cause, (old, new), trailer.as_ref())?;
+        }
+        Ok(())
+    }
+
+    /// Brings what the table has beside its items up to date with a change of one.
+    fn follow(
+        &mut self,
+        rows: &mut GroupWrite<'_>,
+        entry: &mut TableEntry,
+        cause: &Cause,
+        (old, new): (Option<&Item>, Option<&Item>),
+        trailer: Option<&Trailer>,
+    ) -> io::Result<()> {
+        let mut changes = index_entries::of_local(&entry.schema, old, new);
+        if self.bugs.has(Bug::LocalIndexApart) {
+            changes = self.put_off(entry.id, changes);
+        }
+        for (index, change) in changes {
+            index_entries::put(rows, entry, index, cause.place(), &change)?;
+        }
+        let is_lost = (self.bugs.has(Bug::StreamRecordLost) && cause.entry % 16 == 7)
+            || (self.bugs.has(Bug::RestoreSkipsIndex)
+                && entry.schema.extras.is_restoring()
+                && cause.number == 0);
+        if entry.schema.extras.remembers_changes() && !is_lost {
+            let (old, new) = (old.cloned(), new.cloned());
+            let record = Record { at_ms: cause.at_ms, old, new, has_expired: cause.has_expired };
+            changelog::remember(rows, entry, cause.place(), cause.age_ms, (&record, trailer))?;
+            self.has_news = true;
+        }
+        Ok(())
+    }
+
+    /// Planted bug `local-index-apart`: the entries of an item are written with the table's next change.
+    fn put_off(
+        &mut self,
+        table: TableId,
+        changes: Vec<(IndexId, EntryChange)>,
+    ) -> Vec<(IndexId, EntryChange)> {
+        let is_due = |late: &mut (TableId, IndexId, EntryChange)| late.0 == table;
+        let due = self.put_off.extract_if(.., is_due).map(|(_, index, change)| (index, change)).collect();
+        self.put_off.extend(changes.into_iter().map(|(index, change)| (table, index, change)));
+        due
+    }
+
+    /// Planted bug `deleted-comes-back`: now and then an item that is about to go is kept for later.
+    fn bury(&mut self, rows: &GroupWrite<'_>, table: TableId, entry: u64, key: &[u8]) -> io::Result<()> {
+        if self.bugs.has(Bug::DeletedComesBack) && entry % 8 == 3 {
+            let (due, key, value) = (entry + 24, key.to_vec(), rows.get(table, key)?);
+            self.graveyard.extend(value.map(|value| Buried { due, table, key, value }));
+        }
+        Ok(())
+    }
+
+    /// Planted bug `deleted-comes-back`: what was deleted a few entries ago is there again, unless
+    /// the key was written since.
+    fn dig_up(&mut self, rows: &mut GroupWrite<'_>, entry: u64) -> io::Result<()> {
+        let due = self.graveyard.iter().take_while(|buried| buried.due <= entry).count();
+        for Buried { table, key, value, .. } in self.graveyard.drain(..due) {
+            if rows.get(table, &key)?.is_none() {
+                rows.put(table, &key, &value)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// What a partition replies to a plain write to a strongly consistent global table. Otherwise only the catalogue gives this reply.
+pub(crate) const NEEDS_CONSENSUS: Reply = Reply::BeingCreated;
+
+/// The reply to a write that the table's state rules out. The node that sent it may have a stale catalogue.
+pub(crate) fn rejection(entry: &TableEntry) -> Option<Reply> {
+    let extras = &entry.schema.extras;
+    match extras.global_table() {
+        Some(global) if global.is_leaving() => Some(Reply::NoSuchTable),
+        Some(global) if global.mode == Mode::Strong => Some(NEEDS_CONSENSUS),
+        _ => extras.is_restoring().then_some(Reply::NoSuchTable),
+    }
+}
+
+/// Applies a mutation. In a global table, deleting an absent item is a change too: another region may have it.
+pub(crate) fn decide(mutation: &Mutation, entry: &TableEntry, old: Option<&Item>) -> Applied {
+    let mut applied = apply(mutation, &entry.schema, old);
+    if mutation.action == Action::Delete
+        && applied.reply.is_ok()
+        && entry.schema.extras.global_table().is_some()
+    {
+        applied.change = Change::Delete;
+    }
+    applied
+}
+
+/// Keeps the table's number and size of items.
+fn count(entry: &mut TableEntry, old: Option<&Item>, new: Option<&Item>) {
+    let size = |item: Option<&Item>| item.map_or(0, |item| item_size(item) as u64);
+    entry.items = (entry.items + u64::from(new.is_some())).saturating_sub(u64::from(old.is_some()));
+    entry.bytes = (entry.bytes + size(new)).saturating_sub(size(old));
+}

@@ -1,0 +1,285 @@
+//! The state machine: applies a group's log to its state.
+//!
+//! What an entry does is a pure function of the log before it, so that all replicas have the same
+//! state at the same place of the log. Entries are applied in batches; a batch becomes visible, with
+//! the position that it leads to, in one step, and only then are its writers answered. A snapshot is
+//! the state itself: building one makes the tables durable, so that the log up to there can go;
+//! sending one reads it chunk by chunk; installing one replaces the state at once.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+use futures_util::{Stream, TryStreamExt};
+use openraft::alias::SnapshotOf;
+use openraft::entry::RaftEntry;
+use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
+use openraft::{EntryPayload, RaftSnapshotBuilder};
+
+use super::catalogue;
+use super::changelog;
+use super::definition;
+use super::imports::Importer;
+use super::index_entries;
+use super::items::{Cause, Items};
+use super::participant;
+use super::seal;
+use super::state::{GroupState, Position};
+use crate::bugs::{Bug, Bugs};
+use crate::engine::{GroupSnapshot, GroupWrite};
+use crate::leader::protocol::command::{Command, Reply};
+use crate::leader::protocol::control::{CONTROL_TABLE, Control, SEALED};
+use crate::leader::protocol::types::{Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig};
+use crate::leader::protocol::wire::group_name;
+
+/// The most entries of one batch.
+const BATCH: usize = 256;
+
+/// A snapshot's content: read here, or come from a peer.
+pub enum SnapshotContent {
+    /// This node's state at some moment.
+    Local(Box<GroupSnapshot>),
+    /// All chunks of a peer's state.
+    Received(Vec<Bytes>),
+}
+
+/// Applies one group's log.
+pub struct Machine {
+    state: Arc<GroupState>,
+    position: Position,
+    items: Items,
+}
+
+impl Machine {
+    /// A machine that goes on where the state stands. `replay` is the last entry that was applied
+    /// in a former life, as far as the log knows.
+    #[must_use]
+    pub fn new(state: Arc<GroupState>, bugs: Bugs, replay: Option<LogId>) -> Self {
+        let position = state.position();
+        let items = Items::new(bugs, replay.map_or(0, |last| last.index + 1), state.heat().clone());
+        Self { state, position, items }
+    }
+
+    /// Applies a batch, then answers its writers.
+    async fn apply_batch(&mut self, batch: Vec<EntryResponder<TypeConfig>>) -> io::Result<()> {
+        let (items, tables) = (&mut self.items, self.position.tables.len());
+        let replies = self
+            .state
+            .change(&mut self.position, |rows, position| {
+                let mut replies: Vec<(ApplyResponder<TypeConfig>, Reply)> = Vec::with_capacity(batch.len());
+                for (entry, responder) in batch {
+                    let reply = apply_entry(items, rows, position, entry)?;
+                    replies.extend(responder.map(|responder| (responder, reply)));
+                }
+                Ok(replies)
+            })
+            .await?;
+        if items.bugs.has(Bug::NoFsync) && self.position.tables.len() > tables {
+            // The bug is about items. Without a table nothing could be asked for any more.
+            self.state.checkpoint().await?;
+        }
+        if std::mem::take(&mut items.has_news) {
+            self.state.ring();
+        }
+        for (responder, reply) in replies {
+            responder.send(reply);
+        }
+        Ok(())
+    }
+}
+
+fn apply_entry(
+    items: &mut Items,
+    rows: &mut GroupWrite<'_>,
+    position: &mut Position,
+    entry: Entry,
+) -> io::Result<Reply> {
+    let log_id = entry.log_id();
+    position.applied = Some(log_id);
+    match entry.payload {
+        EntryPayload::Blank => Ok(Reply::Done),
+        EntryPayload::Membership(membership) => {
+            position.membership = StoredMembership::new(Some(log_id), membership);
+            Ok(Reply::Done)
+        }
+        EntryPayload::Normal(command) => apply_command(items, rows, position, log_id, command),
+    }
+}
+
+fn apply_command(
+    items: &mut Items,
+    rows: &mut GroupWrite<'_>,
+    position: &mut Position,
+    log_id: LogId,
+    command: Command,
+) -> io::Result<Reply> {
+    if let Some(reply) = seal::rejection(rows, position, &command, items.bugs)? {
+        return Ok(reply);
+    }
+    let (entry, term, age_ms) = (log_id.index, log_id.leader_id.term, position.age_ms);
+    let cause = Cause { entry, number: 0, term, at_ms: 0, age_ms, has_expired: false, attempt: None };
+    let tables = Arc::make_mut(&mut position.tables);
+    match command {
+        Command::Write { table: CONTROL_TABLE, mutation, .. } => {
+            items.heat.imported.fetch_add(mutation.key.hash.len() as u64, Ordering::Relaxed);
+            Control::of(&mutation).map_or(Ok(Reply::NoSuchTable), |control| {
+                apply_control(items, rows, position, cause, control)
+            })
+        }
+        Command::Write { table, mutation, at_ms } => match tables.get_mut(&table) {
+            Some(entry) => items.write(rows, entry, &Cause { at_ms, ..cause }, mutation),
+            None => Ok(Reply::NoSuchTable),
+        },
+        Command::Expire { table, mutation, at_ms } => match tables.get_mut(&table) {
+            Some(entry) => items.write(rows, entry, &Cause { at_ms, has_expired: true, ..cause }, mutation),
+            None => Ok(Reply::NoSuchTable),
+        },
+        Command::Prepare(part) => participant::prepare(items, rows, tables, &cause, *part),
+        Command::Decide { attempt, commits } => {
+            participant::decide(items, rows, tables, &cause, attempt, commits).map(Reply::Decided)
+        }
+        Command::Settle { attempt, commits } => {
+            participant::settle(items, rows, tables, &cause, attempt, commits).map(|()| Reply::Done)
+        }
+        Command::Forget(attempts) => participant::forget(rows, &attempts).map(|()| Reply::Done),
+        Command::Claim(token) => participant::claim(rows, &cause, &token, items.bugs).map(Reply::Claimed),
+        Command::OpenTable { table, version, schema } => {
+            definition::open(rows, tables, (table, version), schema, entry).map(|()| Reply::Done)
+        }
+        Command::DropTable { table } => definition::close(rows, tables, table).map(|()| Reply::Done),
+        Command::UpdateIndex(update) => match tables.get_mut(&update.table) {
+            Some(entry) if entry.schema.extras.global.iter().any(|index| index.id == update.index) => {
+                let takes_anything = items.bugs.has(Bug::IndexOvertaken);
+                index_entries::take(rows, entry, &update, takes_anything).map(|()| Reply::Done)
+            }
+            _ => Ok(Reply::NoSuchTable),
+        },
+        Command::NoteFeed { table, index, feed } => {
+            if let Some(entry) = tables.get_mut(&table) {
+                definition::note(entry, index, feed);
+                changelog::trim(rows, entry, age_ms)?;
+            }
+            Ok(Reply::Done)
+        }
+        Command::Age { by_ms } => {
+            position.age_ms += by_ms;
+            for entry in tables.values_mut().filter(|entry| !entry.derived.shards.is_empty()) {
+                changelog::trim(rows, entry, position.age_ms)?;
+            }
+            // The children inherit the tokens as of the seal.
+            if !position.phase.is_sealed() {
+                participant::forget_tokens(rows, position.age_ms)?;
+            }
+            Ok(Reply::Done)
+        }
+        other => Ok(catalogue::apply(tables, entry, other)),
+    }
+}
+
+fn apply_control(
+    items: &mut Items,
+    rows: &mut GroupWrite<'_>,
+    position: &mut Position,
+    cause: Cause,
+    control: Control,
+) -> io::Result<Reply> {
+    match control {
+        Control::SwapMap(map) => {
+            items.has_news = true;
+            catalogue::swap_map(rows, &map).map(Reply::Decided)
+        }
+        Control::Split(step) => {
+            items.has_news = true;
+            seal::step(rows, position, step).map(Reply::Decided)
+        }
+        Control::Import { .. } if position.phase.is_sealed() => Ok(SEALED),
+        Control::Import { table, at_ms, import } => match Arc::make_mut(&mut position.tables).get_mut(&table)
+        {
+            Some(entry) => Importer { items, rows, entry, cause: Cause { at_ms, ..cause } }.apply(import),
+            None => Ok(Reply::NoSuchTable),
+        },
+    }
+}
+
+fn meta_of(position: &Position) -> SnapshotMeta {
+    SnapshotMeta { last_log_id: position.applied, last_membership: position.membership.clone() }
+}
+
+fn snapshot_of(state: &GroupState) -> io::Result<SnapshotOf<TypeConfig, SnapshotContent>> {
+    let (snapshot, position) = state.snapshot()?;
+    Ok(SnapshotOf::<TypeConfig, _> {
+        meta: meta_of(&position),
+        snapshot: SnapshotContent::Local(Box::new(snapshot)),
+    })
+}
+
+impl RaftStateMachine<TypeConfig> for Machine {
+    type SnapshotData = SnapshotContent;
+    type SnapshotBuilder = Checkpoint;
+
+    async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), io::Error> {
+        Ok((self.position.applied, self.position.membership.clone()))
+    }
+
+    async fn apply<Strm>(&mut self, mut entries: Strm) -> Result<(), io::Error>
+    where
+        Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + Send,
+    {
+        let mut batch = Vec::new();
+        while let Some(entry) = entries.try_next().await? {
+            batch.push(entry);
+            if batch.len() >= BATCH {
+                self.apply_batch(std::mem::take(&mut batch)).await?;
+            }
+        }
+        if batch.is_empty() { Ok(()) } else { self.apply_batch(batch).await }
+    }
+
+    async fn get_snapshot_builder(&mut self) -> Checkpoint {
+        Checkpoint { state: self.state.clone() }
+    }
+
+    async fn install_snapshot(
+        &mut self,
+        meta: &SnapshotMeta,
+        snapshot: SnapshotContent,
+    ) -> Result<(), io::Error> {
+        let invalid = |what: &str| io::Error::new(io::ErrorKind::InvalidData, what.to_owned());
+        let SnapshotContent::Received(chunks) = snapshot else {
+            return Err(invalid("a node's own snapshot cannot be installed on it"));
+        };
+        self.position = self.state.replace(chunks).await?;
+        self.items.replaced();
+        if self.position.applied != meta.last_log_id {
+            return Err(invalid("the snapshot is not the one that its sender announced"));
+        }
+        let (group, index) = (group_name(self.state.group()), meta.last_log_id.map_or(0, |id| id.index));
+        tracing::info!("{group}: installed the leader's snapshot at index {index}");
+        Ok(())
+    }
+
+    async fn get_current_snapshot(
+        &mut self,
+    ) -> Result<Option<SnapshotOf<TypeConfig, SnapshotContent>>, io::Error> {
+        if self.state.position().applied.is_none() {
+            return Ok(None);
+        }
+        snapshot_of(&self.state).map(Some)
+    }
+}
+
+/// Builds a snapshot: makes the tables durable, so that the log may be purged up to it.
+pub struct Checkpoint {
+    state: Arc<GroupState>,
+}
+
+impl RaftSnapshotBuilder<TypeConfig> for Checkpoint {
+    type SnapshotData = SnapshotContent;
+
+    async fn build_snapshot(&mut self) -> Result<SnapshotOf<TypeConfig, SnapshotContent>, io::Error> {
+        let snapshot = snapshot_of(&self.state)?;
+        self.state.checkpoint().await?;
+        Ok(snapshot)
+    }
+}

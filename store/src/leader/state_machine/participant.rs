@@ -1,0 +1,335 @@
+//! What a partition does in transactions, as its log says: it holds items, makes changes or lets go, and remembers.
+//!
+//! - **Parts.** Who prepares for an attempt works out every change, and keeps them. The items are *held*: nobody else changes
+//!   them or prepares for them. So what was worked out stays right, and is made as it is when the attempt ends well.
+//! - **Fates.** An attempt is decided in its home, once, with the home's own changes. That it took place is kept until all
+//!   other partitions have heard of it. What is neither undecided nor kept did not take place, nor will it.
+//! - **Tokens.** What a client's token stands for is known in the home of its request, and in the partition that the token
+//!   itself points to: a request with the same token and other items has another home, and meets the first one there. Tokens
+//!   are forgotten by the age of the group ([`super::changelog`]), which no clock can make run ahead.
+//!
+//! Nothing here waits. What cannot be done now is refused.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::ops::{Bound, ControlFlow};
+
+use serde::{Deserialize, Serialize};
+
+use super::items::{self, Cause, Items};
+use crate::bugs::{Bug, Bugs};
+use crate::engine::{Direction, GroupRows, GroupWrite, KeyRange, TableId as EngineTable};
+use crate::leader::protocol::command::{Reply, TableEntry, TableId};
+use crate::leader::protocol::row_format::{
+    COMMITTED, PARTS, TOKENS, TOKENS_BY_END, decode, encode, holds_of, is_held, item,
+};
+use crate::leader::protocol::transaction::{AttemptId, Part, Prepared, Step, Token};
+use crate::leader::protocol::wire::GroupId;
+use crate::mutation::{Action, Applied, Change, MutationRefused};
+
+/// The most tokens that one entry of the log forgets.
+const MAX_FORGOTTEN: usize = 10_000;
+
+/// Planted bug `token-seen-late`: so many entries of the log a token is not known yet.
+const LATE: u64 = 200;
+
+/// A partition's part in an attempt that has not ended there.
+#[derive(Serialize, Deserialize)]
+struct Held {
+    /// The partition that decides; none: this one.
+    home: Option<GroupId>,
+    guests: Vec<GroupId>,
+    token: Option<Token>,
+    at_ms: u64,
+    changes: Vec<HeldChange>,
+}
+
+/// What will become of an item.
+#[derive(Serialize, Deserialize)]
+struct HeldChange {
+    table: TableId,
+    key: Vec<u8>,
+    change: Change,
+}
+
+/// What is known of a token.
+#[derive(Serialize, Deserialize)]
+struct Known {
+    fingerprint: u128,
+    stand: Stand,
+    /// The age of the group at which it is forgotten.
+    until_ms: u64,
+    /// The entry of the log that says so, and its term.
+    entry: u64,
+    term: u64,
+}
+
+/// Where the request of a token stands.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+enum Stand {
+    /// It may be carried out: another partition knows more, or what was tried did not take place.
+    Open,
+    /// It is being carried out.
+    Running,
+    /// It took place.
+    Done(AttemptId),
+}
+
+/// The attempts that a partition has something to do for yet.
+#[derive(Debug, Default)]
+pub(crate) struct Unfinished {
+    /// Those whose items are held, with the partition that decides about them; none: this one.
+    pub(crate) held: Vec<(AttemptId, Option<GroupId>)>,
+    /// Those that took place, with the other partitions that took part.
+    pub(crate) committed: Vec<(AttemptId, Vec<GroupId>)>,
+}
+
+impl Unfinished {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.held.is_empty() && self.committed.is_empty()
+    }
+}
+
+/// Prepares for an attempt, or says what there is against it.
+pub(crate) fn prepare(
+    items: &mut Items,
+    rows: &mut GroupWrite<'_>,
+    tables: &mut BTreeMap<TableId, TableEntry>,
+    cause: &Cause,
+    part: Part,
+) -> io::Result<Reply> {
+    if let Some(token) = &part.token
+        && let Some(known) = known(rows, token, cause, items.bugs)?
+    {
+        match known.stand {
+            _ if known.fingerprint != token.fingerprint => return Ok(Reply::Prepared(Prepared::Mismatch)),
+            Stand::Running => return Ok(Reply::Prepared(Prepared::InProgress)),
+            Stand::Done(attempt) => {
+                let guests = rows.get(COMMITTED, &attempt.to_be_bytes())?;
+                let guests = guests.as_deref().map_or_else(|| Ok(Vec::new()), decode)?;
+                return Ok(Reply::Prepared(Prepared::Repeated(attempt, guests)));
+            }
+            Stand::Open => {}
+        }
+    }
+    let (mut changes, mut images, mut refusals) = (Vec::new(), Vec::new(), Vec::new());
+    for Step { table, mutation } in &part.steps {
+        let Some(entry) = tables.get(table).filter(|entry| items::rejection(entry).is_none()) else {
+            return Ok(Reply::NoSuchTable);
+        };
+        let key = mutation.key.storage_key();
+        items.heat.note(&key);
+        let Applied { change, reply } = if is_held(rows, entry, &key)? {
+            Applied { change: Change::Keep, reply: Err(MutationRefused::Conflict) }
+        } else {
+            items::decide(mutation, entry, item(rows, *table, &key)?.as_ref())
+        };
+        refusals.push(reply.as_ref().err().cloned());
+        images.extend(reply.ok().filter(|_| part.with_images));
+        changes.push(HeldChange { table: *table, key, change });
+    }
+    if part.is_question || refusals.iter().any(Option::is_some) {
+        return Ok(Reply::Prepared(Prepared::Refused(refusals)));
+    }
+    let Part { attempt, home, guests, token, steps, at_ms, .. } = part;
+    let held = Held { home, guests, token, at_ms, changes };
+    if home.is_none() && held.guests.is_empty() {
+        remember_fate(rows, &held, attempt, true, cause)?;
+        end(items, rows, tables, cause, attempt, &held, true)?;
+        return Ok(Reply::Prepared(Prepared::Done(images)));
+    }
+    for (Step { table, mutation }, HeldChange { key, .. }) in steps.iter().zip(&held.changes) {
+        if mutation.action == Action::Check && items.bugs.has(Bug::CheckNotHeld) {
+            continue;
+        }
+        rows.put(holds_of(*table), key, &attempt.to_be_bytes())?;
+        if let Some(entry) = tables.get_mut(table) {
+            entry.held += 1;
+        }
+    }
+    rows.put(PARTS, &attempt.to_be_bytes(), &encode(&held)?)?;
+    if let Some(token) = &held.token {
+        remember(rows, token, Stand::Running, cause)?;
+    }
+    Ok(Reply::Prepared(Prepared::Held(images)))
+}
+
+/// Decides about an attempt in its home, unless that is done. Says whether it took place.
+pub(crate) fn decide(
+    items: &mut Items,
+    rows: &mut GroupWrite<'_>,
+    tables: &mut BTreeMap<TableId, TableEntry>,
+    cause: &Cause,
+    attempt: AttemptId,
+    commits: bool,
+) -> io::Result<bool> {
+    let Some(held) = take(rows, attempt)? else {
+        return Ok(rows.get(COMMITTED, &attempt.to_be_bytes())?.is_some());
+    };
+    if commits {
+        rows.put(COMMITTED, &attempt.to_be_bytes(), &encode(&held.guests)?)?;
+    }
+    remember_fate(rows, &held, attempt, commits, cause)?;
+    end(items, rows, tables, cause, attempt, &held, commits)?;
+    Ok(commits)
+}
+
+/// Ends an attempt as its home decided. Whoever has no part in it, or no longer, does nothing.
+pub(crate) fn settle(
+    items: &mut Items,
+    rows: &mut GroupWrite<'_>,
+    tables: &mut BTreeMap<TableId, TableEntry>,
+    cause: &Cause,
+    attempt: AttemptId,
+    commits: bool,
+) -> io::Result<()> {
+    let Some(held) = take(rows, attempt)? else { return Ok(()) };
+    if commits && items.bugs.has(Bug::TransactionRepeated) {
+        rows.put(PARTS, &attempt.to_be_bytes(), &encode(&held)?)?;
+    }
+    end(items, rows, tables, cause, attempt, &held, commits)
+}
+
+/// Lets go of the items of an attempt, changed if it took place.
+fn end(
+    items: &mut Items,
+    rows: &mut GroupWrite<'_>,
+    tables: &mut BTreeMap<TableId, TableEntry>,
+    cause: &Cause,
+    attempt: AttemptId,
+    held: &Held,
+    commits: bool,
+) -> io::Result<()> {
+    let is_torn =
+        commits && held.home.is_some() && items.bugs.has(Bug::TornTransaction) && cause.entry / 2 % 4 == 1;
+    let leaks = !commits && items.bugs.has(Bug::CancelledLeaves) && cause.entry / 2 % 4 == 1;
+    for (number, HeldChange { table, key, change }) in held.changes.iter().enumerate() {
+        // Without its table an item is gone, and so are its holds.
+        let Some(entry) = tables.get_mut(table) else { continue };
+        if rows.get(holds_of(*table), key)?.is_some_and(|holder| holder == attempt.to_be_bytes()) {
+            rows.delete(holds_of(*table), key)?;
+            entry.held -= 1;
+        }
+        if (commits && !is_torn) || leaks {
+            let old = item(rows, *table, key)?;
+            let cause = Cause { number, at_ms: held.at_ms, attempt: Some(attempt), ..*cause };
+            items.change(rows, entry, &cause, key, old.as_ref(), change)?;
+        }
+    }
+    Ok(())
+}
+
+/// The part that a partition has in an attempt, which it has no longer.
+fn take(rows: &mut GroupWrite<'_>, attempt: AttemptId) -> io::Result<Option<Held>> {
+    let Some(held) = rows.get(PARTS, &attempt.to_be_bytes())? else { return Ok(None) };
+    rows.delete(PARTS, &attempt.to_be_bytes())?;
+    decode(&held).map(Some)
+}
+
+/// Forgets attempts that took place and of which all partitions have heard.
+pub(crate) fn forget(rows: &mut GroupWrite<'_>, attempts: &[AttemptId]) -> io::Result<()> {
+    for attempt in attempts {
+        rows.delete(COMMITTED, &attempt.to_be_bytes())?;
+    }
+    Ok(())
+}
+
+/// What there is to do yet.
+pub(crate) fn unfinished(rows: &impl GroupRows) -> io::Result<Unfinished> {
+    let mut found = Unfinished::default();
+    for_each(rows, PARTS, |attempt, held: Held| found.held.push((attempt, held.home)))?;
+    for_each(rows, COMMITTED, |attempt, guests| found.committed.push((attempt, guests)))?;
+    Ok(found)
+}
+
+/// Goes through the rows of a table that are about attempts.
+fn for_each<T: for<'a> Deserialize<'a>>(
+    rows: &impl GroupRows,
+    table: EngineTable,
+    mut found: impl FnMut(AttemptId, T),
+) -> io::Result<()> {
+    let mut outcome = Ok(());
+    let mut visit = |key: &[u8], value: &[u8]| match decode(value) {
+        Ok(value) => {
+            found(key.first_chunk().map_or(0, |key| AttemptId::from_be_bytes(*key)), value);
+            ControlFlow::Continue(())
+        }
+        Err(error) => {
+            outcome = Err(error);
+            ControlFlow::Break(())
+        }
+    };
+    rows.scan(table, KeyRange::ALL, Direction::Forward, &mut visit)?;
+    outcome
+}
+
+/// Notes that a token stands for a request; says whether it does.
+pub(crate) fn claim(rows: &mut GroupWrite<'_>, cause: &Cause, token: &Token, bugs: Bugs) -> io::Result<bool> {
+    match known(rows, token, cause, bugs)? {
+        Some(known) if known.fingerprint != token.fingerprint => Ok(false),
+        Some(Known { stand: Stand::Running | Stand::Done(_), .. }) => Ok(true),
+        _ => remember(rows, token, Stand::Open, cause).map(|()| true),
+    }
+}
+
+/// What is known of a token, if it is not forgotten.
+fn known(rows: &impl GroupRows, token: &Token, cause: &Cause, bugs: Bugs) -> io::Result<Option<Known>> {
+    let known: Option<Known> = rows.get(TOKENS, token.text.as_bytes())?.as_deref().map(decode).transpose()?;
+    let is_lost = |known: &Known| {
+        (bugs.has(Bug::TokenLostOnFailover) && known.term != cause.term)
+            || (bugs.has(Bug::TokenSeenLate) && known.entry + LATE > cause.entry)
+    };
+    Ok(known.filter(|known| known.until_ms > cause.age_ms && !is_lost(known)))
+}
+
+fn remember_fate(
+    rows: &mut GroupWrite<'_>,
+    held: &Held,
+    attempt: AttemptId,
+    commits: bool,
+    cause: &Cause,
+) -> io::Result<()> {
+    let stand = if commits { Stand::Done(attempt) } else { Stand::Open };
+    held.token.as_ref().map_or(Ok(()), |token| remember(rows, token, stand, cause))
+}
+
+fn remember(rows: &mut GroupWrite<'_>, token: &Token, stand: Stand, cause: &Cause) -> io::Result<()> {
+    let text = token.text.as_bytes();
+    let by_end = |until_ms: u64| [&until_ms.to_be_bytes(), text].concat();
+    if let Some(before) = rows.get(TOKENS, text)? {
+        rows.delete(TOKENS_BY_END, &by_end(decode::<Known>(&before)?.until_ms))?;
+    }
+    let until_ms = if matches!(stand, Stand::Running) { u64::MAX } else { cause.age_ms + token.keep_ms };
+    let Cause { entry, term, .. } = *cause;
+    let known = Known { fingerprint: token.fingerprint, stand, until_ms, entry, term };
+    rows.put(TOKENS, text, &encode(&known)?)?;
+    Ok(rows.put(TOKENS_BY_END, &by_end(until_ms), &[])?)
+}
+
+/// Whether any token is remembered.
+pub(crate) fn has_tokens(rows: &impl GroupRows) -> io::Result<bool> {
+    let mut found = false;
+    let mut visit = |_: &[u8], _: &[u8]| {
+        found = true;
+        ControlFlow::Break(())
+    };
+    rows.scan(TOKENS_BY_END, KeyRange::ALL, Direction::Forward, &mut visit)?;
+    Ok(found)
+}
+
+/// Forgets the tokens whose time is over when the group is so old.
+pub(crate) fn forget_tokens(rows: &mut GroupWrite<'_>, age_ms: u64) -> io::Result<()> {
+    let mut over = Vec::new();
+    let mut visit = |key: &[u8], _: &[u8]| {
+        over.push(key.to_vec());
+        if over.len() < MAX_FORGOTTEN { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    };
+    let end = (age_ms + 1).to_be_bytes();
+    let range = KeyRange { start: Bound::Unbounded, end: Bound::Excluded(&end) };
+    rows.scan(TOKENS_BY_END, range, Direction::Forward, &mut visit)?;
+    for key in over {
+        rows.delete(TOKENS, key.get(8..).unwrap_or_default())?;
+        rows.delete(TOKENS_BY_END, &key)?;
+    }
+    Ok(())
+}

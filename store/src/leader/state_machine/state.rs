@@ -1,0 +1,344 @@
+//! A replica's state: what applying a group's log has made.
+//!
+//! Items lie in the engine's tables under their storage keys; beside them one record, the position,
+//! says up to where the log was applied, with the membership and the tables of that moment. A batch
+//! of entries and the position change together, so that a crash leaves a state that belongs to one
+//! place of the log. Readers take the state as of the last batch; only [`super::machine`] writes.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::ops::{Bound, ControlFlow};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use parking_lot::RwLock;
+use serde::{Deserialize, Serialize};
+use tokio::sync::futures::Notified;
+use tokio::sync::{Notify, watch};
+
+use super::changelog;
+use super::load::Heat;
+use super::participant::{self, Unfinished};
+use crate::engine::{Direction, Engine, GroupId, GroupRead, GroupRows, GroupSnapshot, GroupWrite, KeyRange};
+use crate::item::size::item_size;
+use crate::item::{Item, PrimaryKey, TableSchema};
+use crate::leader::protocol::command::{TableEntry, TableId};
+use crate::leader::protocol::control::{MAP, Phase};
+use crate::leader::protocol::map::PartitionMap;
+use crate::leader::protocol::row_format::{Row, decode, encode, entries_of, holds_of, item, place, place_of};
+use crate::leader::protocol::types::{LogId, StoredMembership};
+use crate::leader::protocol::wire::{Look, RangeRead, Seen};
+use crate::record::{Record, ShardPart, ShardRead};
+
+/// The name of the [`Position`] among a group's metadata.
+pub(crate) const POSITION: &str = "position";
+
+/// The most bytes of items that are read at once by who goes through a table.
+const PAGE: usize = 256 << 10;
+
+/// What belongs to a place of the log, beside the items.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Position {
+    /// The last applied entry.
+    pub(crate) applied: Option<LogId>,
+    /// The membership as of that entry.
+    pub(crate) membership: StoredMembership,
+    /// The tables as of that entry. Shared: readers take it with every request.
+    pub(crate) tables: Arc<BTreeMap<TableId, TableEntry>>,
+    /// The time that the group's leaders saw pass, as far as the log tells it, in milliseconds.
+    pub(crate) age_ms: u64,
+    /// Stored under a name of its own, since this encoding is frozen.
+    #[serde(skip)]
+    pub(crate) phase: Phase,
+}
+
+/// The group has no such table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NoSuchTable;
+
+/// One replica's state of one group.
+pub struct GroupState {
+    engine: Engine,
+    group: GroupId,
+    position: RwLock<Position>,
+    /// Rings when changes were remembered.
+    remembered: Notify,
+    /// The same for any number of readers.
+    logged: watch::Sender<()>,
+    heat: Arc<Heat>,
+}
+
+impl GroupState {
+    /// The state that the engine has of a group.
+    ///
+    /// # Errors
+    /// It cannot be read.
+    pub fn open(engine: Engine, group: GroupId) -> io::Result<Self> {
+        let position = RwLock::new(position_in(&engine.read(group))?);
+        Ok(Self {
+            engine,
+            group,
+            position,
+            remembered: Notify::new(),
+            logged: watch::Sender::default(),
+            heat: Arc::default(),
+        })
+    }
+
+    /// The group whose state this is.
+    pub(crate) fn group(&self) -> GroupId {
+        self.group
+    }
+
+    pub(crate) fn heat(&self) -> &Arc<Heat> {
+        &self.heat
+    }
+
+    /// The rows as they are now.
+    pub(crate) fn rows(&self) -> GroupRead {
+        self.engine.read(self.group)
+    }
+
+    /// Whether the partition is sealed. A seal is never undone, so if not, all rows read before this call were unsealed too.
+    pub(crate) fn is_sealed(&self) -> io::Result<bool> {
+        Phase::of(&self.rows()).map(Phase::is_sealed)
+    }
+
+    /// The tables by number.
+    #[must_use]
+    pub fn tables(&self) -> Arc<BTreeMap<TableId, TableEntry>> {
+        self.position.read().tables.clone()
+    }
+
+    /// The catalogue's map, once it has changed.
+    pub(crate) fn map(&self) -> io::Result<Option<PartitionMap>> {
+        self.engine.read(self.group).meta(MAP)?.as_deref().map(decode).transpose()
+    }
+
+    /// Reads one item.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn item(&self, table: TableId, key: &PrimaryKey) -> io::Result<Result<Option<Item>, NoSuchTable>> {
+        if !self.has(table) {
+            return Ok(Err(NoSuchTable));
+        }
+        let key = key.storage_key();
+        self.heat.note(&key);
+        item(&self.engine.read(self.group), table, &key).map(Ok)
+    }
+
+    /// Looks at several items as of one moment.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn look(&self, look: &Look) -> io::Result<Result<Vec<Seen>, NoSuchTable>> {
+        let rows = self.engine.read(self.group);
+        let (mut seen, mut tables) = (Vec::with_capacity(look.keys.len()), None);
+        for (table, key) in &look.keys {
+            if !self.has(*table) {
+                return Ok(Err(NoSuchTable));
+            }
+            let key = key.storage_key();
+            if look.shows_items {
+                self.heat.note(&key);
+            }
+            let is_held = rows.get(holds_of(*table), &key)?.is_some();
+            seen.push(match rows.get(*table, &key)? {
+                Some(row) if look.shows_items => {
+                    let (place, item): Row = decode(&row)?;
+                    Seen { item: Some(item), place, is_held }
+                }
+                Some(row) => Seen { item: None, place: place_of(&row)?, is_held },
+                None => {
+                    // As of the rows: what was removed since would not count otherwise.
+                    let tables = match &mut tables {
+                        Some(tables) => tables,
+                        none => none.insert(position_in(&rows)?.tables),
+                    };
+                    let place = tables.get(table).map_or(0, |entry| entry.last_deletion);
+                    Seen { item: None, place, is_held }
+                }
+            });
+        }
+        Ok(Ok(seen))
+    }
+
+    /// What there is to do yet for transactions.
+    pub(crate) fn unfinished(&self) -> io::Result<Unfinished> {
+        participant::unfinished(&self.engine.read(self.group))
+    }
+
+    /// Whether the time that passes matters to anything here.
+    pub(crate) fn grows_old(&self) -> io::Result<bool> {
+        let has_streams = self.position.read().tables.values().any(|entry| !entry.derived.shards.is_empty());
+        Ok(has_streams || participant::has_tokens(&self.engine.read(self.group))?)
+    }
+
+    /// Reads a page of items, or of what an index shows of them, and whether it is full.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn page(&self, read: &RangeRead) -> io::Result<Result<(Vec<Item>, bool), NoSuchTable>> {
+        let Some(schema) = self.position.read().tables.get(&read.table).map(|entry| entry.schema.clone())
+        else {
+            return Ok(Err(NoSuchTable));
+        };
+        if read.index.is_some_and(|id| schema.extras.indexes().all(|index| index.id != id)) {
+            return Ok(Err(NoSuchTable));
+        }
+        if read.max_items == 0 {
+            return Ok(Ok((Vec::new(), true)));
+        }
+        // Scans have no place in the hash space, and a split would not spread them.
+        if let (Bound::Included(low) | Bound::Excluded(low), false) =
+            (&read.low, read.high == Bound::Unbounded)
+        {
+            self.heat.note(low);
+        }
+        let rows = self.engine.read(self.group);
+        let (mut items, mut bytes, mut full, mut outcome) = (Vec::new(), 0, false, Ok(()));
+        let mut visit = |_: &[u8], value: &[u8]| match shown(&rows, &schema, read, value) {
+            Err(error) => {
+                outcome = Err(error);
+                ControlFlow::Break(())
+            }
+            Ok(item) => {
+                bytes += item_size(&item);
+                if !items.is_empty() && bytes > read.max_bytes {
+                    full = true;
+                } else {
+                    items.push(item);
+                    full = items.len() >= read.max_items;
+                }
+                if full { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            }
+        };
+        let direction = if read.forward { Direction::Forward } else { Direction::Backward };
+        let range = KeyRange { start: slice(&read.low), end: slice(&read.high) };
+        rows.scan(read.index.map_or(read.table, entries_of), range, direction, &mut visit)?;
+        outcome.map(|()| Ok((items, full)))
+    }
+
+    /// Reads the next items of a table behind a key, and whether there may be more: for whoever goes through all of them.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn items_behind(&self, table: TableId, key: Option<Vec<u8>>) -> io::Result<(Vec<Item>, bool)> {
+        let read = RangeRead {
+            table,
+            index: None,
+            whole: false,
+            low: key.map_or(Bound::Unbounded, Bound::Excluded),
+            high: Bound::Unbounded,
+            forward: true,
+            max_items: usize::MAX,
+            max_bytes: PAGE,
+        };
+        Ok(self.page(&read)?.unwrap_or_default())
+    }
+
+    /// Reads a part of a stream's shard.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn shard(
+        &self,
+        table: TableId,
+        read: &ShardRead,
+    ) -> io::Result<Result<Option<ShardPart>, NoSuchTable>> {
+        let rows = self.engine.read(self.group);
+        // As of the rows: a shard that ended a moment later may have had records more.
+        let position = position_in(&rows)?;
+        let Some(entry) = position.tables.get(&table) else { return Ok(Err(NoSuchTable)) };
+        changelog::shard(&rows, entry, place(position.applied.map_or(0, |last| last.index + 1), 0), read)
+            .map(Ok)
+    }
+
+    /// The changes of a table behind a position of the log.
+    pub(crate) fn behind(&self, table: TableId, position: u64) -> io::Result<Vec<(u64, Record)>> {
+        changelog::behind(&self.engine.read(self.group), table, position)
+    }
+
+    /// Waits until changes are remembered that were not when this was called.
+    pub(crate) fn remembered(&self) -> Notified<'_> {
+        self.remembered.notified()
+    }
+
+    pub(crate) fn watch_log(&self) -> watch::Receiver<()> {
+        self.logged.subscribe()
+    }
+
+    pub(crate) fn ring(&self) {
+        self.remembered.notify_one();
+        let _ = self.logged.send(());
+    }
+
+    fn has(&self, table: TableId) -> bool {
+        self.position.read().tables.contains_key(&table)
+    }
+
+    pub(crate) fn position(&self) -> Position {
+        self.position.read().clone()
+    }
+
+    /// Changes items and the position in one step, and shows both.
+    pub(crate) async fn change<T>(
+        &self,
+        position: &mut Position,
+        change: impl FnOnce(&mut GroupWrite<'_>, &mut Position) -> io::Result<T>,
+    ) -> io::Result<T> {
+        let outcome = self
+            .engine
+            .write(self.group, |rows| {
+                let outcome = change(rows, position)?;
+                rows.set_meta(POSITION, Some(&encode(position)?))?;
+                if let Some(applied) = &position.applied {
+                    rows.set_applied(applied.index, &encode(applied)?);
+                }
+                io::Result::Ok(outcome)
+            })
+            .await?;
+        *self.position.write() = position.clone();
+        Ok(outcome)
+    }
+
+    /// Makes everything that was changed so far durable.
+    pub(crate) async fn checkpoint(&self) -> io::Result<()> {
+        Ok(self.engine.checkpoint().await?)
+    }
+
+    /// The state as it is now, for another replica, with the position that it has.
+    pub(crate) fn snapshot(&self) -> io::Result<(GroupSnapshot, Position)> {
+        let snapshot = self.engine.snapshot(self.group);
+        let position = position_in(snapshot.rows())?;
+        Ok((snapshot, position))
+    }
+
+    /// Replaces everything by another replica's snapshot, and returns the position that it has.
+    pub(crate) async fn replace(&self, chunks: Vec<Bytes>) -> io::Result<Position> {
+        self.engine.install(self.group, chunks).await?;
+        let position = position_in(&self.engine.read(self.group))?;
+        *self.position.write() = position.clone();
+        Ok(position)
+    }
+}
+
+pub(crate) fn position_in(rows: &impl GroupRows) -> io::Result<Position> {
+    let position = rows.meta(POSITION)?.map_or_else(|| Ok(Position::default()), |value| decode(&value))?;
+    Ok(Position { phase: Phase::of(rows)?, ..position })
+}
+
+fn slice(bound: &Bound<Vec<u8>>) -> Bound<&[u8]> {
+    bound.as_ref().map(Vec::as_slice)
+}
+
+/// What a read shows of a row: of an index the whole item when that is asked for.
+fn shown(rows: &impl GroupRows, schema: &TableSchema, read: &RangeRead, value: &[u8]) -> io::Result<Item> {
+    let (_, found): Row = decode(value)?;
+    if !read.whole {
+        return Ok(found);
+    }
+    let key = schema.key_of_item(&found).map_err(io::Error::other)?;
+    Ok(item(rows, read.table, &key.storage_key())?.unwrap_or(found))
+}

@@ -1,0 +1,451 @@
+//! Carries out transactions: all of their changes, or none.
+//!
+//! ```text
+//! any node                 home (the first item's partition)        guests (the others)
+//!    ├─ Prepare ──────────► holds its items, knows the token
+//!    ├─ Prepare ─────────────────────────────────────────────────────► hold their items
+//!    ├─ Decide ───────────► takes place: changes its items, lets go
+//!    ├─ Settle ──────────────────────────────────────────────────────► change their items, let go
+//!    └─ tells the client, and then the home that everybody knows
+//! ```
+//!
+//! Every step is an entry in the log of a partition ([`crate::leader::state_machine::participant`]), and so survives whatever a partition survives. Whoever
+//! coordinates keeps nothing that is needed: if he dies, the leaders of the partitions find what he left ([`Coordinator::finish`]).
+//! An item that is held for too long makes its partition ask the home, and to be asked is to decide: what did not take place until
+//! then never will. An attempt that took place is told to its guests until all know it.
+//!
+//! A transaction within one partition is a single entry of its log.
+//!
+//! The client hears of a success only when every partition has made its changes, so that nobody who reads after that sees an item
+//! as it was. `docs/transactions.md` has the argument in full.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use rand::Rng as _;
+use rand::rngs::ChaCha8Rng;
+use tokio::sync::oneshot;
+
+use super::resolution::{decide, end, propose, settle};
+use crate::api::BackendError;
+use crate::api::backend::{Transacted, Transaction};
+use crate::bugs::{Bug, Bugs};
+use crate::item::KeyValue;
+use crate::leader::options::Options;
+use crate::leader::protocol::command::{Command, Reply};
+use crate::leader::protocol::control::SEALED;
+use crate::leader::protocol::group::Role;
+use crate::leader::protocol::transaction::{AttemptId, Part, Prepared, Step, Token};
+use crate::leader::protocol::wire::{GroupId, Outcome, group_name};
+use crate::leader::raft::raft_group::RaftGroup;
+use crate::leader::route::{Router, Split, odd, unreadable};
+use crate::leader::state_machine::participant::Unfinished;
+use crate::leader::tables::Tables;
+use crate::mutation::{MutationRefused, MutationReply};
+use crate::world::{Mono, World};
+
+/// How often the leader of a partition looks for attempts that nobody ended.
+const LOOKS: Duration = Duration::from_millis(500);
+/// How long an attempt may take until others end it. Healthy ones take milliseconds.
+const STALLED: Duration = Duration::from_secs(2);
+/// How much longer than its window a token is remembered where it only points to: its request may have been slow.
+const SLOW: Duration = Duration::from_secs(10);
+/// How late a message comes with some of the planted bugs.
+const LATE: Duration = Duration::from_millis(300);
+
+/// Carries out the transactions that this node is asked for, and ends those that others left.
+pub(crate) struct Coordinator {
+    world: World,
+    router: Arc<Router>,
+    tables: Arc<Tables>,
+    numbers: Mutex<ChaCha8Rng>,
+    /// How long a token is remembered, by the age of a group.
+    keep: Duration,
+    /// Attempts that took place and of which everybody has heard, by their home, which may forget them.
+    known: Mutex<BTreeMap<GroupId, Vec<AttemptId>>>,
+    bugs: Bugs,
+}
+
+/// An attempt as its coordinator sees it.
+struct Attempt {
+    id: AttemptId,
+    home: GroupId,
+    guests: Vec<GroupId>,
+    token: Option<Token>,
+    /// What each partition has to do, with the places of the steps in the request.
+    steps: Split<Step>,
+    at_ms: u64,
+    with_images: bool,
+}
+
+/// Why an attempt has no outcome.
+enum Setback {
+    /// A partition does not know a table's number. Nothing happened.
+    UnknownTable,
+    /// A partition is splitting. Nothing happened.
+    Sealed,
+    Failed(BackendError),
+}
+
+impl From<BackendError> for Setback {
+    fn from(error: BackendError) -> Self {
+        Self::Failed(error)
+    }
+}
+
+/// What partitions said to an attempt, in the order of the request.
+struct Answers {
+    images: Vec<MutationReply>,
+    refusals: Vec<Option<MutationRefused>>,
+    /// Whether all partitions hold their items.
+    all_hold: bool,
+}
+
+/// Since when the leader of a partition has seen attempts that have not ended.
+#[derive(Default)]
+struct Watch {
+    since: BTreeMap<AttemptId, Mono>,
+    /// Planted bug `presumed-cancelled`: when it first looked.
+    begin: Option<Mono>,
+}
+
+impl Watch {
+    /// The attempts that have been there for too long.
+    fn stalled(&mut self, now: Mono, unfinished: &Unfinished) -> Vec<AttemptId> {
+        let held = unfinished.held.iter().map(|(id, _)| *id);
+        let all = held.chain(unfinished.committed.iter().map(|(id, _)| *id));
+        self.since = all.map(|id| (id, self.since.get(&id).copied().unwrap_or(now))).collect();
+        self.since.iter().filter(|(_, since)| now - **since >= STALLED).map(|(id, _)| *id).collect()
+    }
+}
+
+impl Coordinator {
+    pub(crate) fn new(
+        world: &World,
+        router: Arc<Router>,
+        tables: Arc<Tables>,
+        options: &Options,
+        bugs: Bugs,
+    ) -> Self {
+        let numbers = Mutex::new(world.rng.stream("transactions"));
+        // A group may count the time before a token came as if it had passed since; and clocks run up to 5 % fast.
+        let keep = options.token_window * 105 / 100 + options.ages();
+        Self { world: world.clone(), router, tables, numbers, keep, known: Mutex::default(), bugs }
+    }
+
+    /// A number that no other attempt has: random, and with the time, since a seed may repeat itself.
+    fn number(&self) -> AttemptId {
+        let random = u128::from(self.numbers.lock().next_u64());
+        random << 64 | u128::from(self.world.clock.wall().cast_unsigned())
+    }
+
+    /// Carries out a transaction. It goes on when nobody waits for it any more.
+    pub(crate) async fn transact(
+        self: &Arc<Self>,
+        transaction: Transaction,
+    ) -> Result<Transacted, BackendError> {
+        let (sender, receiver) = oneshot::channel();
+        let this = self.clone();
+        self.world.spawn.task(Box::pin(async move {
+            drop(sender.send(this.carry_out(&transaction).await));
+        }));
+        receiver
+            .await
+            .unwrap_or_else(|_| Err(BackendError::Unknown(String::from("the node is shutting down"))))
+    }
+
+    async fn carry_out(self: &Arc<Self>, transaction: &Transaction) -> Result<Transacted, BackendError> {
+        let (deadline, mut looks_up) = (self.router.deadline(), false);
+        loop {
+            let attempt = self.attempt(transaction, looks_up).await?;
+            match self.carry_on(&attempt, transaction.mutations.len()).await {
+                Ok(outcome) => return Ok(outcome),
+                Err(Setback::Failed(error)) => return Err(error),
+                Err(Setback::Sealed) => self.router.await_map(deadline).await?,
+                // The catalogue's leader knows the table's latest number.
+                Err(Setback::UnknownTable) if !looks_up => looks_up = true,
+                Err(Setback::UnknownTable) => {
+                    let table = transaction.mutations.first().map(|mutation| mutation.table.clone());
+                    return Err(BackendError::TableNotFound(table.unwrap_or_default()));
+                }
+            }
+        }
+    }
+
+    /// Who has to do what.
+    async fn attempt(&self, transaction: &Transaction, looks_up: bool) -> Result<Attempt, BackendError> {
+        let mut steps = Vec::with_capacity(transaction.mutations.len());
+        for mutation in &transaction.mutations {
+            let table = self.tables.number(&mutation.table, looks_up).await?;
+            steps.push((mutation.key.partition_hash(), Step { table, mutation: mutation.clone() }));
+        }
+        let steps = self.router.split(steps);
+        // By the same map as the steps.
+        let home = steps.iter().find(|(_, (places, _))| places.contains(&0)).map(|(group, _)| *group);
+        let home = home.unwrap_or_else(|| self.router.group_of(0));
+        let keep_ms = u64::try_from(self.keep.as_millis()).unwrap_or(u64::MAX);
+        let token = transaction.token.as_ref();
+        Ok(Attempt {
+            id: self.number(),
+            home,
+            guests: steps.keys().copied().filter(|group| *group != home).collect(),
+            token: token.map(|text| Token {
+                text: text.clone(),
+                fingerprint: transaction.fingerprint(),
+                keep_ms,
+            }),
+            steps,
+            at_ms: self.router.wall_ms(),
+            with_images: transaction.with_images,
+        })
+    }
+
+    /// Takes an attempt to its end.
+    async fn carry_on(self: &Arc<Self>, attempt: &Attempt, count: usize) -> Result<Transacted, Setback> {
+        if let Some(token) = &attempt.token
+            && !self.claim(attempt.home, token).await?
+        {
+            return Ok(Transacted::Mismatch);
+        }
+        let alone = attempt.guests.is_empty();
+        let first = match self.prepare(attempt, attempt.home, false).await {
+            // It may hold its items, but it will never be told that the attempt takes place.
+            Err(Setback::Failed(BackendError::Unknown(why))) if !alone => {
+                return Err(BackendError::Unavailable(why).into());
+            }
+            first => first?,
+        };
+        match &first {
+            Prepared::Done(images) => return Ok(Transacted::Done(images.clone())),
+            Prepared::Repeated(earlier, guests) => {
+                self.tell(*earlier, attempt.home, guests).await?;
+                return Ok(Transacted::Repeated);
+            }
+            Prepared::InProgress => return Ok(Transacted::InProgress),
+            Prepared::Mismatch => return Ok(Transacted::Mismatch),
+            Prepared::Held(_) | Prepared::Refused(_) => {}
+        }
+        let is_held = matches!(first, Prepared::Held(_));
+        let asked = attempt.guests.iter().map(|guest| self.prepare(attempt, *guest, !is_held));
+        let asked = join_all(asked).await;
+        let answers = match Answers::collect(attempt, count, first, asked) {
+            Ok(answers) if answers.all_hold => answers,
+            other => {
+                if is_held {
+                    self.cancel(attempt).await;
+                }
+                return other.map(|answers| Transacted::Cancelled(answers.refusals));
+            }
+        };
+        if !decide(&self.router, attempt.id, attempt.home, true).await? {
+            let why = String::from("the transaction took too long and was cancelled");
+            return Err(BackendError::Unavailable(why).into());
+        }
+        if self.bugs.has(Bug::OldAfterCommit) {
+            let (this, id, home, guests) = (self.clone(), attempt.id, attempt.home, attempt.guests.clone());
+            self.world.spawn.task(Box::pin(async move {
+                this.world.clock.sleep(LATE).await;
+                drop(this.tell(id, home, &guests).await);
+            }));
+        } else {
+            self.tell(attempt.id, attempt.home, &attempt.guests).await?;
+        }
+        if self.bugs.has(Bug::TransactionRepeated) {
+            let (this, id, guests) = (self.clone(), attempt.id, attempt.guests.clone());
+            self.world.spawn.task(Box::pin(async move {
+                this.world.clock.sleep(LATE).await;
+                drop(settle(&this.router, id, &guests, true).await);
+            }));
+        }
+        Ok(Transacted::Done(answers.images))
+    }
+
+    /// Asks the partition that a token points to whether it stands for this request. The home knows by itself.
+    async fn claim(&self, home: GroupId, token: &Token) -> Result<bool, Setback> {
+        let group = self.router.group_of(KeyValue::S(token.text.clone()).partition_hash());
+        if group == home {
+            return Ok(true);
+        }
+        let keep_ms = token.keep_ms + u64::try_from(SLOW.as_millis()).unwrap_or(0);
+        match propose(&self.router, group, Command::Claim(Token { keep_ms, ..token.clone() })).await {
+            Ok(Reply::Claimed(is_so)) => Ok(is_so),
+            Ok(reply) if reply == SEALED => Err(Setback::Sealed),
+            Ok(other) => Err(odd(&Outcome::Applied(other)).into()),
+            // Whatever became of it, no item was touched.
+            Err(error) => Err(BackendError::Unavailable(error.to_string()).into()),
+        }
+    }
+
+    /// Has a partition prepare.
+    async fn prepare(
+        &self,
+        attempt: &Attempt,
+        group: GroupId,
+        is_question: bool,
+    ) -> Result<Prepared, Setback> {
+        let is_home = group == attempt.home;
+        let part = Part {
+            attempt: attempt.id,
+            home: (!is_home).then_some(attempt.home),
+            guests: if is_home { attempt.guests.clone() } else { Vec::new() },
+            token: attempt.token.clone().filter(|_| is_home),
+            steps: attempt.steps.get(&group).map(|(_, steps)| steps.clone()).unwrap_or_default(),
+            at_ms: attempt.at_ms,
+            with_images: attempt.with_images,
+            is_question,
+        };
+        match propose(&self.router, group, Command::Prepare(Box::new(part))).await? {
+            Reply::Prepared(prepared) => Ok(prepared),
+            Reply::NoSuchTable => Err(Setback::UnknownTable),
+            reply if reply == SEALED => Err(Setback::Sealed),
+            other => Err(odd(&Outcome::Applied(other)).into()),
+        }
+    }
+
+    /// Tells the guests of an attempt that it took place. Its home may forget it then.
+    async fn tell(&self, attempt: AttemptId, home: GroupId, guests: &[GroupId]) -> Result<(), BackendError> {
+        if guests.is_empty() {
+            return Ok(());
+        }
+        settle(&self.router, attempt, guests, true).await.map_err(|error| {
+            BackendError::Unknown(format!(
+                "it takes place, and not every partition has heard of it yet: {error}"
+            ))
+        })?;
+        self.known.lock().entry(home).or_default().push(attempt);
+        Ok(())
+    }
+
+    /// Lets go of everything that an attempt holds. What this does not reach finds out by itself.
+    async fn cancel(&self, attempt: &Attempt) {
+        let decided = decide(&self.router, attempt.id, attempt.home, false);
+        let guests = attempt
+            .guests
+            .iter()
+            .map(|guest| settle(&self.router, attempt.id, std::slice::from_ref(guest), false));
+        let (decided, settled) = futures_util::future::join(decided, join_all(guests)).await;
+        if let Some(error) = decided.err().or(settled.into_iter().find_map(Result::err)) {
+            tracing::debug!(%error, "items stay held until their partitions ask");
+        }
+    }
+
+    /// Ends the attempts that others left in a partition, whenever this node leads it, for as long as it is polled.
+    pub(crate) async fn finish(&self, member: &RaftGroup) {
+        let group = member.id();
+        let presumes = self.bugs.has(Bug::PresumedCancelled);
+        let mut watch = Watch::default();
+        loop {
+            self.world.clock.sleep(if presumes { LOOKS / 50 } else { LOOKS }).await;
+            if member.status().role != Role::Leader {
+                watch = Watch::default();
+                continue;
+            }
+            let unfinished = match member.state().unfinished() {
+                Ok(unfinished) => unfinished,
+                Err(error) => {
+                    self.report(group, Err(unreadable(&error)));
+                    continue;
+                }
+            };
+            let now = self.world.clock.now();
+            let stalled = watch.stalled(now, &unfinished);
+            let is_new = presumes && now - *watch.begin.get_or_insert(now) < LOOKS;
+            let (mut committed, mut aborted, mut resent) = (0, 0, 0);
+            for (id, home) in &unfinished.held {
+                let outcome = if is_new && home.is_some() {
+                    settle(&self.router, *id, &[group], false).await.map(|()| false)
+                } else if stalled.contains(id) {
+                    end(&self.router, group, *id, *home).await
+                } else {
+                    continue;
+                };
+                committed += usize::from(matches!(outcome, Ok(true)));
+                aborted += usize::from(matches!(outcome, Ok(false)));
+                self.report(group, outcome.map(drop));
+            }
+            for (id, guests) in unfinished.committed.iter().filter(|(id, _)| stalled.contains(id)) {
+                let outcome = self.tell(*id, group, guests).await;
+                resent += usize::from(outcome.is_ok());
+                self.report(group, outcome);
+            }
+            if committed + aborted + resent > 0 {
+                tracing::info!(
+                    "{}: resolved in-doubt transactions (committed: {committed}, aborted: {aborted}, commits \
+                     resent: {resent})",
+                    group_name(group)
+                );
+            }
+        }
+    }
+
+    fn report(&self, group: GroupId, outcome: Result<(), BackendError>) {
+        if let Err(error) = outcome {
+            tracing::debug!(group, %error, "an unfinished transaction has to wait");
+        }
+    }
+
+    /// Tells homes what they need not remember any longer, for as long as it is polled. If that is lost, their leaders tell
+    /// the guests once more.
+    pub(crate) async fn let_forget(&self) {
+        loop {
+            self.world.clock.sleep(LOOKS).await;
+            let known = std::mem::take(&mut *self.known.lock());
+            let told = known.into_iter().map(|(home, attempts)| async move {
+                self.report(home, propose(&self.router, home, Command::Forget(attempts)).await.map(drop));
+            });
+            join_all(told).await;
+        }
+    }
+}
+
+impl Answers {
+    /// Puts together what the partitions said.
+    fn collect(
+        attempt: &Attempt,
+        count: usize,
+        home: Prepared,
+        guests: Vec<Result<Prepared, Setback>>,
+    ) -> Result<Self, Setback> {
+        let mut answers = Self {
+            images: vec![MutationReply::default(); if attempt.with_images { count } else { 0 }],
+            refusals: vec![None; count],
+            all_hold: true,
+        };
+        let mut trouble = None;
+        answers.add(attempt, attempt.home, home);
+        for (guest, answer) in attempt.guests.iter().zip(guests) {
+            match answer {
+                Ok(answer) => answers.add(attempt, *guest, answer),
+                // Nothing takes place that this coordinator has not decided.
+                Err(Setback::Failed(error)) => trouble = Some(BackendError::Unavailable(error.to_string())),
+                Err(setback) => return Err(setback),
+            }
+        }
+        let is_refused = answers.refusals.iter().any(Option::is_some);
+        match trouble {
+            Some(trouble) if !is_refused => Err(trouble.into()),
+            _ => Ok(answers),
+        }
+    }
+
+    fn add(&mut self, attempt: &Attempt, group: GroupId, answer: Prepared) {
+        let places = attempt.steps.get(&group).map(|(places, _)| places.as_slice()).unwrap_or_default();
+        match answer {
+            Prepared::Held(images) => {
+                for (place, image) in places.iter().zip(images) {
+                    self.images[*place] = image;
+                }
+            }
+            Prepared::Refused(refusals) => {
+                self.all_hold = false;
+                for (place, refusal) in places.iter().zip(refusals) {
+                    self.refusals[*place] = refusal;
+                }
+            }
+            _ => self.all_hold = false,
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! Reads several items as of one moment, for TransactGetItems, and writes nothing.
+//!
+//! All items are looked at twice, in all partitions at once. What no transaction held and nobody changed from the first look
+//! to the second was so at every moment between them. If there was no such moment the reader is refused.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::future::try_join_all;
+
+use crate::api::BackendError;
+use crate::api::backend::Together;
+use crate::bugs::{Bug, Bugs};
+use crate::item::PrimaryKey;
+use crate::leader::protocol::command::TableId;
+use crate::leader::protocol::wire::{Look, Operation, Outcome, Seen};
+use crate::leader::route::{Router, Split, is_sealed, odd};
+use crate::leader::tables::Tables;
+
+/// Reads items together.
+pub(crate) struct Reader {
+    router: Arc<Router>,
+    tables: Arc<Tables>,
+    bugs: Bugs,
+}
+
+impl Reader {
+    pub(crate) fn new(router: Arc<Router>, tables: Arc<Tables>, bugs: Bugs) -> Self {
+        Self { router, tables, bugs }
+    }
+
+    pub(crate) async fn read(&self, asked: &[(String, PrimaryKey)]) -> Result<Together, BackendError> {
+        let mut keys = Vec::with_capacity(asked.len());
+        for (table, key) in asked {
+            keys.push((key.partition_hash(), (self.tables.number(table, false).await?, key.clone())));
+        }
+        let deadline = self.router.deadline();
+        loop {
+            if let Some(together) = self.attempt(&self.router.split(keys.clone())).await? {
+                return Ok(together);
+            }
+            self.router.await_map(deadline).await?;
+        }
+    }
+
+    /// None if a partition is sealed.
+    async fn attempt(&self, keys: &Split<(TableId, PrimaryKey)>) -> Result<Option<Together>, BackendError> {
+        let Some(first) = self.look(keys, true).await? else { return Ok(None) };
+        let mut conflicts: Vec<bool> = first.iter().map(|seen| seen.is_held).collect();
+        let looks_once = self.bugs.has(Bug::TornRead);
+        // What one partition shows is as of one moment already.
+        if keys.len() > 1 && !conflicts.contains(&true) && !looks_once {
+            let Some(second) = self.look(keys, false).await? else { return Ok(None) };
+            let has_moved = |(first, second): (&Seen, &Seen)| second.is_held || first.place != second.place;
+            conflicts = first.iter().zip(&second).map(has_moved).collect();
+        }
+        if conflicts.contains(&true) && !looks_once {
+            return Ok(Some(Together::Conflicts(conflicts)));
+        }
+        Ok(Some(Together::Items(first.into_iter().map(|seen| seen.item).collect())))
+    }
+
+    /// Looks at the items, and gives what is seen in the order of the request; none if a partition is sealed.
+    async fn look(
+        &self,
+        keys: &Split<(TableId, PrimaryKey)>,
+        shows_items: bool,
+    ) -> Result<Option<Vec<Seen>>, BackendError> {
+        let looks = keys.iter().map(|(group, (places, keys))| async move {
+            let look = Operation::Look(Look { keys: keys.clone(), shows_items });
+            match self.router.route(*group, look).await? {
+                Outcome::Seen(seen) => Ok(Some(places.iter().copied().zip(seen))),
+                other if is_sealed(&other) => Ok(None),
+                Outcome::NoSuchTable => {
+                    Err(BackendError::TableNotFound(String::from("one of the transaction's")))
+                }
+                other => Err(odd(&other)),
+            }
+        });
+        let parts: Option<Vec<_>> = try_join_all(looks).await?.into_iter().collect();
+        Ok(parts.map(|parts| parts.into_iter().flatten().collect::<BTreeMap<_, _>>().into_values().collect()))
+    }
+}

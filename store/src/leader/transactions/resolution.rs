@@ -1,0 +1,78 @@
+//! The steps that end an attempt at a transaction. Anybody may take them, any number of times.
+//!
+//! A partition is sealed only when it has no unfinished attempt. So once it has left the map, an attempt of which it was the
+//! home is aborted unless every guest has settled it, and one in which it was a guest needs no settling there.
+
+use futures_util::future::try_join_all;
+
+use crate::api::BackendError;
+use crate::leader::protocol::command::{Command, Reply};
+use crate::leader::protocol::control::SEALED;
+use crate::leader::protocol::transaction::AttemptId;
+use crate::leader::protocol::wire::{GroupId, Operation, Outcome};
+use crate::leader::route::{Router, odd};
+
+/// Logs a command in a partition.
+pub(crate) async fn propose(
+    router: &Router,
+    group: GroupId,
+    command: Command,
+) -> Result<Reply, BackendError> {
+    match router.route(group, Operation::Propose(command)).await? {
+        Outcome::Applied(reply) => Ok(reply),
+        other => Err(odd(&other)),
+    }
+}
+
+/// The same for a partition that another node named; none if it has left the map. One that is missing only because it is newer
+/// than this node's map has not.
+async fn propose_unless_gone(
+    router: &Router,
+    group: GroupId,
+    command: Command,
+) -> Result<Option<Reply>, BackendError> {
+    let deadline = router.deadline();
+    while group >= router.map().next_group {
+        router.await_map(deadline).await?;
+    }
+    propose(router, group, command).await.map(|reply| (reply != SEALED).then_some(reply))
+}
+
+/// Has the home decide, unless it has; says whether the attempt took place.
+pub(crate) async fn decide(
+    router: &Router,
+    attempt: AttemptId,
+    home: GroupId,
+    commits: bool,
+) -> Result<bool, BackendError> {
+    match propose_unless_gone(router, home, Command::Decide { attempt, commits }).await? {
+        Some(Reply::Decided(took_place)) => Ok(took_place),
+        Some(other) => Err(odd(&Outcome::Applied(other))),
+        None => Ok(false),
+    }
+}
+
+/// Has partitions change or let go of what they hold.
+pub(crate) async fn settle(
+    router: &Router,
+    attempt: AttemptId,
+    groups: &[GroupId],
+    commits: bool,
+) -> Result<(), BackendError> {
+    let tell = |group: &GroupId| propose_unless_gone(router, *group, Command::Settle { attempt, commits });
+    try_join_all(groups.iter().map(tell)).await.map(drop)
+}
+
+/// Ends an attempt in a partition as its home decides, or has decided; says whether it took place.
+pub(crate) async fn end(
+    router: &Router,
+    group: GroupId,
+    attempt: AttemptId,
+    home: Option<GroupId>,
+) -> Result<bool, BackendError> {
+    let took_place = decide(router, attempt, home.unwrap_or(group), false).await?;
+    if home.is_some() {
+        settle(router, attempt, &[group], took_place).await?;
+    }
+    Ok(took_place)
+}

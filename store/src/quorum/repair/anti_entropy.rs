@@ -1,0 +1,178 @@
+//! Finding and settling differences between owners without any read, and sending strays home.
+//!
+//! Now and then a node compares itself with another: the roots of the trees of all partitions that both
+//! own, then inner nodes, leaves and digests of those that differ, and last it sends its states of the
+//! keys in question and gets the other's. Both merge. It also looks at rows in partitions that it does
+//! not own (it stood in, or the ring was another one): the owners get them, and when all of them have
+//! them the row goes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rand::RngExt;
+
+use crate::bugs::Bug;
+use crate::quorum::catalogue::TableId;
+use crate::quorum::cluster::Cluster;
+use crate::quorum::hints::Key;
+use crate::quorum::merkle::FAN_OUT;
+use crate::quorum::peers::{AskError, odd};
+use crate::quorum::rebalance::transfer::Transfer;
+use crate::quorum::replica::Replica;
+use crate::quorum::ring::PartitionId;
+use crate::quorum::wire::{Answer, Keyed, Request};
+use crate::world::World;
+
+/// How many states go at once.
+const BATCH: usize = 256;
+
+type Result<T> = std::result::Result<T, AskError>;
+
+#[expect(clippy::needless_pass_by_value, reason = "it stands in `map_err`")]
+fn unreadable(error: io::Error) -> AskError {
+    AskError::Refused(error.to_string())
+}
+
+/// Compares this node's rows with those of others.
+pub(crate) struct AntiEntropy {
+    world: World,
+    cluster: Arc<Cluster>,
+    replica: Replica,
+    /// How often it compares.
+    every: Duration,
+}
+
+impl AntiEntropy {
+    pub(crate) fn new(world: World, cluster: Arc<Cluster>, replica: Replica, every: Duration) -> Self {
+        Self { world, cluster, replica, every }
+    }
+
+    /// Compares this node with others, for as long as it is polled.
+    pub(crate) async fn run(self) {
+        let mut rng = self.world.rng.stream("anti-entropy");
+        let transfer = Transfer { cluster: self.cluster.clone(), replica: self.replica.clone() };
+        loop {
+            self.world.clock.sleep(self.every).await;
+            let mut up = self.cluster.peers().names();
+            up.retain(|node| self.cluster.is_up(node));
+            if up.is_empty() {
+                continue;
+            }
+            let peer = &up[rng.random_range(0..up.len())];
+            if let Err(error) = self.compare_with(peer).await {
+                tracing::debug!(peer, %error, "a comparison did not come to its end");
+            }
+            if let Err(error) = transfer.send_strays_home().await {
+                tracing::debug!(%error, "strays wait");
+            }
+        }
+    }
+
+    /// Settles all differences with one node.
+    async fn compare_with(&self, peer: &str) -> Result<()> {
+        let view = self.cluster.view();
+        let shared = |partition: PartitionId| {
+            let replicas = &view.placement_of(partition).replicas;
+            [self.cluster.me(), peer].iter().all(|node| replicas.iter().any(|id| id == node))
+        };
+        let own = self.replica.roots();
+        let known: Vec<TableId> = self
+            .replica
+            .tables(|tables| tables.entries().filter(|entry| !entry.deleted).map(|entry| entry.id).collect());
+        let tables: BTreeSet<TableId> = own.keys().map(|(table, _)| *table).chain(known).collect();
+        let roots = tables.into_iter().flat_map(|table| {
+            let own = &own;
+            let partitions =
+                (0..self.cluster.ring().partitions()).filter(move |partition| shared(*partition));
+            partitions
+                .map(move |partition| (table, partition, own.get(&(table, partition)).copied().unwrap_or(0)))
+        });
+        let differing =
+            match self.cluster.peers().ask_in_background(peer, &Request::Roots(roots.collect())).await? {
+                Answer::Differing(differing) => differing,
+                answer => return Err(odd(&answer)),
+            };
+        for (table, partition, inner) in differing {
+            // A move waits for the view that this holds.
+            if !shared(partition) || self.cluster.view().shape != view.shape {
+                continue;
+            }
+            let mut branches = self.replica.tree(table, partition, |tree| tree.differing_branches(&inner));
+            if self.replica.rules().bugs.has(Bug::MerkleRangeSkipped) {
+                branches.retain(|branch| *branch < FAN_OUT * 3 / 4);
+            }
+            let leaves = self.differing_leaves(peer, table, partition, branches).await?;
+            self.settle(peer, table, partition, leaves).await?;
+        }
+        Ok(())
+    }
+
+    async fn differing_leaves(
+        &self,
+        peer: &str,
+        table: TableId,
+        partition: PartitionId,
+        branches: Vec<usize>,
+    ) -> Result<Vec<usize>> {
+        if branches.is_empty() {
+            return Ok(Vec::new());
+        }
+        let theirs = match self
+            .cluster
+            .peers()
+            .ask_in_background(peer, &Request::Leaves { table, partition, branches })
+            .await?
+        {
+            Answer::Leaves(theirs) => theirs,
+            answer => return Err(odd(&answer)),
+        };
+        Ok(self.replica.tree(table, partition, |tree| {
+            theirs.iter().flat_map(|(branch, numbers)| tree.differing_leaves(*branch, numbers)).collect()
+        }))
+    }
+
+    /// Exchanges the states of the keys in some leaves that differ.
+    async fn settle(
+        &self,
+        peer: &str,
+        table: TableId,
+        partition: PartitionId,
+        leaves: Vec<usize>,
+    ) -> Result<()> {
+        if leaves.is_empty() {
+            return Ok(());
+        }
+        let ours = self.replica.digests(table, partition, &leaves).map_err(unreadable)?;
+        let theirs: BTreeMap<Key, u64> = match self
+            .cluster
+            .peers()
+            .ask_in_background(peer, &Request::Digests { table, partition, leaves })
+            .await?
+        {
+            Answer::Digests(theirs) => theirs.into_iter().collect(),
+            answer => return Err(odd(&answer)),
+        };
+        let keys: BTreeSet<&Key> = ours.keys().chain(theirs.keys()).collect();
+        let differing: Vec<&Key> =
+            keys.into_iter().filter(|key| ours.get(*key) != theirs.get(*key)).collect();
+        for part in differing.chunks(BATCH) {
+            let rows = part.iter().map(|key| Ok(((*key).clone(), self.replica.row(table, key)?)));
+            let rows: Vec<Keyed> = rows.collect::<io::Result<_>>().map_err(unreadable)?;
+            let answer = self.exchange(peer, table, rows).await?;
+            for (key, state) in answer {
+                self.replica.merge(table, &key, &state).map_err(unreadable)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Has a node merge states; returns what it has then, where that is something else.
+    async fn exchange(&self, peer: &str, table: TableId, rows: Vec<Keyed>) -> Result<Vec<Keyed>> {
+        match self.cluster.peers().ask_in_background(peer, &Request::Exchange { table, rows }).await? {
+            Answer::Rows(rows, _) => Ok(rows),
+            answer => Err(odd(&answer)),
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! Handing hints over to the nodes that they are for, as soon as these can be reached.
+//!
+//! A hint goes when its owner has said that the state is on its disk, and only if nothing was merged
+//! into the hint meanwhile. One that nobody could take for too long is given up. A hint for a node that no
+//! longer owns the key goes to all of the key's owners instead.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::bugs::Bug;
+use crate::quorum::catalogue::TableId;
+use crate::quorum::cluster::Cluster;
+use crate::quorum::hints::HintKey;
+use crate::quorum::peers::odd;
+use crate::quorum::replica::Replica;
+use crate::quorum::version::State;
+use crate::quorum::wire::{Answer, Request};
+use crate::world::{Clock, Seldom};
+
+/// How often hints are looked at.
+const EVERY: Duration = Duration::from_millis(200);
+
+/// How many hints go at once.
+const BATCH: usize = 128;
+
+/// Gives hints to their owners.
+pub(crate) struct HintedHandoff {
+    clock: Arc<dyn Clock>,
+    cluster: Arc<Cluster>,
+    replica: Replica,
+    /// How long a hint is kept for a node that does not come back.
+    expiry: Duration,
+}
+
+impl HintedHandoff {
+    pub(crate) fn new(
+        clock: Arc<dyn Clock>,
+        cluster: Arc<Cluster>,
+        replica: Replica,
+        expiry: Duration,
+    ) -> Self {
+        Self { clock, cluster, replica, expiry }
+    }
+
+    /// Hands hints over, for as long as it is polled.
+    pub(crate) async fn run(self) {
+        // Hints handed off since the last summary, by their owner.
+        let (mut handed, summaries) = (BTreeMap::new(), Seldom::default());
+        loop {
+            self.clock.sleep(EVERY).await;
+            for node in self.replica.hint_counts().into_keys() {
+                if let Err(reason) = self.hand_over_to(&node, &mut handed).await {
+                    tracing::debug!(node, reason, "hints wait");
+                }
+            }
+            if !handed.is_empty() && summaries.is_due() {
+                for (node, count) in std::mem::take(&mut handed) {
+                    tracing::info!("handed off hints for {node}: {count}");
+                }
+            }
+            if let Err(error) = self.expire() {
+                tracing::warn!(%error, "old hints stay");
+            }
+        }
+    }
+
+    async fn hand_over_to(&self, node: &str, handed: &mut BTreeMap<String, usize>) -> Result<(), String> {
+        let bugs = self.replica.rules().bugs;
+        if bugs.has(Bug::NeverHandsBack) {
+            return Ok(());
+        }
+        let wrong = bugs.has(Bug::HintToWrongNode).then(|| self.anybody_but(node));
+        while self.cluster.is_up(node) {
+            let hints = self.replica.hints_for(node, BATCH).map_err(|error| error.to_string())?;
+            if hints.is_empty() {
+                return Ok(());
+            }
+            let view = self.cluster.view();
+            let mut batches: BTreeMap<_, Vec<_>> = BTreeMap::new();
+            for (hint, state) in hints {
+                let owners = &view.placement_of_key(&hint.key).owners;
+                let owner = wrong.as_ref().or_else(|| owners.iter().find(|id| *id == node));
+                let receivers = owner.map_or(owners.as_slice(), std::slice::from_ref);
+                batches.entry((hint.table, receivers)).or_default().push((hint, state));
+            }
+            for ((table, receivers), hints) in batches {
+                for receiver in receivers {
+                    self.deliver(receiver, table, &hints).await?;
+                }
+                let delivered: Vec<_> =
+                    hints.into_iter().map(|(hint, state)| (hint, state.digest())).collect();
+                self.replica.drop_hints(&delivered).map_err(|error| error.to_string())?;
+                *handed.entry(node.to_owned()).or_default() += delivered.len();
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns when the receiver has the hints' states on disk.
+    async fn deliver(
+        &self,
+        receiver: &str,
+        table: TableId,
+        hints: &[(HintKey, State)],
+    ) -> Result<(), String> {
+        if receiver == self.cluster.me() {
+            let merged = hints.iter().map(|(hint, state)| self.replica.merge(table, &hint.key, state));
+            for (_, durable) in merged.collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())? {
+                durable.wait().await.map_err(|error| error.to_string())?;
+            }
+            return Ok(());
+        }
+        let rows = hints.iter().map(|(hint, state)| (hint.key.clone(), state.clone())).collect();
+        match self.cluster.peers().ask_in_background(receiver, &Request::Exchange { table, rows }).await {
+            Ok(Answer::Rows(..)) => Ok(()),
+            Ok(other) => Err(odd(&other).to_string()),
+            Err(error) => Err(error.to_string()),
+        }
+    }
+
+    /// The planted bug `hint-to-wrong-node`: the next node by name, if there is one.
+    fn anybody_but(&self, node: &str) -> String {
+        let mut others = self.cluster.peers().names();
+        others.retain(|other| other != node);
+        others
+            .iter()
+            .find(|other| other.as_str() > node)
+            .or(others.first())
+            .map_or(node, String::as_str)
+            .to_owned()
+    }
+
+    fn expire(&self) -> std::io::Result<()> {
+        let expired = self.replica.expired_hints(self.expiry)?;
+        if !expired.is_empty() {
+            tracing::warn!(hints = expired.len(), "hints were given up: their owners stayed away too long");
+            self.replica.drop_hints(&expired)?;
+        }
+        Ok(())
+    }
+}

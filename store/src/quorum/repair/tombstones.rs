@@ -1,0 +1,147 @@
+//! Burying keys that are nothing but tombstones, when nobody can bring back what they deleted.
+//!
+//! A tombstone may go when every owner has the same state, so that none of them has the deleted item any
+//! more, when no node keeps a hint or a stray row for the key, and when that has been so for longer than
+//! any message of before can be under way. The first owner of a partition asks *all* nodes; one that
+//! does not answer, or says no, and the tombstone stays. It then tells the owners to bury it; each still
+//! looks whether it has that state, and remembers for a while what it buried. Nothing is buried during a
+//! move, or while a removed node may return with old rows.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::bugs::Bug;
+use crate::quorum::cluster::Cluster;
+use crate::quorum::options::Options;
+use crate::quorum::placement::view::View;
+use crate::quorum::replica::Replica;
+use crate::quorum::wire::{Answer, Grave, Request};
+use crate::world::Clock;
+
+/// How many keys are asked about at once.
+const BATCH: usize = 512;
+
+/// For how many request timeouts a buried key is remembered.
+const MEMORY: u32 = 60;
+
+/// Buries tombstones, and says to others whether they may.
+pub(crate) struct TombstoneCollector {
+    clock: Arc<dyn Clock>,
+    options: Options,
+    cluster: Arc<Cluster>,
+    replica: Replica,
+}
+
+impl TombstoneCollector {
+    pub(crate) fn new(
+        clock: Arc<dyn Clock>,
+        options: Options,
+        cluster: Arc<Cluster>,
+        replica: Replica,
+    ) -> Self {
+        Self { clock, options, cluster, replica }
+    }
+
+    /// Buries what can be buried, for as long as it is polled.
+    pub(crate) async fn run(&self) {
+        loop {
+            self.clock.sleep(self.options.tombstones_every).await;
+            self.replica.forget_buried(self.options.request_timeout * MEMORY);
+            if let Err(reason) = self.collect_once().await {
+                tracing::debug!(reason, "tombstones stay");
+            }
+        }
+    }
+
+    /// How long a tombstone must have been as it is: no request from before is under way then.
+    fn settling_time(&self) -> Duration {
+        self.options.request_timeout * 2
+    }
+
+    async fn collect_once(&self) -> Result<(), String> {
+        // Held to the end, so that no move starts between the question and the burial.
+        let view = self.cluster.view();
+        if view.keeps_tombstones {
+            return Ok(());
+        }
+        let graves = self.own_graves(&view).map_err(|error| error.to_string())?;
+        for part in graves.chunks(BATCH).take_while(|_| self.cluster.view().shape == view.shape) {
+            let mut agreed = self.confirm(part).map_err(|error| error.to_string())?;
+            for node in &self.cluster.peers().names() {
+                if self.replica.rules().bugs.has(Bug::TombstoneCollectedEarly) && !self.cluster.is_up(node) {
+                    continue;
+                }
+                match self.cluster.peers().ask_in_background(node, &Request::Confirm(part.to_vec())).await {
+                    Ok(Answer::Confirmed(theirs)) if theirs.len() == part.len() => {
+                        agreed.iter_mut().zip(theirs).for_each(|(agreed, theirs)| *agreed &= theirs);
+                    }
+                    Ok(_) => return Err(format!("{node} gave an odd answer")),
+                    Err(error) => return Err(error.to_string()),
+                }
+            }
+            let settled =
+                part.iter().zip(agreed).filter(|(_, agreed)| *agreed).map(|(grave, _)| grave.clone());
+            self.bury_everywhere(&view, settled.collect()).await?;
+        }
+        Ok(())
+    }
+
+    /// The old graves in partitions of which this node is the first owner.
+    fn own_graves(&self, view: &View) -> io::Result<Vec<Grave>> {
+        let graves = self.replica.graves(self.settling_time()).into_iter();
+        let first = |key: &[u8]| {
+            view.placement_of_key(key).owners.first().is_some_and(|node| node == self.cluster.me())
+        };
+        let own = graves.filter(|(_, key)| first(key)).map(|(table, key)| {
+            let digest = self.replica.row(table, &key)?.digest();
+            Ok((table, key, digest))
+        });
+        own.collect()
+    }
+
+    /// Tells the owners to bury keys; who does not hear it keeps a tombstone and spreads it again.
+    async fn bury_everywhere(&self, view: &View, graves: Vec<Grave>) -> Result<(), String> {
+        let mut by_node: BTreeMap<&str, Vec<Grave>> = BTreeMap::new();
+        for grave in &graves {
+            for owner in &view.placement_of_key(&grave.1).owners {
+                by_node.entry(owner).or_default().push(grave.clone());
+            }
+        }
+        for (node, graves) in by_node {
+            if node == self.cluster.me() {
+                self.bury(&graves).map_err(|error| error.to_string())?;
+            } else if let Err(error) =
+                self.cluster.peers().ask_in_background(node, &Request::Bury(graves)).await
+            {
+                tracing::debug!(node, %error, "a node may not have heard of a burial");
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether keys may be buried as far as this node is concerned: an owner must have exactly that
+    /// state, anybody else nothing at all.
+    pub(crate) fn confirm(&self, graves: &[Grave]) -> io::Result<Vec<bool>> {
+        let view = self.cluster.view();
+        let confirmed = graves.iter().map(|(table, key, digest)| {
+            if view.keeps_tombstones {
+                Ok(false)
+            } else if self.cluster.owns(view.placement_of_key(key)) {
+                self.replica.is_settled(*table, key, *digest, self.settling_time())
+            } else {
+                self.replica.has_nothing(*table, key)
+            }
+        });
+        confirmed.collect()
+    }
+
+    /// Buries keys that everybody confirmed.
+    pub(crate) fn bury(&self, graves: &[Grave]) -> io::Result<()> {
+        for (table, key, digest) in graves {
+            self.replica.remove(*table, key, *digest, true)?;
+        }
+        Ok(())
+    }
+}

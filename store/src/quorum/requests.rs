@@ -1,0 +1,6 @@
+//! The coordination of clients' writes, reads, queries and scans across replicas.
+
+pub(crate) mod coordinator;
+pub(crate) mod extension;
+pub(crate) mod pager;
+pub(crate) mod reader;
