@@ -4,30 +4,17 @@
 //! *healed*. It acts on the cluster only through a [`Stage`], so that faults can overlap. What it needs to
 //! know stands in the plan: `targets`, and `detail`, whose fields `docs/contract.md#plans` has.
 
-mod aim;
 mod clock;
-mod connection;
-mod corrupt;
 mod custom;
-mod delay;
-mod disk_counters;
-mod disk_errors;
+pub(crate) mod disk;
 mod domain;
-mod kill;
-mod links;
 mod membership;
-mod packet;
-mod partition;
-mod pause;
-mod power_loss;
+pub(crate) mod network;
+pub(crate) mod process;
 mod region;
-mod request;
-mod restart;
 mod split;
-mod stutter;
 mod surge;
-mod traffic;
-mod upgrade;
+mod targets;
 
 use async_trait::async_trait;
 use serde::Serialize;
@@ -37,6 +24,19 @@ use serde_json::{Value, json};
 use crate::cluster::{ClusterError, NodeName};
 use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Stage};
+use disk::corrupt;
+use disk::errors;
+use disk::power_loss;
+use network::connection;
+use network::delay;
+use network::packet;
+use network::partition;
+use network::request;
+use process::kill;
+use process::pause;
+use process::restart;
+use process::stutter;
+use process::upgrade;
 
 #[allow(deprecated)]
 pub use crate::deprecated::FaultDescription;
@@ -194,8 +194,8 @@ const KINDS: &[FaultKind] = &[
     membership::KIND,
     membership::REPLACE,
     power_loss::KIND,
-    disk_errors::FULL,
-    disk_errors::ERROR,
+    errors::FULL,
+    errors::ERROR,
     // Last: `doctor` tries them in this order, and the node may not come back.
     corrupt::KIND,
 ];
@@ -203,12 +203,12 @@ const KINDS: &[FaultKind] = &[
 /// Kinds that others single out.
 pub(crate) mod kinds {
     pub(crate) use super::clock::KIND as CLOCK;
-    pub(crate) use super::corrupt::KIND as CORRUPT;
-    pub(crate) use super::delay::KIND as DELAY;
-    pub(crate) use super::kill::KIND as KILL;
+    pub(crate) use super::disk::corrupt::KIND as CORRUPT;
     pub(crate) use super::membership::KIND as MEMBERSHIP;
-    pub(crate) use super::partition::KIND as PARTITION;
-    pub(crate) use super::pause::KIND as PAUSE;
+    pub(crate) use super::network::delay::KIND as DELAY;
+    pub(crate) use super::network::partition::KIND as PARTITION;
+    pub(crate) use super::process::kill::KIND as KILL;
+    pub(crate) use super::process::pause::KIND as PAUSE;
     pub(crate) use super::region::CLOCK as REGION_CLOCK;
     pub(crate) use super::surge::FACTOR as SURGE_FACTOR;
 }

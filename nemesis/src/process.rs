@@ -4,15 +4,15 @@
 //! and signals reach whatever a node started. What a node prints is appended to its log. Nothing may be left
 //! behind: children are killed and reaped by [`LocalProcesses::shutdown`] and on drop, and the kernel kills
 //! them when this process dies of anything at all, also of `kill -9` and also while they are stopped
-//! ([`death`]). Only a PID namespace ([`container`]) also holds processes that detach themselves.
+//! ([`parent_death`]). Only a PID namespace ([`container`]) also holds processes that detach themselves.
 //!
 //! A node that ends without being asked is remembered ([`LocalProcesses::unexpected_exits`]) and never
 //! started again on its own account.
 
 #[cfg(target_os = "linux")]
 mod container;
-mod death;
-mod family;
+mod parent_death;
+mod process_tree;
 mod slot;
 mod spawner;
 
@@ -35,8 +35,8 @@ use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
-pub use self::death::die_with_parent;
-use self::family::Family;
+pub use self::parent_death::die_with_parent;
+use self::process_tree::Family;
 use self::slot::{Ended, Slot};
 use self::spawner::{Spawner, put_down};
 use crate::cluster::{ClusterError, NodeName, ProcessState, Processes};

@@ -12,8 +12,8 @@
 mod clocks;
 mod disks;
 mod links;
-mod lives;
 mod members;
+mod processes;
 mod requests;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,8 +29,8 @@ pub use self::clocks::ClockReading;
 use self::disks::DiskHolds;
 pub(crate) use self::disks::minority;
 use self::links::Links;
-pub use self::lives::Hold;
-use self::lives::Life;
+pub use self::processes::Hold;
+use self::processes::Life;
 use crate::cluster::{Cluster, ClusterError, LoadControl, Membership, Mishaps, Network, NodeName, Processes};
 use crate::roster::Roster;
 

@@ -46,7 +46,7 @@ impl Phases {
     }
 }
 
-pub(super) struct Clock {
+pub(crate) struct Clock {
     id: FaultId,
     clocks: BTreeMap<NodeName, ClockSetting>,
     strobes: BTreeMap<NodeName, Strobe>,
@@ -59,7 +59,7 @@ pub(super) struct Clock {
 }
 
 impl Clock {
-    pub(super) fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
+    pub(crate) fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
         let Fields { clocks, strobes } = parse(planned)?;
         if clocks.is_none() && strobes.is_empty() {
             return Err("invalid detail for the clock fault: missing field `clocks` or `strobes`".to_owned());

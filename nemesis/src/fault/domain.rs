@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use async_trait::async_trait;
 use serde::Deserialize;
 
-use super::kill::Kill;
+use super::process::kill::Kill;
 use super::{Draws, Evidence, Fault, FaultKind, Injected, parse, with};
 use crate::cluster::{Cluster, ClusterError, NodeName};
 use crate::plan::PlannedFault;
@@ -36,7 +36,7 @@ type Labels = fn(&dyn Cluster) -> BTreeMap<NodeName, String>;
 /// Makes the fault that hits the plan's targets, given the nodes outside their domain.
 type Effect = fn(FaultId, &PlannedFault, &[NodeName]) -> Result<Box<dyn Fault>, String>;
 
-pub(super) fn kill(
+pub(crate) fn kill(
     id: FaultId,
     planned: &PlannedFault,
     _outside: &[NodeName],
@@ -52,7 +52,7 @@ struct Fields {
     pick: usize,
 }
 
-pub(super) struct DomainFault {
+pub(crate) struct DomainFault {
     id: FaultId,
     planned: PlannedFault,
     fields: Fields,
@@ -63,7 +63,7 @@ pub(super) struct DomainFault {
 }
 
 impl DomainFault {
-    pub(super) fn build(
+    pub(crate) fn build(
         id: FaultId,
         planned: &PlannedFault,
         labels: Labels,

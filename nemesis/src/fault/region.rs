@@ -6,8 +6,9 @@ use serde::Deserialize;
 
 use super::clock::Clock;
 use super::domain::{DomainFault, kill};
-use super::partition::Partition;
-use super::{Draws, Fault, FaultKind, delay, parse, with};
+use super::network::delay;
+use super::network::partition::Partition;
+use super::{Draws, Fault, FaultKind, parse, with};
 use crate::cluster::{ClockSetting, NodeName};
 use crate::network::grudge::complete;
 use crate::plan::PlannedFault;

@@ -19,7 +19,7 @@ use nix::sys::stat::Mode;
 use nix::unistd::write;
 use tokio::sync::oneshot;
 
-use super::family::Family;
+use super::process_tree::Family;
 use crate::namespace::refused;
 
 /// Starts the command, which must lead a process group.

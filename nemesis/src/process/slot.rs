@@ -15,7 +15,7 @@ use nix::unistd::Pid;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::family::Family;
+use super::process_tree::Family;
 use super::{Exit, NodeCommand};
 use crate::cluster::ProcessState;
 

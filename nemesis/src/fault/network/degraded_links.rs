@@ -3,14 +3,14 @@
 use async_trait::async_trait;
 
 use super::traffic::Traffic;
-use super::{Evidence, Fault, Injected};
 use crate::cluster::{ClusterError, Flaw, Grudge, Impairment};
+use crate::fault::{Evidence, Fault, Injected};
 use crate::plan::PlannedFault;
 use crate::stage::{FaultId, Stage};
 
 /// How links serve worse.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Worse {
+pub(crate) enum Worse {
     /// Every byte is late by so many milliseconds.
     Late(u64),
     /// Single connections break.
@@ -40,7 +40,7 @@ impl Worse {
 }
 
 /// One such fault.
-pub(super) struct WorseLinks {
+pub(crate) struct WorseLinks {
     id: FaultId,
     links: Grudge,
     how: Worse,
@@ -49,7 +49,7 @@ pub(super) struct WorseLinks {
 }
 
 impl WorseLinks {
-    pub(super) fn fault(id: FaultId, planned: &PlannedFault, links: Grudge, how: Worse) -> Box<dyn Fault> {
+    pub(crate) fn fault(id: FaultId, planned: &PlannedFault, links: Grudge, how: Worse) -> Box<dyn Fault> {
         let planned = Injected { targets: planned.targets.clone(), detail: planned.detail.clone() };
         Box::new(Self { id, links, how, planned, traffic: Traffic::default() })
     }

@@ -4,9 +4,9 @@
 use async_trait::async_trait;
 use serde_json::json;
 
-use super::aim::Aim;
-use super::{Draws, Evidence, Fault, FaultKind, Injected};
 use crate::cluster::{ClusterError, NodeName, ProcessState};
+use crate::fault::targets::Aim;
+use crate::fault::{Draws, Evidence, Fault, FaultKind, Injected};
 use crate::stage::{Capability, FaultId, Hold, Stage};
 
 pub(crate) const KIND: FaultKind = FaultKind {

@@ -5,10 +5,10 @@ use async_trait::async_trait;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::aim::Aim;
 use super::traffic::{Tally, Traffic};
-use super::{Draws, Evidence, Fault, FaultKind, Injected, parse, with};
 use crate::cluster::{CLIENTS, ClusterError, Grudge};
+use crate::fault::targets::Aim;
+use crate::fault::{Draws, Evidence, Fault, FaultKind, Injected, parse, with};
 use crate::network::grudge::{complete, isolate, merge};
 use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Stage};
@@ -30,7 +30,7 @@ struct Fields {
     clients: bool,
 }
 
-pub(super) struct Partition {
+pub(crate) struct Partition {
     id: FaultId,
     aim: Aim,
     fields: Fields,
@@ -38,7 +38,7 @@ pub(super) struct Partition {
 }
 
 impl Partition {
-    pub(super) fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
+    pub(crate) fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
         let (aim, fields): (Aim, Fields) = (Aim::new(planned)?, parse(planned)?);
         if fields.grudge.is_none() && !aim.is_open() {
             return Err("the detail of the partition has neither a grudge nor a role".to_owned());

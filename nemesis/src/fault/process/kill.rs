@@ -8,9 +8,9 @@ use futures_util::future::join_all;
 use serde::Serialize;
 use serde_json::json;
 
-use super::aim::Aim;
-use super::{Draws, Evidence, Fault, FaultKind, Injected};
 use crate::cluster::{ClusterError, NodeName, ProcessState};
+use crate::fault::targets::Aim;
+use crate::fault::{Draws, Evidence, Fault, FaultKind, Injected};
 use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Hold, Stage};
 
@@ -33,7 +33,7 @@ struct Seen {
     pid_after: Option<u32>,
 }
 
-pub(super) struct Kill {
+pub(crate) struct Kill {
     id: FaultId,
     aim: Aim,
     seen: BTreeMap<NodeName, Seen>,
@@ -41,16 +41,16 @@ pub(super) struct Kill {
 }
 
 impl Kill {
-    pub(super) fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
+    pub(crate) fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
         Ok(Self::of(id, Aim::new(planned)?))
     }
 
-    pub(super) fn of(id: FaultId, aim: Aim) -> Self {
+    pub(crate) fn of(id: FaultId, aim: Aim) -> Self {
         Self { id, aim, seen: BTreeMap::new(), healed: false }
     }
 
     /// Whether the evidence so far shows this node alive before and dead after.
-    pub(super) fn killed(&self, node: &str) -> bool {
+    pub(crate) fn killed(&self, node: &str) -> bool {
         self.seen.get(node).is_some_and(|seen| seen.alive_before && seen.dead)
     }
 }

@@ -7,7 +7,7 @@ use crate::stage::Stage;
 
 /// The counters of some links, at the start and at the latest look.
 #[derive(Debug, Default)]
-pub(super) struct Tally {
+pub(crate) struct Tally {
     links: Grudge,
     before: BTreeMap<String, u64>,
     latest: BTreeMap<String, u64>,
@@ -18,26 +18,26 @@ impl Tally {
         Self { before: stage.counters(&links), latest: BTreeMap::new(), links }
     }
 
-    pub(super) fn before(&self, counter: &str) -> u64 {
+    pub(crate) fn before(&self, counter: &str) -> u64 {
         self.before.get(counter).copied().unwrap_or(0)
     }
 
-    pub(super) fn risen(&self, counter: &str) -> u64 {
+    pub(crate) fn risen(&self, counter: &str) -> u64 {
         self.latest.get(counter).map_or(0, |latest| latest.saturating_sub(self.before(counter)))
     }
 }
 
 /// The traffic of one fault.
 #[derive(Debug, Default)]
-pub(super) struct Traffic {
-    pub(super) all: Tally,
+pub(crate) struct Traffic {
+    pub(crate) all: Tally,
     /// The links between nodes, if the fault has any. Clients always use their links, but nodes can go around a proxy.
-    pub(super) between_nodes: Option<Tally>,
+    pub(crate) between_nodes: Option<Tally>,
     in_force: bool,
 }
 
 impl Traffic {
-    pub(super) fn from_now(stage: &Stage, links: &Grudge) -> Self {
+    pub(crate) fn from_now(stage: &Stage, links: &Grudge) -> Self {
         let mut peers = links.clone();
         peers.retain(|to, senders| {
             senders.remove(CLIENTS);
@@ -47,7 +47,7 @@ impl Traffic {
         Self { all: Tally::from_now(stage, links.clone()), between_nodes, in_force: true }
     }
 
-    pub(super) fn look(&mut self, stage: &Stage) {
+    pub(crate) fn look(&mut self, stage: &Stage) {
         if self.in_force {
             for tally in self.between_nodes.iter_mut().chain([&mut self.all]) {
                 tally.latest = stage.counters(&tally.links);
@@ -56,7 +56,7 @@ impl Traffic {
     }
 
     /// The last look: what is counted later is another fault's.
-    pub(super) fn finish(&mut self, stage: &Stage) {
+    pub(crate) fn finish(&mut self, stage: &Stage) {
         self.look(stage);
         self.in_force = false;
     }

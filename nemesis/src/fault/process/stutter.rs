@@ -7,9 +7,9 @@ use async_trait::async_trait;
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::aim::Aim;
-use super::{Draws, Evidence, Fault, FaultKind, Injected};
 use crate::cluster::{ClusterError, NodeName};
+use crate::fault::targets::Aim;
+use crate::fault::{Draws, Evidence, Fault, FaultKind, Injected};
 use crate::stage::{Capability, FaultId, Hold, Stage};
 
 /// How long they are stopped, and how long they run.

@@ -6,9 +6,9 @@ use async_trait::async_trait;
 use futures_util::future::join_all;
 use serde_json::json;
 
-use super::aim::Aim;
-use super::{Draws, Evidence, Fault, FaultKind, Injected};
 use crate::cluster::{ClusterError, NodeName, ProcessState};
+use crate::fault::targets::Aim;
+use crate::fault::{Draws, Evidence, Fault, FaultKind, Injected};
 use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Hold, Stage};
 
@@ -21,7 +21,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     build: |id, planned| Ok(Box::new(Pause::new(id, planned)?)),
 };
 
-pub(super) struct Pause {
+pub(crate) struct Pause {
     id: FaultId,
     aim: Aim,
     /// The targets, and in which state each was last seen while the fault was in force; `stopped` stays.
@@ -30,7 +30,7 @@ pub(super) struct Pause {
 }
 
 impl Pause {
-    pub(super) fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
+    pub(crate) fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
         Ok(Self { id, aim: Aim::new(planned)?, seen: BTreeMap::new(), healed: false })
     }
 }

@@ -7,8 +7,8 @@ use async_trait::async_trait;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{Draws, Evidence, Fault, FaultKind, Injected, parse};
 use crate::cluster::{ClusterError, Mishap, Mishaps};
+use crate::fault::{Draws, Evidence, Fault, FaultKind, Injected, parse};
 use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Stage};
 

@@ -8,10 +8,10 @@ use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::aim::Aim;
-use super::disk_counters::{self, Counts};
-use super::{Draws, Evidence, Fault, FaultKind, Injected, parse};
+use super::counters::{self, Counts};
 use crate::cluster::{ClusterError, DiskErrors, NodeName, ProcessState};
+use crate::fault::targets::Aim;
+use crate::fault::{Draws, Evidence, Fault, FaultKind, Injected, parse};
 use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Stage};
 
@@ -92,7 +92,7 @@ impl BadDisk {
     fn look(&mut self, stage: &Stage) {
         let Some(processes) = stage.cluster().processes().filter(|_| !self.healed) else { return };
         for (node, seen) in &mut self.seen {
-            seen.counts = disk_counters::since(stage, node, &seen.before);
+            seen.counts = counters::since(stage, node, &seen.before);
             seen.down |= processes.state(node) == ProcessState::Dead;
         }
     }
@@ -103,7 +103,7 @@ impl Fault for BadDisk {
     async fn inject(&mut self, stage: &Stage) -> Result<Injected, ClusterError> {
         let found = self.aim.find(stage).await?;
         for node in &found.targets {
-            let before = disk_counters::read(stage, node, &self.counters());
+            let before = counters::read(stage, node, &self.counters());
             self.seen.insert(node.clone(), Seen { before, ..Seen::default() });
         }
         let breaks = found.targets.iter().map(|node| stage.break_disk(self.id, node, self.errors));

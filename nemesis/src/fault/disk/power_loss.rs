@@ -7,10 +7,10 @@ use async_trait::async_trait;
 use futures_util::future::join_all;
 use serde::Deserialize;
 
-use super::disk_counters::{self, Counts};
-use super::kill::Kill;
-use super::{Draws, Evidence, Fault, FaultKind, Injected, parse, with};
+use super::counters::{self, Counts};
 use crate::cluster::{ClusterError, NodeName};
+use crate::fault::process::kill::Kill;
+use crate::fault::{Draws, Evidence, Fault, FaultKind, Injected, parse, with};
 use crate::stage::{Capability, Stage};
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -50,10 +50,10 @@ impl Fault for PowerLoss {
         let cuts = found.targets.iter().zip(0..).map(|(node, place)| {
             let tear = self.tear.map(|seed| seed.wrapping_add(place));
             async move {
-                let before = disk_counters::read(stage, node, &LOSSES);
+                let before = counters::read(stage, node, &LOSSES);
                 stage.cut_power(node, tear).await?;
-                let mut counts = disk_counters::since(stage, node, &before);
-                counts.extend(disk_counters::read(stage, node, &[WRITTEN]));
+                let mut counts = counters::since(stage, node, &before);
+                counts.extend(counters::read(stage, node, &[WRITTEN]));
                 Ok((node.clone(), counts))
             }
         });

@@ -2,9 +2,9 @@
 
 use serde::Deserialize;
 
-use super::links::{Worse, WorseLinks};
-use super::{Draws, FaultKind, parse};
+use super::degraded_links::{Worse, WorseLinks};
 use crate::cluster::{Grudge, Impairment};
+use crate::fault::{Draws, FaultKind, parse};
 use crate::network::grudge::directions;
 use crate::stage::Capability;
 

@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use async_trait::async_trait;
 use serde::Deserialize;
 
-use super::aim::Aim;
-use super::kill::Kill;
-use super::{Draws, Evidence, Fault, FaultKind, Injected, parse, with};
 use crate::cluster::{ClusterError, Corruption, NodeName};
+use crate::fault::process::kill::Kill;
+use crate::fault::targets::Aim;
+use crate::fault::{Draws, Evidence, Fault, FaultKind, Injected, parse, with};
 use crate::plan::{Plan, PlannedFault};
 use crate::stage::{Capability, FaultId, Stage, minority};
 

@@ -12,7 +12,7 @@ use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
 
-use super::death::Tripwire;
+use super::parent_death::Tripwire;
 
 /// How often to look for processes that were forked while their parents were being stopped.
 const MAX_ROUNDS: usize = 16;

@@ -26,7 +26,7 @@ struct Fields {
 
 /// Whom a fault is aimed at.
 #[derive(Debug)]
-pub(super) struct Aim {
+pub(crate) struct Aim {
     fields: Fields,
     targets: Vec<NodeName>,
     detail: Value,
@@ -35,30 +35,30 @@ pub(super) struct Aim {
 }
 
 impl Aim {
-    pub(super) fn new(planned: &PlannedFault) -> Result<Self, String> {
+    pub(crate) fn new(planned: &PlannedFault) -> Result<Self, String> {
         let fields: Fields = parse(planned)?;
         Ok(Self { fields, targets: planned.targets.clone(), detail: planned.detail.clone(), fixed: false })
     }
 
     /// The same, never moved to another node.
-    pub(super) fn fixed(self) -> Self {
+    pub(crate) fn fixed(self) -> Self {
         Self { fixed: true, ..self }
     }
 
     /// Whether only the injection tells whom it meets.
-    pub(super) fn is_open(&self) -> bool {
+    pub(crate) fn is_open(&self) -> bool {
         self.fields.role.is_some() || self.fields.like.is_some()
     }
 
     /// The targets and the detail as the plan has them.
-    pub(super) fn as_planned(&self) -> Injected {
+    pub(crate) fn as_planned(&self) -> Injected {
         Injected { targets: self.targets.clone(), detail: self.detail.clone() }
     }
 
     /// Finds the nodes. Where nobody knows of a leader, `pick` chooses among all nodes, and the detail says
     /// so. Nodes that are not members now are left out. If none remains, or all were lost to corruption, the fault would touch
     /// nothing, so it moves to another node; the detail says that too.
-    pub(super) async fn find(&self, stage: &Stage) -> Result<Injected, ClusterError> {
+    pub(crate) async fn find(&self, stage: &Stage) -> Result<Injected, ClusterError> {
         let found = self.resolve(stage).await?;
         let serving = stage.roster().serving();
         let mut targets: Vec<_> =
