@@ -1,8 +1,8 @@
 //! Names from earlier releases, re-exported at their old paths. See docs/upgrading.md.
 #![allow(deprecated, reason = "these items refer to each other")]
 
+use crate::files::schema::Versioned;
 use crate::history::ReadHistory;
-use crate::schema::Versioned;
 use crate::suite::{SuiteFile, table};
 use crate::verdict::Results;
 

@@ -7,6 +7,7 @@
 mod order;
 mod reader;
 mod source;
+pub(crate) mod timestamp;
 mod writer;
 
 use std::path::{Path, PathBuf};

@@ -11,51 +11,42 @@
 //! never rewritten in place. And what is derived is a pure function of the files: the same run gives the
 //! same bytes.
 
-mod advice;
+mod analysis;
 pub mod audit;
-pub mod availability;
 pub mod comparison;
-mod contents;
 mod deprecated;
-pub mod exchanges;
-mod figures;
+mod files;
 pub mod formats;
 pub mod history;
-pub mod junit;
-mod leaders;
 pub mod locate;
-mod moment;
-mod node_log;
-mod numbering;
-pub mod objective;
-pub mod performance;
+mod narrative;
 pub mod plan;
-mod recheck;
-mod recorded;
+mod render;
 pub mod report;
 pub mod repro;
-pub mod run;
-mod run_file;
 pub mod runs_index;
-pub mod schema;
-pub mod secrets;
 pub mod series;
-mod shown;
-mod situation;
-mod story;
 pub mod suite;
-pub mod summary;
-pub mod test_file;
+mod text;
 pub mod verdict;
-pub mod visible;
-mod words;
 
-pub use contents::ReportError;
+pub use analysis::availability;
+pub use analysis::objective;
+pub use analysis::performance;
+pub use files::contents::ReportError;
+pub use files::exchanges;
+pub use files::recorded::RecordedRun;
+pub use files::run;
+pub use files::run::RunFolder;
+pub use files::schema;
+pub use files::test_file;
+pub use files::test_file::TestFile;
 pub use history::{Recorder, read_history};
-pub use recorded::RecordedRun;
-pub use run::RunFolder;
-pub use shown::show;
-pub use test_file::TestFile;
+pub use render::all_reports::show;
+pub use render::junit;
+pub use render::summary;
+pub use text::secrets;
+pub use text::visible;
 pub use verdict::{Judgement, Results, Verdict, judge};
 
 #[allow(deprecated)]

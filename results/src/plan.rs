@@ -9,7 +9,7 @@ use growler_checker::history::{Event, EventType, Process};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::moment;
+use crate::history::timestamp;
 
 /// `plan.json`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -34,11 +34,11 @@ pub struct FaultEntry {
     #[serde(default)]
     pub detail: Value,
     /// Planned start and end, ns since the run began.
-    #[serde(default, deserialize_with = "moment::read")]
+    #[serde(default, deserialize_with = "timestamp::read")]
     pub planned: Option<(u64, u64)>,
     /// Actual start and end, ns since the run began. Absent where it never started; the end is null where
     /// it was still in force when the run ended.
-    #[serde(default, deserialize_with = "moment::read")]
+    #[serde(default, deserialize_with = "timestamp::read")]
     pub actual: Option<(u64, Option<u64>)>,
     /// What became of it; absent until the run is over.
     #[serde(default)]

@@ -32,11 +32,11 @@ use minijinja::value::Serde;
 use minijinja::{Environment, Value, context};
 use serde::Serialize;
 
-use crate::availability::{availability, disturbances};
-use crate::contents::{Contents, ReportError, open};
-use crate::run::RunFolder;
+use crate::analysis::availability::{availability, disturbances};
+use crate::files::contents::{Contents, ReportError, open};
+use crate::files::run::RunFolder;
+use crate::files::test_file::Timings;
 use crate::series::{bucket_for, series};
-use crate::test_file::Timings;
 use crate::verdict::Results;
 use growler_checker::history::History;
 
@@ -95,13 +95,13 @@ pub fn page_of(file: &Path, history: &History<'_>, results: &Results, to: &Path)
         results,
         exchanges: None,
         leaders: Vec::new(),
-        logs: crate::node_log::Logs::default(),
+        logs: crate::files::node_log::Logs::default(),
         events: history.events(),
         operations: history.operations(),
         notes,
     };
     let page = render(&contents, &file.to_string_lossy())?;
-    Ok(crate::run::replace_file(to, page.as_bytes())?)
+    Ok(crate::files::run::replace_file(to, page.as_bytes())?)
 }
 
 /// The page's text. `folder` is where the run is, for the commands that it tells.
@@ -114,7 +114,7 @@ fn render(contents: &Contents<'_>, folder: &str) -> Result<String, ReportError> 
     let timings = contents.test.as_ref().map_or(&no_timings, |test| &test.timings);
     let disturbed = disturbances(contents.plan.as_ref().unwrap_or(&no_plan), timings, axis.run_ns);
     let availability = availability(operations, &disturbed, axis.run_ns);
-    let measured = crate::performance::shown(contents);
+    let measured = crate::analysis::performance::shown(contents);
 
     let anomalies: Vec<_> = findings::told(contents).map(|(_, anomaly)| anomaly).collect();
     let (data, shown) = timeline::data(operations, &anomalies, &series, axis.run_ns);

@@ -17,11 +17,11 @@ use std::path::{Path, PathBuf};
 
 use self::bug_report::BugReport;
 use self::case::Case;
-use crate::contents::{ReportError, results_of};
-use crate::exchanges::{ExchangesFile, of_finding};
-use crate::numbering;
-use crate::run::{RunError, RunFolder, io_error, replace_file};
-use crate::test_file::TestFile;
+use crate::files::contents::{ReportError, results_of};
+use crate::files::exchanges::{ExchangesFile, of_finding};
+use crate::files::run::{RunError, RunFolder, io_error, replace_file};
+use crate::files::test_file::TestFile;
+use crate::verdict::numbering;
 
 /// Why there is no bug report.
 #[derive(Debug, thiserror::Error)]
@@ -85,7 +85,7 @@ impl Repro {
         let case = case.as_ref().map_err(|reason| *reason);
         let report = BugReport { number, check, anomaly, test: &test, exchanges, case };
         let (bug_report, may_need_fault) =
-            crate::contents::open(run, |contents| Ok(report.render(contents)))?;
+            crate::files::contents::open(run, |contents| Ok(report.render(contents)))?;
         let script = case.map(|case| script::render(case, anomaly, number)).map_err(str::to_owned);
         Ok(Self {
             number,

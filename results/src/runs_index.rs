@@ -16,7 +16,7 @@ use serde::Serialize;
 pub use entry::{Entry, Kind, Status};
 pub use page::PageError;
 
-use crate::run::RunError;
+use crate::files::run::RunError;
 
 /// What `growler runs --json` prints.
 #[derive(Debug, Clone, Serialize)]

@@ -5,35 +5,36 @@
 //! is decided: a pure function of everything that bears on it, whether a run has just ended or is judged
 //! again from its files ([`RunEnd`]). [`Results`] is the file that keeps the verdict.
 
-mod accidents;
 mod counts;
 mod coverage;
 mod end;
-mod ending;
 mod expectations;
 mod exposure;
 mod failures;
+pub(crate) mod figures;
+mod final_reads;
 mod findings;
 mod input;
 mod judge;
 mod judgement;
-mod known;
+pub(crate) mod numbering;
 mod placement;
 mod results;
+mod run_findings;
 mod sensitivity;
+mod violation_notes;
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use accidents::{run_finding, run_report};
 pub use counts::OpCounts;
 pub use coverage::{Coverage, Cut, FaultCoverage};
 pub use end::{Crash, RecoveryMiss, RunEnd, WHOLE};
-pub use ending::Ending;
 pub use expectations::Expectations;
 pub use exposure::{Exposure, OPEN_MIN, Raced};
 pub use failures::{FailureReason, Refused, failure_lines};
+pub use final_reads::Ending;
 #[doc(hidden)]
 pub use input::VerdictInput;
 pub use judge::Reason;
@@ -41,6 +42,7 @@ pub use judgement::{Judgement, judge, outranked};
 pub use placement::{CellPlacement, FinalPlacement, PartitionPlacement};
 pub(crate) use results::total_of;
 pub use results::{Limitation, Results, on_keys};
+pub(crate) use run_findings::{run_finding, run_report};
 pub use sensitivity::{PLACES_MIN, by_kind, within};
 
 /// The verdicts.

@@ -4,13 +4,13 @@ use minijinja::value::Serde;
 use minijinja::{Value, context};
 
 use super::file::{Answer, Asked, Audit, AuditFile, CauseGroup};
-use crate::contents::ReportError;
+use crate::files::contents::ReportError;
+use crate::files::test_file::rerun_line;
 use crate::report::{STYLE, environment};
 use crate::suite::page::SUITE_STYLE;
 use crate::suite::{SuiteFile, summary};
-use crate::test_file::rerun_line;
-use crate::visible::visible;
-use crate::words::{self, count};
+use crate::text::visible::visible;
+use crate::text::words::{self, count};
 
 const TEMPLATES: [(&str, &str); 1] = [("audit.html", include_str!("audit.html"))];
 

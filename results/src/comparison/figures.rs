@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::file::{Change, FigureChange, Options, Outcome};
 use super::input::Row;
 use super::interval::{Difference, Sample, mean};
-use crate::performance::{Figure, Metric, Performance, Scope, Unit};
+use crate::analysis::performance::{Figure, Metric, Performance, Scope, Unit};
 
 /// Shorter recoveries count as this long, ns: they depend on when a probe happened to be sent.
 pub(super) const RECOVERY_MIN: f64 = 250e6;

@@ -2,8 +2,8 @@
 
 use serde::Serialize;
 
+use crate::analysis::performance::{Figure, Unit};
 use crate::audit::Answer;
-use crate::performance::{Figure, Unit};
 use crate::verdict::Verdict;
 
 /// The differences between a baseline A and a candidate B.

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::file::{Kind, Side};
+use crate::analysis::performance::{self, Performance};
 use crate::audit::{Asked, Audit};
-use crate::contents::{ReportError, results_of};
-use crate::performance::{self, Performance};
-use crate::run::{RunError, RunFolder, read_json, real};
+use crate::files::contents::{ReportError, results_of};
+use crate::files::run::{RunError, RunFolder, read_json, real};
+use crate::files::test_file::TestFile;
 use crate::suite::{self, SuiteFile};
-use crate::test_file::TestFile;
 use crate::verdict::{Results, Verdict};
 
 /// The slices into which a row's only run is cut.

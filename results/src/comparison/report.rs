@@ -9,15 +9,15 @@ use super::file::{
     AnomalyChange, AnomalyStatus, Basis, Comparison, FigureChange, GuaranteeChange, Kind, Outcome,
     RowComparison, RowSide, Side,
 };
+use crate::analysis::performance::Unit;
 use crate::audit::Answer;
-use crate::contents::ReportError;
-use crate::performance::Unit;
+use crate::files::contents::ReportError;
+use crate::files::run::replace_file;
 use crate::report::{STYLE, environment};
-use crate::run::replace_file;
 use crate::suite::page::SUITE_STYLE;
+use crate::text::visible::visible;
+use crate::text::words::{duration, join_and, moment};
 use crate::verdict::Verdict;
-use crate::visible::visible;
-use crate::words::{duration, join_and, moment};
 
 const TEMPLATES: [(&str, &str); 1] = [("comparison.html", include_str!("comparison.html"))];
 

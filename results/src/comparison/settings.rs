@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::file::SettingChange;
 use super::input::{Input, Row};
-use crate::visible::without_secrets;
+use crate::text::visible::without_secrets;
 
 /// The differences in the rows that both sides have. Equal differences of several rows are listed once.
 pub(super) fn compare(a: &Input, b: &Input) -> Vec<SettingChange> {

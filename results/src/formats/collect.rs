@@ -13,7 +13,7 @@ use growler_checker::history::{
 use super::edn::{Flaw, Position};
 use super::independent;
 use crate::history::ReadHistory;
-use crate::moment;
+use crate::history::timestamp;
 
 /// Collects events in the order of the file.
 #[derive(Debug, Default)]
@@ -82,7 +82,7 @@ impl Collector {
             ));
         }
         event.time = said.time.or(before.map(|before| before.time)).unwrap_or(0);
-        moment::check(event.time).map_err(|reason| Flaw::new(at, reason))?;
+        timestamp::check(event.time).map_err(|reason| Flaw::new(at, reason))?;
         self.name_process(&mut event, said.process, at)?;
         self.lines.push(u32::try_from(at.line).unwrap_or(u32::MAX));
         self.history.events.push(event);

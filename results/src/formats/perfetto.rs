@@ -15,9 +15,9 @@ use serde_json::{Map, Value};
 pub use annotations::Annotations;
 use writer::{Slice, Writer};
 
+use crate::narrative::{clip, clipped, label};
 use crate::series::bucket_for;
-use crate::story::{clip, clipped, label};
-use crate::words::counted_up;
+use crate::text::words::counted_up;
 
 /// The most characters of an argument. The history has the rest.
 const ARGUMENT_CHARS_MAX: usize = 2_000;

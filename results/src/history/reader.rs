@@ -20,7 +20,7 @@ use growler_checker::history::Event;
 use parse::Pipeline;
 
 use super::source::{Source, skip_mark};
-use crate::moment;
+use crate::history::timestamp;
 
 /// A history as read.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -113,7 +113,7 @@ pub(crate) fn reason(error: &serde_json::Error) -> String {
 pub(crate) fn place(events: &mut [Event], before: Option<&Event>) -> Result<(), (usize, String)> {
     let mut before = before.map(|event| (event.index, event.time));
     for (at, event) in events.iter_mut().enumerate() {
-        moment::check(event.time).map_err(|reason| (at, reason))?;
+        timestamp::check(event.time).map_err(|reason| (at, reason))?;
         if let Some((index, time)) = before {
             if event.index == 0 && index < u64::MAX {
                 event.index = index + 1;

@@ -2,7 +2,7 @@
 //!
 //! Histories come from anywhere, and some are made to do harm. Everyone who reads one comes through here or keeps
 //! these bounds himself: an event is no longer than [`EVENT_BYTES_MAX`], a compressed file gives only so much text
-//! ([`Unpacked`]), a time lies within a life span ([`crate::moment`]). What the values of that text may take in memory
+//! ([`Unpacked`]), a time lies within a life span ([`crate::history::timestamp`]). What the values of that text may take in memory
 //! is the matter of [`growler_checker::history::Room`]. Each refusal says what to do with a history that is real.
 
 use std::fs::File;

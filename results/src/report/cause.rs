@@ -8,13 +8,13 @@ mod table;
 use growler_checker::verdict::Anomaly;
 use serde::Serialize;
 
-use crate::contents::Contents;
+use crate::analysis::finding_context::{Leadership, Situation};
+use crate::files::contents::Contents;
+use crate::narrative::{clip, clipped, fault_sentence};
 use crate::plan::{FaultEntry, FaultOutcome};
-use crate::situation::{Leadership, Situation};
-use crate::story::{clip, clipped, fault_sentence};
+use crate::text::visible::visible;
+use crate::text::words::{duration, seconds};
 use crate::verdict::Crash;
-use crate::visible::visible;
-use crate::words::{duration, seconds};
 use links::Link;
 pub(super) use links::node_logs;
 use table::Table;

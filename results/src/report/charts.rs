@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::axis::rounded;
 use crate::series::{Bucket, Series};
-use crate::words::{count, duration};
+use crate::text::words::{count, duration};
 
 const WIDTH: f64 = 1000.0;
 const HEIGHT: f64 = 100.0;

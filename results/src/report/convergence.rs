@@ -13,7 +13,7 @@ use growler_checker::verdict::{CheckResult, Validity};
 use serde::Serialize;
 
 use super::charts::YTick;
-use crate::contents::Contents;
+use crate::files::contents::Contents;
 use stats::Stats;
 
 /// The whole section.

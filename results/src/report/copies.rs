@@ -4,10 +4,10 @@ use growler_checker::dynamodb::{global_table, restore};
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::contents::Contents;
-use crate::story::clipped;
-use crate::visible::visible;
-use crate::words::{count, duration, seconds};
+use crate::files::contents::Contents;
+use crate::narrative::clipped;
+use crate::text::visible::visible;
+use crate::text::words::{count, duration, seconds};
 
 /// A table with its heading.
 #[derive(Debug, Serialize)]

@@ -14,7 +14,7 @@ use minijinja::Value;
 use minijinja::value::Serde;
 use serde::Serialize;
 
-use crate::contents::Contents;
+use crate::files::contents::Contents;
 
 /// The diagrams' templates. Each gets its data as `diagram`.
 pub(super) const TEMPLATES: [(&str, &str); 6] = [

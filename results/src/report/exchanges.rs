@@ -3,11 +3,11 @@
 use growler_checker::verdict::Anomaly;
 use serde::Serialize;
 
-use crate::contents::Contents;
-use crate::exchanges::body::layout;
-use crate::exchanges::{Exchange, of_finding};
-use crate::test_file::shell_quoted;
-use crate::visible::visible;
+use crate::files::contents::Contents;
+use crate::files::exchanges::body::layout;
+use crate::files::exchanges::{Exchange, of_finding};
+use crate::files::test_file::shell_quoted;
+use crate::text::visible::visible;
 
 /// How many exchanges start unfolded.
 const OPEN_MAX: usize = 4;

@@ -16,11 +16,11 @@ use super::exchanges;
 use super::meaning;
 use super::picture::{Picture, draw};
 use super::replicas::{Replicas, replicas};
-use crate::contents::Contents;
-use crate::numbering;
-use crate::story::{STEPS_MAX, Step, Story, tell};
+use crate::files::contents::Contents;
+use crate::narrative::{STEPS_MAX, Step, Story, tell};
+use crate::text::words::join_and;
 use crate::verdict::Results;
-use crate::words::join_and;
+use crate::verdict::numbering;
 use growler_checker::history::Operation;
 
 /// Findings that are told, unless there are more kinds. The others are counted.

@@ -5,7 +5,7 @@
 
 use growler_checker::{anomaly, promise};
 
-use crate::figures::{CHECK, GOODPUT};
+use crate::verdict::figures::{CHECK, GOODPUT};
 
 /// What happened, in general: the catalogue's sentence. Empty for a name that this version does not know.
 pub(super) fn of(kind: &str) -> &'static str {

@@ -7,11 +7,11 @@ use serde::Serialize;
 
 use super::findings::anomalies;
 use super::meaning::is_of_the_promise;
-use crate::contents::Contents;
-use crate::figures::{Metric, Performance, Scope};
-use crate::test_file::shell_quoted;
+use crate::files::contents::Contents;
+use crate::files::test_file::shell_quoted;
+use crate::text::words::{count, duration, join_and, moment};
+use crate::verdict::figures::{Metric, Performance, Scope};
 use crate::verdict::{OpCounts, Results, Verdict};
-use crate::words::{count, duration, join_and, moment};
 
 /// What the first screen says, but for the counterexample.
 #[derive(Debug, Serialize)]
@@ -189,7 +189,11 @@ fn availability_figure(performance: &Performance) -> Option<Figure> {
 }
 
 fn value(performance: &Performance, scope: Scope, metric: Metric) -> Option<String> {
-    Some(metric.unit().format(performance.get(&crate::figures::Figure::new(None, scope, metric))?.value))
+    Some(
+        metric
+            .unit()
+            .format(performance.get(&crate::verdict::figures::Figure::new(None, scope, metric))?.value),
+    )
 }
 
 fn commands(contents: &Contents<'_>, folder: &str) -> Vec<Command> {

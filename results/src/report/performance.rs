@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
-use crate::figures::{Figure, Metric, Performance, Scope};
-use crate::words::{count, duration};
+use crate::text::words::{count, duration};
+use crate::verdict::figures::{Figure, Metric, Performance, Scope};
 
 /// The figures, a row for each kind of operation and scope.
 #[derive(Debug, Serialize)]

@@ -13,8 +13,8 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::axis::rounded;
-use crate::story::{Step, Story};
-use crate::visible::visible;
+use crate::narrative::{Step, Story};
+use crate::text::visible::visible;
 use contradiction::Contradiction;
 use growler_checker::finding::Facts;
 use growler_checker::verdict::Anomaly;

@@ -18,9 +18,9 @@ use growler_checker::verdict::Anomaly;
 use serde::Serialize;
 
 use super::axis::Axis;
+use crate::narrative::clipped;
 use crate::plan::{FaultEntry, PlanFile};
-use crate::story::clipped;
-use crate::words::{join_and, seconds};
+use crate::text::words::{join_and, seconds};
 use cells::{Cells, Held};
 use growler_checker::history::{Event, Operation, Outcome};
 use missing::Missing;

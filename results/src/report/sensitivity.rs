@@ -3,9 +3,9 @@
 use growler_checker::sensitivity::{Tally, reason};
 use serde::Serialize;
 
-use crate::contents::Contents;
+use crate::files::contents::Contents;
+use crate::text::words::{count, share};
 use crate::verdict::{by_kind, within};
-use crate::words::{count, share};
 
 /// One kind of fault.
 #[derive(Debug, Serialize)]

@@ -8,12 +8,12 @@ use serde_json::Value;
 
 use super::tracks::outcome_name;
 use super::{convergence, copies};
-use crate::availability::{Availability, Part, in_order};
-use crate::contents::Contents;
+use crate::analysis::availability::{Availability, Part, in_order};
+use crate::files::contents::Contents;
+use crate::files::test_file::{PartRecovery, Recovery, TestFile};
 use crate::plan::FaultEntry;
 use crate::series::by_function;
-use crate::test_file::{PartRecovery, Recovery, TestFile};
-use crate::words::{count, counted_up, duration, join_and, seconds, share};
+use crate::text::words::{count, counted_up, duration, join_and, seconds, share};
 use growler_checker::history::Operation;
 
 /// All tables.

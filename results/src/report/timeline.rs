@@ -15,7 +15,7 @@ use growler_checker::verdict::Anomaly;
 use serde::Serialize;
 
 use crate::series::Series;
-use crate::words::count;
+use crate::text::words::count;
 use priority::{Ranking, citations};
 
 /// The most that the history adds to the page, in bytes.

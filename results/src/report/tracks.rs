@@ -7,14 +7,14 @@ use serde::Serialize;
 use super::axis::{Axis, Stretch, Tick};
 use super::charts::{Chart, charts};
 use super::findings;
-use crate::availability::{Availability, Part, Second, in_order};
-use crate::contents::Contents;
-use crate::leaders::Tenure;
+use crate::analysis::availability::{Availability, Part, Second, in_order};
+use crate::files::contents::Contents;
+use crate::files::leaders::Tenure;
+use crate::narrative::fault_sentence;
 use crate::plan::{FaultEntry, FaultOutcome};
 use crate::series::Series;
-use crate::story::fault_sentence;
-use crate::visible::visible;
-use crate::words::{duration, seconds, share};
+use crate::text::visible::visible;
+use crate::text::words::{duration, seconds, share};
 use growler_checker::history::Operation;
 
 /// Rows of a leader track. Further claims at one time share the last.

@@ -7,14 +7,14 @@ use growler_checker::{anomaly, promise};
 
 use super::case::{Case, Oracle};
 use super::rule;
-use crate::contents::Contents;
-use crate::exchanges::body::layout;
-use crate::exchanges::{Exchange, FindingExchanges};
-use crate::situation::Situation;
-use crate::story::{clip, fault_sentence, tell};
-use crate::summary::escaped;
-use crate::test_file::TestFile;
-use crate::visible::visible;
+use crate::analysis::finding_context::Situation;
+use crate::files::contents::Contents;
+use crate::files::exchanges::body::layout;
+use crate::files::exchanges::{Exchange, FindingExchanges};
+use crate::files::test_file::TestFile;
+use crate::narrative::{clip, fault_sentence, tell};
+use crate::render::summary::escaped;
+use crate::text::visible::visible;
 
 /// Exchanges beyond this are left out, so that the report fits in a GitHub issue (65,536 characters).
 const EXCHANGE_BYTES_MAX: usize = 30_000;

@@ -9,9 +9,9 @@ use serde_json::{Value, json};
 
 use super::initial_items;
 use super::request::Request;
-use crate::exchanges::items::ItemKey;
-use crate::exchanges::{Exchange, FindingExchanges, Role};
-use crate::test_file::TestFile;
+use crate::files::exchanges::items::ItemKey;
+use crate::files::exchanges::{Exchange, FindingExchanges, Role};
+use crate::files::test_file::TestFile;
 
 /// A script searches the orders of its requests, and has a thread for each.
 const REQUESTS_MAX: usize = 16;

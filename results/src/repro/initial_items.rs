@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::request::Request;
-use crate::exchanges::items::{ItemKey, items_in};
+use crate::files::exchanges::items::{ItemKey, items_in};
 
 /// Enough for several pages.
 const ITEMS_MAX: usize = 48;

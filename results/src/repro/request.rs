@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use crate::exchanges::items::{ItemKey, WRITE_APIS};
-use crate::exchanges::{Exchange, Role};
+use crate::files::exchanges::items::{ItemKey, WRITE_APIS};
+use crate::files::exchanges::{Exchange, Role};
 
 const READ_APIS: [&str; 5] = ["GetItem", "BatchGetItem", "TransactGetItems", "Query", "Scan"];
 

@@ -7,8 +7,8 @@ use growler_checker::verdict::Anomaly;
 use serde_json::{Value, json};
 
 use super::case::{Case, Oracle};
-use crate::exchanges::body::split_padding;
-use crate::story::clip;
+use crate::files::exchanges::body::split_padding;
+use crate::narrative::clip;
 
 const RUNTIME: &str = include_str!("python/runtime.py");
 const MODEL: &str = include_str!("python/model.py");

@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 
 use super::case::{Case, Oracle};
 use super::{rule, script};
-use crate::exchanges::{Exchange, FindingExchanges};
-use crate::test_file::TestFile;
+use crate::files::exchanges::{Exchange, FindingExchanges};
+use crate::files::test_file::TestFile;
 
 fn exchange(api: &str, [sent_ns, received_ns]: [u64; 2], request: &Value, response: &Value) -> Exchange {
     let (request, response) = (request.to_string(), Some(response.to_string()));

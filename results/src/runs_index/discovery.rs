@@ -12,7 +12,7 @@ use jiff::civil::DateTime;
 use jiff::tz::Offset;
 use serde::Serialize;
 
-use crate::run::{RunError, io_error};
+use crate::files::run::{RunError, io_error};
 
 /// What a directory holds.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]

@@ -11,10 +11,10 @@ use serde_json::Value;
 pub use super::discovery::Kind;
 use super::discovery::{search, start_in_name};
 use crate::audit::Audit;
+use crate::files::run::{RunError, read_json};
+use crate::files::test_file::TestFile;
 use crate::plan::{FaultOutcome, PlanFile, TOLD};
-use crate::run::{RunError, read_json};
 use crate::suite::SuiteFile;
-use crate::test_file::TestFile;
 use crate::verdict::{Results, Verdict};
 
 /// Whether an entry is complete. If several apply, the last one here is reported.

@@ -11,12 +11,12 @@ use serde::Serialize;
 
 use super::entry::{Entry, Status};
 use super::table::COLUMNS;
-use crate::contents::ReportError;
+use crate::files::contents::ReportError;
+use crate::files::run::{RunError, replace_file};
+use crate::narrative::clip;
 use crate::report::{STYLE, environment};
-use crate::run::{RunError, replace_file};
-use crate::story::clip;
+use crate::text::visible::visible;
 use crate::verdict::Verdict;
-use crate::visible::visible;
 
 const TEMPLATE: &str = include_str!("index.html");
 

@@ -1,10 +1,10 @@
 //! The columns of the listing, shared by the terminal and the index page.
 
 use super::entry::{Entry, Kind, Status};
-use crate::story::clip;
+use crate::narrative::clip;
+use crate::text::visible::visible;
+use crate::text::words::{count, duration};
 use crate::verdict::Verdict;
-use crate::visible::visible;
-use crate::words::{count, duration};
 
 /// The most characters in a cell of the text table, other than the directory.
 const CELL_CHARS_MAX: usize = 36;

@@ -4,8 +4,8 @@
 //! do with the promise that was tested: a defect of growler, an interruption and a failing environment count
 //! always, also where a violation outranks them in the run's own verdict.
 
+use crate::text::words::join_and;
 use crate::verdict::Verdict;
-use crate::words::join_and;
 
 /// How a run ended, as far as it bears on the suite.
 #[derive(Debug, Clone, Copy)]

@@ -12,7 +12,7 @@ use serde::de::{self, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-use crate::words;
+use crate::text::words;
 
 /// What is shown of every run. In a file it may also be its path alone.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]

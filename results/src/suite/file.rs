@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::count::{Ending, count};
 use super::figure::Figure;
 use super::shard::{Merge, Shard};
-use crate::schema::Versioned;
+use crate::files::schema::Versioned;
 use crate::verdict::{OpCounts, Verdict};
 
 /// Runs whose reasons the suite tells. The others are counted.

@@ -4,8 +4,10 @@ use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
 
 use super::file::SuiteFile;
-use crate::run::{RunError, create_folder, folder_name, io_error, point_latest, read_json, replace_file};
-use crate::run_file;
+use crate::files::run::{
+    RunError, create_folder, folder_name, io_error, point_latest, read_json, replace_file,
+};
+use crate::files::run_file;
 
 /// A suite's folder.
 #[derive(Debug, Clone, PartialEq, Eq)]

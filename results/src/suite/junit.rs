@@ -10,11 +10,11 @@ use std::time::Duration;
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::file::{Row, Run, SuiteFile};
-use crate::contents::ReportError;
-use crate::junit::{red, text};
-use crate::test_file::rerun_line;
+use crate::files::contents::ReportError;
+use crate::files::test_file::rerun_line;
+use crate::render::junit::{red, text};
+use crate::text::visible::visible;
 use crate::verdict::Verdict;
-use crate::visible::visible;
 
 /// The file's text. Characters that XML does not know are left out.
 ///

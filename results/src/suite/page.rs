@@ -13,12 +13,12 @@ use serde::Serialize;
 
 use super::file::{Row, Run, SuiteFile};
 use super::{map, table};
-use crate::contents::ReportError;
+use crate::files::contents::ReportError;
+use crate::files::test_file::rerun_line;
 use crate::report::{STYLE, environment};
-use crate::test_file::rerun_line;
+use crate::text::visible::visible;
+use crate::text::words;
 use crate::verdict::Verdict;
-use crate::visible::visible;
-use crate::words;
 
 const TEMPLATES: [(&str, &str); 4] = [
     ("suite.html", include_str!("page/suite.html")),

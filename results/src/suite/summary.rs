@@ -7,8 +7,8 @@ use std::fmt::Write as _;
 
 use super::file::SuiteFile;
 use super::table;
-use crate::summary::{escaped, fenced};
-use crate::test_file::rerun_line;
+use crate::files::test_file::rerun_line;
+use crate::render::summary::{escaped, fenced};
 use crate::verdict::Verdict;
 
 /// Rows that are told.

@@ -1,8 +1,8 @@
 //! A suite in plain text, for standard output: the reasons of its verdict, and a line for each row.
 
 use super::file::{Row, Run, SuiteFile};
+use crate::text::visible::visible;
 use crate::verdict::Verdict;
-use crate::visible::visible;
 use growler_checker::verdict::Validity;
 
 #[allow(deprecated)]

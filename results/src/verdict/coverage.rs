@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Ending, Exposure, Refused};
 use crate::plan::{FaultOutcome, PlanFile};
-use crate::words::{join_and, seconds, share};
+use crate::text::words::{join_and, seconds, share};
 
 /// What a run covered, and what was asked of it. How many operations were `ok`, the history says.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

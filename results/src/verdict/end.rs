@@ -10,7 +10,7 @@ use growler_checker::verdict::NOT_TESTED;
 use serde::{Deserialize, Serialize};
 
 use super::{Coverage, Ending, Verdict};
-use crate::moment;
+use crate::history::timestamp;
 
 /// How a run ended. A run whose `test.json` has none was killed, or is still going on: see
 /// [`RunEnd::unrecorded`].
@@ -76,10 +76,10 @@ pub const WHOLE: &str = "all";
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RecoveryMiss {
     /// When the last fault was healed, ns since the run began.
-    #[serde(deserialize_with = "moment::read")]
+    #[serde(deserialize_with = "timestamp::read")]
     pub healed_ns: u64,
     /// How long the system had, ns.
-    #[serde(deserialize_with = "moment::read")]
+    #[serde(deserialize_with = "timestamp::read")]
     pub allowed_ns: u64,
     /// The node asked.
     pub node: String,
@@ -88,7 +88,7 @@ pub struct RecoveryMiss {
     /// What was asked for: `write`, `strong read` or `eventual read`.
     pub asked: String,
     /// When it served again at last, ns since the run began.
-    #[serde(default, deserialize_with = "moment::read")]
+    #[serde(default, deserialize_with = "timestamp::read")]
     pub recovered_ns: Option<u64>,
 }
 
@@ -99,7 +99,7 @@ pub struct Crash {
     /// The node.
     pub node: String,
     /// When it was noticed, ns since the run began.
-    #[serde(deserialize_with = "moment::read")]
+    #[serde(deserialize_with = "timestamp::read")]
     pub at_ns: u64,
     /// What is known: the exit status, the last line of its log.
     pub reason: String,

@@ -14,7 +14,7 @@ use growler_checker::history::{Event, EventType, Process};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::words::{count, share};
+use crate::text::words::{count, share};
 
 /// Wordings of one error that are told apart.
 const WORDINGS: usize = 4;

@@ -9,10 +9,12 @@ use growler_checker::internal::Report;
 use growler_checker::internal::facts::run::RunFacts;
 use growler_checker::verdict::Validity;
 
-use super::accidents::{run_finding, run_report};
-use super::{Crash, Ending, Expectations, FailureReason, OpCounts, RecoveryMiss, RunEnd, WHOLE, known};
-use crate::figures;
-use crate::words::seconds;
+use super::run_findings::{run_finding, run_report};
+use super::{
+    Crash, Ending, Expectations, FailureReason, OpCounts, RecoveryMiss, RunEnd, WHOLE, violation_notes,
+};
+use crate::text::words::seconds;
+use crate::verdict::figures;
 
 /// Everything that bears on a verdict.
 #[derive(Debug, Clone, Default)]
@@ -76,8 +78,10 @@ impl VerdictInput {
         let cut = run.and_then(|run| run.coverage.cost_of_cut());
         let few = run.and_then(RunEnd::last_answers).filter(|ending| !ending.is_open());
         let remarks = cut.into_iter().chain(few.and_then(Ending::sentence));
-        let remarks = remarks.chain(reports.values().filter_map(known::facets));
-        notes.extend(remarks.chain(reports.values().filter_map(known::ignores_conditions)).map(Note::remark));
+        let remarks = remarks.chain(reports.values().filter_map(violation_notes::facets));
+        notes.extend(
+            remarks.chain(reports.values().filter_map(violation_notes::ignores_conditions)).map(Note::remark),
+        );
         notes
     }
 }

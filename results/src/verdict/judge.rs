@@ -27,8 +27,8 @@ use serde::{Deserialize, Serialize};
 
 use super::expectations::Admits;
 use super::sensitivity::shortfalls;
-use super::{Ending, RunEnd, Verdict, VerdictInput, findings, known};
-use crate::words::{count, join_and};
+use super::{Ending, RunEnd, Verdict, VerdictInput, findings, violation_notes};
+use crate::text::words::{count, join_and};
 
 /// One reason why a verdict is not `pass`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -172,6 +172,6 @@ fn gaps(input: &VerdictInput, admits: Admits<'_>) -> Vec<String> {
     gaps.extend(coverage.too_little_raced());
     let permits = |name: &str| input.expectations.permit(name, admits);
     gaps.extend(shortfalls(&coverage.sensitivity, coverage.min_sensitivity, permits));
-    gaps.extend(input.evaluation.reports.values().flat_map(known::too_little_left));
+    gaps.extend(input.evaluation.reports.values().flat_map(violation_notes::too_little_left));
     gaps
 }

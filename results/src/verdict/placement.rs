@@ -12,7 +12,7 @@ use growler_checker::verdict::CheckResult;
 use serde::{Deserialize, Serialize};
 
 use super::{run_finding, run_report};
-use crate::words::seconds;
+use crate::text::words::seconds;
 
 /// Where the replicas were after healing.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

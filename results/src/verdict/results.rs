@@ -13,9 +13,9 @@ use serde::{Deserialize, Serialize};
 use super::expectations::Admits;
 use super::{
     Coverage, Exposure, FailureReason, OpCounts, Reason, RunEnd, Verdict, VerdictInput, by_kind, findings,
-    judge, known,
+    judge, violation_notes,
 };
-use crate::figures::{Evaluation, Performance};
+use crate::verdict::figures::{Evaluation, Performance};
 
 /// `results.json`, and what `--json` prints.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -148,7 +148,7 @@ impl Results {
         let names =
             |found: &[&Finding]| found.iter().map(|one| one.name().to_owned()).collect::<BTreeSet<_>>();
         let mut notes = input.notes();
-        notes.extend(known::permitted(&reports, &permitted).map(Note::remark));
+        notes.extend(violation_notes::permitted(&reports, &permitted).map(Note::remark));
         let details = input.run.as_ref().map(|run| run.coverage.sensitivity.clone()).unwrap_or_default();
         let shares: BTreeMap<String, f64> =
             by_kind(&details).into_iter().map(|(kind, tally)| (kind.to_owned(), tally.share())).collect();

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use growler_checker::sensitivity::{LEAST, Sensitivity, Tally, is_judged, shows_as};
 
-use crate::words::join_and;
+use crate::text::words::join_and;
 
 /// Fewer places than this, and a kind does not decide. So many are tried in any case.
 pub const PLACES_MIN: u64 = LEAST;

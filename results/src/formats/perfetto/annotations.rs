@@ -7,12 +7,12 @@ use growler_checker::history::{Event, History, Operation};
 use serde_json::{Value, json};
 
 use super::writer::{Slice, Writer};
-use crate::contents::{Contents, ReportError};
-use crate::numbering::findings;
+use crate::files::contents::{Contents, ReportError};
+use crate::files::run::RunFolder;
+use crate::narrative::clipped;
 use crate::plan::FaultOutcome;
-use crate::run::RunFolder;
-use crate::story::clipped;
-use crate::words::counted_up;
+use crate::text::words::counted_up;
+use crate::verdict::numbering::findings;
 
 /// The tracks that a run's other files add to its trace. The default is none, for a bare history.
 #[derive(Debug, Default)]

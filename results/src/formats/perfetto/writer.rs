@@ -10,7 +10,7 @@ use std::io::{self, Write};
 
 use serde_json::{Map, Value, json};
 
-use crate::visible::visible;
+use crate::text::visible::visible;
 
 /// What a slice shows.
 #[derive(Debug, Clone)]

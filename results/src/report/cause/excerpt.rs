@@ -3,7 +3,7 @@
 use std::io;
 use std::ops::Range;
 
-use crate::node_log::{Line, Log, Times};
+use crate::files::node_log::{Line, Log, Times};
 
 /// A line is folded into an equal one among this many before it, since retries often log several lines in turn.
 const FOLD_DISTANCE: usize = 4;

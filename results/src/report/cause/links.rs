@@ -4,9 +4,9 @@ use std::os::unix::ffi::OsStrExt;
 
 use serde::Serialize;
 
-use crate::contents::Contents;
-use crate::node_log::{Log, Logs};
-use crate::visible::visible;
+use crate::files::contents::Contents;
+use crate::files::node_log::{Log, Logs};
+use crate::text::visible::visible;
 
 const CLIENT_LINKS_MAX: usize = 6;
 

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::contents::Contents;
-use crate::situation::{Incident, Situation, of_partition, title};
-use crate::story::{Step, clip};
-use crate::visible::visible;
+use crate::analysis::finding_context::{Incident, Situation, of_partition, title};
+use crate::files::contents::Contents;
+use crate::narrative::{Step, clip};
+use crate::text::visible::visible;
 
 const OPERATIONS_MAX: usize = 8;
 /// Markers of faults, leaders and crashes.

@@ -7,11 +7,11 @@ use serde::Serialize;
 use super::excerpt::{self, Budget, Entry, Excerpt};
 use super::links::size;
 use super::markers::markers;
-use crate::contents::Contents;
-use crate::node_log::Log;
-use crate::run::folder_name;
-use crate::situation::{Incident, Situation};
-use crate::words::{count, join_and, seconds};
+use crate::analysis::finding_context::{Incident, Situation};
+use crate::files::contents::Contents;
+use crate::files::node_log::Log;
+use crate::files::run::folder_name;
+use crate::text::words::{count, join_and, seconds};
 
 /// How far the window reaches before and after the finding. Lines are captured a little after they are written.
 const MARGINS_NS: (u64, u64) = (2_000_000_000, 250_000_000);

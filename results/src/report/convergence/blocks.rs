@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::stats::{Stats, milliseconds};
 use super::{Block, Figure, Table, TableRow};
-use crate::words::{count, join_and, share};
+use crate::text::words::{count, join_and, share};
 
 /// The points of a distribution in whole milliseconds.
 const POINTS: [&str; 5] = ["count", "p50", "p95", "p99", "p100"];

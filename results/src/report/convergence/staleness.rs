@@ -10,7 +10,7 @@ use super::stats::Stats;
 use super::{Block, Chart, Curve, Table, TableRow, blocks};
 use crate::report::axis::rounded;
 use crate::report::charts::{YTick, linear_ticks_of, nice, round_duration};
-use crate::words::{count, duration, share};
+use crate::text::words::{count, duration, share};
 
 const WIDTH: f64 = 1000.0;
 const HEIGHT: f64 = 100.0;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::{Figure, TableRow};
-use crate::words::{count, duration};
+use crate::text::words::{count, duration};
 
 /// The stats of one check, or an object in them.
 #[derive(Debug, Clone, Copy)]

@@ -4,7 +4,7 @@
 //! of their adds; the others are counted.
 
 mod expectation;
-mod life;
+mod lifecycle;
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -18,7 +18,7 @@ use serde_json::Value;
 
 use super::range::quote::{Quote, call, caller, model, precedes, starts_empty, text};
 use super::{Diagram, Subject};
-use crate::words::duration;
+use crate::text::words::duration;
 use expectation::{Element, Expected, Flaw, returned};
 
 /// How many of a finding's reads are tried, from the last.
@@ -35,7 +35,7 @@ struct Figure {
     flaw: &'static str,
     rows: Vec<Row>,
     element: String,
-    life: Vec<life::Step>,
+    life: Vec<lifecycle::Step>,
 }
 
 #[derive(Debug, Serialize)]
@@ -119,7 +119,7 @@ fn figure<'h>(
         flaw: flaw.words(),
         rows: rows(&elements, at),
         element: shown(element.value),
-        life: life::steps(contents, of_key, element, read),
+        life: lifecycle::steps(contents, of_key, element, read),
     })
 }
 

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use super::table::{Link, Part, Summary, counted, fold, json, text};
 use super::{Diagram, Subject};
-use crate::words::seconds;
+use crate::text::words::seconds;
 use fault::{Evidence, Fault};
 use pages::{Item, Page, Pages};
 

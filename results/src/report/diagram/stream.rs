@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use super::table::{Link, Part, Summary, api, counted, delay, find, fold, is_write, json, list, text};
 use super::{Diagram, Subject};
-use crate::words::seconds;
+use crate::text::words::seconds;
 
 /// Records that are shown before and after the fault.
 const NEIGHBOURS: usize = 2;

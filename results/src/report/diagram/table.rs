@@ -8,9 +8,9 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::Subject;
-use crate::story::clip;
-use crate::visible::visible;
-use crate::words::{count, duration};
+use crate::narrative::clip;
+use crate::text::visible::visible;
+use crate::text::words::{count, duration};
 
 /// Characters of a key or value that are shown.
 const TEXT_CHARS_MAX: usize = 64;

@@ -4,8 +4,8 @@ use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::history::{Event, Operation, Outcome, is_transaction};
 use serde_json::Value;
 
-use crate::story::{clip, label};
-use crate::visible::visible;
+use crate::narrative::{clip, label};
+use crate::text::visible::visible;
 
 /// Characters of a value or a name.
 const VALUE_CHARS_MAX: usize = 32;

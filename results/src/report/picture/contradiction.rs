@@ -13,9 +13,9 @@ use growler_checker::verdict::{Anomaly, Facet};
 use serde_json::Value;
 
 use super::call::{condition, name, request, required, returned, seen, short, text, written};
+use crate::narrative::Story;
 use crate::report::meaning;
-use crate::story::Story;
-use crate::words::duration;
+use crate::text::words::duration;
 
 /// Kinds that say that a response showed a value after it was replaced.
 const OUTDATED: [&str; 12] = [

@@ -11,8 +11,8 @@ use growler_checker::history::{Event, Extra, Timestamp, Version};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::story::clipped;
-use crate::words::{count, counted_up};
+use crate::narrative::clipped;
+use crate::text::words::{count, counted_up};
 use growler_checker::history::{Operation, Outcome};
 
 /// Entries of a clock that a cell names, and elements of a list that a picture does.

@@ -15,9 +15,9 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::cells::source;
+use crate::narrative::{Step, clipped};
 use crate::plan::PlanFile;
-use crate::story::{Step, clipped};
-use crate::words::{join_and, seconds};
+use crate::text::words::{join_and, seconds};
 use growler_checker::history::{Operation, Outcome};
 
 /// Writes that are told. Those that the anomaly names, and those that a replica shows, come first.

@@ -10,10 +10,10 @@ use serde::Serialize;
 
 use super::cells::Held;
 use super::missing::{Missing, writes};
+use crate::narrative::{fault_sentence, label};
 use crate::plan::FaultEntry;
 use crate::report::axis::{round_moments, rounded};
-use crate::story::{fault_sentence, label};
-use crate::words::seconds;
+use crate::text::words::seconds;
 use growler_checker::history::{Operation, Outcome, REPLICA_READ};
 
 const WIDTH: f64 = 1040.0;

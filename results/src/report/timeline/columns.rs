@@ -16,7 +16,7 @@ use serde::Serialize;
 use super::form::{Form, Splitter};
 use super::priority::Citations;
 use super::slots::{Column, Dictionary, Slots};
-use crate::visible::visible;
+use crate::text::visible::visible;
 
 /// How many times the size limit the data may take before compression. This bounds memory, here and in the browser.
 const INFLATION_MAX: usize = 4;

@@ -10,7 +10,7 @@ use growler_checker::history::{INDEX_READ, Key, LazyValue, Operation, Outcome, P
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
-use crate::visible::visible;
+use crate::text::visible::visible;
 
 const ATOM: char = '\u{1}';
 const KEY: char = '\u{2}';

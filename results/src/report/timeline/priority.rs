@@ -9,7 +9,7 @@ use growler_checker::history::{Operation, Outcome};
 use growler_checker::verdict::Anomaly;
 
 use super::form::{Slot, Splitter};
-use crate::words::{count, join_and, seconds};
+use crate::text::words::{count, join_and, seconds};
 
 /// How close in time to an operation of a finding another must be to be kept whatever its key.
 const NEAR_NS: u64 = 1_000_000_000;

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::layout::Label;
 use super::transaction::{Transaction, key_name, text};
-use crate::words::duration;
+use crate::text::words::duration;
 
 #[derive(Debug, Serialize)]
 pub(super) struct Edge {

@@ -4,9 +4,9 @@ use growler_checker::history::{Event, Operation, Outcome, is_transaction};
 use serde_json::Value;
 
 use super::layout::{Card, Line, Span};
-use crate::story::clip;
-use crate::visible::visible;
-use crate::words::seconds;
+use crate::narrative::clip;
+use crate::text::visible::visible;
+use crate::text::words::seconds;
 
 /// Characters of a key or an element.
 const NAME_CHARS_MAX: usize = 16;

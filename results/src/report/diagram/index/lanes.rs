@@ -4,7 +4,7 @@ use growler_checker::history::{Operation, Outcome};
 use serde::Serialize;
 
 use crate::report::diagram::table::{Link, api, counted};
-use crate::words::seconds;
+use crate::text::words::seconds;
 
 /// The class of a bar that begins where another ends, and is no operation.
 const QUIET: &str = "quiet";

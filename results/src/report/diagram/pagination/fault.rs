@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::pages::{Item, Page, Pages, Place, is_paged};
 use crate::report::diagram::Subject;
 use crate::report::diagram::table::{Link, Summary, api, counted, delay, find, json, list, text};
-use crate::words::seconds;
+use crate::text::words::seconds;
 
 /// Operations that are quoted to show that a skipped item existed.
 const EVIDENCE_MAX: usize = 3;

@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::bounds::{Base, Bounds, Change, Observation, Range, earlier, gap_words};
 use super::chart::{Chart, Term, chart, terms};
 use super::quote::{Quote, caller, precedes, text};
-use crate::contents::Contents;
+use crate::files::contents::Contents;
 use crate::report::axis::rounded;
 use crate::report::diagram::Subject;
 

@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::bounds::{Bounds, Change, Observation, Range, gap_words};
 use super::quote::{Quote, call, precedes};
 use crate::report::axis::rounded;
-use crate::words::seconds;
+use crate::text::words::seconds;
 
 /// How many changes before the response are in view, at least and at most.
 const CHANGES: (usize, usize) = (6, 200);

@@ -4,10 +4,10 @@ use growler_checker::history::{Operation, Outcome};
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::contents::Contents;
-use crate::story::clipped;
-use crate::visible::visible;
-use crate::words::seconds;
+use crate::files::contents::Contents;
+use crate::narrative::clipped;
+use crate::text::visible::visible;
+use crate::text::words::seconds;
 
 /// A link to an operation.
 #[derive(Debug, Serialize)]

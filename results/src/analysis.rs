@@ -1,0 +1,6 @@
+//! What is computed from a recorded run: performance, availability, objectives and the context of a finding.
+
+pub mod availability;
+pub(crate) mod finding_context;
+pub mod objective;
+pub mod performance;

@@ -1,0 +1,336 @@
+//! Error-free seconds: the share of seconds in which a part of the system refused nothing. The figure `availability`, a share
+//! of requests, is in [`crate::analysis::performance`].
+//!
+//! Counted by seconds, not by operations, because a part that refuses everything is asked less often. A
+//! second of a node (or a partition) is *asked* when an operation sent to it began, ran or ended in it, and
+//! *refused* when one that it did not serve did. Seconds in which nobody asked count for nothing.
+//!
+//! Beside the share over the whole run there is the one over its calm: the seconds that no fault, nor the
+//! recovery after one, touches. There, an operation that overlaps such a disturbance is nobody's fault but
+//! the nemesis's, and is left out.
+//!
+//! A run of weeks, or one with thousands of nodes, is counted in slices of several seconds, so that no run takes more
+//! than [`SLICES_MAX`] of them.
+//!
+//! The partition of an operation whose answer named none (a refusal, mostly) is that of its key's other
+//! operations.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use growler_checker::history::Key;
+use serde_json::Value;
+
+use crate::files::test_file::Timings;
+use crate::plan::PlanFile;
+use crate::text::words::counted_up;
+use growler_checker::history::Operation;
+
+/// Nanoseconds in a second.
+const SECOND: u64 = 1_000_000_000;
+
+/// About so many slices there are of all nodes together, and of all partitions.
+const SLICES_MAX: u64 = 1 << 21;
+
+/// Nodes or partitions as people count them.
+pub(crate) fn in_order(parts: &BTreeMap<String, Part>) -> impl Iterator<Item = (&String, &Part)> {
+    let mut parts: Vec<_> = parts.iter().collect();
+    parts.sort_by(|(a, _), (b, _)| counted_up(a).cmp(&counted_up(b)));
+    parts.into_iter()
+}
+
+/// The availability of nodes and partitions.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Availability {
+    /// By node asked.
+    pub nodes: BTreeMap<String, Part>,
+    /// By partition.
+    pub partitions: BTreeMap<String, Part>,
+}
+
+/// The availability of one part of the system.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Part {
+    /// What happened in each second of the run, from its beginning.
+    pub seconds: Vec<Second>,
+    /// How long each of these is, ns: several seconds where the run is too long for so many.
+    pub second_ns: u64,
+    /// Over the whole run.
+    pub overall: Share,
+    /// Outside faults and the recovery after them.
+    pub calm: Share,
+}
+
+/// What happened to a part in one second.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Second {
+    /// Nobody asked it.
+    #[default]
+    Unasked,
+    /// It refused nothing.
+    Served,
+    /// It refused an operation.
+    Refused,
+}
+
+/// Seconds without a refusal, of those asked.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Share {
+    /// Seconds without a refused operation.
+    pub served: u64,
+    /// Seconds in which it was asked.
+    pub asked: u64,
+}
+
+impl Share {
+    /// As a number from 0 to 1; `None` where it was never asked.
+    #[must_use]
+    pub fn value(self) -> Option<f64> {
+        (self.asked > 0).then(|| self.served as f64 / self.asked as f64)
+    }
+
+    fn of(seconds: &[Second]) -> Self {
+        let served = seconds.iter().filter(|s| **s == Second::Served).count() as u64;
+        let refused = seconds.iter().filter(|s| **s == Second::Refused).count() as u64;
+        Self { served, asked: served + refused }
+    }
+}
+
+/// When a fault was in force or the system was coming back from one: disjoint windows in order, ns since
+/// the run began. A heal whose recovery nobody measured ends the disturbance.
+#[must_use]
+pub fn disturbances(plan: &PlanFile, timings: &Timings, run_ns: u64) -> Vec<(u64, u64)> {
+    // A fault's window opens when its injection is complete, but requests fail from the moment that it begins.
+    let faults = plan.faults.iter().filter_map(|fault| {
+        let (start, end) = fault.window(run_ns)?;
+        Some((fault.planned.map_or(start, |(due, _)| due.min(start)), end))
+    });
+    let recoveries = timings.recoveries.iter().map(|r| {
+        let end = r.recovered_ns.or(r.cut_short_ns).unwrap_or(r.deadline_ns);
+        (r.healed_ns, end.max(r.healed_ns))
+    });
+    let mut windows: Vec<_> = faults.chain(recoveries).collect();
+    windows.sort_unstable();
+    let mut merged: Vec<(u64, u64)> = Vec::new();
+    for (from, to) in windows {
+        match merged.last_mut() {
+            Some(last) if from <= last.1 => last.1 = last.1.max(to),
+            _ => merged.push((from, to)),
+        }
+    }
+    merged
+}
+
+/// Counts the availability in a run of length `run_ns`, given its [`disturbances`].
+#[must_use]
+pub fn availability(operations: &[Operation<'_>], disturbed: &[(u64, u64)], run_ns: u64) -> Availability {
+    let known = partitions_of_keys(operations);
+    let inferred = |op: &Operation<'_>| op.invocation.key.as_ref().and_then(|key| known.get(key).copied());
+    // An expiry is no request.
+    let requests = || operations.iter().filter(|op| op.via() != Some("expiry"));
+    let nodes = requests().filter_map(|op| Some((op.node()?, op)));
+    let partitions = requests().filter_map(|op| Some((op.partition().or_else(|| inferred(op))?, op)));
+    Availability {
+        nodes: parts(&nodes.collect::<Vec<_>>(), disturbed, run_ns),
+        partitions: parts(&partitions.collect::<Vec<_>>(), disturbed, run_ns),
+    }
+}
+
+/// Whether the system handled the request. Conflicts and rejected tokens are normal outcomes.
+pub(crate) fn is_available(op: &Operation<'_>) -> bool {
+    const NORMAL: [&str; 10] = [
+        "TransactionCanceledException",
+        "None",
+        "ConditionalCheckFailed",
+        "TransactionConflict",
+        "TransactionConflictException",
+        "TransactionInProgressException",
+        "used-token",
+        "unsent",
+        "not-shown",
+        "not-a-replica",
+    ];
+    let is_normal = |word: &Value| NORMAL.iter().any(|normal| word == normal);
+    let ended_normally = op.error().is_some_and(|error| match error.as_array() {
+        // A cancellation lists a reason per item, which may be throttling.
+        Some(words) if error[0] == NORMAL[0] => words.iter().all(is_normal),
+        _ => is_normal(error.get(0).unwrap_or(error)),
+    });
+    op.is_served() || ended_normally
+}
+
+/// The partition that each key was last seen in.
+fn partitions_of_keys<'a>(operations: &[Operation<'a>]) -> HashMap<&'a Key, &'a str> {
+    operations.iter().filter_map(|op| Some((op.invocation.key.as_ref()?, op.partition()?))).collect()
+}
+
+/// Counts the seconds of the parts of one kind, given each operation with its part.
+fn parts(
+    operations: &[(&str, &Operation<'_>)],
+    disturbed: &[(u64, u64)],
+    run_ns: u64,
+) -> BTreeMap<String, Part> {
+    let names: BTreeSet<&str> = operations.iter().map(|(part, _)| *part).collect();
+    let seconds = run_ns.div_ceil(SECOND).max(1);
+    let second_ns = SECOND * seconds.saturating_mul(names.len() as u64).div_ceil(SLICES_MAX).max(1);
+    let slots = usize::try_from(run_ns.div_ceil(second_ns).max(1)).unwrap_or(usize::MAX);
+    let mut tallies: BTreeMap<&str, [Tally; 2]> =
+        names.into_iter().map(|name| (name, [Tally::new(slots), Tally::new(slots)])).collect();
+    for (part, op) in operations {
+        let Some([all, calm]) = tallies.get_mut(part) else { continue };
+        let (from, to) = (op.start_ns(), op.end_ns().unwrap_or(run_ns).max(op.start_ns()));
+        let slot = |ns: u64| usize::try_from(ns / second_ns).unwrap_or(usize::MAX).min(slots - 1);
+        all.add(slot(from), slot(to), is_available(op));
+        if !overlaps(disturbed, from, to) {
+            calm.add(slot(from), slot(to), is_available(op));
+        }
+    }
+    let finished = tallies.into_iter().map(|(name, [all, calm])| {
+        let (seconds, mut calm) = (all.seconds(), calm.seconds());
+        for (second, state) in calm.iter_mut().enumerate() {
+            let from = second as u64 * second_ns;
+            if overlaps(disturbed, from, from + second_ns - 1) {
+                *state = Second::Unasked;
+            }
+        }
+        let (overall, calm) = (Share::of(&seconds), Share::of(&calm));
+        (name.to_owned(), Part { seconds, second_ns, overall, calm })
+    });
+    finished.collect()
+}
+
+/// How many operations were under way: by how many more than in the second before. An operation costs the same
+/// however long it took.
+struct Tally {
+    served: Vec<i32>,
+    refused: Vec<i32>,
+}
+
+impl Tally {
+    fn new(seconds: usize) -> Self {
+        Self { served: vec![0; seconds], refused: vec![0; seconds] }
+    }
+
+    fn add(&mut self, from: usize, to: usize, served: bool) {
+        let changes = if served { &mut self.served } else { &mut self.refused };
+        changes[from] += 1;
+        if let Some(after) = changes.get_mut(to + 1) {
+            *after -= 1;
+        }
+    }
+
+    fn seconds(&self) -> Vec<Second> {
+        let (mut served, mut refused) = (0, 0);
+        let seconds = self.served.iter().zip(&self.refused).map(|(more_served, more_refused)| {
+            served += more_served;
+            refused += more_refused;
+            match (served, refused) {
+                (0, 0) => Second::Unasked,
+                (_, 0) => Second::Served,
+                _ => Second::Refused,
+            }
+        });
+        seconds.collect()
+    }
+}
+
+/// Whether one of the ordered, disjoint windows shares a moment with the interval.
+pub(crate) fn overlaps(windows: &[(u64, u64)], from: u64, to: u64) -> bool {
+    let next = windows.partition_point(|&(_, end)| end < from);
+    windows.get(next).is_some_and(|&(start, _)| start <= to)
+}
+
+#[cfg(test)]
+mod tests {
+    use growler_checker::history::{Event, EventType, Name, Process};
+    use serde_json::{Value, json};
+
+    use super::*;
+    use growler_checker::history::pair;
+
+    /// An operation on node and key, over tenths of seconds; the answer names a partition.
+    fn op(node: &str, key: &str, from: u64, to: u64, answer: Option<&str>) -> [Event; 2] {
+        let mut invoke = Event::new(Process::Client(0), EventType::Invoke, "read", Value::Null);
+        invoke.node = Some(node.into());
+        invoke.key = Some(key.into());
+        invoke.time = from * SECOND / 10;
+        let kind = if answer.is_some() { EventType::Ok } else { EventType::Info };
+        let partition = answer.map(Name::from);
+        [invoke.clone(), Event { time: to * SECOND / 10, kind, partition, ..invoke }]
+    }
+
+    #[test]
+    fn a_conflict_is_no_outage_but_throttling_is() {
+        for (reason, expected) in [("TransactionConflict", true), ("ThrottlingError", false)] {
+            let error = serde_json::json!(["TransactionCanceledException", "None", reason]);
+            let history = growler_checker::history::HistoryBuilder::new().invoke(0, "transfer", ()).fail(0);
+            let events = history.edit(|event| event.error = Some(error.into())).events();
+            assert_eq!(is_available(&pair(&events).unwrap()[0]), expected, "{reason}");
+        }
+    }
+
+    #[test]
+    fn seconds_are_counted_and_disturbed_ones_left_out() {
+        let events = [
+            op("n1", "a", 1, 2, Some("p1")),
+            op("n1", "a", 11, 31, None),
+            op("n1", "a", 45, 46, None),
+            op("n1", "a", 62, 63, Some("p1")),
+            op("n1", "b", 71, 72, None),
+        ]
+        .concat();
+        // Who never heard how its operation ended has no other.
+        let own = |(at, event): (usize, Event)| Event { process: Process::Client(at as u64 / 2), ..event };
+        let events: Vec<Event> = events.into_iter().enumerate().map(own).collect();
+        let disturbed = [(2 * SECOND, 5 * SECOND - 1)];
+        let found = availability(&pair(&events).unwrap(), &disturbed, 9 * SECOND);
+        let n1 = &found.nodes["n1"];
+        use Second::{Refused, Served, Unasked};
+        let seconds = [Served, Refused, Refused, Refused, Refused, Unasked, Served, Refused, Unasked];
+        assert_eq!(n1.seconds, seconds);
+        assert_eq!(n1.overall, Share { served: 2, asked: 7 });
+        assert_eq!(n1.calm, Share { served: 2, asked: 3 }, "what the fault touched is not counted");
+        let p1 = &found.partitions["p1"];
+        assert_eq!(p1.overall, Share { served: 2, asked: 6 }, "refusals on a are p1's, that on b nobody's");
+        assert_eq!(found.partitions.len(), 1);
+    }
+
+    #[test]
+    fn a_run_of_centuries_is_counted_in_few_slices() {
+        let run_ns = i64::MAX.unsigned_abs();
+        let mut events = op("n1", "a", 5, 6, Some("p1"));
+        events[1].time = run_ns;
+        let found = availability(&pair(&events).unwrap(), &[], run_ns);
+        let n1 = &found.nodes["n1"];
+        assert!(n1.seconds.len() as u64 <= SLICES_MAX && n1.seconds.iter().all(|s| *s == Second::Served));
+        assert!(n1.second_ns * n1.seconds.len() as u64 >= run_ns);
+    }
+
+    #[test]
+    fn an_open_operation_refuses_until_the_end() {
+        let events = &op("n1", "a", 5, 6, None)[..1];
+        let found = availability(&pair(events).unwrap(), &[], 3 * SECOND);
+        assert_eq!(found.nodes["n1"].overall, Share { served: 0, asked: 3 });
+        assert_eq!(found.nodes["n1"].overall.value(), Some(0.0));
+    }
+
+    #[test]
+    fn faults_and_recoveries_merge_into_disturbances() {
+        let plan: PlanFile = serde_json::from_value(json!({"faults": [
+            {"fault": "kill", "planned": [8, 19], "actual": [10, 20], "outcome": "installed"},
+            {"fault": "pause", "actual": [15, 30], "outcome": "installed"},
+            {"fault": "clock", "actual": [50, null], "outcome": "indeterminate"},
+            {"fault": "clock", "planned": [60, 70], "outcome": "skipped"},
+        ]}))
+        .unwrap();
+        let recovery = |healed_ns, recovered_ns| crate::files::test_file::Recovery {
+            healed_ns,
+            deadline_ns: healed_ns + 8,
+            recovered_ns,
+            cut_short_ns: None,
+            per: Vec::new(),
+        };
+        let recoveries = vec![recovery(30, Some(33)), recovery(80, None)];
+        let timings = Timings { recoveries, ..Timings::default() };
+        assert_eq!(disturbances(&plan, &timings, 90), [(8, 33), (50, 90)]);
+    }
+}

@@ -1,0 +1,154 @@
+//! When a finding happened, and the faults and leaders of that time. The report and the bug report share it.
+//!
+//! It says what coincided with the finding, never what caused it.
+
+mod leadership;
+
+use std::collections::BTreeSet;
+
+use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED};
+use growler_checker::verdict::Anomaly;
+
+use crate::files::contents::Contents;
+use crate::narrative::{Step, clip, tell};
+use crate::plan::FaultEntry;
+use crate::text::visible::visible;
+use crate::text::words::{duration, join_and};
+use crate::verdict::{Crash, RecoveryMiss, WHOLE};
+pub(crate) use leadership::{Leadership, of_partition};
+
+/// How long a healed fault counts as recent.
+const RECENT_NS: u64 = 5_000_000_000;
+const TITLE_CHARS_MAX: usize = 80;
+
+/// What a finding is about.
+#[derive(Debug)]
+pub(crate) enum Incident<'a> {
+    Operations(Vec<Step<'a>>),
+    Crash(&'a Crash),
+    Recovery(&'a RecoveryMiss),
+    /// Final reads that got no response.
+    FinalReads,
+}
+
+#[derive(Debug)]
+pub(crate) struct Situation<'a> {
+    pub(crate) incident: Incident<'a>,
+    /// Nanoseconds since the run began.
+    pub(crate) span: (u64, u64),
+    /// The faults that were active at some time of the span.
+    pub(crate) active: Vec<&'a FaultEntry>,
+    /// The faults that ended shortly before it, or else the last one, with how long before. The latest comes first.
+    pub(crate) healed: Vec<(&'a FaultEntry, u64)>,
+    /// By partition, the most eventful first.
+    pub(crate) leadership: Vec<Leadership<'a>>,
+    pub(crate) end_ns: u64,
+    has_plan: bool,
+}
+
+impl<'a> Situation<'a> {
+    /// `since_ns` moves the beginning back, to an earlier operation that matters. `None` if the finding has no time.
+    pub(crate) fn of(contents: &'a Contents<'a>, anomaly: &Anomaly, since_ns: Option<u64>) -> Option<Self> {
+        let end_ns = contents.end_ns();
+        let (incident, (from, to)) = incident(contents, anomaly, end_ns)?;
+        let from = since_ns.map_or(from, |since| since.min(from));
+        let to = to.max(from);
+        let faults = || contents.plan.iter().flat_map(|plan| &plan.faults);
+        let before = |fault: &FaultEntry| from.checked_sub(fault.window(u64::MAX)?.1).filter(|ns| *ns > 0);
+        let mut healed: Vec<_> = faults().filter_map(|fault| Some((fault, before(fault)?))).collect();
+        healed.sort_by_key(|(_, ns)| *ns);
+        let active: Vec<_> = faults().filter(|fault| fault.overlaps(from, to, u64::MAX)).collect();
+        let recent = healed.partition_point(|(_, ns)| *ns <= RECENT_NS);
+        healed.truncate(recent.max(usize::from(active.is_empty())));
+        let partitions: BTreeSet<&str> = match &incident {
+            Incident::Operations(steps) => steps.iter().filter_map(|step| step.op.partition()).collect(),
+            Incident::Recovery(miss) if miss.partition != WHOLE => [miss.partition.as_str()].into(),
+            _ => BTreeSet::new(),
+        };
+        // The last tenures end with the run, and a crash may be noticed later.
+        let within = (from.min(end_ns), to.min(end_ns));
+        let leadership = Leadership::during(&contents.leaders, &partitions, within);
+        let has_plan = contents.plan.is_some();
+        Some(Self { incident, span: (from, to), active, healed, leadership, end_ns, has_plan })
+    }
+
+    /// `During partition n3; n1 and n3 both claimed to lead p0`. Empty if neither faults nor leaders are known.
+    pub(crate) fn summary(&self) -> String {
+        let clauses: Vec<_> = self.fault_clause().into_iter().chain(self.leader_clause()).collect();
+        clauses.join("; ")
+    }
+
+    fn fault_clause(&self) -> Option<String> {
+        let meets = |fault: &FaultEntry, step: &Step<'_>| {
+            let start = step.op.start_ns();
+            fault.overlaps(start, step.op.end_ns().unwrap_or(start), u64::MAX)
+        };
+        let (during, between): (Vec<_>, Vec<_>) =
+            self.active.iter().partition(|fault| match &self.incident {
+                Incident::Operations(steps) => steps.iter().any(|step| meets(fault, step)),
+                _ => true,
+            });
+        Some(match (during.is_empty(), between.is_empty(), self.healed.first()) {
+            (false, true, _) => format!("During {}", titles(&during)),
+            (false, false, _) => format!("During {}, with {} in between", titles(&during), titles(&between)),
+            (true, false, _) => format!("Between the operations: {}", titles(&between)),
+            (true, true, Some((fault, ns))) if *ns <= RECENT_NS => {
+                format!("{} after {} ended", duration(*ns), title(fault))
+            }
+            (true, true, _) if self.has_plan => "No fault was active".to_owned(),
+            (true, true, _) => return None,
+        })
+    }
+
+    fn leader_clause(&self) -> Option<String> {
+        match self.leadership.as_slice() {
+            [first, _, ..] if first.is_steady() => Some("no leader changed".to_owned()),
+            all => all.first().map(Leadership::summary),
+        }
+    }
+}
+
+/// A fault's name and targets, fit to be shown.
+pub(crate) fn title(fault: &FaultEntry) -> String {
+    visible(&clip(&fault.title(), TITLE_CHARS_MAX)).into_owned()
+}
+
+/// `kill n1, pause n2 and 3 more faults`.
+fn titles(faults: &[&FaultEntry]) -> String {
+    let named = if faults.len() > 3 { 2 } else { faults.len() };
+    let mut titles: Vec<String> = faults[..named].iter().map(|fault| title(fault)).collect();
+    titles.extend((faults.len() > named).then(|| format!("{} more faults", faults.len() - named)));
+    titles.dedup();
+    join_and(&titles, "and")
+}
+
+fn incident<'a>(
+    contents: &'a Contents<'a>,
+    anomaly: &Anomaly,
+    end_ns: u64,
+) -> Option<(Incident<'a>, (u64, u64))> {
+    if let Some(story) = tell(anomaly, contents.operations, None, end_ns) {
+        return Some((Incident::Operations(story.steps), story.span));
+    }
+    // The checks of crashes and of recovery have one anomaly for each entry in test.json, in its order.
+    let all = contents.results.as_ref()?.all_worth_telling().into_iter().map(|(_, other)| other);
+    let alike: Vec<_> = all.filter(|other| other.kind == anomaly.kind).collect();
+    let is_it = alike.iter().position(|other| std::ptr::eq(*other, anomaly));
+    let place = is_it.or_else(|| alike.iter().position(|other| *other == anomaly))?;
+    let test = contents.test.as_ref()?;
+    let end = test.end.as_ref()?;
+    match (anomaly.kind.as_str(), end.not_recovered.get(place)) {
+        (NODE_CRASHED, _) => {
+            end.crashed.get(place).map(|crash| (Incident::Crash(crash), (crash.at_ns, crash.at_ns)))
+        }
+        (NOT_RECOVERED, Some(miss)) => {
+            let to = miss.recovered_ns.unwrap_or(miss.healed_ns + miss.allowed_ns).min(end_ns);
+            Some((Incident::Recovery(miss), (miss.healed_ns, to)))
+        }
+        (NOT_RECOVERED, None) => {
+            let phase = test.timings.phases.iter().find(|phase| phase.name == "final reads")?;
+            Some((Incident::FinalReads, (phase.start_ns, phase.end_ns)))
+        }
+        _ => None,
+    }
+}

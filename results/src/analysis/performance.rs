@@ -1,0 +1,102 @@
+//! Latency, throughput, availability and recovery time: the one definition of each (`docs/objectives.md`).
+//!
+//! `requests` says what counts as a request, and `measure` computes the figures. They depend only on the history,
+//! `test.json` and `plan.json`.
+
+mod measure;
+mod neighbours;
+mod requests;
+mod surge;
+
+use std::borrow::Cow;
+
+use growler_checker::history::Operation;
+
+use self::requests::Load;
+pub(crate) use self::surge::Aftermath;
+use crate::files::contents::{Contents, ReportError, open};
+use crate::files::run::RunFolder;
+use crate::files::test_file::TestFile;
+use crate::plan::PlanFile;
+pub use crate::verdict::figures::{Figure, Measurement, Metric, NEIGHBOUR_GROUPS, Performance, Scope, Unit};
+use crate::verdict::figures::{NOISY, QUIET, SURVIVOR};
+
+/// The figures of a run's main phase, or without `test` those of a whole bare history. `None` if no load ran, or the
+/// history has no times.
+#[must_use]
+pub fn measure(
+    operations: &[Operation<'_>],
+    test: Option<&TestFile>,
+    plan: Option<&PlanFile>,
+) -> Option<Performance> {
+    let load = Load::of(operations, test, plan)?;
+    let mut performance = measure::period(&load, load.period.clone());
+    if let Some(tables) = test.and_then(|test| test.neighbours.as_ref()) {
+        neighbours::add_noise(&mut performance, &load, tables);
+        if let Some(plan) = plan {
+            neighbours::add_survivor(&mut performance, operations, &load, tables, plan);
+        }
+    }
+    Some(performance)
+}
+
+/// What became of goodput after each surge of a run.
+pub(crate) fn aftermaths(operations: &[Operation<'_>], test: &TestFile, plan: &PlanFile) -> Vec<Aftermath> {
+    let has_surges = plan.faults.iter().any(|fault| fault.fault == surge::SURGE);
+    let load = has_surges.then(|| Load::of(operations, Some(test), Some(plan))).flatten();
+    load.map(|load| surge::aftermaths(&load, test, plan)).unwrap_or_default()
+}
+
+/// The figures of a recorded run in `count` consecutive periods of equal length, computed from its history. With a count
+/// of 1 they are those of the whole run, also for a run from before `results.json` held them. Empty if no load ran.
+///
+/// # Errors
+/// [`ReportError`] when the history cannot be read.
+pub fn slices(run: &RunFolder, count: usize) -> Result<Vec<Performance>, ReportError> {
+    open(run, |contents| {
+        let Some(load) = Load::of(contents.operations, contents.test.as_ref(), contents.plan.as_ref()) else {
+            return Ok(Vec::new());
+        };
+        let length = u128::from(load.period.end - load.period.start);
+        let edge = |nth: usize| load.period.start + (length * nth as u128 / count as u128) as u64;
+        Ok((0..count).map(|nth| measure::period(&load, edge(nth)..edge(nth + 1))).collect())
+    })
+}
+
+/// The figures that a report shows: the stored ones, else those of the history.
+pub(crate) fn shown<'c>(contents: &'c Contents<'_>) -> Option<Cow<'c, Performance>> {
+    let stored = contents.results.as_ref().and_then(|results| results.performance.as_ref());
+    let measured = || measure(contents.operations, contents.test.as_ref(), contents.plan.as_ref());
+    stored.map(Cow::Borrowed).or_else(|| measured().map(Cow::Owned))
+}
+
+/// The main figures in one line: `p50 1.20 ms, p99 8.00 ms, throughput 950/s, availability 100 %`. After a run with faults,
+/// there is a line for the time outside them and one for the time inside, each with its name.
+#[must_use]
+pub fn headlines(performance: &Performance) -> Vec<(&'static str, String)> {
+    let scopes: &[_] = match performance.faults_ns {
+        0 => &[("performance", Scope::Overall)],
+        _ => &[("outside faults", Scope::Healthy), ("during faults", Scope::Faults)],
+    };
+    let line = |&(name, scope): &(&'static str, Scope)| {
+        let metrics = [Metric::P50, Metric::P99, Metric::Throughput, Metric::Availability];
+        let parts = metrics.into_iter().filter_map(|metric| {
+            let measured = performance.get(&Figure::new(None, scope, metric))?;
+            Some(format!("{} {}", metric.name(), metric.unit().format(measured.value)))
+        });
+        (name, parts.collect::<Vec<_>>().join(", "))
+    };
+    let of_group = |name: &'static str, group: &str, metrics: &[Metric]| {
+        let parts = metrics.iter().filter_map(|&metric| {
+            let measured = performance.get(&Figure::new(Some(group), Scope::Overall, metric))?;
+            Some(format!("{} {}", metric.name(), metric.unit().format(measured.value)))
+        });
+        (name, parts.collect::<Vec<_>>().join(", "))
+    };
+    let neighbours = [
+        of_group("quiet table during the noise", QUIET, &[Metric::Goodput, Metric::Slowdown, Metric::P99]),
+        of_group("noisy table during the noise", NOISY, &[Metric::Throughput, Metric::Availability]),
+        of_group("surviving cells", SURVIVOR, &[Metric::Availability]),
+    ];
+    scopes.iter().map(line).chain(neighbours).filter(|(_, text)| !text.is_empty()).collect()
+}

@@ -1,0 +1,260 @@
+//! Whether goodput returned after each surge (`docs/surges.md`).
+//!
+//! Goodput is the workers' served requests per second, counted when they end. The wait for a free client plays no part, so
+//! growler's own backlog cannot fail the check.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use growler_checker::internal::facts::run::{Period, RunFacts};
+
+use super::measure::starvation;
+use super::requests::{Load, Origin, Request};
+use crate::files::test_file::TestFile;
+use crate::plan::{FaultEntry, FaultOutcome, PlanFile};
+use crate::text::words::{duration, seconds, share};
+use crate::verdict::figures::Unit;
+
+pub(super) const SURGE: &str = "surge";
+
+/// The share of the baseline's goodput that must return.
+const RETURNS: f64 = 0.8;
+
+/// Goodput has returned when it holds in two windows in a row, each at least this long, and long enough for so many requests.
+const WINDOW_NS: u64 = 1_000_000_000;
+const WINDOW_REQUESTS: f64 = 100.0;
+
+/// How far apart the windows that are tried begin.
+const STEP_NS: u64 = 100_000_000;
+
+/// The least that makes a baseline.
+const BASELINE_NS: u64 = 500_000_000;
+const BASELINE_REQUESTS: u64 = 50;
+
+/// What became of goodput after one surge.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) enum Aftermath {
+    /// It returned so many ns after the surge's end.
+    Returned(u64),
+    /// It did not: the facts, and their sentence.
+    Metastable(RunFacts, String),
+    /// It had not returned by the deadline, but the system may not be to blame: why.
+    Doubtful(String),
+    /// The run does not show: why.
+    Unobserved(String),
+}
+
+/// The workers' requests that ended in a period.
+#[derive(Debug, Clone, Copy, Default)]
+struct Traffic {
+    ended: u64,
+    served: u64,
+    throttled: u64,
+    /// Whether some kind of operation was tried often, and never served.
+    has_unserved_kind: bool,
+    /// The sum of their times from sending to end.
+    busy_ns: u64,
+    length_ns: u64,
+}
+
+impl Traffic {
+    fn goodput(self) -> f64 {
+        self.served as f64 * 1e9 / self.length_ns.max(1) as f64
+    }
+
+    fn mean_latency_ns(self) -> u64 {
+        self.busy_ns / self.ended.max(1)
+    }
+
+    fn is_baseline(self) -> bool {
+        self.length_ns >= BASELINE_NS && self.served >= BASELINE_REQUESTS
+    }
+}
+
+/// The workers' requests, ordered by their ends.
+struct Completions {
+    requests: Vec<Request>,
+    /// The ends of those that were served.
+    served_ns: Vec<u64>,
+}
+
+impl Completions {
+    fn of(load: &Load<'_>) -> Self {
+        let mut requests: Vec<_> =
+            load.requests.iter().filter(|r| r.origin == Origin::Client).copied().collect();
+        requests.sort_unstable_by_key(|request| request.end_ns);
+        let served_ns = requests.iter().filter(|r| r.is_served).map(|r| r.end_ns).collect();
+        Self { requests, served_ns }
+    }
+
+    fn traffic(&self, period: Range<u64>) -> Traffic {
+        let mut traffic =
+            Traffic { length_ns: period.end.saturating_sub(period.start), ..Traffic::default() };
+        let first = self.requests.partition_point(|request| request.end_ns < period.start);
+        let mut kinds: BTreeMap<usize, (u64, bool)> = BTreeMap::new();
+        for request in self.requests[first..].iter().take_while(|request| request.end_ns < period.end) {
+            traffic.ended += 1;
+            traffic.served += u64::from(request.is_served);
+            traffic.throttled += u64::from(request.is_throttled);
+            traffic.busy_ns = traffic.busy_ns.saturating_add(request.end_ns.saturating_sub(request.sent_ns));
+            let (tried, is_served) = kinds.entry(request.kind).or_default();
+            (*tried, *is_served) = (*tried + 1, *is_served || request.is_served);
+        }
+        traffic.has_unserved_kind =
+            kinds.values().any(|(tried, is_served)| *tried >= BASELINE_REQUESTS && !is_served);
+        traffic
+    }
+
+    /// The first moment in `period` from which `goodput` holds for two windows that lie in it.
+    fn reaches(&self, goodput: f64, window_ns: u64, period: Range<u64>) -> Option<u64> {
+        let before = |at: u64| self.served_ns.partition_point(|end| *end < at);
+        let holds =
+            |from: u64| (before(from + window_ns) - before(from)) as f64 * 1e9 >= goodput * window_ns as f64;
+        // A window that holds has a request, so the search ends with them, whatever times the run's files claim.
+        let last = period.end.checked_sub(window_ns.saturating_mul(2))?.min(*self.served_ns.last()?);
+        let step = STEP_NS.max(last.saturating_sub(period.start) / 10_000);
+        (period.start..=last).step_by(step as usize).find(|from| holds(*from) && holds(from + window_ns))
+    }
+}
+
+/// The aftermath of each surge that began, in order.
+pub(super) fn aftermaths(load: &Load<'_>, test: &TestFile, plan: &PlanFile) -> Vec<Aftermath> {
+    let is_surge = |fault: &FaultEntry| fault.fault == SURGE;
+    let surges = plan.faults.iter().filter(|fault| is_surge(fault));
+    let mut surges: Vec<_> =
+        surges.filter_map(|fault| Some((fault.window(load.period.end)?, fault))).collect();
+    surges.sort_by_key(|(window, _)| *window);
+    let others = load.disturbances_except(plan, is_surge);
+    let completions = Completions::of(load);
+    // Connections are opened in the first half of the warm-up.
+    let warm_up = test.timings.phases.iter().find(|phase| phase.name == "warm-up");
+    let settled = warm_up.map_or(load.period.start, |phase| phase.start_ns.midpoint(phase.end_ns));
+    let deadline_ns = load.recoveries.first().map(|heal| heal.deadline_ns.saturating_sub(heal.healed_ns));
+    let starved = load.pacing.and_then(|pacing| starvation(&pacing.outside_surges()));
+
+    let (mut baseline, mut previous_end) = (None, 0);
+    let mut found = Vec::new();
+    for (nth, &((start, end), fault)) in surges.iter().enumerate() {
+        // The time after a surge is no baseline, since goodput may not have returned in it. After another fault it is one, if
+        // goodput had returned: that fault may have changed the system for good.
+        let calm = others.iter().filter(|(from, _)| *from < start).map(|(_, to)| *to).max().unwrap_or(0);
+        let has_returned = matches!(found.last(), None | Some(Aftermath::Returned(_)));
+        let before = completions.traffic(calm.max(settled)..start);
+        if calm >= previous_end && has_returned && before.is_baseline() {
+            baseline = Some((before, start));
+        }
+        previous_end = end;
+        let next_surge = surges.get(nth + 1).map_or(u64::MAX, |((next, _), _)| *next);
+        let (Some((baseline, measured_ns)), Some(deadline_ns)) = (baseline, deadline_ns) else {
+            let why =
+                format!("too few requests were served without faults before the surge at {}", seconds(start));
+            found.push(Aftermath::Unobserved(why));
+            continue;
+        };
+        let next_fault = others.iter().filter(|(_, to)| *to > measured_ns).map(|(from, _)| *from).min();
+        let surge = Surge {
+            window: start..end,
+            is_delivered: is_delivered(fault),
+            baseline,
+            deadline_ns,
+            observed_until: next_surge.min(load.period.end),
+            next_fault: next_fault.unwrap_or(u64::MAX),
+            starved: starved.as_deref(),
+            is_open_loop: load.open_loop,
+        };
+        found.push(surge.aftermath(&completions));
+    }
+    found
+}
+
+/// Whether a surge added at least a quarter of what it was to, in proportion to what the workers sent meanwhile.
+fn is_delivered(surge: &FaultEntry) -> bool {
+    let [offered, added] = ["offered", "added"].map(|name| surge.evidence[name].as_f64().unwrap_or(0.0));
+    let wanted = (surge.detail["factor"].as_f64().unwrap_or(10.0) - 1.0) * (offered - added);
+    surge.outcome == Some(FaultOutcome::Installed) && added >= wanted / 4.0
+}
+
+/// One surge, and what it is judged by.
+struct Surge<'a> {
+    window: Range<u64>,
+    is_delivered: bool,
+    baseline: Traffic,
+    deadline_ns: u64,
+    /// When the next surge began, or the load ended.
+    observed_until: u64,
+    /// When the first fault of another kind since the baseline began.
+    next_fault: u64,
+    starved: Option<&'a str>,
+    is_open_loop: bool,
+}
+
+impl Surge<'_> {
+    fn aftermath(&self, completions: &Completions) -> Aftermath {
+        let (end, before) = (self.window.end, self.baseline.goodput());
+        let name = format!("the surge from {} to {}", seconds(self.window.start), seconds(end));
+        let window_ns = WINDOW_NS.max((WINDOW_REQUESTS / before * 1e9) as u64);
+        let horizon = end.saturating_add(self.deadline_ns).saturating_add(window_ns.saturating_mul(2));
+        let until = horizon.min(self.observed_until);
+        match (completions.reaches(RETURNS * before, window_ns, end..until), self.starved) {
+            (Some(_), _) if !self.is_delivered => Aftermath::Unobserved(format!("{name} was not delivered")),
+            // In a closed loop, a starved harness lowers the baseline too.
+            (Some(_), Some(why)) if !self.is_open_loop => {
+                Aftermath::Unobserved(format!("goodput returned after {name}, but {why}"))
+            }
+            (Some(at), _) => Aftermath::Returned(at - end),
+            (None, _) if self.next_fault < until => Aftermath::Unobserved(format!(
+                "goodput was not seen to return after {name}, but another fault was in the way"
+            )),
+            (None, _) if until < horizon => Aftermath::Unobserved(format!(
+                "goodput was not seen to return in the {} between {name} and the next surge or the end of the load",
+                duration(until.saturating_sub(end))
+            )),
+            (None, _) => self.blame(&name, completions.traffic(end.midpoint(horizon)..horizon)),
+        }
+    }
+
+    /// Goodput stayed low. `after` is the second half of the time in which it could have returned.
+    fn blame(&self, name: &str, after: Traffic) -> Aftermath {
+        let (baseline, unserved) = (self.baseline, after.ended - after.served);
+        let found = format!(
+            "goodput did not return within {} of {name}: it was {} before and {} after, when {} of {} requests failed and the \
+             mean latency was {} (before: {})",
+            duration(self.deadline_ns),
+            Unit::PerSecond.format(baseline.goodput()),
+            Unit::PerSecond.format(after.goodput()),
+            share(unserved, after.ended.max(1)),
+            after.ended,
+            duration(after.mean_latency_ns()),
+            duration(baseline.mean_latency_ns()),
+        );
+        let is_failing = unserved * 10 >= after.ended;
+        let is_slow = after.mean_latency_ns() / 2 >= baseline.mean_latency_ns();
+        let doubt = match self.starved {
+            Some(why) => why,
+            // Capacity that is merely used up is refilled, and serves some requests of each kind.
+            None if !after.has_unserved_kind && after.throttled * 2 > unserved && is_failing => {
+                "most failures were throttling, so the load before may have run on burst capacity; lower --rate"
+            }
+            None if !is_failing && !is_slow => {
+                "the system was neither failing nor twice as slow, so the load may have changed"
+            }
+            None => {
+                let period = |traffic: Traffic| Period {
+                    goodput: traffic.goodput(),
+                    requests: traffic.ended,
+                    failed: traffic.ended - traffic.served,
+                    mean_latency_ns: traffic.mean_latency_ns(),
+                };
+                let facts = RunFacts::GoodputLost {
+                    surge_from_ns: self.window.start,
+                    surge_to_ns: self.window.end,
+                    deadline_ns: self.deadline_ns,
+                    before: period(baseline),
+                    after: period(after),
+                };
+                return Aftermath::Metastable(facts, found);
+            }
+        };
+        Aftermath::Doubtful(format!("{found}, but {doubt}"))
+    }
+}

@@ -1,0 +1,12 @@
+//! The run directory: where each file is, and how it is written and read back.
+
+pub(crate) mod contents;
+pub mod exchanges;
+pub(crate) mod leaders;
+pub(crate) mod node_log;
+pub(crate) mod recheck;
+pub(crate) mod recorded;
+pub mod run;
+pub(crate) mod run_file;
+pub mod schema;
+pub mod test_file;

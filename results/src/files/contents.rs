@@ -1,0 +1,171 @@
+//! What a run's folder holds, read for those who show it.
+//!
+//! Only the history is needed. A file that is missing or cannot be read leaves a note, and what depends on
+//! it says so; a report of half a run is worth more than none.
+
+use std::sync::OnceLock;
+
+use growler_checker::anomaly::Anomaly;
+use growler_checker::finding::{Facts, Finding};
+use growler_checker::history::{Event, History, Operation};
+use serde::de::DeserializeOwned;
+
+use crate::files::exchanges::ExchangesFile;
+use crate::files::leaders::{self, Tenure};
+use crate::files::node_log::Logs;
+use crate::files::recheck;
+use crate::files::run::{RunError, RunFolder};
+use crate::files::test_file::TestFile;
+use crate::history::{ReadError, ReadHistory, read_history};
+use crate::plan::PlanFile;
+use crate::verdict::Results;
+
+/// Why something cannot be shown.
+#[derive(Debug, thiserror::Error)]
+pub enum ReportError {
+    /// A file of the run cannot be read or written.
+    #[error(transparent)]
+    Run(#[from] RunError),
+    /// The history cannot be read.
+    #[error(transparent)]
+    History(#[from] ReadError),
+    /// There is no verdict to show.
+    #[error("{} has no results.json: the run did not finish; `growler check {}` checks what it recorded", .0, .0)]
+    NoResults(String),
+    /// What was to be written cannot be rendered.
+    #[error("cannot render {what}: {reason} (a bug in growler)")]
+    Render {
+        /// What was being rendered.
+        what: &'static str,
+        /// Why it cannot be.
+        reason: String,
+    },
+}
+
+/// Everything that a run's folder tells.
+#[derive(Debug)]
+pub(crate) struct Contents<'h> {
+    pub(crate) test: Option<TestFile>,
+    pub(crate) plan: Option<PlanFile>,
+    pub(crate) results: Option<Results>,
+    pub(crate) exchanges: Option<ExchangesFile>,
+    /// In the order of their beginnings.
+    pub(crate) leaders: Vec<Tenure>,
+    pub(crate) logs: Logs,
+    pub(crate) events: &'h [Event],
+    pub(crate) operations: &'h [Operation<'h>],
+    /// What is missing, as sentences.
+    pub(crate) notes: Vec<String>,
+    /// What checking the history again finds, once a finding without facts needs it.
+    pub(crate) rechecked: OnceLock<Vec<Finding>>,
+}
+
+impl<'h> Contents<'h> {
+    /// Reads the folder but for its history, which somebody has read already.
+    pub(crate) fn read(
+        run: &RunFolder,
+        history: &'h History<'_>,
+        mut notes: Vec<String>,
+    ) -> Result<Self, ReportError> {
+        let test = optional(run, &run.test_json(), "test.json", &mut notes)?;
+        let plan = optional(run, &run.plan_json(), "plan.json", &mut notes)?;
+        let results = optional(run, &run.results_json(), "results.json", &mut notes)?;
+        // Most runs have none, so only an unreadable one is worth a note.
+        let exchanges = run.read_json(&run.exchanges_json()).unwrap_or_else(|e| {
+            notes.push(e.to_string());
+            None
+        });
+        let (events, operations) = (history.events(), history.operations());
+        let logs = Logs::find(run.path(), &mut notes);
+        let mut contents = Self {
+            test,
+            plan,
+            results,
+            exchanges,
+            leaders: Vec::new(),
+            logs,
+            events,
+            operations,
+            notes,
+            rechecked: OnceLock::new(),
+        };
+        contents.leaders = leaders::read(run.path(), contents.end_ns(), &mut contents.notes);
+        Ok(contents)
+    }
+
+    /// The facts of an anomaly that a check found: the stored ones, or else those from checking the history again.
+    pub(crate) fn facts(&self, check: &str, anomaly: &Anomaly) -> &Facts {
+        self.with_facts(check, anomaly).map_or(&Facts::Unstated, |finding| &finding.facts)
+    }
+
+    /// The finding that has these facts.
+    pub(crate) fn with_facts(&self, check: &str, anomaly: &Anomaly) -> Option<&Finding> {
+        let stored = self.finding(check, anomaly);
+        let again = || {
+            let results = self.results.as_ref()?;
+            let all =
+                self.rechecked.get_or_init(|| recheck::findings(self.events, self.test.as_ref(), results));
+            recheck::matching(all, check, anomaly)
+        };
+        let is_settled = |finding: &&Finding| !finding.facts.is_unstated();
+        stored.filter(is_settled).or_else(|| if anomaly.ops.is_empty() { None } else { again() })
+    }
+
+    /// The stored finding of an anomaly. Earlier releases stored none.
+    pub(crate) fn finding(&self, check: &str, anomaly: &Anomaly) -> Option<&Finding> {
+        recheck::matching(&self.results.as_ref()?.findings, check, anomaly)
+    }
+
+    /// The consistency model that was checked; empty if that is not known.
+    pub(crate) fn promise(&self) -> &str {
+        let checked = self.results.as_ref().map(|results| &results.promise).filter(|name| !name.is_empty());
+        checked.or(self.test.as_ref().map(|test| &test.promise)).map_or("", String::as_str)
+    }
+
+    /// What is missing, and what the verdict has noted.
+    pub(crate) fn all_notes(&self) -> Vec<String> {
+        let noted = self.results.iter().flat_map(|results| &results.notes);
+        self.notes.iter().chain(noted).cloned().collect()
+    }
+
+    /// When the last thing happened, ns since the run began.
+    pub(crate) fn end_ns(&self) -> u64 {
+        let history = self.events.iter().map(|e| e.time).max();
+        let phases = self.test.iter().flat_map(|t| &t.timings.phases).map(|p| p.end_ns).max();
+        history.max(phases).unwrap_or(0)
+    }
+}
+
+fn optional<T: DeserializeOwned>(
+    run: &RunFolder,
+    path: &std::path::Path,
+    name: &str,
+    notes: &mut Vec<String>,
+) -> Result<Option<T>, RunError> {
+    match run.read_json(path) {
+        Ok(Some(value)) => return Ok(Some(value)),
+        Ok(None) => notes.push(format!("there is no {name} in the run directory")),
+        Err(newer @ RunError::Newer { .. }) => return Err(newer),
+        Err(e) => notes.push(e.to_string()),
+    }
+    Ok(None)
+}
+
+/// Reads all of a run's folder, and shows it. Events that are no history have no operations to show, and a note says why.
+pub(crate) fn open<T>(
+    run: &RunFolder,
+    show: impl FnOnce(&Contents<'_>) -> Result<T, ReportError>,
+) -> Result<T, ReportError> {
+    let ReadHistory { events, mut warnings } = read_history(run.path())?;
+    let history = History::new(&events).unwrap_or_else(|why| {
+        warnings.push(format!("no operations are shown because the history is invalid: {why}"));
+        History::default()
+    });
+    show(&Contents::read(run, &history, warnings)?)
+}
+
+/// The verdict of a run, for those who cannot do without.
+pub(crate) fn results_of(run: &RunFolder) -> Result<Results, ReportError> {
+    run.read_json(&run.results_json())?
+        .ok_or_else(|| ReportError::NoResults(run.path().display().to_string()))
+}

@@ -1,0 +1,96 @@
+//! Shortens the bodies of requests and responses, and lays them out for reading.
+
+use serde_json::Value;
+
+use super::items::items_in;
+use crate::narrative::clip;
+use crate::text::visible::visible;
+
+/// A longer run of one character is padding.
+const RUN_MAX: usize = 80;
+/// A longer page keeps only its ends and what concerns the finding's key.
+const PAGE_BYTES_MAX: usize = 16 << 10;
+const BODY_CHARS_MAX: usize = 64 << 10;
+/// DynamoDB's limit for an item.
+const PADDING_MAX: usize = 400 << 10;
+
+/// Replaces padding by `⟨1000×-⟩`, which loses nothing.
+pub(super) fn abbreviate(body: &[u8]) -> String {
+    let mut short = Vec::new();
+    for run in body.chunk_by(u8::eq) {
+        match run.len() > RUN_MAX && (run[0].is_ascii_alphanumeric() || b"-_.*#=".contains(&run[0])) {
+            true => short.extend(format!("⟨{}×{}⟩", run.len(), char::from(run[0])).bytes()),
+            false => short.extend_from_slice(run),
+        }
+    }
+    String::from_utf8_lossy(&short).into_owned()
+}
+
+/// Splits at the first abbreviation: the text before it, the character, its count, and the text after it.
+pub(crate) fn split_padding(text: &str) -> Option<(&str, &str, usize, &str)> {
+    let (before, rest) = text.split_once('⟨')?;
+    let (padding, after) = rest.split_once('⟩')?;
+    let (count, character) = padding.split_once('×').filter(|(_, character)| character.len() == 1)?;
+    Some((before, character, count.parse().ok().filter(|count| *count <= PADDING_MAX)?, after))
+}
+
+/// Bounds a body's length. Returns whether it left anything out.
+pub(super) fn shorten(body: &mut String, key: Option<&str>) -> bool {
+    if body.len() <= PAGE_BYTES_MAX {
+        return false;
+    }
+    let short = clip(key.and_then(|key| thinned(body, key)).as_ref().unwrap_or(body), BODY_CHARS_MAX);
+    std::mem::replace(body, short) != *body
+}
+
+/// A page with only its first and last entry, those about the key, and their neighbours.
+fn thinned(body: &str, key: &str) -> Option<String> {
+    let mut page: Value = serde_json::from_str(body).ok()?;
+    let field = if page["Items"].is_array() { "Items" } else { "Records" };
+    let entries = page.get_mut(field)?.as_array_mut()?;
+    let about: Vec<bool> =
+        entries.iter().map(|entry| items_in(entry).iter().any(|(item, _)| item.is(key))).collect();
+    let mut omitted = 0;
+    for (at, entry) in std::mem::take(entries).into_iter().enumerate() {
+        if at == 0 || at + 1 == about.len() || about[at - 1..=at + 1].contains(&true) {
+            entries.extend((omitted > 0).then(|| format!("⟨{omitted} omitted⟩").into()));
+            entries.push(entry);
+            omitted = 0;
+        } else {
+            omitted += 1;
+        }
+    }
+    Some(page.to_string())
+}
+
+/// A body for reading: a line for each top-level field and each entry of a top-level list, and invisible characters
+/// escaped. It works on the text, so the order of fields and any malformed JSON stay as they were.
+pub(crate) fn layout(body: &str) -> String {
+    let body = visible(body.trim());
+    if !body.starts_with('{') {
+        return body.into_owned();
+    }
+    let (mut text, mut open, mut quoted, mut escaped) = (String::new(), String::new(), false, false);
+    for c in body.chars() {
+        if c == ' ' && !quoted && text.ends_with(' ') {
+            continue;
+        }
+        text.push(c);
+        match c {
+            _ if escaped => escaped = false,
+            '\\' => escaped = true,
+            '"' => quoted = !quoted,
+            _ if quoted => {}
+            '{' | '[' => open.push(c),
+            '}' | ']' => drop(open.pop()),
+            _ => {}
+        }
+        match (c, open.as_str()) {
+            (',', "{") if !quoted => text.push_str("\n "),
+            (',' | '[', "{[" | "{{[") if !quoted => text.push_str("\n  "),
+            (',', _) if !quoted => text.push(' '),
+            _ => {}
+        }
+    }
+    text
+}

@@ -1,0 +1,101 @@
+//! Who led what, and when: `leaders.jsonl`. Each line lists all claims from its time on.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, Read};
+use std::path::Path;
+
+use serde::Deserialize;
+
+use crate::files::run_file;
+use crate::narrative::clipped;
+use crate::text::words::seconds;
+
+const FILE: &str = "leaders.jsonl";
+const BYTES_MAX: u64 = 16 << 20;
+const TENURES_MAX: usize = 20_000;
+
+/// A time in which one node claimed to lead one partition. Tenures of one partition may overlap.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Tenure {
+    /// Empty where the system names none.
+    pub(crate) partition: String,
+    pub(crate) node: String,
+    /// Nanoseconds since the run began.
+    pub(crate) from_ns: u64,
+    pub(crate) to_ns: u64,
+}
+
+#[derive(Deserialize)]
+struct Line {
+    time: u64,
+    leaders: BTreeSet<Claim>,
+}
+
+#[derive(Deserialize, PartialEq, Eq, PartialOrd, Ord)]
+struct Claim {
+    #[serde(default)]
+    partition: String,
+    node: String,
+}
+
+/// The tenures up to `end_ns`, in the order of their beginnings. Many runs have no such file, so only a damaged one
+/// gets a note.
+pub(crate) fn read(directory: &Path, end_ns: u64, notes: &mut Vec<String>) -> Vec<Tenure> {
+    let mut bytes = Vec::new();
+    match run_file::open(directory, FILE).and_then(|file| file.take(BYTES_MAX).read_to_end(&mut bytes)) {
+        Ok(_) => return parse(&bytes, end_ns, notes),
+        Err(e) if e.kind() == io::ErrorKind::NotFound => {}
+        Err(e) => notes.push(format!("cannot read {FILE}: {e}")),
+    }
+    Vec::new()
+}
+
+fn parse(bytes: &[u8], end_ns: u64, notes: &mut Vec<String>) -> Vec<Tenure> {
+    let mut is_cut = bytes.len() as u64 == BYTES_MAX;
+    let text = String::from_utf8_lossy(bytes).replace("\r\n", "\n");
+    let lines = text.trim_start_matches('\u{feff}').split(['\n', '\r']).zip(1_u64..);
+    let mut tenures: Vec<Tenure> = Vec::new();
+    // The current claims, with their places in `tenures`.
+    let mut current: BTreeMap<Claim, usize> = BTreeMap::new();
+    let (mut now, mut malformed, mut first_malformed) = (0, 0, 0);
+    for (line, number) in lines.filter(|(line, _)| !line.trim().is_empty()) {
+        let line = serde_json::from_str::<Line>(line).ok();
+        let Some(Line { time, leaders }) = line.filter(|line| line.time >= now) else {
+            malformed += 1;
+            first_malformed = if malformed == 1 { number } else { first_malformed };
+            continue;
+        };
+        if time > end_ns {
+            continue;
+        }
+        now = time;
+        if tenures.len() + leaders.len() > TENURES_MAX {
+            is_cut = true;
+            break;
+        }
+        current.retain(|claim, at| {
+            let continues = leaders.contains(claim);
+            if !continues {
+                tenures[*at].to_ns = now;
+            }
+            continues
+        });
+        for claim in leaders {
+            current.entry(claim).or_insert_with_key(|claim| {
+                let (partition, node) = (clipped(&claim.partition), clipped(&claim.node));
+                tenures.push(Tenure { partition, node, from_ns: now, to_ns: end_ns });
+                tenures.len() - 1
+            });
+        }
+    }
+    if is_cut {
+        current.into_values().for_each(|at| tenures[at].to_ns = now);
+        notes.push(format!("{FILE} is too long: leaders after {} are not shown", seconds(now)));
+    } else if malformed > 0 {
+        notes.push(format!(
+            "{FILE} has malformed or out-of-order lines, which were skipped: {malformed}, from line \
+             {first_malformed} on"
+        ));
+    }
+    tenures
+}

@@ -1,0 +1,421 @@
+//! The folder of a run: where each file is, and how files get there.
+//!
+//! `<out>/<test name>/<start time>/` belongs to one run and to no other: creating the last folder either
+//! succeeds for exactly one caller or fails, so two starts in the same millisecond, of one process or of
+//! two, get two folders. `<out>/latest` names the newest; it is a symbolic link, or a plain file
+//! that holds the path where somebody made it so.
+//!
+//! `<out>` may be a folder that belongs to everybody. So what another user put there is never followed or replaced: a link in
+//! the place of a test's folder is refused, one in the place of a temporary file gets out of the way of another name, and
+//! a `latest` that is theirs stays theirs.
+//!
+//! Files other than the history are replaced whole: written beside their place and renamed onto it. A
+//! reader sees the old file or the new one, never half of either.
+
+use std::fs;
+use std::io::{self, Read, Write};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use growler_checker::history::{Full, Room};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::files::schema::{SCHEMA, Versioned, too_new};
+use crate::text::io_hint::advice;
+use crate::verdict::Verdict;
+
+/// The name of the link to the newest run.
+const LATEST: &str = "latest";
+
+/// A run's folder (`docs/contract.md#the-folder-of-a-run`).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RunFolder {
+    path: PathBuf,
+}
+
+/// Why a run's folder could not be made, found, read or written.
+#[derive(Debug, thiserror::Error)]
+pub enum RunError {
+    /// The file system refused.
+    #[error("cannot {doing} {}: {source}; {}", path.display(), advice(source))]
+    Io {
+        /// What was being done, as a verb: `create`, `read`, `write`.
+        doing: &'static str,
+        /// The file or folder concerned.
+        path: PathBuf,
+        /// What the file system said.
+        source: io::Error,
+    },
+    /// The path given is no run's folder.
+    #[error(
+        "{} is not a run: it has neither history.jsonl nor test.json; pass the directory that a test \
+         printed on its last line, or <out>/latest", path.display()
+    )]
+    NotARun {
+        /// The path as given.
+        path: PathBuf,
+    },
+    /// The test's name leaves nothing to name a folder with.
+    #[error(
+        "{name:?} is not a valid directory name: use letters, digits, '-', '_' and '.', and not \"latest\""
+    )]
+    TestName {
+        /// The name as given.
+        name: String,
+    },
+    /// A file of the run does not hold what it should.
+    #[error("{} is malformed: {reason}; it was edited, or written by another version of growler", path.display())]
+    Malformed {
+        /// The file.
+        path: PathBuf,
+        /// What is wrong, and where.
+        reason: String,
+    },
+    /// A file of the run says of itself that this growler would misread it.
+    #[error(
+        "{} was written by a newer growler (its schema is {schema}, and this one reads up to {SCHEMA}): update growler",
+        path.display()
+    )]
+    Newer {
+        /// The file.
+        path: PathBuf,
+        /// Its version.
+        schema: u64,
+    },
+}
+
+impl RunError {
+    /// The verdict of a command that ends with this error: `environment` where the file system refused,
+    /// `usage` where what was given is wrong.
+    #[must_use]
+    pub fn verdict(&self) -> Verdict {
+        match self {
+            Self::Io { source, .. } if source.kind() == io::ErrorKind::NotFound => Verdict::Usage,
+            Self::Io { .. } => Verdict::Environment,
+            Self::NotARun { .. } | Self::TestName { .. } | Self::Malformed { .. } | Self::Newer { .. } => {
+                Verdict::Usage
+            }
+        }
+    }
+}
+
+pub(crate) fn io_error(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> RunError {
+    let path = path.to_owned();
+    move |source| RunError::Io { doing, path, source }
+}
+
+impl RunFolder {
+    /// Makes the folder of a new run, `<out>/<test name>/<start time>/`, and points `<out>/latest` at it.
+    ///
+    /// Characters of the test's name that are awkward in a path become `-`.
+    ///
+    /// # Errors
+    /// [`RunError::Io`] when a folder or the link cannot be made, [`RunError::TestName`] when nothing usable
+    /// is left of the name.
+    pub fn create(out: &Path, test_name: &str, started: jiff::Timestamp) -> Result<Self, RunError> {
+        create_folder(out, test_name, started).map(|path| Self { path })
+    }
+
+    /// Opens the folder of a run that exists: the folder itself, `<out>/latest`, or any file directly in it.
+    /// Links are followed, so that the name which is shown and kept stays this run's.
+    ///
+    /// # Errors
+    /// [`RunError::Io`] when there is nothing at the path, [`RunError::NotARun`] when it is something else.
+    pub fn open(path: &Path) -> Result<Self, RunError> {
+        let meta = fs::metadata(path).map_err(io_error("open", path))?;
+        let folder = if meta.is_dir() {
+            path.to_owned()
+        } else if path.file_name().is_some_and(|name| name == LATEST) {
+            let mut target = String::new();
+            let link =
+                fs::File::open(path).and_then(|file| file.take(PATH_BYTES_MAX).read_to_string(&mut target));
+            link.map_err(io_error("read", path))?;
+            path.with_file_name(target.trim())
+        } else {
+            path.parent().unwrap_or(Path::new("")).to_owned()
+        };
+        let run = Self::at(real(&folder));
+        if run.find_history().is_some() || run.test_json().is_file() {
+            Ok(run)
+        } else {
+            Err(RunError::NotARun { path: path.to_owned() })
+        }
+    }
+
+    /// The folder at this path, whatever is in it.
+    pub(crate) fn at(path: PathBuf) -> Self {
+        Self { path }
+    }
+
+    /// The folder.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// What to tell the user where `<out>/latest` is another user's and so does not name this run.
+    #[must_use]
+    pub fn latest_elsewhere(&self) -> Option<String> {
+        let latest = self.path.parent()?.with_file_name(LATEST);
+        is_foreign(&latest).then(|| {
+            let latest = latest.display();
+            format!(
+                "{latest} belongs to another user and does not point to this run; choose your own \
+                 directory with --out"
+            )
+        })
+    }
+
+    /// The test's description: options, seed, versions, timings.
+    #[must_use]
+    pub fn test_json(&self) -> PathBuf {
+        self.path.join("test.json")
+    }
+
+    /// Where the history is recorded. A finished one may be compressed instead: see [`Self::find_history`].
+    #[must_use]
+    pub fn history(&self) -> PathBuf {
+        self.path.join("history.jsonl")
+    }
+
+    /// The history that is there: `history.jsonl`, else `history.jsonl.zst`.
+    #[must_use]
+    pub fn find_history(&self) -> Option<PathBuf> {
+        crate::history::find_own(&self.path)
+    }
+
+    /// The verdict.
+    #[must_use]
+    pub fn results_json(&self) -> PathBuf {
+        self.path.join("results.json")
+    }
+
+    /// The requests and responses of the findings.
+    #[must_use]
+    pub fn exchanges_json(&self) -> PathBuf {
+        self.path.join("exchanges.json")
+    }
+
+    /// The faults.
+    #[must_use]
+    pub fn plan_json(&self) -> PathBuf {
+        self.path.join("plan.json")
+    }
+
+    /// The report.
+    #[must_use]
+    pub fn index_html(&self) -> PathBuf {
+        self.path.join("index.html")
+    }
+
+    /// The verdict as JUnit's XML.
+    #[must_use]
+    pub fn junit_xml(&self) -> PathBuf {
+        self.path.join("junit.xml")
+    }
+
+    /// The verdict in Markdown.
+    #[must_use]
+    pub fn summary_md(&self) -> PathBuf {
+        self.path.join("summary.md")
+    }
+
+    /// The folder of a node's logs, made if it is not there.
+    ///
+    /// # Errors
+    /// [`RunError::Io`] when it cannot be made, [`RunError::TestName`] when the node's name cannot name it.
+    pub fn node(&self, node: &str) -> Result<PathBuf, RunError> {
+        let path = self.path.join("nodes").join(folder_name(node)?);
+        fs::create_dir_all(&path).map_err(io_error("create", &path))?;
+        Ok(path)
+    }
+
+    /// Replaces a file by `value`, which is an object, as indented JSON with its version.
+    ///
+    /// # Errors
+    /// [`RunError::Io`] when it cannot be written; what was there before is still there then.
+    pub fn write_json<T: Serialize>(&self, path: &Path, value: &T) -> Result<(), RunError> {
+        let mut bytes = serde_json::to_vec_pretty(&Versioned::new(value))
+            .map_err(|e| RunError::Malformed { path: path.to_owned(), reason: e.to_string() })?;
+        bytes.push(b'\n');
+        self.write_bytes(path, &bytes)
+    }
+
+    /// Replaces a file by `bytes`.
+    ///
+    /// # Errors
+    /// [`RunError::Io`] when it cannot be written; what was there before is still there then.
+    pub fn write_bytes(&self, path: &Path, bytes: &[u8]) -> Result<(), RunError> {
+        replace_file(path, bytes)
+    }
+
+    /// Reads a JSON file of the run: see [`read_json`].
+    ///
+    /// # Errors
+    /// Those of [`read_json`].
+    pub fn read_json<T: DeserializeOwned>(&self, path: &Path) -> Result<Option<T>, RunError> {
+        read_json(path)
+    }
+}
+
+/// Reads a JSON file of a run, a suite or an audit. `None` where there is none.
+///
+/// # Errors
+/// [`RunError::Io`] when it cannot be read, [`RunError::Newer`] when only a newer growler can read it,
+/// [`RunError::Malformed`] when it holds something else.
+pub fn read_json<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, RunError> {
+    let malformed = |reason| RunError::Malformed { path: path.to_owned(), reason };
+    let mut bytes = Vec::new();
+    match fs::File::open(path).and_then(|file| file.take(JSON_BYTES_MAX + 1).read_to_end(&mut bytes)) {
+        Ok(_) => {}
+        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
+        Err(e) => return Err(io_error("read", path)(e)),
+    }
+    // Editors on Windows add a byte order mark.
+    let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
+    if bytes.len() as u64 > JSON_BYTES_MAX {
+        return Err(malformed("it exceeds the 32 MiB limit for run files other than the history".to_owned()));
+    }
+    check_room(bytes).map_err(|full| malformed(full.to_string()))?;
+    if let Some(schema) = too_new(bytes).map_err(|e| malformed(e.to_string()))? {
+        return Err(RunError::Newer { path: path.to_owned(), schema });
+    }
+    serde_json::from_slice(bytes).map(Some).map_err(|e| malformed(e.to_string()))
+}
+
+/// The longest path that a file system takes.
+const PATH_BYTES_MAX: u64 = 4096;
+
+/// The longest file of a run but for its history.
+const JSON_BYTES_MAX: u64 = 32 << 20;
+
+/// Whether there is room for what a JSON text holds. Strings may hold JSON, which does not count.
+fn check_room(json: &[u8]) -> Result<(), Full> {
+    let mut room = Room::default();
+    room.read(json.len());
+    let (mut quoted, mut escaped) = (false, false);
+    for byte in json {
+        match byte {
+            _ if escaped => escaped = false,
+            b'\\' => escaped = true,
+            b'"' => quoted = !quoted,
+            b'{' if !quoted => room.object()?,
+            b',' if !quoted => room.element()?,
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// The path without symbolic links; a relative one stays relative where it is below the current folder.
+pub(crate) fn real(path: &Path) -> PathBuf {
+    let path = if path.as_os_str().is_empty() { Path::new(".") } else { path };
+    let Ok(real) = path.canonicalize() else { return path.to_owned() };
+    let here = std::env::current_dir().and_then(|here| here.canonicalize());
+    let below = here.ok().filter(|_| path.is_relative()).and_then(|here| real.strip_prefix(here).ok());
+    match below {
+        Some(below) if below.as_os_str().is_empty() => PathBuf::from("."),
+        Some(below) => below.to_owned(),
+        None => real,
+    }
+}
+
+/// Makes `<out>/<name>/<start time>/`, which is no one else's, and points `<out>/latest` at it.
+pub(crate) fn create_folder(out: &Path, name: &str, started: jiff::Timestamp) -> Result<PathBuf, RunError> {
+    let name = folder_name(name)?;
+    let tests = out.join(&name);
+    if tests.is_symlink() && is_foreign(&tests) {
+        let why =
+            io::Error::new(io::ErrorKind::PermissionDenied, "a symbolic link there belongs to another user");
+        return Err(io_error("create", &tests)(why));
+    }
+    fs::create_dir_all(&tests).map_err(io_error("create", &tests))?;
+    let moment = started.strftime("%Y%m%dT%H%M%S.%3fZ").to_string();
+    let mut start = moment.clone();
+    let mut attempt = 1;
+    loop {
+        let path = tests.join(&start);
+        match fs::create_dir(&path) {
+            Ok(()) => {
+                point_latest(out, &Path::new(&name).join(&start))?;
+                return Ok(path);
+            }
+            Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {
+                attempt += 1;
+                start = format!("{moment}-{attempt:02}");
+            }
+            Err(e) => return Err(io_error("create", &path)(e)),
+        }
+    }
+}
+
+/// Whether a test or a suite of this name can have a folder.
+///
+/// # Errors
+/// [`RunError::TestName`] when nothing usable is left of it.
+pub fn check_name(name: &str) -> Result<(), RunError> {
+    folder_name(name).map(drop)
+}
+
+/// A name for a folder: what is awkward in a path becomes `-`.
+pub(crate) fn folder_name(name: &str) -> Result<String, RunError> {
+    let clean: String =
+        name.chars().map(|c| if c.is_ascii_alphanumeric() || "-_.".contains(c) { c } else { '-' }).collect();
+    let usable = clean.chars().any(|c| c.is_ascii_alphanumeric()) && !clean.starts_with('.');
+    if usable && clean != LATEST { Ok(clean) } else { Err(RunError::TestName { name: name.to_owned() }) }
+}
+
+/// Writes beside the file and renames onto it.
+pub(crate) fn replace_file(path: &Path, bytes: &[u8]) -> Result<(), RunError> {
+    let (temporary, mut file) =
+        make_beside(path, |path| fs::File::create_new(path)).map_err(io_error("write", path))?;
+    let written = (|| {
+        file.write_all(bytes)?;
+        file.sync_data()?;
+        fs::rename(&temporary, path)
+    })();
+    written.map_err(|source| {
+        // The first error is the one to tell; a temporary file that stays is harmless.
+        let _ = fs::remove_file(&temporary);
+        io_error("write", path)(source)
+    })
+}
+
+/// Makes something in the same folder, to be renamed onto `path`, under a name that no reader looks for. `make` must fail
+/// where there is anything already: what somebody else put there is passed over.
+///
+/// # Errors
+/// What `make` says, but that there is something.
+pub fn make_beside<T>(path: &Path, make: impl Fn(&Path) -> io::Result<T>) -> io::Result<(PathBuf, T)> {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    // Threads of one process write at the same time too.
+    static WRITTEN: AtomicU64 = AtomicU64::new(0);
+    loop {
+        let number = WRITTEN.fetch_add(1, Ordering::Relaxed);
+        let temporary = path.with_file_name(format!(".{name}.{}.{number}.tmp", std::process::id()));
+        match make(&temporary) {
+            Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {}
+            made => return made.map(|made| (temporary, made)),
+        }
+    }
+}
+
+/// Whether what is at this path, be it a link, belongs to another user.
+fn is_foreign(path: &Path) -> bool {
+    path.symlink_metadata().is_ok_and(|found| found.uid() != nix::unistd::geteuid().as_raw())
+}
+
+pub(crate) fn point_latest(out: &Path, target: &Path) -> Result<(), RunError> {
+    let link = out.join(LATEST);
+    let (temporary, ()) = make_beside(&link, |path| std::os::unix::fs::symlink(target, path))
+        .map_err(io_error("write", &link))?;
+    let Err(why) = fs::rename(&temporary, &link) else { return Ok(()) };
+    let _ = fs::remove_file(&temporary);
+    // Where everybody may write, nobody may replace what is another's. No run fails for want of a second name.
+    if why.kind() == io::ErrorKind::PermissionDenied && is_foreign(&link) {
+        return Ok(());
+    }
+    Err(io_error("write", &link)(why))
+}

@@ -1,0 +1,361 @@
+//! `test.json`: what was tested, how, and when each phase of it happened.
+//!
+//! The driver writes it when the run starts and again when it ends, so a run that was cut short still says
+//! what it was. It holds every option after defaults: enough to run the test again. It must never hold a
+//! secret: an endpoint that carries one is refused before there is a run, and [`SystemUnderTest::new`] would strip it.
+
+use std::collections::BTreeMap;
+
+use growler_checker::finding::Note;
+use growler_checker::history::{Key, Operation};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use crate::history::timestamp;
+use crate::series::percentile;
+use crate::text::visible::without_secrets;
+use crate::verdict::figures::Metric;
+use crate::verdict::{Expectations, FinalPlacement, RunEnd};
+
+/// `test.json`.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct TestFile {
+    /// The test's name, as in the folder's path.
+    pub name: String,
+    /// Every option by its name on the command line, without dashes, after defaults.
+    pub options: Map<String, Value>,
+    /// Arguments of `growler` that repeat this run, seed included: `["test", "--seed", "1", …]`.
+    pub command: Vec<String>,
+    /// The seed that every random choice follows from.
+    pub seed: u64,
+    /// Versions of growler and of what it ran, by name.
+    pub versions: BTreeMap<String, String>,
+    /// What was tested.
+    pub system: SystemUnderTest,
+    /// Facts of the machine: cores, memory, kernel, ….
+    pub host: BTreeMap<String, Value>,
+    /// The workload.
+    pub workload: String,
+    /// The model of the history's functions and values, `growler check --model`.
+    pub model: String,
+    /// What the system is held to, `--promise`.
+    pub promise: String,
+    /// The nodes' names, in order.
+    pub nodes: Vec<String>,
+    /// When what happened.
+    pub timings: Timings,
+    /// Where the replicas were after healing, if a fault changed the cluster's shape.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub placement: Option<FinalPlacement>,
+    /// How the run ended. None while it is going on, and for ever where growler was killed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub end: Option<RunEnd>,
+    /// The notes of `end`, each with its kind.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub typed_notes: Vec<Note>,
+    /// How well growler kept its pace in the main phase.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pacing: Option<Pacing>,
+    /// The tables and the noise of the workload `noisy-neighbour`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub neighbours: Option<Neighbours>,
+}
+
+/// What the history cannot tell about a run of `noisy-neighbour`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Neighbours {
+    /// What the keys of the noisy table begin with.
+    pub noisy_prefix: String,
+    /// When the noise began and ended, ns since the run began.
+    pub noise_ns: [u64; 2],
+    /// The requests per second that the noisy table was to get meanwhile.
+    pub noise_rate: u64,
+    /// The nodes of the quiet table's cell. Empty without cells.
+    pub quiet_nodes: Vec<String>,
+    /// The nodes of the noisy table's cell.
+    pub noisy_nodes: Vec<String>,
+}
+
+impl Neighbours {
+    pub(crate) fn is_noisy(&self, op: &Operation<'_>) -> bool {
+        matches!(&op.invocation.key, Some(Key::Text(name)) if name.starts_with(&self.noisy_prefix))
+    }
+}
+
+/// What the history cannot tell about the load: growler's own delays, and arrivals (`--rate`) that were never sent.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Pacing {
+    /// How late a periodic timer of growler's fired, ns, by percentile: `p50` to `max`.
+    delays_ns: BTreeMap<String, u64>,
+    /// About so many arrivals were waiting for a free client at the end.
+    pub backlog: u64,
+    /// How long the oldest of them had waited, ns.
+    pub backlog_age_ns: u64,
+    /// Arrivals for which the workload had no operation ready.
+    pub skipped: u64,
+    /// About so many arrivals were dropped because they were still waiting when a surge ended.
+    pub shed: u64,
+    /// As `delays_ns`, outside surges. Empty if there was none.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    calm_delays_ns: BTreeMap<String, u64>,
+}
+
+impl Pacing {
+    /// With the percentiles of these timer delays, ns.
+    #[must_use]
+    pub fn with_delays(mut delays_ns: Vec<u64>) -> Self {
+        delays_ns.sort_unstable();
+        let rank =
+            |metric: &Metric| Some((metric.name().to_owned(), percentile(&delays_ns, metric.permille()?)?));
+        Self { delays_ns: Metric::ALL.iter().filter_map(rank).collect(), ..Self::default() }
+    }
+
+    /// The same, with the percentiles of the timer delays outside surges, ns.
+    #[must_use]
+    pub fn with_calm_delays(self, delays_ns: Vec<u64>) -> Self {
+        Self { calm_delays_ns: Self::with_delays(delays_ns).delays_ns, ..self }
+    }
+
+    /// The delays outside surges, during which growler may well run late.
+    pub(crate) fn outside_surges(&self) -> Self {
+        let delays_ns = if self.calm_delays_ns.is_empty() { &self.delays_ns } else { &self.calm_delays_ns };
+        Self { delays_ns: delays_ns.clone(), ..Self::default() }
+    }
+
+    /// The timer's delay at the percentile of a latency metric; 0 for other metrics.
+    pub(crate) fn delay_ns(&self, metric: Metric) -> u64 {
+        self.delays_ns.get(metric.name()).copied().unwrap_or(0)
+    }
+}
+
+/// The system under test, as far as it may be told.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct SystemUnderTest {
+    /// One line for people: `bundled leader store, 3 nodes, 3 partitions, reads=index`.
+    pub description: String,
+    /// Endpoints, without credentials and queries.
+    pub endpoints: Vec<String>,
+}
+
+/// When what happened. Times are ns since the run began, but for `started`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Timings {
+    /// When the run began: UTC, RFC 3339.
+    pub started: String,
+    /// The phases, in order.
+    pub phases: Vec<Phase>,
+    /// One entry for each heal that left no fault in force.
+    pub recoveries: Vec<Recovery>,
+    /// When and why the load ended before its time, where a violation (`--fail-fast`) or a cap did that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stopped_early: Option<StoppedEarly>,
+}
+
+/// The end of a load before its time.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct StoppedEarly {
+    /// When, ns since the run began.
+    #[serde(deserialize_with = "timestamp::read")]
+    pub at_ns: u64,
+    /// Why, without a full stop.
+    pub reason: String,
+}
+
+/// One phase of the run: `set-up`, `warm-up`, `main`, `recovery`, `teardown`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct Phase {
+    /// Its name.
+    pub name: String,
+    /// Its start, ns since the run began.
+    #[serde(deserialize_with = "timestamp::read")]
+    pub start_ns: u64,
+    /// Its end, ns since the run began.
+    #[serde(deserialize_with = "timestamp::read")]
+    pub end_ns: u64,
+}
+
+/// How the system came back after a heal that left no fault in force.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct Recovery {
+    /// When the last fault was healed, ns since the run began.
+    #[serde(deserialize_with = "timestamp::read")]
+    pub healed_ns: u64,
+    /// When it had to serve again, ns since the run began.
+    #[serde(deserialize_with = "timestamp::read")]
+    pub deadline_ns: u64,
+    /// When every partition had served everything that was asked for (a write, and the reads that the workload
+    /// makes) through every node; null if it never did.
+    #[serde(default, deserialize_with = "timestamp::read")]
+    pub recovered_ns: Option<u64>,
+    /// When the next fault (or the user, or `--fail-fast`) ended the measurement, where that came first: then a missing
+    /// `recovered_ns` says nothing.
+    #[serde(default, deserialize_with = "timestamp::read", skip_serializing_if = "Option::is_none")]
+    pub cut_short_ns: Option<u64>,
+    /// The same for each node asked, each partition, and each sort of request.
+    #[serde(default)]
+    pub per: Vec<PartRecovery>,
+}
+
+impl Recovery {
+    /// Whether it came too late or never, within a run that lasted to its deadline.
+    #[must_use]
+    pub fn missed(&self) -> bool {
+        match (self.recovered_ns, self.cut_short_ns) {
+            (Some(recovered), _) => recovered > self.deadline_ns,
+            (None, Some(cut_short)) => cut_short > self.deadline_ns,
+            (None, None) => true,
+        }
+    }
+}
+
+/// The first time that a partition served a request of one sort through a node after a heal.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct PartRecovery {
+    /// The node asked.
+    pub node: String,
+    /// The partition.
+    pub partition: String,
+    /// What was asked for: `write`, `strong read` or `eventual read`.
+    #[serde(default = "write")]
+    pub asked: String,
+    /// When it was served, ns since the run began; null if it never was.
+    #[serde(default, deserialize_with = "timestamp::read")]
+    pub acked_ns: Option<u64>,
+}
+
+/// What was asked for before reads were asked for too.
+fn write() -> String {
+    "write".to_owned()
+}
+
+impl SystemUnderTest {
+    /// Describes a system. What endpoints carry of user names, passwords and queries is left out.
+    #[must_use]
+    pub fn new(description: impl Into<String>, endpoints: &[String]) -> Self {
+        Self {
+            description: description.into(),
+            endpoints: endpoints.iter().map(|e| without_secrets(e)).collect(),
+        }
+    }
+}
+
+impl TestFile {
+    /// The command that runs this test again, quoted for a POSIX shell.
+    #[must_use]
+    pub fn command_line(&self) -> String {
+        if self.command.is_empty() {
+            return format!("growler test --seed {}", self.seed);
+        }
+        rerun_line(&self.command)
+    }
+
+    /// Whether an external client carried out the operations, so that growler saw no requests or responses.
+    #[must_use]
+    pub fn has_external_client(&self) -> bool {
+        self.options.get("client").is_some_and(Value::is_string)
+    }
+
+    /// What the run's options allowed and expected.
+    #[must_use]
+    pub fn expectations(&self) -> Expectations {
+        Expectations { allow: self.values_of("allow"), expect: self.values_of("expect") }
+    }
+
+    /// The values of a repeatable option.
+    #[must_use]
+    pub fn values_of(&self, option: &str) -> Vec<String> {
+        match self.options.get(option) {
+            Some(Value::Array(names)) => names.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
+            Some(Value::String(name)) => vec![name.clone()],
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// Recorded arguments without those that belong to one invocation: where and how it wrote its output. The `--out` of a
+/// suite's run is inside the suite's directory, and `--resume` would continue the old suite.
+#[must_use]
+pub fn without_output(arguments: &[String]) -> Vec<String> {
+    let (mut kept, mut arguments) = (Vec::new(), arguments.iter());
+    while let Some(argument) = arguments.next() {
+        match argument.as_str() {
+            "--out" => _ = arguments.next(),
+            "--json" | "--resume" => {}
+            other if other.starts_with("--out=") => {}
+            _ => kept.push(argument.clone()),
+        }
+    }
+    kept
+}
+
+/// The command that repeats a recorded test, suite or audit in a new directory.
+pub(crate) fn rerun_line(arguments: &[String]) -> String {
+    command_line(&without_output(arguments))
+}
+
+/// `growler` with these arguments, quoted for a POSIX shell.
+#[must_use]
+pub fn command_line(arguments: &[String]) -> String {
+    let mut line = String::from("growler");
+    for argument in arguments {
+        line.push(' ');
+        line.push_str(&shell_quoted(argument));
+    }
+    line
+}
+
+/// Quotes where a POSIX shell would not take the word as it is.
+pub(crate) fn shell_quoted(word: &str) -> String {
+    let plain = |c: char| c.is_ascii_alphanumeric() || "-_=+./:,@%".contains(c);
+    if !word.is_empty() && word.chars().all(plain) {
+        word.to_owned()
+    } else {
+        format!("'{}'", word.replace('\'', "'\\''"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_command_line_survives_a_shell() {
+        let command = ["test", "--set", "note=it's $HOME", ""].map(String::from).to_vec();
+        let test = TestFile { command, ..TestFile::default() };
+        assert_eq!(test.command_line(), r"growler test --set 'note=it'\''s $HOME' ''");
+    }
+
+    #[test]
+    fn a_repeated_command_does_not_write_where_the_first_did() {
+        for (recorded, shown) in [
+            ("test --seed=1 --out=old/runs --json", "growler test --seed=1"),
+            ("suite s.toml --out old --resume --parallel 2", "growler suite s.toml --parallel 2"),
+        ] {
+            let command = recorded.split(' ').map(String::from).collect();
+            assert_eq!(TestFile { command, ..TestFile::default() }.command_line(), shown);
+        }
+    }
+
+    #[test]
+    fn a_file_of_another_version_is_read() {
+        let test: TestFile = serde_json::from_str(r#"{"seed": 7, "news": true}"#).unwrap();
+        assert_eq!(test.seed, 7);
+        assert_eq!(test.command_line(), "growler test --seed 7");
+    }
+}

@@ -1,0 +1,411 @@
+//! A counterexample in words: who did what, when, through which node, and what was broken meanwhile.
+//!
+//! Every sentence is about one operation of the history and carries its index, so that nothing is claimed
+//! that a reader cannot look up. What belongs to the proof is told whole, however long it is: who checks a sum or
+//! misses an element needs all of them. Only what helps beside it, and the labels of pictures, are cut to size.
+//! Summary and report tell the same story.
+
+mod purpose;
+
+use growler_checker::dynamodb::global_table::FINAL_READ;
+use growler_checker::dynamodb::restore::{BACKUP, RESTORE, Request, Source};
+use growler_checker::history::{Event, INDEX_READ, POLL, REPLICA_READ};
+use growler_checker::verdict::Anomaly;
+use serde_json::Value;
+
+use crate::plan::{FaultEntry, PlanFile};
+use crate::text::words::{counted_up, duration, join_and, seconds};
+use growler_checker::history::{Operation, Outcome};
+
+/// Characters of a value or a name in a label.
+const LABEL_CHARS_MAX: usize = 48;
+
+/// Characters of a value or a name in a sentence about an operation that is no part of the proof.
+const CONTEXT_CHARS_MAX: usize = 1_000;
+
+/// Operations of one anomaly that are told, if the proof alone has no more: context is not bounded.
+pub(crate) const STEPS_MAX: usize = 60;
+
+/// An anomaly told.
+#[derive(Debug)]
+pub(crate) struct Story<'a> {
+    /// The operations, in the order of their invocations.
+    pub(crate) steps: Vec<Step<'a>>,
+    /// Operations that are left out.
+    pub(crate) untold: usize,
+    /// The faults in force between the first invocation and the last completion.
+    pub(crate) faults: Vec<&'a FaultEntry>,
+    /// That interval, ns since the run began.
+    pub(crate) span: (u64, u64),
+}
+
+/// One operation of a story.
+#[derive(Debug)]
+pub(crate) struct Step<'a> {
+    /// The operation.
+    pub(crate) op: Operation<'a>,
+    /// Whether it belongs to the certificate, or only helps to see it.
+    pub(crate) proof: bool,
+}
+
+/// Tells an anomaly. `operations` are the history's, in order. `None` where it names no operation of it.
+pub(crate) fn tell<'a>(
+    anomaly: &Anomaly,
+    operations: &[Operation<'a>],
+    plan: Option<&'a PlanFile>,
+    run_end_ns: u64,
+) -> Option<Story<'a>> {
+    let find = |index: &u64| {
+        operations.binary_search_by_key(index, |op| op.invocation.index).ok().map(|at| operations[at])
+    };
+    let context = anomaly.context.iter().filter(|index| !anomaly.ops.contains(index));
+    let all = anomaly.ops.iter().map(|i| (i, true)).chain(context.map(|i| (i, false)));
+    let mut steps: Vec<_> = all.filter_map(|(i, proof)| Some(Step { op: find(i)?, proof })).collect();
+    let told = steps.iter().filter(|step| step.proof).count().max(STEPS_MAX);
+    let untold = steps.len().saturating_sub(told);
+    steps.truncate(told);
+    steps.sort_by_key(|step| step.op.invocation.index);
+    let from = steps.iter().map(|s| s.op.start_ns()).min()?;
+    let to = steps.iter().map(|s| s.op.end_ns().unwrap_or(s.op.start_ns())).max()?;
+    let faults = plan.into_iter().flat_map(|plan| &plan.faults);
+    let faults = faults.filter(|fault| fault.overlaps(from, to, run_end_ns)).collect();
+    Some(Story { steps, untold, faults, span: (from, to) })
+}
+
+impl Story<'_> {
+    /// What a step outside the proof is there for: `wrote what 46397 read`. None for a step of the proof.
+    pub(crate) fn purpose(&self, step: &Step<'_>) -> Option<String> {
+        let (proof, context): (Vec<_>, Vec<_>) = self.steps.iter().partition(|other| other.proof);
+        let others = proof.into_iter().chain(context).map(|other| &other.op);
+        let others = others.filter(|other| other.invocation.index != step.op.invocation.index);
+        (!step.proof).then(|| purpose::of(&step.op, others))
+    }
+}
+
+impl Step<'_> {
+    /// When it began.
+    pub(crate) fn time(&self) -> String {
+        seconds(self.op.start_ns())
+    }
+
+    /// `client 4 wrote 17 to k7 through n1: ok after 3.1 ms`.
+    pub(crate) fn sentence(&self) -> String {
+        let room = Room(if self.proof { usize::MAX } else { CONTEXT_CHARS_MAX });
+        let op = &self.op;
+        let who = op.invocation.session().map_or_else(|| "someone".to_owned(), |s| format!("client {s}"));
+        let through = op.node().map(|n| format!(" through {n}")).unwrap_or_default();
+        let region = op.invocation.extra().region.as_ref().map(|r| format!(" in {r}")).unwrap_or_default();
+        format!("{who} {}{through}{region}: {}", room.action(op), room.ending(op))
+    }
+}
+
+/// `write 17`, `read → 12`, `cas 3 → 5`: what a bar in a picture says.
+pub(crate) fn label(op: &Operation<'_>) -> String {
+    let argument = &*op.invocation.value;
+    let pair = argument.as_array().filter(|pair| pair.len() == 2);
+    match (op.invocation.f.as_str(), pair) {
+        ("write", _) if argument.is_null() => "delete".to_owned(),
+        ("cas", Some(pair)) => format!("cas {} → {}", brief(&pair[0]), brief(&pair[1])),
+        ("read" | FINAL_READ, _) => format!("read {}", read_value(op).map_or_else(|| "?".to_owned(), brief)),
+        (REPLICA_READ, _) => format!("holds {}", read_value(op).map_or_else(|| "?".to_owned(), brief)),
+        (RESTORE, _) => format!("restore {}", source(argument)),
+        (POLL, _) => "poll".to_owned(),
+        (INDEX_READ, _) => clipped(&format!("read {}", op.via().unwrap_or("index"))),
+        ("transfer", _) if transfer(argument).is_some() => {
+            let (amount, from, to) = transfer(argument).unwrap_or_default();
+            clipped(&format!("move {amount}: {from} → {to}"))
+        }
+        (f, _) => {
+            let value = op.completion.filter(|_| op.outcome() == Outcome::Ok).map_or(argument, |e| &e.value);
+            let value = if value.is_null() { String::new() } else { format!(" {}", brief(value)) };
+            format!("{}{value}", clipped(f))
+        }
+    }
+}
+
+/// What a restore asked for: `backup 3`, `the table as of 4.100 s`.
+fn source(argument: &Value) -> String {
+    match Request::from_value(argument).map(|request| request.source) {
+        Some(Source::Backup(id)) => format!("backup {id}"),
+        Some(Source::Time(time)) => format!("the table as of {}", seconds(time)),
+        None => brief(argument),
+    }
+}
+
+/// A value in a few letters: of balances their total, of a long list how long it is.
+fn brief(value: &Value) -> String {
+    if value.is_null() {
+        return "nothing".to_owned();
+    }
+    let text = value.to_string();
+    match value {
+        _ if total(value).is_some() => format!("a total of {}", total(value).unwrap_or_default()),
+        Value::Array(items) if text.chars().count() > LABEL_CHARS_MAX => format!("{} elements", items.len()),
+        _ => clipped(&text),
+    }
+}
+
+fn length(list: &Value) -> usize {
+    list.as_array().map_or(0, Vec::len)
+}
+
+/// The sum of balances, by account.
+fn total(value: &Value) -> Option<i128> {
+    let balances = value.as_object().filter(|balances| !balances.is_empty())?;
+    balances.values().map(|balance| balance.as_i64().map(i128::from)).sum()
+}
+
+/// The total that a read of a bank found. A read with a key found the attributes of one item, which have no total.
+fn total_read(op: &Operation<'_>, end: &Event) -> Option<i128> {
+    total(&end.value).filter(|_| op.invocation.key.is_none())
+}
+
+/// How much a transfer moves, from where to where.
+fn transfer(value: &Value) -> Option<(i64, &str, &str)> {
+    Some((value.get("amount")?.as_i64()?, value.get("from")?.as_str()?, value.get("to")?.as_str()?))
+}
+
+/// How many characters of each value and name a sentence has room for.
+#[derive(Clone, Copy)]
+struct Room(usize);
+
+impl Room {
+    /// What it tried to do.
+    fn action(self, op: &Operation<'_>) -> String {
+        let key = op.invocation.key.as_ref().map(|key| clip(&key.to_string(), self.0));
+        let on = |preposition: &str| key.as_ref().map(|k| format!("{preposition}{k}")).unwrap_or_default();
+        let argument = &*op.invocation.value;
+        match (op.invocation.f.as_str(), argument) {
+            ("write", Value::Null) => format!("deleted{}", on(" ")),
+            ("write", value) => format!("wrote {}{}", self.value(value), on(" to ")),
+            ("read" | FINAL_READ, _) => format!("read{}", on(" ")),
+            (BACKUP, id) => format!("took backup {}", self.value(id)),
+            (RESTORE, request) => format!("restored {}", source(request)),
+            (POLL, _) => "polled the stream".to_owned(),
+            (INDEX_READ, _) => format!("read index{}", on(" ")),
+            ("add", value) => format!("added {}{}", self.value(value), on(" to ")),
+            ("remove", value) => format!("removed {}{}", self.value(value), on(" from ")),
+            (REPLICA_READ, _) => format!("read the replica{}", on(" of ")),
+            ("cas", Value::Array(pair)) if pair.len() == 2 => {
+                format!("set{} from {} to {}", on(" "), self.present(&pair[0]), self.present(&pair[1]))
+            }
+            ("transfer", value) if transfer(value).is_some() => {
+                let (amount, from, to) = transfer(value).unwrap_or_default();
+                format!("moved {amount} from {} to {}", clip(from, self.0), clip(to, self.0))
+            }
+            (f, Value::Null) => format!("did {}{}", clip(f, self.0), on(" on ")),
+            (f, value) => format!("did {} {}{}", clip(f, self.0), self.value(value), on(" on ")),
+        }
+    }
+
+    /// What came of it.
+    fn ending(self, op: &Operation<'_>) -> String {
+        let Some(end) = op.completion else {
+            return "no response, so it may have been applied".to_owned();
+        };
+        let after =
+            op.end_ns().map(|ns| format!(" after {}", duration(ns - op.start_ns()))).unwrap_or_default();
+        let error = end.error_name().map(|name| format!(" ({})", clip(name, self.0))).unwrap_or_default();
+        match op.outcome() {
+            Outcome::Ok => {
+                let balances = total_read(op, end).map(|_| format!(": {}", self.value(&end.value)));
+                let (result, replaced) = (self.result(op, end), self.replaced(end));
+                format!("{result}{after}{replaced}{}", balances.unwrap_or_default())
+            }
+            Outcome::Fail if op.condition_failed() => match &end.observed {
+                Some(value) => format!("rejected{after}, because the value was {}", self.present(value)),
+                None => format!("rejected{after}, because the condition was false"),
+            },
+            Outcome::Fail => format!("failed{error}{after}: definitely not applied"),
+            Outcome::Info => format!("indeterminate{error}{after}: it may or may not have been applied"),
+        }
+    }
+
+    fn result(self, op: &Operation<'_>, end: &Event) -> String {
+        match op.invocation.f.as_str() {
+            "read" | FINAL_READ | REPLICA_READ => match total_read(op, end) {
+                Some(total) => format!("found a total of {total}"),
+                None => format!("found {}", self.present(&end.value)),
+            },
+            RESTORE => format!("{} items", length(&end.value[0]["items"])),
+            POLL => format!("{} records", length(&end.value)),
+            INDEX_READ => {
+                let pages = end.value.as_array().into_iter().flatten();
+                format!("{} entries", pages.map(length).sum::<usize>())
+            }
+            "write" | "cas" | "add" | "remove" => "ok".to_owned(),
+            _ if end.value != op.invocation.value => format!("ok, {},", self.value(&end.value)),
+            _ => "ok".to_owned(),
+        }
+    }
+
+    fn replaced(self, end: &Event) -> String {
+        end.observed.as_ref().map(|old| format!(", replacing {}", self.present(old))).unwrap_or_default()
+    }
+
+    /// A value where null means absence.
+    fn present(self, value: &Value) -> String {
+        if value.is_null() { "nothing".to_owned() } else { self.value(value) }
+    }
+
+    /// A value as JSON, with room for a line to break between the items of a list; balances as people list them.
+    fn value(self, value: &Value) -> String {
+        let text = match value {
+            Value::Array(items) => {
+                format!("[{}]", items.iter().map(Value::to_string).collect::<Vec<_>>().join(", "))
+            }
+            Value::Object(balances) if total(value).is_some() => {
+                let mut balances: Vec<_> = balances.iter().collect();
+                balances.sort_by(|(a, _), (b, _)| counted_up(a).cmp(&counted_up(b)));
+                balances
+                    .into_iter()
+                    .map(|(name, n)| format!("{name}\u{a0}{n}"))
+                    .collect::<Vec<_>>()
+                    .join(", ")
+            }
+            other => other.to_string(),
+        };
+        clip(&text, self.0)
+    }
+}
+
+fn read_value<'a>(op: &Operation<'a>) -> Option<&'a Value> {
+    op.completion.filter(|_| op.outcome() == Outcome::Ok).map(|end| &*end.value)
+}
+
+/// A text, cut to the length of a label.
+pub(crate) fn clipped(text: &str) -> String {
+    clip(text, LABEL_CHARS_MAX)
+}
+
+/// A text of at most so many characters, and a sign where there were more.
+pub(crate) fn clip(text: &str, chars_max: usize) -> String {
+    match text.char_indices().nth(chars_max) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+/// `partition of n1 (client links only), from 11.400 s to 14.000 s`.
+pub(crate) fn fault_sentence(fault: &FaultEntry, run_end_ns: u64) -> String {
+    let of = if fault.targets.is_empty() {
+        String::new()
+    } else {
+        format!(" of {}", join_and(&fault.targets, "and"))
+    };
+    let window = fault.window(run_end_ns);
+    let when = window.map(|(from, to)| format!(", from {} to {}", seconds(from), seconds(to)));
+    format!("{}{of}{}{}", fault.name(), fault.reach(), when.unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use growler_checker::history::{EventType, Process};
+    use serde_json::json;
+
+    use super::*;
+
+    fn told(f: &str, value: &Value, kind: EventType, change: impl Fn(&mut Event)) -> (String, String) {
+        let mut invoke = Event::new(Process::Client(4), EventType::Invoke, f, value.clone());
+        invoke.key = Some("k7".into());
+        invoke.node = Some("n1".into());
+        let mut complete = Event { kind, time: 3_100_000, ..invoke.clone() };
+        change(&mut complete);
+        let op =
+            Operation { index: 0, call: 0, ret: Some(1), invocation: &invoke, completion: Some(&complete) };
+        (Step { op, proof: true }.sentence(), label(&op))
+    }
+
+    #[test]
+    fn operations_are_told_in_plain_words() {
+        let plain = |_: &mut Event| ();
+        let found = |value: Value| move |e: &mut Event| e.value = value.clone().into();
+        let cases = [
+            (
+                told("write", &json!(17), EventType::Ok, |e| e.observed = Some(json!(9).into())),
+                "client 4 wrote 17 to k7 through n1: ok after 3.10 ms, replacing 9",
+                "write 17",
+            ),
+            (
+                told("write", &Value::Null, EventType::Info, |e| {
+                    e.error = Some(json!(["timeout", 1]).into());
+                }),
+                "client 4 deleted k7 through n1: indeterminate (timeout) after 3.10 ms: it may or may not \
+                 have been applied",
+                "delete",
+            ),
+            (
+                told("read", &Value::Null, EventType::Ok, found(json!("x"))),
+                "client 4 read k7 through n1: found \"x\" after 3.10 ms",
+                "read \"x\"",
+            ),
+            (
+                told("read", &Value::Null, EventType::Ok, plain),
+                "client 4 read k7 through n1: found nothing after 3.10 ms",
+                "read nothing",
+            ),
+            (
+                told("cas", &json!([1, null]), EventType::Fail, |e| e.observed = Some(json!(2).into())),
+                "client 4 set k7 from 1 to nothing through n1: rejected after 3.10 ms, because the value was 2",
+                "cas 1 → nothing",
+            ),
+            (
+                told("add", &json!(5), EventType::Ok, plain),
+                "client 4 added 5 to k7 through n1: ok after 3.10 ms",
+                "add 5",
+            ),
+            (
+                told(REPLICA_READ, &Value::Null, EventType::Ok, plain),
+                "client 4 read the replica of k7 through n1: found nothing after 3.10 ms",
+                "holds nothing",
+            ),
+            (
+                told("txn", &json!([["r", 1, null]]), EventType::Ok, found(json!([["r", 1, 5]]))),
+                "client 4 did txn [[\"r\",1,null]] on k7 through n1: ok, [[\"r\",1,5]], after 3.10 ms",
+                "txn [[\"r\",1,5]]",
+            ),
+        ];
+        for ((sentence, label), expected_sentence, expected_label) in cases {
+            assert_eq!((sentence.as_str(), label.as_str()), (expected_sentence, expected_label));
+        }
+    }
+
+    #[test]
+    fn a_long_label_is_clipped_between_letters() {
+        assert_eq!(clipped(&"é".repeat(100)).chars().count(), LABEL_CHARS_MAX + 1);
+    }
+
+    #[test]
+    fn a_story_names_the_faults_of_its_time_only() {
+        let plan: PlanFile = serde_json::from_value(json!({"faults": [
+            {"fault": "kill", "targets": ["n1"], "actual": [0, 4], "outcome": "installed"},
+            {"fault": "pause", "targets": ["n1", "n2"], "actual": [8, 1_500_000_000], "outcome": "installed"},
+            {"fault": "clock", "planned": [5, 9], "outcome": "skipped"},
+        ]}))
+        .unwrap();
+        let event = |index, kind, time| Event {
+            index,
+            time,
+            ..Event::new(Process::Client(0), kind, "read", Value::Null)
+        };
+        let events = [event(3, EventType::Invoke, 5), event(4, EventType::Ok, 9)];
+        let anomaly = |ops: &[u64]| Anomaly {
+            kind: "stale-read".to_owned(),
+            key: None,
+            ops: ops.to_vec(),
+            context: vec![3, 77],
+            explanation: String::new(),
+            cycle: Vec::new(),
+            irreducible: true,
+            dropped: Vec::new(),
+            dependencies: Vec::new(),
+        };
+        let operations = growler_checker::history::pair(&events).unwrap();
+        let story = tell(&anomaly(&[3]), &operations, Some(&plan), 100).unwrap();
+        assert_eq!((story.steps.len(), story.steps[0].proof, story.span), (1, true, (5, 9)));
+        let faults: Vec<_> = story.faults.iter().map(|f| fault_sentence(f, 100)).collect();
+        assert_eq!(faults, ["pause of n1 and n2, from 0.000 s to 1.500 s"]);
+        let story = tell(&anomaly(&[]), &operations, None, 100).unwrap();
+        assert!(!story.steps[0].proof);
+    }
+}

@@ -1,0 +1,25 @@
+//! All that is made of a finished run for people and for CI, from one reading of it.
+
+use std::path::Path;
+
+use growler_checker::history::History;
+
+use crate::files::contents::{Contents, ReportError};
+use crate::files::run::RunFolder;
+use crate::render::{junit, summary};
+use crate::report;
+
+/// Writes `junit.xml`, `summary.md` and `index.html` of a run with this history, and appends the summary to
+/// `step_summary`, the file that `GITHUB_STEP_SUMMARY` names. One that fails keeps no other from being written.
+#[must_use]
+pub fn show(run: &RunFolder, history: &History<'_>, step_summary: Option<&Path>) -> Vec<ReportError> {
+    let mut failures: Vec<_> = junit::write(run).err().into_iter().collect();
+    match Contents::read(run, history, Vec::new()) {
+        Ok(contents) => {
+            failures.extend(summary::write_from(&contents, run, step_summary).err());
+            failures.extend(report::build_from(&contents, run).err());
+        }
+        Err(e) => failures.push(e),
+    }
+    failures
+}

@@ -1,0 +1,186 @@
+//! The verdict as JUnit's XML, which every CI shows.
+//!
+//! A suite is the run, a case a check on the workload. A refuted promise is a `failure`; what kept growler
+//! from an answer, or the answer from a meaning, is an `error`, and its type is the verdict. What was not done
+//! is `skipped`. Whatever is no pass makes at least one case red, so that a CI which looks at this file alone
+//! cannot be greener than the exit code. What is told holds keys and values, so each line of it is made [`visible()`].
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use growler_checker::anomaly::SLO_MISSED;
+use growler_checker::anomaly::admits;
+use growler_checker::finding::Severity;
+use growler_checker::verdict::{CheckResult, Validity};
+use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
+
+use crate::files::contents::{ReportError, results_of};
+use crate::files::run::RunFolder;
+use crate::files::test_file::TestFile;
+use crate::text::visible::visible;
+use crate::verdict::figures::{CHECK, Evaluation, Status};
+use crate::verdict::{Expectations, Results, Verdict, total_of};
+
+/// Anomalies of a check whose explanations are told.
+const TOLD_MAX: usize = 5;
+
+/// Writes `junit.xml` from `results.json` and `test.json`.
+///
+/// # Errors
+/// [`ReportError`] when there is no verdict, or a file cannot be read or written.
+pub fn write(run: &RunFolder) -> Result<(), ReportError> {
+    let results = results_of(run)?;
+    let test = run.read_json(&run.test_json())?.unwrap_or_default();
+    let xml = render(&results, &test)?;
+    Ok(run.write_bytes(&run.junit_xml(), xml.as_bytes())?)
+}
+
+/// The file's text. Characters that XML does not know are left out.
+///
+/// # Errors
+/// [`ReportError::Render`] on a defect of the XML writer.
+pub fn render(results: &Results, test: &TestFile) -> Result<String, ReportError> {
+    let subject = if test.workload.is_empty() { "history" } else { &test.workload };
+    let mut suite = TestSuite::new(if test.name.is_empty() { subject } else { &test.name });
+    for (name, value) in properties(results, test) {
+        suite.add_property(Property::new(name, visible(&value).as_ref()));
+    }
+    let expectations = test.expectations();
+    let cut_short = results.applies(Verdict::Interrupted);
+    let mut red = false;
+    for (name, check) in results.checks.iter().filter(|(name, _)| *name != CHECK) {
+        let status = match not_done(name, check, cut_short) {
+            Some(why) => skipped(why),
+            None => status(results, name, check, &expectations),
+        };
+        red |= matches!(status, TestCaseStatus::NonSuccess { .. });
+        let mut case = TestCase::new(format!("{name} × {subject}"), status);
+        case.set_classname(format!("growler.{subject}"));
+        if check.valid == Validity::Invalid && matches!(case.status, TestCaseStatus::Success { .. }) {
+            case.set_system_out(format!("allowed or expected:\n{}", text(&explanations(results, check))));
+        }
+        suite.add_test_case(case);
+    }
+    for evaluation in &results.objectives {
+        let status = objective_status(evaluation, &expectations);
+        red |= matches!(status, TestCaseStatus::NonSuccess { kind: NonSuccessKind::Failure, .. });
+        let mut case = TestCase::new(format!("{} × {subject}", visible(&evaluation.objective)), status);
+        case.set_classname(format!("growler.{subject}"));
+        case.set_system_out(format!("{}: {}", evaluation.status.name(), visible(&evaluation.explanation)));
+        suite.add_test_case(case);
+    }
+    let mut whole = TestCase::new(format!("run × {subject}"), whole_status(results, red));
+    whole.set_classname(format!("growler.{subject}"));
+    if let Some(end_ns) = test.timings.phases.iter().map(|phase| phase.end_ns).max() {
+        whole.set_time(Duration::from_nanos(end_ns));
+        suite.set_time(Duration::from_nanos(end_ns));
+    }
+    suite.add_test_case(whole);
+    if !test.timings.started.is_empty() {
+        suite.extra.insert("timestamp".into(), test.timings.started.as_str().into());
+    }
+
+    let mut report = Report::new("growler");
+    report.add_test_suite(suite);
+    report.to_string().map_err(|e| ReportError::Render { what: "junit.xml", reason: e.to_string() })
+}
+
+fn properties(results: &Results, test: &TestFile) -> Vec<(&'static str, String)> {
+    let mut properties = vec![("verdict", results.verdict.to_string())];
+    if let Some(seed) = results.seed {
+        properties.push(("seed", seed.to_string()));
+    }
+    if let Some(run) = &results.run {
+        properties.push(("plan", format!("{run}/plan.json")));
+        properties.push(("report", format!("{run}/index.html")));
+        properties.push(("again", test.command_line()));
+    }
+    properties.extend(results.notes.iter().map(|note| ("note", note.clone())));
+    properties
+}
+
+/// Why a check gave no answer, where it was not carried out.
+fn not_done<'c>(name: &str, check: &'c CheckResult, cut_short: bool) -> Option<&'c str> {
+    match (name, check.valid) {
+        ("recovery", Validity::Valid) if cut_short => {
+            Some("the run was cut short before the last heal was measured")
+        }
+        (_, Validity::Unknown) if cut_short => Some("the run was cut short before it was checked"),
+        _ => check.unchecked(),
+    }
+}
+
+fn skipped(why: &str) -> TestCaseStatus {
+    let mut status = TestCaseStatus::skipped();
+    status.set_message(why);
+    status
+}
+
+fn status(results: &Results, name: &str, check: &CheckResult, expectations: &Expectations) -> TestCaseStatus {
+    let found = results.findings_of(name);
+    let forbidden = found.iter().filter(|finding| !expectations.permit_finding(finding, &admits));
+    let worst =
+        forbidden.min_by_key(|finding| Reverse(Severity::of(finding.name()))).map(|finding| &finding.anomaly);
+    match check.valid {
+        Validity::Invalid if worst.is_some() || check.anomalies.is_empty() => {
+            let kind = worst.map_or("violation", |a| &a.kind);
+            let message = worst.map_or("the check failed", |a| &a.explanation);
+            red(NonSuccessKind::Failure, kind, message, &explanations(results, check))
+        }
+        _ if !check.unknown.is_empty() || check.valid == Validity::Unknown => {
+            red(NonSuccessKind::Error, "unknown", "the check could not decide", &check.unknown)
+        }
+        _ => TestCaseStatus::success(),
+    }
+}
+
+fn objective_status(evaluation: &Evaluation, expectations: &Expectations) -> TestCaseStatus {
+    let (kind, name) = match evaluation.status {
+        Status::Missed if !expectations.permit(SLO_MISSED, &admits) => (NonSuccessKind::Failure, SLO_MISSED),
+        Status::Undecided => (NonSuccessKind::Error, Verdict::Vacuous.name()),
+        Status::Met | Status::Missed => return TestCaseStatus::success(),
+    };
+    red(kind, name, &evaluation.explanation, std::slice::from_ref(&evaluation.explanation))
+}
+
+/// The case of the run itself: red for what no single check says.
+fn whole_status(results: &Results, told: bool) -> TestCaseStatus {
+    let kind = match results.verdict {
+        Verdict::Pass => return TestCaseStatus::success(),
+        Verdict::Violation if told => return TestCaseStatus::success(),
+        Verdict::Violation => NonSuccessKind::Failure,
+        Verdict::Vacuous
+        | Verdict::Unknown
+        | Verdict::Environment
+        | Verdict::Interrupted
+        | Verdict::Usage
+        | Verdict::Internal => NonSuccessKind::Error,
+    };
+    let first = results.reasons.first().map_or("", String::as_str);
+    red(kind, results.verdict.name(), first, &results.reasons)
+}
+
+/// A red case. Its description has a line for each of `lines`.
+pub(crate) fn red(kind: NonSuccessKind, type_name: &str, message: &str, lines: &[String]) -> TestCaseStatus {
+    let mut status = TestCaseStatus::non_success(kind);
+    status.set_type(type_name).set_message(visible(message).as_ref()).set_description(text(lines));
+    status
+}
+
+/// One line of each.
+pub(crate) fn text(lines: &[String]) -> String {
+    lines.iter().map(|line| visible(line)).collect::<Vec<_>>().join("\n")
+}
+
+fn explanations(results: &Results, check: &CheckResult) -> Vec<String> {
+    let mut lines: Vec<String> = results
+        .worth_telling(check)
+        .iter()
+        .take(TOLD_MAX)
+        .map(|a| format!("{}: {}", a.kind, a.explanation))
+        .collect();
+    if let more @ 1.. = total_of(check) - lines.len() as u64 {
+        lines.push(format!("and {more} more"));
+    }
+    lines
+}

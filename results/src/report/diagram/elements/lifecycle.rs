@@ -1,0 +1,96 @@
+//! The life of a wrong element: its writes, the last read that was right, the first that was wrong, and the faults in between.
+
+use growler_checker::history::{Operation, Outcome};
+use serde::Serialize;
+
+use super::expectation::{Element, Expected, asked, returned};
+use crate::files::contents::Contents;
+use crate::narrative::{clip, fault_sentence};
+use crate::report::diagram::range::quote::{Quote, may_affect, precedes};
+use crate::text::visible::visible;
+
+const WRITES_MAX: usize = 2;
+const FAULTS_MAX: usize = 2;
+const FAULT_CHARS_MAX: usize = 120;
+
+#[derive(Debug, Serialize)]
+pub(super) struct Step {
+    what: String,
+    op: Option<Quote>,
+    /// `right`, `wrong` or `fault`.
+    class: &'static str,
+}
+
+/// The steps in the order of time. There are none for an element without an operation that decides it.
+pub(super) fn steps(
+    contents: &Contents<'_>,
+    of_key: &[&Operation<'_>],
+    element: &Element<'_>,
+    read: &Operation<'_>,
+) -> Vec<Step> {
+    let (cause, is_expected, words) = match (element.expected, element.count) {
+        (Expected::Present(op), 0) => {
+            (op, true, ["Last seen", "First missed", "Still missing", "Seen later"])
+        }
+        (Expected::Absent(op), 1) => {
+            (op, false, ["Last seen absent", "First returned", "Still returned", "Absent later"])
+        }
+        _ => return Vec::new(),
+    };
+    // Whether a read that asked for the element is right about it.
+    let is_right = |op: &Operation<'_>| {
+        let has = returned(op)?.contains(element.value);
+        asked(op).is_none_or(|asked| asked.contains(element.value)).then_some(has == is_expected)
+    };
+    let between = |from: usize| of_key.iter().copied().filter(move |op| (from..read.call).contains(&op.call));
+    let last_right = between(cause.call).rfind(|op| is_right(op) == Some(true));
+    let mut since = between(last_right.unwrap_or(&cause).call).filter(|op| precedes(&cause, op));
+    let first_wrong = since.find(|op| is_right(op) == Some(false)).unwrap_or(read);
+    let right_again = of_key.iter().copied().find(|op| op.call > read.call && is_right(op) == Some(true));
+
+    let writes = element.writes.iter().rev().filter(|op| may_affect(op, read)).take(WRITES_MAX);
+    let mut ops: Vec<_> = writes.map(|op| (op, write_words(op), "right")).collect();
+    ops.extend(last_right.map(|op| (op, words[0], "right")));
+    ops.push((first_wrong, words[1], "wrong"));
+    ops.extend((first_wrong.call != read.call).then_some((read, words[2], "wrong")));
+    ops.extend(right_again.map(|op| (op, words[3], "right")));
+    ops.sort_by_key(|(op, ..)| op.call);
+    let step = |(op, what, class): (&Operation<'_>, &str, _)| {
+        (op.start_ns(), Step { what: what.to_owned(), op: Some(Quote::of(op)), class })
+    };
+    let mut steps: Vec<_> = ops.into_iter().map(step).collect();
+    for (start, what) in faults(contents, cause.start_ns(), first_wrong.end_ns().unwrap_or(0)) {
+        let at = steps.iter().position(|step| step.0 > start).unwrap_or(steps.len());
+        steps.insert(at, (start, Step { what, op: None, class: "fault" }));
+    }
+    steps.into_iter().map(|(_, step)| step).collect()
+}
+
+fn write_words(write: &Operation<'_>) -> &'static str {
+    match (write.f(), write.outcome()) {
+        ("add", Outcome::Ok) => "Added, acknowledged",
+        ("add", _) => "Add indeterminate",
+        (_, Outcome::Ok) => "Removed, acknowledged",
+        _ => "Remove indeterminate",
+    }
+}
+
+/// The last faults that were active in an interval, each with its start, and a count of the earlier ones.
+fn faults(contents: &Contents<'_>, from_ns: u64, to_ns: u64) -> Vec<(u64, String)> {
+    let Some(plan) = &contents.plan else { return Vec::new() };
+    let run_ns = contents.end_ns();
+    let active = plan.faults.iter().filter(|fault| fault.overlaps(from_ns, to_ns, run_ns));
+    let mut faults: Vec<_> = active
+        .filter_map(|fault| {
+            let words = visible(&clip(&fault_sentence(fault, run_ns), FAULT_CHARS_MAX)).into_owned();
+            Some((fault.window(run_ns)?.0, words))
+        })
+        .collect();
+    faults.sort();
+    if faults.len() > FAULTS_MAX + 1 {
+        let earlier = faults.len() - FAULTS_MAX;
+        faults.drain(1..earlier);
+        faults[0].1 = format!("{earlier} earlier faults");
+    }
+    faults
+}

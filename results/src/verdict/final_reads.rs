@@ -1,0 +1,202 @@
+//! Which keys were read to the end, and which nobody knows the end of.
+//!
+//! The final reads show what the system kept. Where none of a key was answered, whatever was lost of it last
+//! cannot have shown: the key is *not judged to the end*. A few such keys are told. Where they are more than
+//! one in twenty the run proves nothing, and where the system is one that growler broke and healed itself, it
+//! has not recovered.
+
+use std::collections::BTreeMap;
+
+use growler_checker::dynamodb::global_table::FINAL_READ;
+use growler_checker::history::{Key, Operation, Outcome, POLL, REPLICA_READ, TRANSACTION, objects_of};
+use serde::{Deserialize, Serialize};
+
+use crate::text::words::count;
+
+/// One key in so many may be without a final answer.
+const ONE_IN: u64 = 20;
+
+/// What is known of the end of the keys that were written.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Ending {
+    /// Keys of which a write took effect, or may have.
+    pub keys: u64,
+    /// Those of which a final read was asked for, and none answered.
+    pub unanswered: u64,
+    /// Those of which none was asked for.
+    pub unasked: u64,
+    /// The first of both sorts.
+    pub first: Option<String>,
+    /// Whether the system is one that growler runs and heals, and had the time to answer.
+    pub ours: bool,
+}
+
+/// What the final reads of one key came to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Look {
+    Unasked,
+    Unanswered,
+    Answered,
+}
+
+/// What is written and read.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Object<'h> {
+    /// What stands under a key; without one, what the whole history is about.
+    Key(Option<&'h Key>),
+    /// An object of a transaction's steps.
+    OfSteps(String),
+}
+
+/// What an operation is about, and whether it writes to it.
+fn touched<'h>(operation: &Operation<'h>) -> Vec<(Object<'h>, bool)> {
+    match operation.f() {
+        TRANSACTION => {
+            let objects = objects_of(operation.argument());
+            objects.map(|(name, is_written)| (Object::OfSteps(name), is_written)).collect()
+        }
+        _ if operation.is_on_index() => Vec::new(),
+        f => vec![(Object::Key(operation.key()), !matches!(f, "read" | FINAL_READ | REPLICA_READ | POLL))],
+    }
+}
+
+impl Ending {
+    /// The end of a history whose final reads began at `from_ns`.
+    #[must_use]
+    pub fn of(operations: &[Operation<'_>], from_ns: u64, ours: bool) -> Self {
+        let mut keys: BTreeMap<Object<'_>, Look> = BTreeMap::new();
+        for operation in operations.iter().filter(|operation| operation.outcome() != Outcome::Fail) {
+            let written = touched(operation).into_iter().filter(|(_, is_written)| *is_written);
+            keys.extend(written.map(|(object, _)| (object, Look::Unasked)));
+        }
+        for operation in operations.iter().filter(|operation| operation.invocation.time >= from_ns) {
+            let answered = operation.outcome() == Outcome::Ok;
+            let mark = |look: &mut Look| {
+                *look = if answered || *look == Look::Answered { Look::Answered } else { Look::Unanswered };
+            };
+            // A poll reads the changes of every key.
+            if operation.f() == POLL {
+                keys.values_mut().for_each(mark);
+            }
+            for (object, _) in touched(operation).into_iter().filter(|(_, is_written)| !is_written) {
+                keys.get_mut(&object).into_iter().for_each(mark);
+            }
+        }
+        // Of a lock, say, there is nothing to read.
+        let is_read =
+            |operation: &Operation<'_>| touched(operation).iter().any(|(_, is_written)| !is_written);
+        if !operations.iter().any(is_read) {
+            keys.clear();
+        }
+        let number = |sort: Look| keys.values().filter(|look| **look == sort).count() as u64;
+        let name = |object: &Object<'_>| match object {
+            Object::Key(None) => "the object".to_owned(),
+            Object::Key(Some(key)) => key.to_string(),
+            Object::OfSteps(name) => name.clone(),
+        };
+        Self {
+            keys: keys.len() as u64,
+            unanswered: number(Look::Unanswered),
+            unasked: number(Look::Unasked),
+            first: keys.iter().find(|(_, look)| **look != Look::Answered).map(|(key, _)| name(key)),
+            ours,
+        }
+    }
+
+    /// Whether so many keys are not judged to the end that the run proves nothing.
+    pub(super) fn is_open(&self) -> bool {
+        (self.unanswered + self.unasked) * ONE_IN > self.keys
+    }
+
+    /// Whether the system is to blame for that: it was asked, and it is one that growler itself healed.
+    pub(super) fn is_not_recovered(&self) -> bool {
+        self.ours && self.unanswered * ONE_IN > self.keys
+    }
+
+    /// How many keys are not judged to the end, and why; none where all are.
+    pub(super) fn sentence(&self) -> Option<String> {
+        let first = self.first.as_ref()?;
+        let of = format!("of {} keys that were written", count(self.keys));
+        let why = match (self.unanswered, self.unasked) {
+            (unanswered, 0) => format!("no final read of {} {of} succeeded", count(unanswered)),
+            (0, unasked) => format!("no final read of {} {of} was attempted", count(unasked)),
+            (unanswered, unasked) => format!(
+                "for {} {of} no final read succeeded, and for {} none was attempted",
+                count(unanswered),
+                count(unasked)
+            ),
+        };
+        Some(format!("{why} (including {first}): the final state of these keys is unchecked"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use growler_checker::history::{Event, EventType, Process, pair};
+    use serde_json::Value;
+
+    use super::*;
+
+    /// An operation of this key, invoked at this time, with this outcome.
+    fn operation(key: &str, f: &str, time: u64, outcome: EventType) -> [Event; 2] {
+        let event = |kind, time| Event {
+            time,
+            key: Some(key.into()),
+            ..Event::new(Process::Client(time * 2), kind, f, Value::Null)
+        };
+        let invoke = event(EventType::Invoke, time);
+        [invoke.clone(), Event { kind: outcome, time: time + 1, ..invoke }]
+    }
+
+    #[test]
+    fn a_key_is_judged_to_the_end_when_a_read_that_began_then_was_answered() {
+        use EventType::{Fail, Info, Ok};
+        let history: Vec<Event> = [
+            operation("answered", "write", 1, Ok),
+            operation("replica", "write", 2, Info),
+            operation("refused", "write", 3, Ok),
+            operation("unasked", "write", 4, Ok),
+            operation("never-written", "write", 5, Fail),
+            operation("unasked", "read", 6, Ok),
+            operation("answered", "read", 100, Fail),
+            operation("answered", FINAL_READ, 110, Ok),
+            operation("answered", "read", 120, Info),
+            operation("replica", REPLICA_READ, 130, Ok),
+            operation("refused", "read", 140, Fail),
+            operation("refused", "read", 150, Info),
+        ]
+        .into_iter()
+        .flatten()
+        .collect();
+        let ending = Ending::of(&pair(&history).unwrap(), 100, true);
+        let first = Some("refused".to_owned());
+        assert_eq!(ending, Ending { keys: 4, unanswered: 1, unasked: 1, first, ours: true });
+        assert!(ending.is_open() && ending.is_not_recovered());
+        assert!(!Ending { ours: false, ..ending }.is_not_recovered());
+    }
+
+    #[test]
+    fn one_key_in_twenty_is_told_and_no_more() {
+        let ending = |keys, unanswered, unasked| Ending {
+            keys,
+            unanswered,
+            unasked,
+            first: (unanswered + unasked > 0).then(|| "k7".to_owned()),
+            ours: true,
+        };
+        assert_eq!(ending(40, 0, 0).sentence(), None);
+        assert!(
+            !ending(40, 1, 1).is_open() && ending(40, 1, 2).is_open() && ending(0, 0, 0).sentence().is_none()
+        );
+        assert!(!ending(40, 1, 2).is_not_recovered(), "who was not asked is not to blame");
+        assert!(ending(40, 3, 0).is_not_recovered());
+        let told = ending(40, 1, 0).sentence().unwrap();
+        assert_eq!(
+            told,
+            "no final read of 1 of 40 keys that were written succeeded (including k7): the final state of \
+             these keys is unchecked"
+        );
+    }
+}
