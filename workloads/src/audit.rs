@@ -8,7 +8,7 @@ mod cause;
 mod classification;
 mod guarantee;
 
-pub use crate::set_up::Limitation;
+pub use crate::set_up::error::Limitation;
 pub use attribution::{Attribution, attribute};
 pub use cause::Cause;
 pub use classification::Evidence;

@@ -10,42 +10,33 @@
 //! in another one's queue. It shares no code with the bundled store on purpose: a tester that reads the wire
 //! with the tested system's own parser cannot see that parser's faults.
 
-mod aws_cli;
-mod aws_host;
+pub(crate) mod auth;
 pub mod caps;
 mod client;
-mod connection;
-mod credential_cache;
-pub mod credentials;
-mod endpoint;
 mod error;
 pub mod exchange;
 mod extension;
 pub(crate) mod limitation;
 pub mod mishaps;
+mod normalization;
 pub mod outcome;
-mod profile;
-mod proxy;
-mod reading;
-mod region;
 pub mod request;
-mod settings;
-mod shapes;
-mod signer;
-mod tls;
+mod response;
+pub(crate) mod transport;
 mod value;
 
+pub use auth::credential_cache::CredentialCache;
+pub use auth::credentials;
+pub use auth::credentials::{Credentials, CredentialsError, Identity};
+pub use auth::settings::{Settings, SettingsError};
 pub use caps::{CapReached, Caps};
 pub use client::{Client, ClientConfig, ClientFactory, ClientOptions};
-pub use credential_cache::CredentialCache;
-pub use credentials::{Credentials, CredentialsError, Identity};
-pub use endpoint::{Endpoint, check};
 pub use error::ClientError;
 pub use extension::{Ask, Versioning};
+pub use normalization::ShapeCounts;
 pub use outcome::{Answer, Failure, Outcome};
-pub use proxy::HttpsProxy;
-pub use region::Region;
 pub use request::Request;
-pub use settings::{Settings, SettingsError};
-pub use shapes::ShapeCounts;
+pub use transport::endpoint::{Endpoint, check};
+pub use transport::proxy::HttpsProxy;
+pub use transport::region::Region;
 pub use value::{AttributeValue, Item, Number, Numbers, Pairs, Text};

@@ -5,31 +5,31 @@
 
 mod catch_up;
 mod elements;
-mod ending;
+mod final_phase;
 mod final_reads;
-mod hops;
 mod keys;
+mod last_seen;
+mod node_choice;
 mod popularity;
 mod recent;
 mod regions;
 mod replica_reads;
-mod seen;
 
 pub use crate::workload::NOT_A_REPLICA;
 pub(crate) use catch_up::PAUSE;
 pub use catch_up::{CatchUp, Turn};
 pub use elements::{ElementsGenerator, Share};
-pub use ending::{Ending, OpenWrites, final_reads};
+pub use final_phase::{Ending, OpenWrites, final_reads};
 pub use final_reads::FinalReads;
 pub(crate) use final_reads::{GIVE_UP_AFTER, refused_by_cap};
 pub use growler_checker::history::REPLICA_READ;
-pub use hops::Hops;
 pub use keys::{KeyPool, KeyState, MAX_INDETERMINATE};
+pub(crate) use last_seen::Seen;
+pub use node_choice::Hops;
 pub use popularity::Sampler;
 pub(crate) use recent::Recent;
 pub(crate) use regions::Regions;
 pub use replica_reads::{ReplicaReads, SETTLES_WITHIN, Through};
-pub(crate) use seen::Seen;
 
 use std::time::Duration;
 

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use crate::dynamodb::request::{InPages, Query, QueryOutput, Request, RequestKind, Scan};
 use crate::dynamodb::{Answer, Client, Item, Outcome, Pairs, Text, exchange};
-use crate::features::{Feature, Features};
+use crate::set_up::features::{Feature, Features};
 
 /// Items and pages together. A global index has some two thousand items at most.
 const MOST: usize = 5000;

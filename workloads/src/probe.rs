@@ -12,8 +12,8 @@ use serde::Serialize;
 
 use crate::dynamodb::request::{Expressions, GetItem, PutItem};
 use crate::dynamodb::{Client, Failure, Item, Number, Outcome, Request};
-use crate::patience::Patient;
-use crate::set_up::SetUpError;
+use crate::set_up::error::SetUpError;
+use crate::set_up::retry::Patient;
 use crate::tables::{ItemKey, Table, Tables};
 pub use crate::workload::Service;
 

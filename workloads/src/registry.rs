@@ -3,22 +3,24 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::append::{LIST_APPEND, Lists, RING};
-use crate::bank::{BANK, Bank};
-use crate::cart::{CART, Carts};
-use crate::counter::{COUNTER, Counters};
-use crate::global_table::{GLOBAL_TABLE, GlobalTable};
-use crate::indexes::{INDEX, Indexes};
-use crate::items::{BATCHES, CANCEL, Habits, ITEM, Items, LONG_FORK, RW_REGISTER, Transactions, UPSERT};
-use crate::mutex::{Locks, MUTEX};
-use crate::pagination::{Pagination, SCAN_PAGES};
-use crate::register::neighbours::{NOISY_NEIGHBOUR, Neighbours};
-use crate::register::strong::{GLOBAL_TABLE_STRONG, StrongRegisters};
-use crate::register::{CAS_REGISTER, LWW, REGISTER, Registers, SESSION};
-use crate::restore::{RESTORE, Restores};
-use crate::set::{SET, Sets};
-use crate::stream::{STREAM, Streamed};
-use crate::ttl::{Expiring, TTL};
+use crate::builtin::append::{LIST_APPEND, Lists, RING};
+use crate::builtin::bank::{BANK, Bank};
+use crate::builtin::cart::{CART, Carts};
+use crate::builtin::counter::{COUNTER, Counters};
+use crate::builtin::global_table::{GLOBAL_TABLE, GlobalTable};
+use crate::builtin::indexes::{INDEX, Indexes};
+use crate::builtin::items::{
+    BATCHES, CANCEL, Habits, ITEM, Items, LONG_FORK, RW_REGISTER, Transactions, UPSERT,
+};
+use crate::builtin::mutex::{Locks, MUTEX};
+use crate::builtin::pagination::{Pagination, SCAN_PAGES};
+use crate::builtin::register::neighbours::{NOISY_NEIGHBOUR, Neighbours};
+use crate::builtin::register::strong::{GLOBAL_TABLE_STRONG, StrongRegisters};
+use crate::builtin::register::{CAS_REGISTER, LWW, REGISTER, Registers, SESSION};
+use crate::builtin::restore::{RESTORE, Restores};
+use crate::builtin::set::{SET, Sets};
+use crate::builtin::stream::{STREAM, Streamed};
+use crate::builtin::ttl::{Expiring, TTL};
 use crate::workload::{Description, Options, Shape, Workload};
 
 /// Every workload, in the order in which they are listed.

@@ -1,18 +1,18 @@
 //! Where the items of a run stand: in tables that it makes and removes, or in one that was there before.
 //!
-//! A workload writes to its [`Table`] and need not know which it is. A table of the run's own ([`own`]) is made at the
-//! start and removed at the end. Where the user names an existing table ([`lent`]), everything of the run goes there,
+//! A workload writes to its [`Table`] and need not know which it is. A table of the run's own ([`owned`]) is made at the
+//! start and removed at the end. Where the user names an existing table ([`existing`]), everything of the run goes there,
 //! under partition keys that carry the run's id: what earlier runs left is never met, and nothing of anybody else's is
 //! touched.
 //!
 //! All keys are strings, called [`PK`] and, where there is a sort key, [`SK`].
 
 mod backups;
-mod dissolution;
+mod existing;
 mod leftovers;
-mod lent;
-mod own;
+mod owned;
 mod regions;
+mod replica_deletion;
 mod tracker;
 
 use std::borrow::Cow;
@@ -29,10 +29,10 @@ pub use tracker::{TABLE_WAIT, Tracker};
 
 use crate::dynamodb::request::{DescribeTable, TableDescription};
 use crate::dynamodb::{Client, Failure, Outcome, Request, Text};
-use crate::patience::Patient;
-use crate::set_up::SetUpError;
-use lent::Lent;
-use own::Own;
+use crate::set_up::error::SetUpError;
+use crate::set_up::retry::Patient;
+use existing::Lent;
+use owned::Own;
 
 /// The attribute that is the partition key of every table.
 const PK: &str = "pk";
@@ -166,7 +166,7 @@ impl Table {
 
     /// Adds a global index to the table as it is.
     pub(crate) async fn add_index(&self, client: &Client, node: usize, index: &IndexedBy) -> Outcome<()> {
-        own::add_index(client, node, self.name(), index).await
+        owned::add_index(client, node, self.name(), index).await
     }
 
     /// What a node says of a global index; none: it knows none of this name.

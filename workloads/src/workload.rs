@@ -27,7 +27,7 @@ use serde_json::Value;
 
 use crate::dynamodb::{Answer, Client, Outcome, Versioning};
 pub use crate::options::Options;
-pub use crate::set_up::SetUpError;
+pub use crate::set_up::error::SetUpError;
 use crate::tables::Tables;
 
 /// How long a client rests after an operation that was not served ([`Completion::is_at_work`]), so that a node

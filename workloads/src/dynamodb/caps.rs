@@ -129,7 +129,7 @@ impl Caps {
 
     /// Reserves the cost of a request, and makes its `body` ask for the consumed capacity. The canary's requests are
     /// not `capped`.
-    pub(super) async fn reserve<R: Request>(
+    pub(crate) async fn reserve<R: Request>(
         &self,
         body: &mut Bytes,
         capped: bool,
@@ -229,7 +229,7 @@ fn ask_for_capacity(request: &Value, body: &mut Bytes) {
 
 /// The cost of a request in flight. Dropping it without a settlement spends all of it.
 #[derive(Debug)]
-pub(super) struct Reservation<'a> {
+pub(crate) struct Reservation<'a> {
     /// None if the run has no caps.
     caps: Option<&'a Caps>,
     kind: RequestKind,
@@ -241,7 +241,7 @@ pub(super) struct Reservation<'a> {
 
 impl Reservation<'_> {
     /// Replaces the estimate with what the outcome shows.
-    pub(super) fn settle(mut self, failure: Option<&Failure>, response: Option<&Value>) {
+    pub(crate) fn settle(mut self, failure: Option<&Failure>, response: Option<&Value>) {
         let Some(caps) = self.caps else { return };
         let units = match (failure, response) {
             (Some(failure), _) => is_free(failure).then_some([0.0; 2]),

@@ -57,7 +57,7 @@ pub struct RawResponse {
 }
 
 impl RawResponse {
-    pub(super) fn new(response: Response<Bytes>) -> Self {
+    pub(crate) fn new(response: Response<Bytes>) -> Self {
         let request_id = header(response.headers(), &REQUEST_ID)
             .map(|id| id[..id.floor_char_boundary(REQUEST_ID_BYTES_MAX)].to_owned());
         Self { status: response.status().as_u16(), request_id, body: response.into_body() }
@@ -91,7 +91,7 @@ pub(crate) fn is_full() -> bool {
 }
 
 /// Adds an exchange to this task's capture, if it has one.
-pub(super) fn record(exchange: impl FnOnce() -> Exchange) {
+pub(crate) fn record(exchange: impl FnOnce() -> Exchange) {
     let _ = CAPTURE.try_with(|capture| {
         let (mut capture, mut exchange) = (capture.borrow_mut(), exchange());
         if let Some(response) = &mut exchange.response {

@@ -21,7 +21,7 @@ const TIMESTAMP: HeaderName = HeaderName::from_static("x-growler-timestamp");
 const LONGEST: usize = 1 << 14;
 
 /// A header's value, where it is text.
-pub(super) fn header<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
+pub(crate) fn header<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
     headers.get(name).and_then(|value| value.to_str().ok())
 }
 
@@ -57,7 +57,7 @@ pub struct Versioning {
 
 impl Ask<'_> {
     /// Adds the headers of what is asked for.
-    pub(super) fn write(&self, headers: &mut HeaderMap) -> Result<(), String> {
+    pub(crate) fn write(&self, headers: &mut HeaderMap) -> Result<(), String> {
         let part = |name: &str, number: Option<u32>| number.map(|number| format!("{name}={number}"));
         let quorum: Vec<String> = [part("r", self.r), part("w", self.w)].into_iter().flatten().collect();
         let value = |text: &str| HeaderValue::try_from(text).map_err(|e| e.to_string());
@@ -79,7 +79,7 @@ impl Ask<'_> {
 
 impl Versioning {
     /// What the headers of an answer say; none where the server keeps no versions.
-    pub(super) fn read(headers: &HeaderMap) -> Option<Box<Self>> {
+    pub(crate) fn read(headers: &HeaderMap) -> Option<Box<Self>> {
         let text = |name: &HeaderName| header(headers, name).filter(|text| text.len() <= LONGEST);
         let version = text(&VERSION)?.to_owned();
         let timestamp = text(&TIMESTAMP).and_then(|text| {

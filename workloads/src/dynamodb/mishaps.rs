@@ -100,7 +100,7 @@ impl Mishaps {
     }
 
     /// Whether a write without a token that this node has just answered is to arrive there once more.
-    pub(super) fn doubles(&self, node: usize) -> bool {
+    pub(crate) fn doubles(&self, node: usize) -> bool {
         let rules = self.rules.read();
         let doubling = |rule: &&Rule| rule.nodes.contains(&node) && rule.mishaps.contains(&Mishap::Twice);
         let Some(rule) = rules.iter().find(doubling) else { return false };
@@ -110,7 +110,7 @@ impl Mishaps {
     }
 
     /// What happens to the next request to this node, and how late it is.
-    pub(super) fn next(&self, node: usize, kind: RequestKind) -> Option<(Mishap, Duration)> {
+    pub(crate) fn next(&self, node: usize, kind: RequestKind) -> Option<(Mishap, Duration)> {
         let rules = self.rules.read();
         if rules.is_empty() {
             return None;
@@ -123,12 +123,12 @@ impl Mishaps {
     }
 
     /// Something is on its way until [`Mishaps::arrives`].
-    pub(super) fn departs(&self) {
+    pub(crate) fn departs(&self) {
         self.on_their_way.send_modify(|count| *count += 1);
     }
 
     /// See [`Mishaps::departs`].
-    pub(super) fn arrives(&self) {
+    pub(crate) fn arrives(&self) {
         self.on_their_way.send_modify(|count| *count -= 1);
     }
 }

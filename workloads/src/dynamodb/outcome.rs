@@ -81,7 +81,7 @@ pub struct Row {
 pub const CAP_REACHED: &str = "cap-reached";
 
 /// Another region of a strongly consistent global table is writing the item.
-pub(super) const REPLICATED_WRITE_CONFLICT: &str = "ReplicatedWriteConflictException";
+pub(crate) const REPLICATED_WRITE_CONFLICT: &str = "ReplicatedWriteConflictException";
 
 const fn row(seen: Seen, class: Class, error: &'static str) -> Row {
     Row { seen, class, error, refusal: false }
@@ -172,7 +172,7 @@ impl Seen {
     }
 
     /// What it means in response to this operation. A batch may have applied some writes before one met a conflict.
-    pub(super) fn in_response_to(self, operation: &str) -> Self {
+    pub(crate) fn in_response_to(self, operation: &str) -> Self {
         match (self, operation) {
             (Self::Service(REPLICATED_WRITE_CONFLICT), "BatchWriteItem") => Self::UnknownService,
             _ => self,

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 
 use super::leftovers::{LISTER, PAGES_OF_NAMES, endless};
-use super::own::{Own, Trace};
+use super::owned::{Own, Trace};
 use super::tracker;
 use crate::dynamodb::request::DeleteTable;
 use crate::dynamodb::request::backup::{DeleteBackup, ListBackups};
 use crate::dynamodb::{Client, Request};
-use crate::patience::Patient;
-use crate::set_up::{SetUpError, concerns_access, rejects_shape};
+use crate::set_up::error::{SetUpError, concerns_access, rejects_shape};
+use crate::set_up::retry::Patient;
 
 const NOT_FOUND: &str = "BackupNotFoundException";
 

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde_json::Value;
 
-use super::own::Own;
+use super::owned::Own;
 use super::{ItemKey, describe};
 use crate::dynamodb::request::{DeleteItem, Expressions, ListTables, Query, Scan};
 use crate::dynamodb::{Client, Failure, Item, Outcome, Pairs, Request, Text};
 use crate::pages;
-use crate::patience::Patient;
-use crate::set_up::SetUpError;
+use crate::set_up::error::SetUpError;
+use crate::set_up::retry::Patient;
 
 /// Who speaks, in messages about tables that no workload is at.
 pub(super) const LISTER: &str = "clean";

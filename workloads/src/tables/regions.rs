@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use super::own::{Own, Trace};
+use super::owned::{Own, Trace};
 use super::tracker;
 use crate::dynamodb::request::DescribeTable;
 use crate::dynamodb::request::replica::{ReplicaUpdate, Replication, STRONG, UpdateReplicas};
 use crate::dynamodb::{Client, Outcome, Request};
-use crate::patience::Patient;
-use crate::set_up::{SetUpError, rejects_shape};
+use crate::set_up::error::{SetUpError, rejects_shape};
+use crate::set_up::retry::Patient;
 
 /// How long an active table may omit a replica whose creation was accepted. After that, the server has ignored the request.
 const LISTED_WITHIN: Duration = Duration::from_secs(5);

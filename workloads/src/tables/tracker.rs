@@ -10,8 +10,8 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::dynamodb::Client;
-use crate::patience::Patient;
-use crate::set_up::SetUpError;
+use crate::set_up::error::SetUpError;
+use crate::set_up::retry::Patient;
 
 /// How long a table may take to become active, or deletable, by default. AWS's SDKs wait 500 s.
 pub const TABLE_WAIT: Duration = Duration::from_secs(600);

@@ -1,0 +1,374 @@
+//! The workloads `list-append` and `ring`: transactions append to lists and read them, and the lists tell in which order.
+//!
+//! Every element is appended to a list once. So what a read shows of a list is the order of all appends before it, and reads of
+//! several lists at one moment show how the transactions stand to each other: Elle's way to judge isolation. A list is an
+//! attribute of an item. DynamoDB's transactions only write or only read: several lists by TransactWriteItems or
+//! TransactGetItems, a single one by UpdateItem, which returns it, or GetItem. What a transaction that writes has read it says in
+//! a condition: that another list is still as it was seen earlier. So write skew can show. In `ring` items keep only the ends of their
+//! lists ([`list_storage`]).
+//!
+//! Now and then a transaction is sent twice with one token, at once, or one after the other, or after a pause in which another node
+//! may have come to lead. It is one transaction all the same: if
+//! it takes place twice, an element is there twice. And now and then the token of a transaction that took place is used for another
+//! one, which has to be refused: a server that takes it for the first one says that it has appended what it has not.
+
+mod list_storage;
+mod transactions;
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use growler_checker::dynamodb::call::Schema;
+use growler_checker::dynamodb::item::Layout;
+use growler_checker::dynamodb::projection::retry_decides;
+use growler_checker::promise::Terms;
+use growler_checker::verdict::Check;
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::dynamodb::request::{
+    GetItem, Request, RequestKind, TransactGetItem, TransactGetItems, TransactGetOutput, TransactWriteItems,
+    WriteOutput,
+};
+use crate::dynamodb::{Answer, Client, Failure, Item, Outcome, Pairs};
+use crate::operations::request_tokens::RequestTokens;
+use crate::set_up::retry::Patient;
+use crate::tables::{ItemKey, Table};
+use crate::workload::{Completion, Description, Generator, Invocation, SetUpError, Shape, Workload};
+use list_storage::{Given, Kept, Work};
+use transactions::AppendGenerator;
+
+/// `growler list workloads`: transactions over lists.
+pub(crate) static LIST_APPEND: Description = Description {
+    name: "list-append",
+    about: "Transactions that append to lists or read several; some are retried with the same ClientRequestToken",
+    stores: &["leader"],
+    model: "list-append",
+    promises: &[
+        "dynamodb-region",
+        "read-committed",
+        "snapshot-isolation",
+        "serializable",
+        "strict-serializable",
+    ],
+    needs: &[
+        "CreateTable",
+        "DescribeTable",
+        "DeleteTable",
+        "GetItem",
+        "UpdateItem",
+        "TransactWriteItems",
+        "TransactGetItems",
+    ],
+    lags: false,
+};
+
+/// `growler list workloads`: the same with lists of which only the end is kept.
+pub(crate) static RING: Description = Description {
+    name: "ring",
+    about: "List-append transactions on a few hot items: each item keeps only the length and the last elements of its list",
+    ..LIST_APPEND
+};
+
+/// How a transaction is sent a second time.
+const AT_ONCE: &str = "at-once";
+/// See [`AT_ONCE`].
+const AGAIN: &str = "again";
+/// See [`AT_ONCE`].
+const LATER: &str = "later";
+
+/// With the token of the one that it goes with.
+const OTHERWISE: &str = "used-token";
+
+/// How much later.
+const PAUSE: Duration = Duration::from_secs(3);
+
+/// How many nodes are tried then: where the leader has changed, one of them is likely to be down.
+const RESENDS: usize = 3;
+
+/// Asks for the list as it is after an append.
+const RETURNED: Option<&str> = Some("UPDATED_NEW");
+
+/// What a server says to another transaction with a used token.
+const MISMATCH: &str = "IdempotentParameterMismatchException";
+
+/// The lists.
+pub(crate) struct Lists {
+    description: &'static Description,
+    kept: Kept,
+    shape: Shape,
+    table: Table,
+    terms: Terms,
+    tokens: RequestTokens,
+    /// Whether the server returns what an UpdateItem made.
+    returns_lists: bool,
+}
+
+/// An append to one list: an UpdateItem, or a part of a transaction.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Append<'a> {
+    table_name: &'a str,
+    key: ItemKey<'a>,
+    update_expression: &'static str,
+    expression_attribute_values: Pairs<'a, Given<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    return_values: Option<&'static str>,
+}
+
+impl Request for Append<'_> {
+    type Output = WriteOutput;
+    const OPERATION: &'static str = "UpdateItem";
+    const KIND: RequestKind = RequestKind::Write;
+}
+
+/// A part of a transaction that writes.
+#[derive(Serialize)]
+enum Part<'a> {
+    Update(Append<'a>),
+    ConditionCheck(Unchanged<'a>),
+}
+
+/// The condition that a list is still as it was.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Unchanged<'a> {
+    table_name: &'a str,
+    key: ItemKey<'a>,
+    condition_expression: &'static str,
+    expression_attribute_values: Pairs<'a, Given<'a>>,
+}
+
+/// What a transaction does to a list.
+struct Step {
+    list: Value,
+    /// The partition key of its item.
+    place: String,
+    work: Work,
+}
+
+impl Lists {
+    /// Lists as one of the two workloads has them.
+    pub(crate) fn new(description: &'static Description, shape: &Shape) -> Self {
+        let table = shape.tables.table(description.name, false);
+        Self {
+            description,
+            kept: if description.name == RING.name { Kept::End } else { Kept::Whole },
+            shape: shape.clone(),
+            tokens: RequestTokens::new(&table),
+            table,
+            terms: shape.terms,
+            returns_lists: false,
+        }
+    }
+
+    /// What a transaction of the history does, one step a list.
+    fn steps(&self, op: &Invocation) -> Vec<Step> {
+        let steps = op.value.as_array().map(Vec::as_slice).unwrap_or_default();
+        let mut found: Vec<Step> = Vec::with_capacity(steps.len());
+        for step in steps {
+            let list = step[1].clone();
+            // An append that also reads its list has two steps.
+            if found.iter().all(|other| other.list != list) {
+                let place = self.table.partition(&format!("l{list}")).into_owned();
+                found.push(Step { list, place, work: Work::of(step) });
+            }
+        }
+        found
+    }
+
+    async fn read(&self, client: &Client, node: usize, steps: &[Step]) -> Answer<Value> {
+        if let [step] = steps {
+            let key = self.table.only(&step.place);
+            let request = GetItem { table_name: self.table.name(), key, consistent_read: true };
+            return client.send(node, &request).await.map(|got| json!([self.shown(step, got.item.as_ref())]));
+        }
+        let gets: Vec<_> = steps.iter().map(|step| self.get(step)).collect();
+        let answer = client.send(node, &TransactGetItems { transact_items: &gets }).await;
+        if matches!(&answer.outcome, Outcome::Ok(read) if read.responses.len() != steps.len()) {
+            return Outcome::garbled(true, "TransactGetItems did not return one response per item").into();
+        }
+        answer.map(|read: TransactGetOutput| {
+            steps.iter().zip(&read.responses).map(|(step, got)| self.shown(step, got.item.as_ref())).collect()
+        })
+    }
+
+    fn get<'a>(&'a self, step: &'a Step) -> TransactGetItem<'a, ItemKey<'a>> {
+        TransactGetItem::new(self.table.name(), self.table.only(&step.place))
+    }
+
+    /// A list as an item shows it.
+    fn shown(&self, step: &Step, item: Option<&Item>) -> Value {
+        json!(["r", step.list, self.kept.shown(item)])
+    }
+
+    async fn append_to_one(&self, client: &Client, node: usize, step: &Step, element: i64) -> Answer<Value> {
+        let values = step.work.values(self.kept);
+        let request = self.append(step, &values, RETURNED);
+        let answer = client.send(node, &request).await;
+        if self.returns_lists && matches!(&answer.outcome, Outcome::Ok(WriteOutput { attributes: None })) {
+            return Outcome::garbled(false, "UpdateItem did not return the updated list").into();
+        }
+        answer.map(|written: WriteOutput| {
+            let append = json!(["append", step.list, element]);
+            match written.attributes.filter(|_| self.returns_lists) {
+                Some(item) => json!([append, self.shown(step, Some(&item))]),
+                None => json!([append]),
+            }
+        })
+    }
+
+    fn append<'a>(
+        &'a self,
+        step: &'a Step,
+        values: &'a [(&'a str, Given<'a>)],
+        return_values: Option<&'static str>,
+    ) -> Append<'a> {
+        Append {
+            table_name: self.table.name(),
+            key: self.table.only(&step.place),
+            update_expression: self.kept.append(),
+            expression_attribute_values: Pairs(values),
+            return_values,
+        }
+    }
+
+    /// A step of a transaction that writes.
+    fn part<'a>(&'a self, step: &'a Step, values: &'a [(&'a str, Given<'a>)]) -> Part<'a> {
+        match step.work {
+            Work::Append(_) => Part::Update(self.append(step, values, None)),
+            _ => Part::ConditionCheck(Unchanged {
+                table_name: self.table.name(),
+                key: self.table.only(&step.place),
+                condition_expression: step.work.condition(),
+                expression_attribute_values: Pairs(values),
+            }),
+        }
+    }
+
+    /// Appends to several lists; `via` says whether, and how, the request is sent a second time.
+    async fn append_to_all(
+        &self,
+        client: &Client,
+        node: usize,
+        steps: &[Step],
+        op: &Invocation,
+        token: &str,
+    ) -> Answer<Value> {
+        let values: Vec<_> = steps.iter().map(|step| step.work.values(self.kept)).collect();
+        let parts: Vec<_> = steps.iter().zip(&values).map(|(step, values)| self.part(step, values)).collect();
+        let request = TransactWriteItems { transact_items: &parts, client_request_token: token };
+        let first = client.send(node, &request);
+        let answer = match op.via.as_deref() {
+            Some(AT_ONCE) => {
+                let (one, other) = futures_util::future::join(first, client.send(node + 1, &request)).await;
+                of_both(one, other)
+            }
+            Some(AGAIN) => of_both(first.await, client.send(node + 1, &request).await),
+            Some(LATER) => {
+                let mut answer = first.await;
+                tokio::time::sleep(PAUSE).await;
+                for other in 1..=RESENDS {
+                    let again = client.send(node + other, &request).await;
+                    let is_turned_away = matches!(again.outcome, Outcome::Fail(_));
+                    answer = of_both(answer, again);
+                    if !is_turned_away {
+                        break;
+                    }
+                }
+                answer
+            }
+            _ => first.await,
+        };
+        answer.map(|_| op.value.clone())
+    }
+
+    /// Another transaction with a token that was used before; it is not sent where nothing was.
+    async fn use_again(
+        &self,
+        client: &Client,
+        node: usize,
+        op: &Invocation,
+        token: Option<&String>,
+    ) -> Completion {
+        let not_applied = |why| Outcome::Fail(Failure::new(why, ""));
+        let mut answer = match token {
+            Some(token) => self.append_to_all(client, node + 1, &self.steps(op), op, token).await,
+            None => Answer { outcome: not_applied("unsent"), partition: None, versioning: None },
+        };
+        // That is as it should be, and no refusal of what the workload needs.
+        if matches!(&answer.outcome, Outcome::Fail(failure) if failure.error == MISMATCH) {
+            answer.outcome = not_applied(OTHERWISE);
+        }
+        answer.completion(op)
+    }
+}
+
+/// The response that decides the outcome of two requests with one token.
+fn of_both<T>(one: Answer<T>, other: Answer<T>) -> Answer<T> {
+    if retry_decides(one.outcome.kind(), other.outcome.kind()) { other } else { one }
+}
+
+#[async_trait]
+impl Workload for Lists {
+    fn description(&self) -> &'static Description {
+        self.description
+    }
+
+    fn schema(&self) -> Option<Schema> {
+        Some(self.table.schema(if self.kept == Kept::Whole { Layout::List } else { Layout::Ring }))
+    }
+
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+        self.table.create(client).await?;
+        let place = self.table.partition("probe").into_owned();
+        let step = Step { list: Value::Null, place, work: Work::Append(1) };
+        let patient = Patient::new(client, self.description.name);
+        patient.ask(&TransactGetItems { transact_items: &[self.get(&step)] }).await?;
+        let values = step.work.values(self.kept);
+        let token = self.tokens.next();
+        let updates = [Part::Update(self.append(&step, &values, None))];
+        patient.ask(&TransactWriteItems { transact_items: &updates, client_request_token: &token }).await?;
+        let written = patient.ask(&self.append(&step, &values, RETURNED)).await?;
+        self.returns_lists = written.attributes.is_some_and(|item| self.kept.is_in(&item));
+        Ok(())
+    }
+
+    fn generator(&self) -> Box<dyn Generator> {
+        Box::new(AppendGenerator::new(&self.shape, self.kept, self.returns_lists))
+    }
+
+    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
+        let (node, steps) = (op.node.unwrap_or(client.home()), self.steps(op));
+        let answer = match steps.as_slice() {
+            [step @ Step { work: Work::Append(element), .. }] => {
+                self.append_to_one(client, node, step, *element).await
+            }
+            all if all.iter().any(|step| matches!(step.work, Work::Append(_))) => {
+                let token = self.tokens.next();
+                let answer = self.append_to_all(client, node, &steps, op, &token).await;
+                let took_place = matches!(answer.outcome, Outcome::Ok(_));
+                let mut completion = answer.completion(op);
+                for other in &op.with {
+                    let ended = self.use_again(client, node, other, took_place.then_some(&token)).await;
+                    completion.with.push(ended);
+                }
+                return completion;
+            }
+            all => self.read(client, node, all).await,
+        };
+        answer.completion(op)
+    }
+
+    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
+        self.description.checks(promise, &self.terms)
+    }
+
+    fn functions(&self) -> Vec<&str> {
+        vec!["txn"]
+    }
+
+    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
+        self.table.delete(client).await
+    }
+}

@@ -1,0 +1,377 @@
+//! Which transaction comes next: half of them append, half read, one to three lists each. One in four is about the same few
+//! lists, so that transactions meet; the others seldom do, so that most are not refused. Of those that append, one in three also
+//! checks that another list is as it was last seen. One in six is about a *pair*: it appends to one list of two on the condition that
+//! the other one is unchanged, while somebody else does it the other way round. Both cannot be right. In the end every list is
+//! read.
+//!
+//! Where only the end of a list can be read, no more may be appended than the next read will show: else an element that nobody saw
+//! could stand anywhere ([`Unseen`]).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use growler_checker::history::{Event, EventType};
+use rand::rngs::ChaCha8Rng;
+use rand::{RngExt, SeedableRng};
+use serde_json::{Value, json};
+
+use super::list_storage::{Kept, LAST};
+use super::{AGAIN, AT_ONCE, LATER, OTHERWISE, PAUSE};
+use crate::generator::{FinalReads, Recent, Seen, invocation};
+use crate::workload::{Context, Generator, Invocation, Next, Shape};
+
+/// Pairs of lists, the first ones.
+const PAIRS: usize = 4;
+
+/// The lists behind them that are often used.
+const HOT: usize = 4;
+
+/// So many times as many lists are in use as there are keys: transactions hold theirs for a while.
+const LISTS_A_KEY: usize = 8;
+
+/// Elements of a list. Then another one takes its place: each read returns them all.
+const LIFE: i64 = 40;
+
+/// Lists of one transaction.
+const MOST: usize = 3;
+
+/// Lists that are read at once in the end.
+const PAGE: usize = 20;
+
+/// Of a list whose end alone can be read: what was appended since somebody read it.
+#[derive(Debug, Default)]
+struct Unseen {
+    elements: BTreeSet<i64>,
+    /// So many appends were never answered: they may still come, or never.
+    lost: usize,
+}
+
+/// The generator of transactions over lists.
+pub(super) struct AppendGenerator {
+    rng: ChaCha8Rng,
+    /// The lists in use, each with its next element.
+    lists: Vec<(usize, i64)>,
+    /// How many there were.
+    count: usize,
+    /// What was seen of the lists in use.
+    seen: Seen<usize>,
+    written: Recent<usize>,
+    /// Of the lists in use whose end alone can be read.
+    unseen: BTreeMap<usize, Unseen>,
+    kept: Kept,
+    /// Whether a single append also reads its list.
+    reads_back: bool,
+    /// From when on another transaction may be sent again after a pause, and how long after that the next one: so at most half
+    /// of the clients wait. Left to chance nearly all would, and a fast server would hardly be asked.
+    pause_from: Duration,
+    between_pauses: Duration,
+    final_reads: Option<FinalReads>,
+}
+
+impl AppendGenerator {
+    pub(super) fn new(shape: &Shape, kept: Kept, reads_back: bool) -> Self {
+        let count = 2 * PAIRS + shape.keys.max(HOT) * LISTS_A_KEY;
+        let lists = (0..count).map(|list| (list, 1)).collect();
+        Self {
+            rng: ChaCha8Rng::seed_from_u64(shape.seed),
+            lists,
+            count,
+            seen: Seen::default(),
+            written: Recent::default(),
+            unseen: BTreeMap::new(),
+            kept,
+            reads_back,
+            pause_from: Duration::ZERO,
+            between_pauses: 2 * PAUSE / u32::try_from(shape.concurrency.max(1)).unwrap_or(u32::MAX),
+            final_reads: None,
+        }
+    }
+
+    /// Places of one to three lists, each once.
+    fn choose(&mut self) -> Vec<usize> {
+        let among = if self.rng.random_range(0..4) == 0 { 2 * PAIRS + HOT } else { self.lists.len() };
+        let wanted = self.rng.random_range(1..=MOST);
+        let mut chosen: Vec<usize> = Vec::with_capacity(wanted);
+        while chosen.len() < wanted {
+            let place = self.rng.random_range(2 * PAIRS..among);
+            if !chosen.contains(&place) {
+                chosen.push(place);
+            }
+        }
+        chosen
+    }
+
+    fn append(&mut self, place: usize) -> Value {
+        let (list, element) = self.lists[place];
+        self.lists[place].1 += 1;
+        match self.kept {
+            Kept::Whole if element == LIFE => self.replace(place),
+            Kept::Whole => {}
+            Kept::End => {
+                self.unseen.entry(list).or_default().elements.insert(element);
+            }
+        }
+        json!(["append", list, element])
+    }
+
+    /// Another list takes the place of one that has grown too long, or of which too much is unknown.
+    fn replace(&mut self, place: usize) {
+        let (list, _) = self.lists[place];
+        self.seen.forget(&list);
+        self.unseen.remove(&list);
+        self.lists[place] = (self.count, 1);
+        self.count += 1;
+    }
+
+    /// Whether a list has to be read before more is appended.
+    fn is_full(&self, place: usize) -> bool {
+        self.unseen.get(&self.lists[place].0).is_some_and(|unseen| unseen.elements.len() >= LAST)
+    }
+
+    /// What an answer says of the appends to lists whose end alone can be read.
+    fn note_unseen(&mut self, event: &Event, step: &Value) {
+        let Some(list) = step[1].as_u64().and_then(|list| usize::try_from(list).ok()) else { return };
+        let Some(unseen) = self.unseen.get_mut(&list) else { return };
+        match (event.kind, step[2].as_i64()) {
+            (EventType::Fail, Some(element)) => {
+                unseen.elements.remove(&element);
+            }
+            (EventType::Info, Some(_)) => unseen.lost += 1,
+            (EventType::Ok, None) => {
+                let shown = step[2]["last"].as_array().into_iter().flatten();
+                // Where its own append stands is said by nobody but the others.
+                let is_own = |element: &&Value| {
+                    event
+                        .value
+                        .as_array()
+                        .into_iter()
+                        .flatten()
+                        .any(|own| own[1] == step[1] && own[2] == **element)
+                };
+                for element in shown.filter(|element| !is_own(element)).filter_map(Value::as_i64) {
+                    unseen.elements.remove(&element);
+                }
+            }
+            _ => {}
+        }
+        if unseen.lost >= LAST / 2
+            && let Some(place) = self.lists.iter().position(|(one, _)| *one == list)
+        {
+            self.replace(place);
+        }
+    }
+
+    /// An append to a single list, which comes back with the answer.
+    fn single(&self, append: Value) -> Invocation {
+        let read = self.reads_back.then(|| json!(["r", append[1], null]));
+        invocation("txn", std::iter::once(append).chain(read).collect())
+    }
+
+    /// A transaction on a pair of lists.
+    fn on_a_pair(&mut self) -> Invocation {
+        let (pair, side) = (2 * self.rng.random_range(0..PAIRS), self.rng.random_range(0..2));
+        let (one, other) = (pair + side, pair + 1 - side);
+        let checked = self.lists[other].0;
+        match self.seen.to_check(&checked, &mut self.rng) {
+            _ if self.is_full(one) || self.is_full(other) => reads([self.lists[one].0, checked].into_iter()),
+            seen if !seen.is_null() && self.rng.random_range(0..3) > 0 => {
+                let append = self.append(one);
+                // The check first: then it is made before anything is held.
+                invocation("txn", json!([["r", checked, seen], append]))
+            }
+            // Only what is there can be unchanged.
+            Value::Null if self.rng.random() => {
+                let append = self.append(other);
+                self.single(append)
+            }
+            _ => reads([self.lists[one].0, checked].into_iter()),
+        }
+    }
+
+    fn transaction(&mut self, now: Duration) -> Invocation {
+        if self.rng.random_range(0..6) == 0 {
+            return self.on_a_pair();
+        }
+        let chosen = self.choose();
+        if self.rng.random() || chosen.iter().any(|&place| self.is_full(place)) {
+            return reads(chosen.into_iter().map(|place| self.lists[place].0));
+        }
+        let checked = (self.rng.random_range(0..3) == 0).then(|| self.lists[chosen[0]].0);
+        let checked = checked.map(|list| (list, self.seen.to_check(&list, &mut self.rng)));
+        let checked = checked.filter(|(_, seen)| !seen.is_null());
+        let appended = &chosen[usize::from(checked.is_some() && chosen.len() > 1)..];
+        let mut steps: Vec<Value> = appended.iter().map(|place| self.append(*place)).collect();
+        if let Some((list, seen)) = checked.filter(|_| chosen.len() > 1) {
+            steps.push(json!(["r", list, seen]));
+        }
+        if let [append] = steps.as_slice() {
+            return self.single(append.clone());
+        }
+        let via = match self.rng.random_range(0..32) {
+            0..4 => Some(AT_ONCE.into()),
+            4..8 => Some(AGAIN.into()),
+            8..10 if now >= self.pause_from => {
+                self.pause_from = now + self.between_pauses;
+                Some(LATER.into())
+            }
+            10..16 => {
+                // Lists that nobody else of this request appends to.
+                let place = self.rng.random_range(2 * PAIRS + HOT..self.lists.len());
+                if self.is_full(place) {
+                    return invocation("txn", Value::Array(steps));
+                }
+                let other = self.append(place);
+                let other = Invocation { via: Some(OTHERWISE.into()), ..invocation("txn", json!([other])) };
+                return Invocation { with: vec![other], ..invocation("txn", Value::Array(steps)) };
+            }
+            _ => None,
+        };
+        Invocation { via, ..invocation("txn", Value::Array(steps)) }
+    }
+}
+
+fn reads(lists: impl Iterator<Item = usize>) -> Invocation {
+    invocation("txn", lists.map(|list| json!(["r", list, null])).collect())
+}
+
+impl Generator for AppendGenerator {
+    fn next(&mut self, context: &Context) -> Next {
+        match &mut self.final_reads {
+            Some(reads) => reads.next(context),
+            None => Next::Op(self.transaction(context.time)),
+        }
+    }
+
+    fn update(&mut self, event: &Event) {
+        if event.kind != EventType::Invoke && !self.unseen.is_empty() {
+            for step in event.value.as_array().into_iter().flatten() {
+                self.note_unseen(event, step);
+            }
+        }
+        if event.kind == EventType::Ok {
+            let appends = event.value.as_array().into_iter().flatten().filter(|step| step[0] == "append");
+            for list in appends.filter_map(|step| usize::try_from(step[1].as_u64()?).ok()) {
+                self.written.note(&list);
+            }
+            for step in event.value.as_array().into_iter().flatten().filter(|step| step[0] == "r") {
+                let list = step[1].as_u64().and_then(|list| usize::try_from(list).ok());
+                // Of an empty list there is no item, and nothing that could be as it was.
+                let is_there =
+                    step[2].is_object() || step[2].as_array().is_some_and(|elements| !elements.is_empty());
+                if let Some(list) =
+                    list.filter(|list| is_there && self.lists.iter().any(|(one, _)| one == list))
+                {
+                    self.seen.note(list, &step[2]);
+                }
+            }
+        }
+        if let Some(reads) = &mut self.final_reads {
+            reads.update(event);
+        }
+    }
+
+    fn burst(&mut self, seed: u64) -> Option<Invocation> {
+        // Two lists, since one stale list alone is serializable.
+        let lists: Vec<_> = self.written.starting_at(seed).take(2).copied().collect();
+        (!lists.is_empty()).then(|| reads(lists.into_iter()))
+    }
+
+    fn finish(&mut self) {
+        if self.final_reads.is_none() {
+            let pages = (0..self.count).step_by(PAGE);
+            let last = pages.map(|first| reads(first..(first + PAGE).min(self.count))).collect();
+            self.final_reads = Some(FinalReads::new(last));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use growler_checker::history::Process;
+
+    use super::*;
+    use crate::registry::tests::shape;
+
+    fn operations(seed: u64) -> Vec<Invocation> {
+        let mut generator = AppendGenerator::new(&Shape { seed, ..shape() }, Kept::Whole, true);
+        let context = Context { time: Duration::ZERO, client: 0, nodes: 2 };
+        let mut next = || match generator.next(&context) {
+            Next::Op(op) => op,
+            other => panic!("{other:?}"),
+        };
+        (0..3000).map(|_| next()).collect()
+    }
+
+    #[test]
+    fn the_same_seed_gives_the_same_transactions() {
+        assert_eq!(operations(1), operations(1));
+        assert_ne!(operations(1), operations(2));
+    }
+
+    #[test]
+    fn every_element_is_appended_once_and_lists_stay_short() {
+        let (mut seen, mut resent) = (BTreeSet::new(), BTreeSet::new());
+        for op in operations(3) {
+            for step in op.value.as_array().unwrap().iter().filter(|step| step[0] == "append") {
+                let (list, element) = (step[1].as_i64().unwrap(), step[2].as_i64().unwrap());
+                assert!(seen.insert((list, element)) && element <= LIFE);
+            }
+            resent.extend(op.via);
+        }
+        assert!(seen.len() > 2000 && resent.len() == 3);
+    }
+
+    #[test]
+    fn half_of_the_clients_never_pause_however_fast_the_server_is() {
+        let mut generator = AppendGenerator::new(&Shape { concurrency: 12, ..shape() }, Kept::Whole, true);
+        let within_a_pause = (0..30_000).map(|step| generator.transaction(PAUSE * step / 30_000));
+        assert_eq!(within_a_pause.filter(|op| op.via.as_deref() == Some(LATER)).count(), 6);
+    }
+
+    #[test]
+    fn who_appended_an_element_has_not_shown_it_to_anybody() {
+        let mut generator = AppendGenerator::new(&shape(), Kept::End, true);
+        let (list, _) = generator.lists[0];
+        let append = generator.append(0);
+        let mut told = |steps| {
+            generator.update(&Event::new(Process::Client(0), EventType::Ok, "txn", steps));
+            generator.unseen[&list].elements.len()
+        };
+        let seen = json!(["r", list, {"length": 1, "last": [1]}]);
+        assert_eq!(told(json!([append, seen])), 1);
+        assert_eq!(told(json!([seen])), 0);
+    }
+
+    /// Nobody answers before more is appended than the next read shows.
+    #[test]
+    fn what_is_appended_to_a_list_whose_end_alone_is_read_is_seen_or_waits() {
+        let mut generator = AppendGenerator::new(&shape(), Kept::End, true);
+        let context = Context { time: Duration::ZERO, client: 0, nodes: 1 };
+        let mut appended: BTreeMap<String, usize> = BTreeMap::new();
+        for _ in 0..5000 {
+            let Next::Op(op) = generator.next(&context) else { panic!("nothing to do") };
+            for step in op.value.as_array().unwrap().iter().filter(|step| step[0] == "append") {
+                *appended.entry(step[1].to_string()).or_default() += 1;
+            }
+        }
+        assert!(appended.len() > 2 * PAIRS && appended.values().all(|count| *count <= LAST), "{appended:?}");
+    }
+
+    #[test]
+    fn every_list_is_read_in_the_end() {
+        let mut generator = AppendGenerator::new(&shape(), Kept::Whole, false);
+        let context = Context { time: Duration::ZERO, client: 0, nodes: 1 };
+        for _ in 0..2000 {
+            generator.next(&context);
+        }
+        generator.finish();
+        let mut read = BTreeSet::new();
+        for client in 0..1000 {
+            let Next::Op(op) = generator.next(&Context { client, ..context }) else { break };
+            read.extend(op.value.as_array().unwrap().iter().map(|step| step[1].as_u64().unwrap()));
+        }
+        assert_eq!(read.len(), generator.count);
+    }
+}

@@ -1,0 +1,276 @@
+//! The workload `bank`: money moves between accounts, and none is made or lost.
+//!
+//! Transfers are transactions over two items, each with a condition; totals are read in two ways. A
+//! TransactGetItems shows all accounts at one moment. A Query in several pages shows each account at a
+//! moment of its own, which promises less, and is recorded as such (`via`).
+//!
+//! The accounts stand under a few partition keys, the branches: most transfers are between two of them, and so, on most
+//! servers, between two partitions. A branch is read by a Query whose pages are small, so that there are several.
+
+mod transfers;
+
+use async_trait::async_trait;
+use growler_checker::dynamodb::call::Schema;
+use growler_checker::dynamodb::item::Layout;
+use growler_checker::invariants::bank::{Balances, Bank as Conservation};
+use growler_checker::invariants::transfers::Transfers;
+use growler_checker::provenance::Provenance;
+use growler_checker::verdict::Check;
+use serde::Serialize;
+use serde_json::{Map, Value};
+
+use crate::dynamodb::request::{
+    Expressions, PutItem, Query, TransactGetItem, TransactGetItems, TransactGetOutput, TransactWriteItems,
+};
+use crate::dynamodb::{Answer, Client, Failure, Item, Number, Outcome, Pairs, Text};
+use crate::operations::request_tokens::RequestTokens;
+use crate::pages;
+use crate::set_up::retry::Patient;
+use crate::tables::{ItemKey, Table};
+use crate::workload::{Completion, Description, Generator, Invocation, SetUpError, Shape, Workload};
+use transfers::BankGenerator;
+
+/// `growler list workloads`: the bank.
+pub(crate) static BANK: Description = Description {
+    name: "bank",
+    about: "Transfers between accounts by transactions of two items, totals by transaction and by Query",
+    stores: &["leader"],
+    model: "bank",
+    promises: &["dynamodb-region", "conservation"],
+    needs: &[
+        "CreateTable",
+        "DescribeTable",
+        "DeleteTable",
+        "PutItem",
+        "Query",
+        "TransactWriteItems",
+        "TransactGetItems",
+    ],
+    lags: false,
+};
+
+/// The partition keys that accounts stand under, in turn.
+const BRANCHES: [&str; 3] = ["branch0", "branch1", "branch2"];
+
+/// What every account holds at the start.
+pub(crate) const INITIAL_BALANCE: i64 = 100;
+
+/// A total is one transaction, and DynamoDB's transactions have their limits: so many accounts at most.
+const MOST_ACCOUNTS: usize = 25;
+
+/// How a total is asked for: at one moment.
+const BY_TRANSACTION: &str = "txn";
+
+/// How a total is asked for: in pages.
+const BY_QUERY: &str = "query";
+
+/// Pages of a Query over the accounts of a branch, if there are so many.
+const PAGES: usize = 2;
+
+/// The bank.
+pub(crate) struct Bank {
+    seed: u64,
+    table: Table,
+    /// The partition keys of the branches.
+    branches: Vec<String>,
+    accounts: Vec<String>,
+    tokens: RequestTokens,
+}
+
+#[derive(Serialize)]
+struct Balance<'a> {
+    #[serde(flatten)]
+    key: ItemKey<'a>,
+    balance: Number,
+}
+
+/// One write of a transaction.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Update<'a> {
+    update: Change<'a>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Change<'a> {
+    table_name: &'a str,
+    key: ItemKey<'a>,
+    update_expression: &'a str,
+    #[serde(flatten)]
+    expressions: Expressions<'a>,
+}
+
+impl Bank {
+    /// The bank, with as many accounts as the shape has keys, between 2 and 25.
+    #[must_use]
+    pub(crate) fn new(shape: &Shape) -> Self {
+        let table = shape.tables.table(BANK.name, true);
+        Self {
+            seed: shape.seed,
+            branches: BRANCHES.iter().map(|branch| table.partition(branch).into_owned()).collect(),
+            tokens: RequestTokens::new(&table),
+            table,
+            accounts: accounts(shape),
+        }
+    }
+
+    fn account<'a>(&'a self, name: &'a str) -> ItemKey<'a> {
+        let number = self.accounts.iter().position(|account| account == name).unwrap_or_default();
+        ItemKey::sorted(&self.branches[number % BRANCHES.len()], name)
+    }
+
+    async fn transfer(&self, client: &Client, node: usize, from: &str, to: &str, amount: i64) -> Answer<()> {
+        let values = [(":a", Number(amount))];
+        let change = |name, update_expression, condition_expression| Update {
+            update: Change {
+                table_name: self.table.name(),
+                key: self.account(name),
+                update_expression,
+                expressions: Expressions {
+                    condition_expression,
+                    expression_attribute_values: Some(Pairs(&values)),
+                    ..Expressions::default()
+                },
+            },
+        };
+        let token = self.tokens.next();
+        let request = TransactWriteItems {
+            transact_items: &[
+                change(from, "SET balance = balance - :a", Some("balance >= :a")),
+                change(to, "SET balance = balance + :a", Some("attribute_exists(balance)")),
+            ],
+            client_request_token: &token,
+        };
+        client.send(node, &request).await.map(|_| ())
+    }
+
+    async fn total_by_transaction(&self, client: &Client, node: usize) -> Answer<Vec<Item>> {
+        let get = |name| TransactGetItem::new(self.table.name(), self.account(name));
+        let gets: Vec<_> = self.accounts.iter().map(|name| get(name.as_str())).collect();
+        let answer = client.send(node, &TransactGetItems { transact_items: &gets }).await;
+        let items = |read: TransactGetOutput| read.responses.into_iter().filter_map(|got| got.item).collect();
+        answer.map(items)
+    }
+
+    async fn total_by_query(&self, client: &Client, node: usize) -> Answer<Vec<Item>> {
+        let limit = self.accounts.len().div_ceil(BRANCHES.len() * PAGES);
+        let mut total = Vec::new();
+        for branch in &self.branches {
+            let query = Query {
+                table_name: self.table.name(),
+                key_condition_expression: "pk = :pk",
+                expression_attribute_values: Pairs(&[(":pk", Text(branch))]),
+                consistent_read: true,
+                limit: u32::try_from(limit).unwrap_or(u32::MAX),
+                ..Query::default()
+            };
+            let mut answer = pages::whole(client, node, query).await;
+            let Outcome::Ok(accounts) = &mut answer.outcome else { return answer };
+            total.append(accounts);
+        }
+        Answer { outcome: Outcome::Ok(total), partition: None, versioning: None }
+    }
+
+    /// Opens every account, and shows that the transactions are there.
+    async fn open(&self, client: &Client) -> Result<(), SetUpError> {
+        let patient = Patient::new(client, BANK.name);
+        for name in &self.accounts {
+            let balance = Number(INITIAL_BALANCE);
+            let request = PutItem {
+                table_name: self.table.name(),
+                item: Balance { key: self.account(name), balance },
+                expressions: Expressions::default(),
+                return_values: None,
+            };
+            patient.ask(&request).await?;
+        }
+        let get = TransactGetItem::new(self.table.name(), self.account(&self.accounts[0]));
+        patient.ask(&TransactGetItems { transact_items: &[get] }).await?;
+        while let Some(failure) = self.moved_nothing(client).await {
+            patient.give_up_or_wait(client.home(), "TransactWriteItems", failure).await?;
+        }
+        Ok(())
+    }
+
+    /// A transfer of nothing: why it failed, if it did.
+    async fn moved_nothing(&self, client: &Client) -> Option<Failure> {
+        let answer = self.transfer(client, client.home(), &self.accounts[0], &self.accounts[1], 0).await;
+        answer.outcome.failure().cloned()
+    }
+}
+
+/// The names of the accounts.
+pub(crate) fn accounts(shape: &Shape) -> Vec<String> {
+    (0..shape.keys.clamp(2, MOST_ACCOUNTS)).map(|n| format!("a{n}")).collect()
+}
+
+/// `{account: balance}`, as the history records a total.
+fn balances(items: Vec<Item>) -> Value {
+    let entry = |item: Item| {
+        let name = match item.recorded("sk") {
+            Value::String(name) => name,
+            other => other.to_string(),
+        };
+        (name, item.recorded("balance"))
+    };
+    Value::Object(items.into_iter().map(entry).collect::<Map<_, _>>())
+}
+
+#[async_trait]
+impl Workload for Bank {
+    fn description(&self) -> &'static Description {
+        &BANK
+    }
+
+    fn schema(&self) -> Option<Schema> {
+        Some(self.table.schema(Layout::Account))
+    }
+
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+        self.table.create(client).await?;
+        self.open(client).await
+    }
+
+    fn generator(&self) -> Box<dyn Generator> {
+        Box::new(BankGenerator::new(self.accounts.clone(), self.seed))
+    }
+
+    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
+        let node = op.node.unwrap_or(client.home());
+        let text = |field: &str| op.value.get(field).and_then(Value::as_str).unwrap_or_default();
+        let total = match (op.f.as_str(), op.via.as_deref()) {
+            ("read", Some(BY_QUERY)) => self.total_by_query(client, node).await,
+            ("read", _) => self.total_by_transaction(client, node).await,
+            _ => {
+                let amount = op.value.get("amount").and_then(Value::as_i64).unwrap_or_default();
+                let answer = self.transfer(client, node, text("from"), text("to"), amount).await;
+                return answer.map(|()| op.value.clone()).completion(op);
+            }
+        };
+        total.map(balances).completion(op)
+    }
+
+    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
+        if !BANK.promises.contains(&promise) {
+            return Vec::new();
+        }
+        let initial: Balances = self.accounts.iter().map(|name| (name.clone(), INITIAL_BALANCE)).collect();
+        let mut checks: Vec<Box<dyn Check>> = vec![
+            Box::new(Conservation::new(initial.clone())),
+            Box::new(Provenance::of_bank(initial.clone())),
+        ];
+        if promise != "conservation" {
+            checks.push(Box::new(Transfers::new(initial)));
+        }
+        checks
+    }
+
+    fn functions(&self) -> Vec<&str> {
+        vec!["transfer", "read"]
+    }
+
+    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
+        self.table.delete(client).await
+    }
+}

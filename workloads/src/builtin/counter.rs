@@ -1,0 +1,135 @@
+//! The workload `counter`: many clients add to the same numbers at the same time, and no addition may be lost.
+//!
+//! An addition is an UpdateItem, by `ADD` or by `SET n = n + …`, also on an item that is not there yet. It asks for what it
+//! replaced, so that every answer says which sum it found.
+
+mod increments;
+
+use async_trait::async_trait;
+use growler_checker::dynamodb::call::Schema;
+use growler_checker::dynamodb::item::Layout;
+use growler_checker::verdict::Check;
+use serde_json::Value;
+
+use crate::dynamodb::request::{ALL_OLD, Expressions, GetItem, UpdateItem, WriteOutput};
+use crate::dynamodb::{AttributeValue, Client, Item, Number, Pairs};
+use crate::set_up::retry::Patient;
+use crate::tables::{ItemKey, Table};
+use crate::workload::{Completion, Description, Generator, Invocation, SetUpError, Shape, Workload};
+use increments::CounterGenerator;
+
+/// `growler list workloads`: counters.
+pub(crate) static COUNTER: Description = Description {
+    name: "counter",
+    about: "Concurrent increments of counters, by ADD and by SET",
+    stores: &["leader"],
+    model: "counter",
+    promises: &["linearizable", "dynamodb-region"],
+    needs: &["CreateTable", "DescribeTable", "DeleteTable", "GetItem", "UpdateItem"],
+    lags: false,
+};
+
+/// An addition by an expression; the others are by `ADD`.
+const BY_SET: &str = "set";
+
+/// The counters.
+pub(crate) struct Counters {
+    shape: Shape,
+    table: Table,
+    /// Whether the server says what an addition replaced.
+    returns_images: bool,
+}
+
+impl Counters {
+    pub(crate) fn new(shape: &Shape) -> Self {
+        let table = shape.tables.table(COUNTER.name, false);
+        Self { shape: shape.clone(), table, returns_images: false }
+    }
+
+    fn addition<'a>(
+        &'a self,
+        key: &'a str,
+        via: Option<&str>,
+        values: &'a [(&'a str, Number); 2],
+    ) -> UpdateItem<'a, ItemKey<'a>> {
+        let by_set = via == Some(BY_SET);
+        UpdateItem {
+            table_name: self.table.name(),
+            key: self.table.only(key),
+            update_expression: if by_set { "SET n = if_not_exists(n, :none) + :d" } else { "ADD n :d" },
+            expressions: Expressions {
+                // What an expression does not use must not be there.
+                expression_attribute_values: Some(Pairs(if by_set { values } else { &values[..1] })),
+                ..Expressions::default()
+            },
+            return_values: Some(ALL_OLD),
+        }
+    }
+}
+
+/// What an item counts; one that is not there, or has no number yet, counts nothing.
+fn sum(item: Option<&Item>) -> Value {
+    item.and_then(|item| item.0.get("n")).map_or_else(|| Value::from(0), AttributeValue::recorded)
+}
+
+#[async_trait]
+impl Workload for Counters {
+    fn description(&self) -> &'static Description {
+        &COUNTER
+    }
+
+    fn schema(&self) -> Option<Schema> {
+        Some(self.table.schema(Layout::Counter))
+    }
+
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+        self.table.create(client).await?;
+        let place = self.table.partition("probe").into_owned();
+        let values = [(":d", Number(1)), (":none", Number(0))];
+        let patient = Patient::new(client, COUNTER.name);
+        for via in [None, Some(BY_SET)] {
+            let written = patient.ask(&self.addition(&place, via, &values)).await?;
+            self.returns_images = written.attributes.is_some_and(|item| item.0.contains_key("n"));
+        }
+        Ok(())
+    }
+
+    fn generator(&self) -> Box<dyn Generator> {
+        Box::new(CounterGenerator::new(&self.shape))
+    }
+
+    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
+        let node = op.node.unwrap_or(client.home());
+        let key = op.key.as_ref().map(ToString::to_string).unwrap_or_default();
+        let place = self.table.partition(&key);
+        if op.f == "read" {
+            let key = self.table.only(&place);
+            let request = GetItem { table_name: self.table.name(), key, consistent_read: true };
+            return client.send(node, &request).await.map(|got| sum(got.item.as_ref())).completion(op);
+        }
+        let values = [(":d", Number(op.value.as_i64().unwrap_or_default())), (":none", Number(0))];
+        let mut observed = None;
+        let answer = client.send(node, &self.addition(&place, op.via.as_deref(), &values)).await;
+        let answer = answer.map(|written: WriteOutput| {
+            observed = self.returns_images.then(|| sum(written.attributes.as_ref()));
+            op.value.clone()
+        });
+        Completion { observed, ..answer.completion(op) }
+    }
+
+    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
+        COUNTER.checks(promise, &self.shape.terms)
+    }
+
+    fn functions(&self) -> Vec<&str> {
+        vec!["add", "read"]
+    }
+
+    fn may_repeat(&self, f: &str) -> bool {
+        f == "add"
+    }
+
+    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
+        self.table.delete(client).await
+    }
+}

@@ -1,0 +1,273 @@
+//! The workload `index`: items move within a local and a global secondary index, and a second global index is added under load.
+//!
+//! A read of an index is one operation, whose result lists its pages.
+
+mod generator;
+
+use async_trait::async_trait;
+use futures_util::future::join_all;
+use growler_checker::convergence::staleness::Staleness;
+use growler_checker::dynamodb::call::Schema;
+use growler_checker::dynamodb::deadline;
+use growler_checker::dynamodb::indexes::{self, LOCAL_INDEX, WithIndexEntries};
+use growler_checker::dynamodb::item::{INDEX_KEY, INDEX_KEYS, Layout};
+use growler_checker::dynamodb::projection::index_entry;
+use growler_checker::finding::Note;
+use growler_checker::history::{INDEX_READ, INDEX_STATUS};
+use growler_checker::promise::Terms;
+use growler_checker::verdict::Check;
+use serde_json::{Value, json};
+
+use crate::builtin::items::{COLD_PREFIX, GET, Habits, Items, PUT, QUERY, UPDATE};
+use crate::dynamodb::request::{Query, Scan};
+use crate::dynamodb::{Answer, Client, Item, Outcome, Pairs, Text};
+use crate::pages::{self, Options, Pages};
+use crate::set_up::error::rejects_shape;
+use crate::set_up::features::{self, Feature};
+use crate::tables::IndexedBy;
+use crate::workload::{
+    Completion, Deadline, Description, Generator, Invocation, Journal, SetUpError, Shape, Workload,
+};
+use generator::IndexGenerator;
+
+/// `growler list workloads`: secondary indexes.
+pub(crate) static INDEX: Habits = Habits {
+    description: Description {
+        name: "index",
+        about: "Items that move within secondary indexes: a local index must be strongly consistent, and global ones must \
+                converge, also one that is added under load",
+        needs: &[
+            "CreateTable",
+            "DescribeTable",
+            "DeleteTable",
+            "PutItem",
+            "DeleteItem",
+            "UpdateItem",
+            "GetItem",
+            "Query",
+            "UpdateTable",
+        ],
+        lags: true,
+        ..Habits::DEFAULT.description
+    },
+    writes: &[(PUT, 6), (UPDATE, 4)],
+    reads: &[(QUERY, 2), (GET, 3)],
+    layout: Layout::Indexed,
+    // The next write would repair an entry that a global index lost.
+    cold_writes: 1.0 / 3.0,
+    ..Habits::DEFAULT
+};
+
+const LOCAL: IndexedBy = IndexedBy { name: LOCAL_INDEX, partition_key: "pk", sort_key: INDEX_KEY };
+const GLOBAL: IndexedBy = IndexedBy { name: "gsi", partition_key: INDEX_KEY, sort_key: "pk" };
+const ADDED: IndexedBy = IndexedBy { name: "gsi-added-live", ..GLOBAL };
+
+/// The status of an index that the server will not add is an object with the error in this field.
+const REJECTED: &str = "rejected";
+
+pub(crate) struct Indexes(Items);
+
+/// A read of an index.
+#[derive(Clone, Copy)]
+enum Read<'a> {
+    /// One partition of the local index.
+    Local(&'a str),
+    /// A global index, by one Query per index key. Filtered, it leaves out the cold items.
+    Queries(&'a str),
+    /// The same by Scan.
+    Scan(&'a str),
+}
+
+impl Indexes {
+    pub(crate) fn new(shape: &Shape) -> Self {
+        Self(Items::new(&INDEX, shape))
+    }
+
+    async fn send(&self, client: &Client, node: usize, read: Read<'_>, options: Options) -> Answer<Pages> {
+        let (table_name, cold) = (self.0.table.name(), (":cold", Text(COLD_PREFIX)));
+        match read {
+            Read::Local(partition) => self.0.query(client, node, Some(LOCAL.name), partition, options).await,
+            Read::Queries(index) => {
+                let queries = INDEX_KEYS.map(|key| async move {
+                    let values = [(":x", Text(key)), cold];
+                    let query = Query {
+                        table_name,
+                        index_name: Some(index),
+                        key_condition_expression: if options.filtered {
+                            "x = :x AND pk < :cold"
+                        } else {
+                            "x = :x"
+                        },
+                        expression_attribute_values: Pairs(&values[..=usize::from(options.filtered)]),
+                        ..Query::default()
+                    };
+                    pages::query(client, node, query, options).await
+                });
+                pages::concatenate(join_all(queries).await)
+            }
+            Read::Scan(index) => {
+                let values = [cold];
+                let scan = Scan {
+                    table_name,
+                    index_name: Some(index),
+                    filter_expression: Some("pk < :cold"),
+                    expression_attribute_values: Some(Pairs(&values)),
+                    ..Scan::default()
+                };
+                pages::scan(client, node, scan, options).await
+            }
+        }
+    }
+
+    /// Reads the partitions that the operation lists, or the whole index if it lists none.
+    async fn read(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
+        let (features, turn) = (&self.0.features, self.0.turn());
+        let small = Options { projection: None, filtered: false, ..Options::vary(turn / 2, features) };
+        let large = Options { limit: Options::PLAIN.limit - small.limit, ..small };
+        let index = op.via.as_deref().unwrap_or_default();
+        let partition = op.value[0].as_str().filter(|_| !deadline::is_argument(&op.value));
+        let (read, options) = match partition {
+            // Only a single page shows whether an item vanishes while it moves.
+            Some(partition) if index == LOCAL.name => {
+                (Read::Local(partition), if turn.is_multiple_of(2) { small } else { large })
+            }
+            _ if turn.is_multiple_of(2) && features.has(Feature::IndexScan) => (
+                Read::Scan(index),
+                Options { filtered: partition.is_some() && features.has(Feature::ScanFilter), ..large },
+            ),
+            Some(_) if features.has(Feature::IndexRange) => {
+                (Read::Queries(index), Options { filtered: true, ..small })
+            }
+            _ => (Read::Queries(index), large),
+        };
+        let page = |items: &Vec<Item>| {
+            items.iter().map(|item| index_entry(&self.0.schema, &json!(item))).collect::<Value>()
+        };
+        self.send(client, node, read, options)
+            .await
+            .map(|pages| pages.iter().map(page).collect())
+            .completion(op)
+    }
+
+    /// The status of the added index. Requests it if the node knows none.
+    async fn status(&self, client: &Client, node: usize) -> Outcome<Value> {
+        match self.0.table.index_status(client, node, ADDED.name).await {
+            Ok(Some(status)) => Outcome::Ok(status.chars().take(40).collect::<String>().into()),
+            Ok(None) => match self.0.table.add_index(client, node, &ADDED).await {
+                Outcome::Fail(failure) | Outcome::Info(failure) if rejects_shape(&failure) => {
+                    Outcome::Ok(json!({ REJECTED: failure.to_string() }))
+                }
+                outcome => outcome.map(|()| "requested".into()),
+            },
+            Err(failure) => Outcome::Fail(failure),
+        }
+    }
+}
+
+#[async_trait]
+impl Workload for Indexes {
+    fn description(&self) -> &'static Description {
+        self.0.description()
+    }
+
+    fn schema(&self) -> Option<Schema> {
+        self.0.schema()
+    }
+
+    /// Creates the table with both indexes, or else with the one that the server accepts.
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+        self.0.table.set_indexes(&[LOCAL, GLOBAL]);
+        let both = self.0.set_up(client).await;
+        if let Err(SetUpError::Refused { reason, .. } | SetUpError::Unsupported { reason, .. }) = &both {
+            for (indexes, missing) in [(&[GLOBAL], Feature::LocalIndex), (&[LOCAL], Feature::GlobalIndex)] {
+                self.0.table.set_indexes(indexes);
+                if self.0.set_up(client).await.is_ok() {
+                    self.0.features.leave_out(missing, Some(reason.clone()));
+                    return Ok(());
+                }
+            }
+        }
+        both
+    }
+
+    async fn probe_features(
+        &mut self,
+        client: &Client,
+        journal: &dyn Journal,
+    ) -> Result<Vec<Note>, SetUpError> {
+        use Feature::{
+            DescendingQuery, GlobalIndex, IndexRange, IndexScan, LocalIndex, ParallelScan, ScanFilter,
+        };
+        self.0.probe_requests(client, journal).await?;
+        let (local, queries, scan) = (Read::Local("g0"), Read::Queries(GLOBAL.name), Read::Scan(GLOBAL.name));
+        let probes: [(Feature, &[Feature], Read<'_>); 8] = [
+            (LocalIndex, &[LocalIndex], local),
+            (DescendingQuery, &[LocalIndex], local),
+            (GlobalIndex, &[GlobalIndex], queries),
+            (DescendingQuery, &[GlobalIndex], queries),
+            (IndexRange, &[GlobalIndex], queries),
+            (IndexScan, &[GlobalIndex], scan),
+            (ParallelScan, &[GlobalIndex, IndexScan], scan),
+            (ScanFilter, &[GlobalIndex, IndexScan], scan),
+        ];
+        let name = INDEX.description.name;
+        for (feature, needs, read) in probes {
+            if needs.iter().all(|needed| self.0.features.has(*needed)) {
+                let send = || self.send(client, client.home(), read, Options::PLAIN.with(feature));
+                let rejection = features::rejection(client, name, feature, send).await?;
+                self.0.features.leave_out(feature, rejection);
+            }
+        }
+        let notes = self.0.features.notes();
+        if !self.0.features.has(LocalIndex) && !self.0.features.has(GlobalIndex) {
+            return Err(SetUpError::unsupported(
+                client,
+                name,
+                format!(
+                    "it rejects Query on an index; {}",
+                    notes.iter().map(Note::to_string).collect::<Vec<_>>().join("; ")
+                ),
+            ));
+        }
+        Ok(notes)
+    }
+
+    fn generator(&self) -> Box<dyn Generator> {
+        self.generator_until(Deadline::bound(self.0.shape.convergence))
+    }
+
+    fn generator_until(&self, deadline: Deadline) -> Box<dyn Generator> {
+        Box::new(IndexGenerator::new(self.0.generator(), &self.0.shape, &self.0.features, deadline))
+    }
+
+    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
+        let node = op.node.unwrap_or(client.home());
+        match op.f.as_str() {
+            INDEX_READ => self.read(client, node, op).await,
+            INDEX_STATUS => Answer::from(self.status(client, node).await).completion(op),
+            _ => self.0.invoke(client, op).await,
+        }
+    }
+
+    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
+        let mut checks = self.0.checks(promise);
+        if checks.is_empty() {
+            return checks;
+        }
+        checks.push(Box::new(indexes::Indexes::new(false)));
+        let Terms { rules, max_staleness, .. } = self.0.shape.terms;
+        // With a bound it is among the checks already.
+        if max_staleness.is_none() {
+            checks.push(Box::new(WithIndexEntries(Staleness::new(rules, None))));
+        }
+        checks
+    }
+
+    fn functions(&self) -> Vec<&str> {
+        vec!["write", "read", INDEX_READ]
+    }
+
+    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
+        self.0.tear_down(client).await
+    }
+}

@@ -1,0 +1,239 @@
+//! Mixes index reads into the load on the table. At the end it reads the table, and then each global index until that matches
+//! or its time is up.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use growler_checker::dynamodb::deadline;
+use growler_checker::dynamodb::item::index_key;
+use growler_checker::history::{Consistency, Event, EventType, INDEX_READ, INDEX_STATUS};
+use rand::rngs::ChaCha8Rng;
+use rand::{RngExt, SeedableRng};
+use serde_json::{Value, json};
+
+use super::{ADDED, GLOBAL, INDEX, LOCAL, REJECTED};
+use crate::generator::{CatchUp, IDLE, Turn, invocation};
+use crate::set_up::features::{Feature, Features};
+use crate::workload::{Context, Deadline, Generator, Invocation, Next, Shape};
+
+/// When the second global index is added, from the start of the load.
+const ADD_AFTER: Duration = Duration::from_secs(3);
+
+/// Between two requests for its status.
+const STATUS_EVERY: Duration = Duration::from_millis(500);
+
+/// One read of a global index in so many includes the cold items, of which there are thousands.
+const WHOLE: u32 = 32;
+
+/// The progress of the added index.
+#[derive(Clone, Copy)]
+enum Backfill {
+    Unscheduled,
+    StatusDue(Duration),
+    StatusRequested,
+    Over,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    Load,
+    /// Operations of the load are still open.
+    Draining,
+    FinalReads,
+}
+
+pub(super) struct IndexGenerator {
+    table: Box<dyn Generator>,
+    rng: ChaCha8Rng,
+    has_local: bool,
+    /// The global indexes that can be read, each with the wait for its convergence.
+    globals: Vec<(&'static str, CatchUp)>,
+    backfill: Backfill,
+    /// Whether an UpdateTable may have been accepted, so that a rejection may only mean that the index exists.
+    may_be_added: bool,
+    deadline: Deadline,
+    phase: Phase,
+    open: usize,
+    /// The entries that the final reads of the table call for.
+    expected: BTreeMap<String, i64>,
+}
+
+fn on_index(f: &str, index: &str, value: Value) -> Invocation {
+    Invocation { key: Some(index.into()), via: Some(index.into()), ..invocation(f, value) }
+}
+
+fn eventual(read: Invocation) -> Invocation {
+    Invocation { consistency: Some(Consistency::Eventual), ..read }
+}
+
+impl IndexGenerator {
+    pub(super) fn new(
+        table: Box<dyn Generator>,
+        shape: &Shape,
+        features: &Features,
+        deadline: Deadline,
+    ) -> Self {
+        let has_global = features.has(Feature::GlobalIndex);
+        Self {
+            table,
+            rng: ChaCha8Rng::seed_from_u64(!shape.seed),
+            has_local: features.has(Feature::LocalIndex),
+            globals: Vec::from_iter(has_global.then(|| (GLOBAL.name, CatchUp::new(deadline.wait, false)))),
+            backfill: if has_global { Backfill::Unscheduled } else { Backfill::Over },
+            may_be_added: false,
+            deadline,
+            phase: Phase::Load,
+            open: 0,
+            expected: BTreeMap::new(),
+        }
+    }
+
+    /// The next operation on an index; none if the table's turn has come.
+    fn operation(&mut self, now: Duration) -> Option<Invocation> {
+        match self.backfill {
+            Backfill::Unscheduled => self.backfill = Backfill::StatusDue(now + ADD_AFTER),
+            Backfill::StatusDue(due) if now >= due => {
+                self.backfill = Backfill::StatusRequested;
+                return Some(on_index(INDEX_STATUS, ADDED.name, Value::Null));
+            }
+            _ => {}
+        }
+        let partition = |group: usize| format!("g{group}");
+        match self.rng.random_range(0..20) {
+            0..4 if self.has_local => {
+                let group = if self.rng.random() { 0 } else { self.rng.random_range(0..INDEX.groups) };
+                Some(on_index(INDEX_READ, LOCAL.name, json!([partition(group)])))
+            }
+            4 if !self.globals.is_empty() => {
+                let index = self.globals[self.rng.random_range(0..self.globals.len())].0;
+                let groups = if self.rng.random_ratio(1, WHOLE) { 0 } else { INDEX.groups };
+                Some(eventual(on_index(INDEX_READ, index, (0..groups).map(partition).collect())))
+            }
+            _ => None,
+        }
+    }
+
+    fn await_convergence(&mut self, context: &Context) -> Next {
+        let mut next = Next::Done;
+        for (index, catch_up) in &mut self.globals {
+            let read = |value| on_index(INDEX_READ, index, value);
+            match catch_up.turn(context) {
+                Turn::Ask { is_last: false } => return Next::Op(eventual(read(json!([])))),
+                Turn::Ask { .. } if self.deadline.is_bound => return Next::Op(read(json!([]))),
+                Turn::Ask { .. } => return Next::Op(eventual(read(deadline::argument()))),
+                Turn::Wait => next = Next::Wait(IDLE),
+                Turn::Done => {}
+            }
+        }
+        next
+    }
+
+    fn update_backfill(&mut self, event: &Event) {
+        let status = event.value.as_str().unwrap_or_default();
+        let is_active = status.eq_ignore_ascii_case("ACTIVE");
+        self.globals.extend(is_active.then(|| (ADDED.name, CatchUp::new(self.deadline.wait, false))));
+        self.backfill = if is_active || (event.value.get(REJECTED).is_some() && !self.may_be_added) {
+            Backfill::Over
+        } else {
+            Backfill::StatusDue(Duration::from_nanos(event.time) + STATUS_EVERY)
+        };
+        self.may_be_added |= event.kind != EventType::Fail;
+    }
+
+    fn update_convergence(&mut self, event: &Event) {
+        let global = self.globals.iter_mut().find(|(index, _)| event.via.as_deref() == Some(index));
+        let Some((_, catch_up)) = global else { return };
+        if event.kind == EventType::Invoke {
+            return catch_up.begin(event.process);
+        }
+        catch_up.stop_if_capped(event);
+        let entries = event.value.as_array().into_iter().flatten().filter_map(Value::as_array).flatten();
+        let mut entries: Vec<_> = entries.map(|entry| (entry[0].as_str(), entry[1].as_i64())).collect();
+        entries.sort_unstable();
+        let expected = self.expected.iter().map(|(key, value)| (Some(key.as_str()), Some(*value)));
+        catch_up.end(event.process, event.kind == EventType::Ok && expected.eq(entries));
+    }
+}
+
+impl Generator for IndexGenerator {
+    fn next(&mut self, context: &Context) -> Next {
+        match self.phase {
+            Phase::Load => self.operation(context.time).map_or_else(|| self.table.next(context), Next::Op),
+            Phase::Draining if self.open > 0 => Next::Wait(IDLE),
+            Phase::Draining | Phase::FinalReads => {
+                self.phase = Phase::FinalReads;
+                match self.table.next(context) {
+                    Next::Done => self.await_convergence(context),
+                    next => next,
+                }
+            }
+        }
+    }
+
+    fn update(&mut self, event: &Event) {
+        let is_invocation = event.kind == EventType::Invoke;
+        self.open = if is_invocation { self.open + 1 } else { self.open.saturating_sub(1) };
+        let is_final = self.phase == Phase::FinalReads;
+        match event.f.as_str() {
+            INDEX_STATUS if !is_invocation => self.update_backfill(event),
+            INDEX_READ if is_final => self.update_convergence(event),
+            INDEX_STATUS | INDEX_READ => {}
+            _ => self.table.update(event),
+        }
+        if let Some(key) =
+            event.key.as_ref().filter(|_| is_final && event.f == "read" && event.kind == EventType::Ok)
+        {
+            let key = key.to_string();
+            match event.value.as_i64().filter(|value| index_key(&key, *value).is_some()) {
+                Some(value) => self.expected.insert(key, value),
+                None => self.expected.remove(&key),
+            };
+        }
+    }
+
+    fn finish(&mut self) {
+        if self.phase == Phase::Load {
+            self.phase = Phase::Draining;
+            self.table.finish();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use growler_checker::history::Process;
+
+    use super::*;
+    use crate::registry::tests::shape;
+
+    /// The seconds at which the global index is read at the end, and whether as eventual, if it shows this value.
+    fn final_index_reads(shown: i64, deadline: Deadline) -> Vec<(u64, bool)> {
+        let mut generator = crate::create("index", &shape()).unwrap().generator_until(deadline);
+        generator.finish();
+        let (mut reads, mut second) = (Vec::new(), 0);
+        while let Next::Op(first) =
+            generator.next(&Context { time: Duration::from_secs(second), client: 0, nodes: 1 })
+        {
+            for op in std::iter::once(&first).chain(&first.with) {
+                let mut value = if op.key == Some("g0/00".into()) { json!(7) } else { Value::Null };
+                if op.f == INDEX_READ {
+                    reads.push((second, op.consistency.is_some()));
+                    (second, value) = (second + 5, json!([[["g0/00", shown]]]));
+                }
+                for kind in [EventType::Invoke, EventType::Ok] {
+                    let event = Event::new(Process::Client(0), kind, op.f.clone(), value.clone());
+                    generator.update(&Event { key: op.key.clone(), via: op.via.clone(), ..event });
+                }
+            }
+        }
+        reads
+    }
+
+    #[test]
+    fn a_global_index_is_read_until_it_matches_the_table_or_the_deadline_passes() {
+        let wait = Duration::from_secs(10);
+        assert_eq!(final_index_reads(7, Deadline::bound(wait)), [(0, true)]);
+        assert_eq!(final_index_reads(6, Deadline::bound(wait)), [(0, true), (5, true), (10, false)]);
+        assert_eq!(final_index_reads(6, Deadline::unbounded(wait)), [(0, true), (5, true), (10, true)]);
+    }
+}

@@ -1,0 +1,239 @@
+//! The workloads `item`, `batch`, `cancel` and `upsert`: items of several attributes, written and read by every API call. The
+//! workloads of pagination and indexes build on them.
+//!
+//! Each item is a register. A request about several items is one operation on each, and the checker's projection gives each its
+//! result.
+//!
+//! [`operation_mix`] lists the workloads. [`writes`] and [`reads`] send requests, [`probes`] finds out which the server accepts, and
+//! [`costs`] what they cost. [`item_generator`] and [`create`] generate the load. [`transactions`] builds `rw-register` ([`versions`]) and
+//! `long-fork` ([`long_fork`]) on top.
+
+mod costs;
+mod create;
+mod item_generator;
+mod long_fork;
+mod operation_mix;
+mod probes;
+mod reads;
+mod transactions;
+mod versions;
+mod writes;
+
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use async_trait::async_trait;
+use growler_checker::dynamodb::call::Schema;
+use growler_checker::dynamodb::projection::register_value;
+use growler_checker::finding::Note;
+use growler_checker::verdict::Check;
+use serde_json::{Value, json};
+
+use crate::dynamodb::{Answer, Client, Failure, Item, Outcome};
+use crate::generator::invocation;
+use crate::operations::old_images::Replaced;
+use crate::operations::request_tokens::RequestTokens;
+use crate::pages::Options;
+use crate::set_up::features::Features;
+use crate::tables::{ItemKey, Table};
+use crate::workload::{Completion, Description, Generator, Invocation, Journal, SetUpError, Shape, Workload};
+use create::CreateGenerator;
+pub(crate) use item_generator::COLD_PREFIX;
+use item_generator::ItemsGenerator;
+pub(crate) use operation_mix::{BATCHES, CANCEL, Habits, ITEM, LONG_FORK, RW_REGISTER, UPSERT};
+pub(crate) use transactions::Transactions;
+
+// How an operation is asked, as the history has it in `via`.
+
+/// By itself.
+pub(crate) const GET: &str = "get";
+/// All items of a group, in pages.
+pub(crate) const QUERY: &str = "query";
+/// All items, in pages.
+pub(crate) const SCAN: &str = "scan";
+/// Reads or writes of many items.
+const BATCH: &str = "batch";
+/// Reads at one moment, or writes that take place together.
+const TXN: &str = "txn";
+/// A whole item, or none.
+pub(crate) const PUT: &str = "put";
+/// All attributes, each by itself.
+pub(crate) const UPDATE: &str = "update";
+/// The same, in the middle of lists and maps.
+const NESTED: &str = "nested";
+
+/// A part of a transaction that only looks whether an item is still so. It is no operation of the history.
+const CHECK: &str = "check";
+
+/// What the history records of an item that a batch did not get to.
+const UNPROCESSED: &str = "unprocessed";
+
+/// A value that is never written: a condition on it fails.
+const NEVER_WRITTEN: i64 = 0;
+
+/// The sort key of an item whose key in the history names none.
+const ONLY: &str = "-";
+
+/// Items under test.
+pub(crate) struct Items {
+    habits: &'static Habits,
+    pub(crate) shape: Shape,
+    pub(crate) table: Table,
+    pub(crate) schema: Schema,
+    tokens: RequestTokens,
+    replaced: Replaced,
+    /// Ways of the habits that this system offers.
+    offered: Offered,
+    /// Requests so far: pages of each have another size.
+    requests: AtomicU32,
+    pub(crate) features: Features,
+}
+
+/// Ways to write and to read, each with its share.
+#[derive(Debug, Clone)]
+struct Offered {
+    writes: Vec<(&'static str, u32)>,
+    reads: Vec<(&'static str, u32)>,
+}
+
+/// An operation, and where its item stands.
+struct Step<'a> {
+    op: &'a Invocation,
+    partition: String,
+    sort: String,
+}
+
+impl Step<'_> {
+    fn key(&self) -> ItemKey<'_> {
+        ItemKey::sorted(&self.partition, &self.sort)
+    }
+}
+
+impl Items {
+    pub(crate) fn new(habits: &'static Habits, shape: &Shape) -> Self {
+        let table = shape.tables.table(habits.description.name, true);
+        let mut reads = habits.reads.to_vec();
+        // A table of somebody else's may be of any size.
+        reads.retain(|(way, _)| *way != SCAN || table.is_own());
+        Self {
+            habits,
+            shape: shape.clone(),
+            tokens: RequestTokens::new(&table),
+            replaced: Replaced::default(),
+            offered: Offered { writes: habits.writes.to_vec(), reads },
+            schema: table.schema(habits.layout),
+            table,
+            requests: AtomicU32::new(0),
+            features: Features::default(),
+        }
+    }
+
+    /// An operation, and those that go with it.
+    fn steps<'a>(&self, op: &'a Invocation) -> Vec<Step<'a>> {
+        let step = |op: &'a Invocation| {
+            let key = op.key.as_ref().map(ToString::to_string).unwrap_or_default();
+            let (group, sort) = key.split_once('/').unwrap_or((&key, ONLY));
+            Step { op, partition: self.table.partition(group).into_owned(), sort: sort.to_owned() }
+        };
+        std::iter::once(op).chain(&op.with).map(step).collect()
+    }
+
+    /// A new number for each request.
+    pub(crate) fn turn(&self) -> u32 {
+        self.requests.fetch_add(1, Ordering::Relaxed)
+    }
+
+    /// Whether the load reads in this way.
+    pub(crate) fn reads_by(&self, via: &str) -> bool {
+        self.offered.reads.iter().any(|(offered, _)| *offered == via)
+    }
+
+    /// Whether this is the load of `upsert`.
+    fn races_to_create(&self) -> bool {
+        std::ptr::eq(self.habits, &UPSERT)
+    }
+
+    fn value_of(&self, item: &Item) -> Value {
+        register_value(self.habits.layout, &json!(item), None)
+    }
+
+    async fn send(&self, client: &Client, op: &Invocation, options: Options) -> Completion {
+        if op.f == "read" {
+            self.read(client, op, options).await
+        } else {
+            self.write(client, op.node.unwrap_or(client.home()), &self.steps(op)).await
+        }
+    }
+}
+
+pub(crate) fn write(via: &str, value: Value) -> Invocation {
+    Invocation { via: Some(via.into()), ..invocation("write", value) }
+}
+
+pub(crate) fn read(via: &str) -> Invocation {
+    Invocation { via: Some(via.into()), ..invocation("read", Value::Null) }
+}
+
+/// The completion of a request that was served: what came of each of its operations.
+fn each(steps: &[Step<'_>], of: impl Fn(&Step<'_>) -> Outcome<Value>) -> Completion {
+    let ended = |step: &Step<'_>| Answer::from(of(step)).completion(step.op);
+    Completion { with: steps[1..].iter().map(ended).collect(), ..ended(&steps[0]) }
+}
+
+/// What an operation came to that its batch did not get to.
+fn unprocessed() -> Outcome<Value> {
+    Outcome::Fail(Failure::new(UNPROCESSED, ""))
+}
+
+/// The key of an item, or of what was named by its key.
+fn key_of(item: &Item) -> Option<(String, String)> {
+    let text = |name: &str| item.0.get(name)?.s.clone();
+    Some((text("pk")?, text("sk")?))
+}
+
+#[async_trait]
+impl Workload for Items {
+    fn description(&self) -> &'static Description {
+        &self.habits.description
+    }
+
+    fn schema(&self) -> Option<Schema> {
+        Some(self.schema.clone())
+    }
+
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+        self.table.create(client).await
+    }
+
+    async fn probe_features(
+        &mut self,
+        client: &Client,
+        journal: &dyn Journal,
+    ) -> Result<Vec<Note>, SetUpError> {
+        self.probe_requests(client, journal).await?;
+        let costs = if self.habits.removes { Vec::new() } else { self.odd_costs(client, journal).await };
+        Ok(costs.into_iter().map(Note::remark).chain(self.features.notes()).collect())
+    }
+
+    fn generator(&self) -> Box<dyn Generator> {
+        if self.races_to_create() {
+            return Box::new(CreateGenerator::new(&self.shape, &self.offered));
+        }
+        Box::new(ItemsGenerator::new(self.habits, &self.shape, &self.offered))
+    }
+
+    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
+        self.send(client, op, Options::vary(self.turn(), &self.features)).await
+    }
+
+    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
+        self.habits.description.checks(promise, &self.shape.terms)
+    }
+
+    fn functions(&self) -> Vec<&str> {
+        if self.races_to_create() { vec!["write", "read", "cas"] } else { vec!["write", "read"] }
+    }
+
+    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
+        self.table.delete(client).await
+    }
+}

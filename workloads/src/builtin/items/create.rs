@@ -1,0 +1,125 @@
+//! Which item is created, looked at or removed next, where items live shortly. Where there is none, the next few clients race to create
+//! it, each in another way; what is there is read, removed, or written over.
+
+use growler_checker::history::{Event, Key};
+use rand::rngs::ChaCha8Rng;
+use rand::{RngExt, SeedableRng};
+use serde_json::{Value, json};
+
+use super::{BATCH, GET, Offered, PUT, UPDATE, read, write};
+use crate::generator::{FinalReads, KeyPool, invocation};
+use crate::workload::{Context, Generator, Invocation, Next, Shape};
+
+/// Clients that race for one item at most.
+const RACERS: usize = 6;
+
+/// The generator of `upsert`.
+pub(super) struct CreateGenerator {
+    rng: ChaCha8Rng,
+    keys: KeyPool,
+    offered: Offered,
+    racers: usize,
+    /// The item that is raced for, and how many more will.
+    race: Option<(Key, usize)>,
+    written: i64,
+    final_reads: Option<FinalReads>,
+}
+
+impl CreateGenerator {
+    pub(super) fn new(shape: &Shape, offered: &Offered) -> Self {
+        Self {
+            rng: ChaCha8Rng::seed_from_u64(shape.seed),
+            keys: KeyPool::new(shape),
+            offered: offered.clone(),
+            racers: shape.concurrency.clamp(1, RACERS),
+            race: None,
+            written: 0,
+            final_reads: None,
+        }
+    }
+
+    fn value(&mut self) -> i64 {
+        self.written += 1;
+        self.written
+    }
+
+    /// A creation, in one of the ways that have conditions.
+    fn create(&mut self, key: Key) -> Invocation {
+        let ways: Vec<_> =
+            self.offered.writes.iter().map(|(way, _)| *way).filter(|way| *way != BATCH).collect();
+        let way = ways[self.rng.random_range(0..ways.len())];
+        let created = json!([null, self.value()]);
+        Invocation { key: Some(key), via: Some(way.into()), ..invocation("cas", created) }
+    }
+
+    fn operation(&mut self) -> Invocation {
+        if let Some((key, left)) = self.race.take() {
+            if left > 1 {
+                self.race = Some((key.clone(), left - 1));
+            }
+            return self.create(key);
+        }
+        let state = self.keys.pick(&mut self.rng);
+        let (key, is_absent) = (state.key.clone(), state.latest.as_ref().is_none_or(Value::is_null));
+        if is_absent && self.rng.random_ratio(3, 4) {
+            self.race = (self.racers > 1).then(|| (key.clone(), self.racers - 1));
+            return self.create(key);
+        }
+        let op = match self.rng.random_range(0..12) {
+            0..5 => write(PUT, Value::Null),
+            5 => write(UPDATE, self.value().into()),
+            6 if self.offered.writes.iter().any(|(way, _)| *way == BATCH) => {
+                write(BATCH, self.value().into())
+            }
+            7 => return self.create(key),
+            _ => read(GET),
+        };
+        Invocation { key: Some(key), ..op }
+    }
+}
+
+impl Generator for CreateGenerator {
+    fn next(&mut self, context: &Context) -> Next {
+        match &mut self.final_reads {
+            Some(reads) => reads.next(context),
+            None => Next::Op(self.operation()),
+        }
+    }
+
+    fn update(&mut self, event: &Event) {
+        match &mut self.final_reads {
+            Some(reads) => reads.update(event),
+            None => self.keys.update(event),
+        }
+    }
+
+    fn finish(&mut self) {
+        if self.final_reads.is_none() {
+            let last = |key: &Key| Invocation { key: Some(key.clone()), ..read(GET) };
+            self.final_reads = Some(FinalReads::new(self.keys.used().iter().map(last).collect()));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::builtin::items::UPSERT;
+    use crate::registry::tests::shape;
+
+    #[test]
+    fn several_clients_race_for_an_item_that_is_not_there() {
+        let offered = Offered { writes: UPSERT.writes.to_vec(), reads: UPSERT.reads.to_vec() };
+        let mut generator = CreateGenerator::new(&shape(), &offered);
+        let context = Context { time: Duration::ZERO, client: 0, nodes: 2 };
+        let mut next = || match generator.next(&context) {
+            Next::Op(op) => op,
+            other => panic!("{other:?}"),
+        };
+        let operations: Vec<_> = (0..1000).map(|_| next()).collect();
+        let is_race = |race: &[Invocation]| race.iter().all(|op| op.f == "cas" && op.key == race[0].key);
+        assert!(operations.windows(4).filter(|race| is_race(race)).count() > 50);
+    }
+}

@@ -1,0 +1,260 @@
+//! Which items are written or read next, and how. Half of all operations on single items and groups are about the first group, so that
+//! they meet; the others mostly have theirs to themselves, and show whether anything was lost. In the end all items are read in
+//! every way.
+//!
+//! Where there is a global index, one write in three is of a *cold* item, which is not written again for a long time: an entry that the
+//! index lost is mended by the next write, so that most of what was lost would not show in the end. Nor would a write that a batch left
+//! out, so that every other batch is of such items; and since a batch does not say what it replaced, they are read before their turn comes
+//! again.
+
+use growler_checker::history::{Event, EventType, Key};
+use rand::rngs::ChaCha8Rng;
+use rand::{RngExt, SeedableRng};
+use serde_json::{Value, json};
+
+use super::{BATCH, GET, Habits, NEVER_WRITTEN, Offered, QUERY, SCAN, TXN, read, write};
+use crate::generator::{FinalReads, Recent, invocation, together};
+use crate::workload::{Context, Generator, Invocation, Next, Shape};
+
+/// Writes of one batch at most: DynamoDB takes no more.
+const MOST_WRITES: usize = 25;
+
+/// Reads of one batch at most.
+const MOST_READS: usize = 100;
+
+/// Items of one transaction at most. More would seldom be free all at once.
+const MOST_TOGETHER: usize = 4;
+
+/// One write in so many is a removal, where there are any.
+const REMOVAL: u32 = 8;
+
+/// Cold items, in groups of so many.
+const COLD: usize = 2048;
+/// See [`COLD`].
+const COLD_GROUP: usize = 64;
+
+/// How the partition keys of cold items begin: they sort after all others.
+pub(crate) const COLD_PREFIX: &str = "h";
+
+/// The generator of all items that stay.
+pub(super) struct ItemsGenerator {
+    rng: ChaCha8Rng,
+    habits: &'static Habits,
+    offered: Offered,
+    /// The value that was written last.
+    written: i64,
+    /// Writes of cold items so far.
+    cold: usize,
+    overwritten: Recent<Key>,
+    ending: Option<FinalReads>,
+}
+
+impl ItemsGenerator {
+    pub(super) fn new(habits: &'static Habits, shape: &Shape, offered: &Offered) -> Self {
+        Self {
+            rng: ChaCha8Rng::seed_from_u64(shape.seed),
+            habits,
+            offered: offered.clone(),
+            written: 0,
+            cold: 0,
+            overwritten: Recent::default(),
+            ending: None,
+        }
+    }
+
+    fn operation(&mut self) -> Invocation {
+        let writes = self.offered.writes.iter().map(|(way, share)| (true, *way, *share));
+        let ways: Vec<_> =
+            writes.chain(self.offered.reads.iter().map(|(way, share)| (false, *way, *share))).collect();
+        let mut drawn = self.rng.random_range(0..ways.iter().map(|(.., share)| share).sum());
+        let chosen = ways.iter().find(|(.., share)| {
+            let is_it = drawn < *share;
+            drawn = drawn.saturating_sub(*share);
+            is_it
+        });
+        match chosen {
+            Some((true, way, _)) => self.write(way),
+            Some((false, way, _)) => self.read(way),
+            None => self.read(GET),
+        }
+    }
+
+    fn group(&mut self) -> usize {
+        if self.rng.random() { 0 } else { self.rng.random_range(0..self.habits.groups) }
+    }
+
+    fn item(&mut self) -> Key {
+        Habits::key(self.group(), self.rng.random_range(0..self.habits.items))
+    }
+
+    /// The next cold item.
+    fn cold_item(&mut self) -> Key {
+        self.cold += 1;
+        Self::cold_key(self.cold - 1)
+    }
+
+    /// The cold item of this write, counted from the first one.
+    fn cold_key(write: usize) -> Key {
+        let item = write % COLD;
+        format!("{COLD_PREFIX}{}/{:02}", item / COLD_GROUP, item % COLD_GROUP).into()
+    }
+
+    /// The cold items that were written longest ago.
+    fn oldest_cold(&self) -> Vec<Key> {
+        let first = self.cold.saturating_sub(COLD);
+        (first..self.cold.min(first + MOST_WRITES)).map(Self::cold_key).collect()
+    }
+
+    /// Between one and `most` different items, mostly few.
+    fn some(&mut self, most: usize) -> Vec<Key> {
+        let mut items: Vec<_> = self.habits.keys().collect();
+        let at_most = self.rng.random_range(1..=most.min(items.len()));
+        let wanted = self.rng.random_range(1..=at_most);
+        (0..wanted).map(|_| items.swap_remove(self.rng.random_range(0..items.len()))).collect()
+    }
+
+    fn value(&mut self, may_remove: bool) -> Value {
+        if may_remove && self.habits.removes && self.rng.random_ratio(1, REMOVAL) {
+            return Value::Null;
+        }
+        self.written += 1;
+        self.written.into()
+    }
+
+    fn write(&mut self, way: &'static str) -> Invocation {
+        let are_cold = way == BATCH && self.rng.random();
+        let items = match way {
+            BATCH if are_cold => {
+                let most = self.rng.random_range(1..=MOST_WRITES);
+                (0..self.rng.random_range(1..=most)).map(|_| self.cold_item()).collect()
+            }
+            BATCH => self.some(MOST_WRITES),
+            TXN => self.some(MOST_TOGETHER),
+            _ if self.habits.cold_writes > 0.0 && self.rng.random_bool(self.habits.cold_writes) => {
+                vec![self.cold_item()]
+            }
+            _ => vec![self.item()],
+        };
+        // A cold item may not have been there, and then nobody would see that it was not removed.
+        let may_remove = matches!(way, super::PUT | BATCH | TXN) && !are_cold;
+        let mut all: Vec<_> = items
+            .into_iter()
+            .map(|item| Invocation { key: Some(item), ..write(way, self.value(may_remove)) })
+            .collect();
+        if way == TXN {
+            // What it asks for is never so: it is cancelled, with all that it would write.
+            let refused = json!([NEVER_WRITTEN, self.value(false)]);
+            all[0] =
+                Invocation { key: all[0].key.take(), via: Some(TXN.into()), ..invocation("cas", refused) };
+        }
+        together(all)
+    }
+
+    fn read(&mut self, way: &'static str) -> Invocation {
+        let items = match way {
+            QUERY => of_group(self.habits, self.group()),
+            SCAN => self.habits.keys().collect(),
+            BATCH if self.cold > 0 && self.rng.random() => self.oldest_cold(),
+            BATCH => self.some(MOST_READS),
+            TXN => self.some(MOST_TOGETHER),
+            _ => vec![self.item()],
+        };
+        together(items.into_iter().map(|item| Invocation { key: Some(item), ..read(way) }).collect())
+    }
+
+    /// Every item, in every way that shows it as it is.
+    fn last_reads(&self) -> Vec<Invocation> {
+        let all = |way: &'static str, items: Vec<Key>| {
+            together(items.into_iter().map(|item| Invocation { key: Some(item), ..read(way) }).collect())
+        };
+        let mut reads: Vec<_> = self.habits.keys().map(|item| all(GET, vec![item])).collect();
+        let in_batches = self.offered.reads.iter().any(|(way, _)| *way == BATCH);
+        let way = if in_batches { BATCH } else { QUERY };
+        for group in 0..self.cold.min(COLD).div_ceil(COLD_GROUP) {
+            let items = 0..COLD_GROUP.min(self.cold - group * COLD_GROUP);
+            let items = items.map(|item| Self::cold_key(group * COLD_GROUP + item));
+            reads.push(all(way, items.collect()));
+        }
+        for (way, _) in &self.offered.reads {
+            let groups = 0..self.habits.groups;
+            match *way {
+                QUERY => reads.extend(groups.map(|group| all(QUERY, of_group(self.habits, group)))),
+                SCAN => reads.push(all(SCAN, self.habits.keys().collect())),
+                _ => {}
+            }
+        }
+        reads
+    }
+}
+
+fn of_group(habits: &Habits, group: usize) -> Vec<Key> {
+    (0..habits.items).map(|item| Habits::key(group, item)).collect()
+}
+
+impl Generator for ItemsGenerator {
+    fn next(&mut self, context: &Context) -> Next {
+        match &mut self.ending {
+            Some(reads) => reads.next(context),
+            None => Next::Op(self.operation()),
+        }
+    }
+
+    fn update(&mut self, event: &Event) {
+        if let Some(key) = event.key.as_ref().filter(|_| event.kind == EventType::Ok && event.f != "read") {
+            self.overwritten.note(key);
+        }
+        if let Some(reads) = &mut self.ending {
+            reads.update(event);
+        }
+    }
+
+    fn burst(&mut self, seed: u64) -> Option<Invocation> {
+        let item = self.overwritten.starting_at(seed).next()?;
+        Some(Invocation { key: Some(item.clone()), ..read(GET) })
+    }
+
+    fn finish(&mut self) {
+        if self.ending.is_none() {
+            self.ending = Some(FinalReads::new(self.last_reads()));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+    use std::time::Duration;
+
+    use super::*;
+    use crate::builtin::indexes::INDEX;
+    use crate::builtin::items::{BATCHES, CANCEL, ITEM};
+    use crate::builtin::pagination::SCAN_PAGES;
+    use crate::registry::tests::shape;
+
+    fn operations(habits: &'static Habits, seed: u64) -> Vec<Invocation> {
+        let offered = Offered { writes: habits.writes.to_vec(), reads: habits.reads.to_vec() };
+        let mut generator = ItemsGenerator::new(habits, &Shape { seed, ..shape() }, &offered);
+        let context = Context { time: Duration::ZERO, client: 0, nodes: 2 };
+        let next = (0..2000).map(|_| generator.next(&context));
+        next.filter_map(|next| if let Next::Op(op) = next { Some(op) } else { None }).collect()
+    }
+
+    #[test]
+    fn every_request_is_about_different_items_and_every_value_is_written_once() {
+        for habits in [&ITEM, &SCAN_PAGES, &BATCHES, &INDEX, &CANCEL] {
+            let (mut values, mut ways) = (BTreeSet::new(), BTreeSet::new());
+            for op in operations(habits, 1) {
+                let all: Vec<_> = std::iter::once(&op).chain(&op.with).collect();
+                let items: BTreeSet<_> = all.iter().map(|op| op.key.clone().unwrap()).collect();
+                assert_eq!(items.len(), all.len());
+                for written in all.iter().filter(|op| op.f != "read") {
+                    let value = written.value.get(1).unwrap_or(&written.value).as_i64();
+                    assert!(value.is_none_or(|value| value > 0 && values.insert(value)));
+                }
+                ways.insert((op.f.clone(), op.via.clone()));
+            }
+            assert!(ways.len() >= habits.writes.len() + habits.reads.len(), "{ways:?}");
+        }
+        assert_eq!(operations(&SCAN_PAGES, 3), operations(&SCAN_PAGES, 3));
+    }
+}

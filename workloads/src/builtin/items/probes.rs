@@ -1,0 +1,177 @@
+//! Finds out before the load which requests the server accepts.
+
+use growler_checker::history::Key;
+use serde_json::{Value, json};
+
+use super::{
+    BATCH, GET, Items, NESTED, NEVER_WRITTEN, Offered, PUT, QUERY, SCAN, TXN, UNPROCESSED, UPDATE, read,
+    write,
+};
+use crate::dynamodb::{Client, Failure};
+use crate::generator::invocation;
+use crate::pages::Options;
+use crate::set_up::error::{is_unsupported, rejects_shape};
+use crate::set_up::features::{self, Feature};
+use crate::set_up::retry::Patient;
+use crate::workload::{Invocation, Journal, SetUpError};
+
+/// The item of the probes, in a partition that the load does not read.
+pub(super) const PROBE: &str = "probe/00";
+
+/// The API call that sends an operation.
+fn api(op: &Invocation) -> &'static str {
+    match (op.f.as_str(), op.via.as_deref()) {
+        ("read", Some(QUERY)) => "Query",
+        ("read", Some(SCAN)) => "Scan",
+        ("read", Some(BATCH)) => "BatchGetItem",
+        ("read", Some(TXN)) => "TransactGetItems",
+        ("read", _) => "GetItem",
+        (_, Some(BATCH)) => "BatchWriteItem",
+        (_, Some(TXN)) => "TransactWriteItems",
+        (_, Some(UPDATE | NESTED)) => "UpdateItem",
+        _ if op.value.is_null() => "DeleteItem",
+        _ => "PutItem",
+    }
+}
+
+impl Items {
+    /// Tries every request of the workload, and leaves out those that the server rejects.
+    ///
+    /// # Errors
+    /// When it rejects one that the workload needs, denies access, or does not respond in time.
+    pub(crate) async fn probe_requests(
+        &mut self,
+        client: &Client,
+        journal: &dyn Journal,
+    ) -> Result<(), SetUpError> {
+        let habits = self.habits;
+        let mut key = Key::from(PROBE);
+        // Updates need an item to change.
+        for item in habits.keys().filter(|_| !habits.removes).collect::<Vec<_>>() {
+            key = item;
+            self.accepts(client, journal, &key, write(PUT, 0.into()), true).await?;
+        }
+        let Offered { writes, reads } = self.offered.clone();
+        for (place, (via, _)) in writes.into_iter().enumerate() {
+            let cas = Invocation { via: Some(via.into()), ..invocation("cas", json!([NEVER_WRITTEN, 0])) };
+            let is_needed = place == 0 || habits.groups > 0;
+            let op = if via == TXN { cas.clone() } else { write(via, 0.into()) };
+            if !self.accepts(client, journal, &key, op, is_needed).await? {
+                self.offered.writes.retain(|(offered, _)| *offered != via);
+            } else if self.races_to_create() && matches!(via, PUT | UPDATE) {
+                self.accepts(client, journal, &key, Invocation { value: json!([null, 0]), ..cas }, true)
+                    .await?;
+            }
+        }
+        for (place, (via, _)) in reads.into_iter().enumerate() {
+            if !self.accepts(client, journal, &key, read(via), place == 0 || via == GET).await? {
+                self.offered.reads.retain(|(offered, _)| *offered != via);
+            }
+        }
+        self.probe_page_options(client).await?;
+        // Scans and global indexes would return it, and no operation of the load covers it.
+        if habits.description.needs.contains(&"DeleteItem") {
+            self.accepts(client, journal, &key, write(PUT, Value::Null), true).await?;
+        }
+        Ok(())
+    }
+
+    async fn probe_page_options(&mut self, client: &Client) -> Result<(), SetUpError> {
+        use Feature::{DescendingQuery, ParallelScan, Projection, ScanFilter};
+        let (name, node) = (self.habits.description.name, client.home());
+        for (via, feature) in [
+            (QUERY, DescendingQuery),
+            (QUERY, Projection),
+            (SCAN, Projection),
+            (SCAN, ParallelScan),
+            (SCAN, ScanFilter),
+        ] {
+            let options = Options::PLAIN.with(feature);
+            let rejection = match via {
+                _ if !self.reads_by(via) => None,
+                QUERY => {
+                    let partition = self.table.partition("g0");
+                    features::rejection(client, name, feature, || {
+                        self.query(client, node, None, &partition, options)
+                    })
+                    .await?
+                }
+                _ => features::rejection(client, name, feature, || self.scan(client, node, options)).await?,
+            };
+            self.features.leave_out(feature, rejection);
+        }
+        Ok(())
+    }
+
+    /// Whether the server accepts an operation, if need be without returning old items.
+    async fn accepts(
+        &mut self,
+        client: &Client,
+        journal: &dyn Journal,
+        key: &Key,
+        op: Invocation,
+        is_needed: bool,
+    ) -> Result<bool, SetUpError> {
+        let op = Invocation { key: Some(key.clone()), ..op };
+        let Some(failure) = self.rejection(client, journal, &op).await? else { return Ok(true) };
+        let before = self.features.clone();
+        let is_single_write = ["PutItem", "UpdateItem", "DeleteItem"].contains(&api(&op));
+        for (feature, is_used) in
+            [(Feature::FailureImages, op.f == "cas"), (Feature::OldImages, is_single_write)]
+        {
+            if is_used && self.features.has(feature) && rejects_shape(&failure) {
+                self.features.leave_out(feature, Some(failure.to_string()));
+                if self.rejection(client, journal, &op).await?.is_none() {
+                    return Ok(true);
+                }
+            }
+        }
+        if is_needed || !rejects_shape(&failure) {
+            return Err(SetUpError::rejected(client, self.habits.description.name, api(&op), "", &failure));
+        }
+        self.features = before;
+        self.features.leave_out(Feature::Call(api(&op)), Some(failure.to_string()));
+        Ok(false)
+    }
+
+    /// Repeats an operation until it is served or rejected, and returns the rejection. Each attempt writes a new value.
+    pub(crate) async fn rejection(
+        &self,
+        client: &Client,
+        journal: &dyn Journal,
+        op: &Invocation,
+    ) -> Result<Option<Failure>, SetUpError> {
+        let (patient, mut op) = (Patient::new(client, self.habits.description.name), op.clone());
+        loop {
+            let written = if op.f == "cas" { &mut op.value[1] } else { &mut op.value };
+            if written.is_number() {
+                *written = (-1 - i64::from(self.turn())).into();
+            }
+            match self.attempt(client, journal, &op).await {
+                Ok(()) => return Ok(None),
+                Err(failure) if failure.error == UNPROCESSED => return Ok(None),
+                Err(failure) if is_unsupported(&failure) => return Ok(Some(failure)),
+                Err(failure) if failure.is_refusal() && !patient.is_settling(&failure) => {
+                    return Ok(Some(failure));
+                }
+                Err(failure) => patient.give_up_or_wait(client.home(), api(&op), failure).await?,
+            }
+        }
+    }
+
+    /// Sends and records one operation, without the optional features of pages.
+    pub(crate) async fn attempt(
+        &self,
+        client: &Client,
+        journal: &dyn Journal,
+        op: &Invocation,
+    ) -> Result<(), Failure> {
+        journal.begin(op);
+        let completion = self.send(client, op, Options::PLAIN).await;
+        journal.end(&completion);
+        if completion.is_at_work() {
+            return Ok(());
+        }
+        Err(Failure::read_back(&completion.error.unwrap_or_default()))
+    }
+}

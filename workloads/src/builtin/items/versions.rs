@@ -1,0 +1,201 @@
+//! Which transaction comes next over registers: two of five change one to three items as they were seen last, one of three of these
+//! only checks the last of them; one of ten is a single PutItem; all others read. One of eight is about a *pair* of items: it changes the
+//! one if the other is unchanged, while somebody else does it the other way round, and both cannot be right. In the end all items are
+//! read at one moment, group by group.
+
+use growler_checker::history::{Event, EventType};
+use rand::rngs::ChaCha8Rng;
+use rand::{RngExt, SeedableRng};
+use serde_json::{Value, json};
+
+use super::{BATCH, GET, Habits, Offered, PUT, QUERY, TXN};
+use crate::generator::{FinalReads, Recent, Seen, invocation, together};
+use crate::workload::{Context, Generator, Invocation, Next};
+
+/// Items of one transaction.
+const MOST: usize = 3;
+
+/// The generator of `rw-register`.
+pub(super) struct VersionsGenerator {
+    rng: ChaCha8Rng,
+    groups: usize,
+    items: usize,
+    offered: Offered,
+    written: i64,
+    /// Whether a PutItem says what it replaced.
+    tells: bool,
+    /// What was seen of each item.
+    seen: Seen<String>,
+    overwritten: Recent<String>,
+    final_reads: Option<FinalReads>,
+}
+
+fn read(item: &str) -> Value {
+    json!(["r", item, null])
+}
+
+fn transaction(via: &str, steps: Vec<Value>) -> Invocation {
+    Invocation { via: Some(via.into()), ..invocation("txn", Value::Array(steps)) }
+}
+
+impl VersionsGenerator {
+    pub(super) fn new(groups: usize, items: usize, seed: u64, offered: &Offered, tells: bool) -> Self {
+        Self {
+            rng: ChaCha8Rng::seed_from_u64(seed),
+            groups,
+            items,
+            offered: offered.clone(),
+            written: 0,
+            tells,
+            seen: Seen::default(),
+            overwritten: Recent::default(),
+            final_reads: None,
+        }
+    }
+
+    fn item(&mut self) -> String {
+        let (group, item) = (self.rng.random_range(0..self.groups), self.rng.random_range(0..self.items));
+        Habits::key(group, item).to_string()
+    }
+
+    /// Different items.
+    fn some(&mut self, most: usize) -> Vec<String> {
+        let wanted = self.rng.random_range(1..=most);
+        let mut chosen = Vec::with_capacity(wanted);
+        while chosen.len() < wanted {
+            let item = self.item();
+            if !chosen.contains(&item) {
+                chosen.push(item);
+            }
+        }
+        chosen
+    }
+
+    fn write(&mut self, item: &str, old: &Value) -> [Value; 2] {
+        self.written += 1;
+        [json!(["r", item, old]), json!(["w", item, self.written])]
+    }
+
+    /// Changes items that are as they were seen last.
+    fn change(&mut self) -> Invocation {
+        let items = self.some(MOST);
+        let checks = items.len() > 1 && self.rng.random_range(0..3) == 0;
+        let mut steps = Vec::new();
+        for (place, item) in items.iter().enumerate() {
+            if checks && place + 1 == items.len() {
+                steps.push(json!(["r", item, self.seen.to_check(item, &mut self.rng)]));
+            } else {
+                let old = self.seen.last(item);
+                steps.extend(self.write(item, &old));
+            }
+        }
+        transaction(TXN, steps)
+    }
+
+    /// A transaction on a pair of items, or a read of both.
+    fn on_a_pair(&mut self) -> Invocation {
+        // The first items of two groups, which mostly lie in different partitions.
+        let (pair, side) = (2 * self.rng.random_range(0..self.groups / 2), self.rng.random_range(0..2));
+        let [one, other] = [pair + side, pair + 1 - side].map(|group| Habits::key(group, 0).to_string());
+        if self.rng.random_range(0..3) == 0 {
+            return transaction(TXN, vec![read(&one), read(&other)]);
+        }
+        let (old, checked) = (self.seen.last(&one), self.seen.to_check(&other, &mut self.rng));
+        // The check first: then it is made before anything is held.
+        let mut steps = vec![json!(["r", other, checked])];
+        steps.extend(self.write(&one, &old));
+        transaction(TXN, steps)
+    }
+
+    fn operation(&mut self) -> Invocation {
+        if self.rng.random_range(0..8) == 0 {
+            return self.on_a_pair();
+        }
+        let drawn = self.rng.random_range(0..10);
+        let by_itself = |via: &str, items: Vec<String>| {
+            together(items.iter().map(|item| transaction(via, vec![read(item)])).collect())
+        };
+        let offers = |way: &str| self.offered.reads.iter().any(|(offered, _)| *offered == way);
+        match drawn {
+            0..4 => self.change(),
+            4 => {
+                let item = self.item();
+                let steps = self.write(&item, &Value::Null);
+                transaction(PUT, steps[usize::from(!self.tells)..].to_vec())
+            }
+            5 if offers(QUERY) => {
+                let group = self.rng.random_range(0..self.groups);
+                by_itself(QUERY, (0..self.items).map(|item| Habits::key(group, item).to_string()).collect())
+            }
+            6 if offers(BATCH) => by_itself(BATCH, self.some(2 * MOST)),
+            7 => by_itself(GET, vec![self.item()]),
+            _ => transaction(TXN, self.some(MOST).iter().map(|item| read(item)).collect()),
+        }
+    }
+}
+
+impl Generator for VersionsGenerator {
+    fn next(&mut self, context: &Context) -> Next {
+        match &mut self.final_reads {
+            Some(reads) => reads.next(context),
+            None => Next::Op(self.operation()),
+        }
+    }
+
+    fn update(&mut self, event: &Event) {
+        if event.kind == EventType::Ok {
+            for step in event.value.as_array().into_iter().flatten() {
+                if let Some(item) = step[1].as_str() {
+                    let item = item.to_owned();
+                    if step[0] == "w" {
+                        self.overwritten.note(&item);
+                    }
+                    self.seen.note(item, &step[2]);
+                }
+            }
+        }
+        if let Some(reads) = &mut self.final_reads {
+            reads.update(event);
+        }
+    }
+
+    fn burst(&mut self, seed: u64) -> Option<Invocation> {
+        let reads: Vec<_> = self.overwritten.starting_at(seed).take(2).map(|item| read(item)).collect();
+        (!reads.is_empty()).then(|| transaction(TXN, reads))
+    }
+
+    fn finish(&mut self) {
+        if self.final_reads.is_none() {
+            let all = |group| (0..self.items).map(move |item| Habits::key(group, item).to_string());
+            let last =
+                (0..self.groups).map(|group| transaction(TXN, all(group).map(|item| read(&item)).collect()));
+            self.final_reads = Some(FinalReads::new(last.collect()));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+    use std::time::Duration;
+
+    use super::*;
+    use crate::builtin::items::RW_REGISTER;
+
+    #[test]
+    fn every_write_has_a_value_of_its_own_and_says_what_it_replaces() {
+        let offered = Offered { writes: RW_REGISTER.writes.to_vec(), reads: RW_REGISTER.reads.to_vec() };
+        let mut generator = VersionsGenerator::new(2, 4, 1, &offered, true);
+        let context = Context { time: Duration::ZERO, client: 0, nodes: 1 };
+        let mut written = BTreeSet::new();
+        for _ in 0..2000 {
+            let Next::Op(op) = generator.next(&context) else { panic!("nothing to do") };
+            let steps = op.value.as_array().unwrap();
+            for step in steps.iter().filter(|step| step[0] == "w") {
+                assert!(written.insert(step[2].as_i64().unwrap()));
+                assert!(steps.iter().any(|read| read[0] == "r" && read[1] == step[1]));
+            }
+        }
+        assert!(written.len() > 1000);
+    }
+}

@@ -1,0 +1,269 @@
+//! How items are written: whole, attribute by attribute, in batches, or in transactions.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use growler_checker::dynamodb::item::{INDEX_KEY, Layout};
+use serde::Serialize;
+use serde_json::Value;
+
+use super::{BATCH, CHECK, Items, NESTED, Step, TXN, UPDATE, each, key_of, unprocessed};
+use crate::dynamodb::request::{
+    ALL_OLD, BatchWriteItem, DeleteItem, DeleteRequest, Expressions, PutItem, PutRequest, Request,
+    RequestKind, TransactWriteItems, WriteOutput, WriteRequest,
+};
+use crate::dynamodb::{Answer, AttributeValue, Client, Failure, Item, Number, Outcome, Pairs};
+use crate::operations::old_images::Sent;
+use crate::set_up::features::{Feature, Features};
+use crate::tables::ItemKey;
+use crate::workload::Completion;
+use growler_checker::history::CONDITION_FAILED;
+
+/// An UpdateItem of all attributes.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Change<'a> {
+    table_name: &'a str,
+    key: ItemKey<'a>,
+    update_expression: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    condition_expression: Option<&'static str>,
+    expression_attribute_values: Item,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    return_values: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    return_values_on_condition_check_failure: Option<&'static str>,
+}
+
+impl Request for Change<'_> {
+    type Output = WriteOutput;
+    const OPERATION: &'static str = "UpdateItem";
+    const KIND: RequestKind = RequestKind::Write;
+}
+
+/// One write of a transaction.
+#[derive(Serialize)]
+enum Part<'a> {
+    Put(Whole<'a, Item>),
+    Delete(Whole<'a, Item>),
+    ConditionCheck(Whole<'a, Item>),
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Whole<'a, I> {
+    table_name: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    item: Option<I>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key: Option<I>,
+    #[serde(flatten)]
+    expressions: Expressions<'a>,
+}
+
+/// What an operation writes, and on which condition.
+struct Wish {
+    /// The value that must be there; `Some(None)`: there must be no item.
+    old: Option<Option<i64>>,
+    /// None: the item goes.
+    new: Option<i64>,
+    /// Nothing is written: it is only asked whether the old value is there.
+    only_checks: bool,
+}
+
+impl Wish {
+    fn of(step: &Step<'_>) -> Self {
+        let (value, only_checks) = (&step.op.value, step.op.f == CHECK);
+        match value.as_array().map(Vec::as_slice) {
+            Some([old, new]) => Self { old: Some(old.as_i64()), new: new.as_i64(), only_checks },
+            _ if only_checks => Self { old: Some(value.as_i64()), new: None, only_checks },
+            _ => Self { old: None, new: value.as_i64(), only_checks },
+        }
+    }
+
+    /// The condition, and its value, for [`Wish::expressions`].
+    fn value(&self) -> Vec<(&'static str, Number)> {
+        self.old.flatten().map(|old| (":old", Number(old))).into_iter().collect()
+    }
+
+    fn condition(&self) -> Option<&'static str> {
+        self.old.map(|old| if old.is_some() { "v = :old" } else { "attribute_not_exists(v)" })
+    }
+
+    fn expressions<'a>(&self, value: &'a [(&'static str, Number)], features: &Features) -> Expressions<'a> {
+        Expressions {
+            condition_expression: self.condition(),
+            expression_attribute_values: (!value.is_empty()).then_some(Pairs(value)),
+            return_values_on_condition_check_failure: self
+                .old
+                .filter(|_| features.has(Feature::FailureImages))
+                .map(|_| ALL_OLD),
+            ..Expressions::default()
+        }
+    }
+}
+
+impl Items {
+    /// Writes what the steps of one request ask for.
+    pub(super) async fn write(&self, client: &Client, node: usize, steps: &[Step<'_>]) -> Completion {
+        match steps[0].op.via.as_deref() {
+            Some(BATCH) => self.write_batch(client, node, steps).await,
+            Some(TXN) => self.write_together(client, node, steps).await,
+            _ => self.write_one(client, node, &steps[0]).await,
+        }
+    }
+
+    async fn write_one(&self, client: &Client, node: usize, step: &Step<'_>) -> Completion {
+        let wish = Wish::of(step);
+        let value = wish.value();
+        let (table_name, expressions, return_values) = (
+            self.table.name(),
+            wish.expressions(&value, &self.features),
+            self.features.has(Feature::OldImages).then_some(ALL_OLD),
+        );
+        let (sent, answer) = match (wish.new, step.op.via.as_deref()) {
+            (None, _) => {
+                let request = DeleteItem { table_name, key: step.key(), expressions, return_values };
+                (Sent::Delete, client.send(node, &request).await)
+            }
+            (Some(new), Some(how @ (UPDATE | NESTED))) => {
+                let (update_expression, expression_attribute_values) = self.change(step, &wish, new, how);
+                let request = Change {
+                    table_name,
+                    key: step.key(),
+                    update_expression: &update_expression,
+                    condition_expression: wish.condition(),
+                    expression_attribute_values,
+                    return_values,
+                    return_values_on_condition_check_failure: expressions
+                        .return_values_on_condition_check_failure,
+                };
+                (Sent::Update, client.send(node, &request).await)
+            }
+            (Some(new), _) => {
+                let item = self.item(step, new);
+                let request = PutItem { table_name, item, expressions, return_values };
+                (Sent::Put, client.send(node, &request).await)
+            }
+        };
+        let key = key(step);
+        let shown = |item: &Item| {
+            // Nobody writes an item that is nothing but its key: some servers return that where there was none.
+            if item.0.keys().all(|name| key.0.contains_key(name)) {
+                return Value::Null;
+            }
+            self.value_of(item)
+        };
+        let mut observed = answer.outcome.failure().and_then(|failure| failure.item.as_ref()).map(shown);
+        let answer = answer.map(|written| {
+            observed = return_values.and_then(|_| self.replaced.observed(sent, &written, shown));
+            step.op.value.clone()
+        });
+        Completion { observed, ..answer.completion(step.op) }
+    }
+
+    /// An expression that sets all attributes to those of `new`, and its values.
+    fn change(&self, step: &Step<'_>, wish: &Wish, new: i64, how: &str) -> (String, Item) {
+        let number = AttributeValue::from(new);
+        let mut attributes = self.attributes(step, new);
+        let (mut sets, mut values) = (Vec::new(), BTreeMap::new());
+        for (name, path) in [("l", "l[0]"), ("m", "m.v")].into_iter().filter(|_| how == NESTED) {
+            attributes.remove(name);
+            sets.push(format!("{path} = :v"));
+        }
+        let removes = self.habits.layout == Layout::Indexed && !attributes.contains_key(INDEX_KEY);
+        for (name, value) in attributes {
+            sets.push(format!("{name} = :{name}"));
+            values.insert(format!(":{name}"), value);
+        }
+        if let Some(old) = wish.old.flatten() {
+            values.insert(":old".to_owned(), old.into());
+        }
+        values.insert(":v".to_owned(), number);
+        let removes = if removes { format!(" REMOVE {INDEX_KEY}") } else { String::new() };
+        (format!("SET {}{removes}", sets.join(", ")), Item(values))
+    }
+
+    fn attributes(&self, step: &Step<'_>, value: i64) -> BTreeMap<String, AttributeValue> {
+        let attributes = self.habits.layout.attributes(&step.sort, value);
+        serde_json::from_value(attributes.into())
+            .expect("a layout has only types that `AttributeValue` holds")
+    }
+
+    /// The whole item that holds `new`.
+    pub(super) fn item(&self, step: &Step<'_>, new: i64) -> Item {
+        let mut item = self.attributes(step, new);
+        item.append(&mut key(step).0);
+        Item(item)
+    }
+
+    async fn write_batch(&self, client: &Client, node: usize, steps: &[Step<'_>]) -> Completion {
+        let write = |step: &Step<'_>| match Wish::of(step).new {
+            Some(new) => WriteRequest::Put(PutRequest { item: self.item(step, new) }),
+            None => WriteRequest::Delete(DeleteRequest { key: key(step) }),
+        };
+        let writes: Vec<_> = steps.iter().map(write).collect();
+        let request = BatchWriteItem { request_items: Pairs(&[(self.table.name(), writes.as_slice())]) };
+        let answer = client.send(node, &request).await;
+        let Answer { outcome: Outcome::Ok(written), .. } = answer else {
+            return answer.map(|_| Value::Null).completion(steps[0].op);
+        };
+        let left = written.unprocessed_items.values().flatten();
+        let left: BTreeSet<_> = left.filter_map(|write| key_of(write.item())).collect();
+        each(steps, |step| {
+            let is_left = left.contains(&(step.partition.clone(), step.sort.clone()));
+            if is_left { unprocessed() } else { Outcome::Ok(step.op.value.clone()) }
+        })
+    }
+
+    /// All of them, or none.
+    async fn write_together(&self, client: &Client, node: usize, steps: &[Step<'_>]) -> Completion {
+        let wishes: Vec<_> = steps.iter().map(Wish::of).collect();
+        let values: Vec<_> = wishes.iter().map(Wish::value).collect();
+        let part = |((step, wish), value): ((&Step<'_>, &Wish), _)| {
+            let (table_name, expressions) = (self.table.name(), wish.expressions(value, &self.features));
+            match wish.new {
+                Some(new) => {
+                    let item = Some(self.item(step, new));
+                    Part::Put(Whole { table_name, item, key: None, expressions })
+                }
+                None if wish.only_checks => {
+                    Part::ConditionCheck(Whole { table_name, item: None, key: Some(key(step)), expressions })
+                }
+                None => Part::Delete(Whole { table_name, item: None, key: Some(key(step)), expressions }),
+            }
+        };
+        let parts: Vec<_> =
+            steps.iter().zip(&wishes).zip(values.iter().map(Vec::as_slice)).map(part).collect();
+        let token = self.tokens.next();
+        let request = TransactWriteItems { transact_items: &parts, client_request_token: &token };
+        let answer = client.send(node, &request).await;
+        let Outcome::Fail(failure) = &answer.outcome else {
+            return answer.map(|_| steps[0].op.value.clone()).completion(steps[0].op);
+        };
+        // Each reason is that of one item.
+        let of = |step: &Step<'_>| {
+            let place = steps.iter().position(|other| std::ptr::eq(other, step)).unwrap_or_default();
+            match failure.reasons.get(place).map(|reason| reason.code.as_str()) {
+                Some("ConditionalCheckFailed") => Outcome::Fail(Failure::new(CONDITION_FAILED, "")),
+                _ => Outcome::Fail(failure.clone()),
+            }
+        };
+        let met = |place: usize| {
+            let item = failure.reasons.get(place)?.met.as_ref()?;
+            Some(self.value_of(item))
+        };
+        let mut observed = (0..steps.len()).map(met);
+        let mut ended = each(steps, of);
+        ended.observed = observed.next().flatten();
+        for (other, observed) in ended.with.iter_mut().zip(observed) {
+            other.observed = observed;
+        }
+        ended
+    }
+}
+
+/// The key of a step's item, as an item.
+fn key(step: &Step<'_>) -> Item {
+    let part = |(name, text): (&str, &str)| (name.to_owned(), AttributeValue::from(text));
+    Item([("pk", step.partition.as_str()), ("sk", &step.sort)].into_iter().map(part).collect())
+}

@@ -1,0 +1,162 @@
+//! The workload `mutex`: locks on the database itself, as applications build them from conditional writes.
+//!
+//! A lock is an item with a *fencing token*, a number that grows with each holder, and the second until which it is held. Who finds it
+//! free, or its time over, takes it by an UpdateItem on that condition. Most holders give it back, and have it for longer than any
+//! run; some never do, and their lock is free again after a second. In the history that is a release of which nobody knows whether
+//! and when it happened.
+
+mod leases;
+
+use async_trait::async_trait;
+use growler_checker::dynamodb::call::Schema;
+use growler_checker::dynamodb::item::Layout;
+use growler_checker::verdict::Check;
+use serde_json::Value;
+
+use crate::dynamodb::request::{Expressions, UpdateItem, WriteOutput};
+use crate::dynamodb::{Answer, Client, Number, Pairs};
+use crate::operations::expiry::{self, MONTH, in_seconds};
+use crate::set_up::retry::Patient;
+use crate::tables::{ItemKey, Table};
+use crate::workload::{Completion, Description, Generator, Invocation, Service, SetUpError, Shape, Workload};
+use leases::LeaseGenerator;
+
+/// `growler list workloads`: locks.
+pub(crate) static MUTEX: Description = Description {
+    name: "mutex",
+    about: "Locks built from conditional writes: one holder at a time, each with a greater fencing token",
+    stores: &["leader"],
+    model: "mutex",
+    promises: &["linearizable", "dynamodb-region"],
+    needs: &["CreateTable", "DescribeTable", "DeleteTable", "UpdateItem"],
+    lags: false,
+};
+
+/// How a lock is taken by somebody who will not give it back.
+const FOR_A_SECOND: &str = "for-a-second";
+
+/// Free, or held until `u`.
+const ACQUIRE: &str = "SET n = if_not_exists(n, :none) + :one, u = :until";
+const IS_FREE: &str = "attribute_not_exists(u) OR u < :now";
+
+/// The locks.
+pub(crate) struct Locks {
+    shape: Shape,
+    table: Table,
+}
+
+impl Locks {
+    pub(crate) fn new(shape: &Shape) -> Self {
+        Self { shape: shape.clone(), table: shape.tables.table(MUTEX.name, false) }
+    }
+
+    async fn acquire(&self, client: &Client, node: usize, partition: &str, holds: u64) -> Answer<Value> {
+        let values = acquisition(holds);
+        client.send(node, &self.acquisition(partition, &values)).await.map(|written| token(&written))
+    }
+
+    fn acquisition<'a>(
+        &'a self,
+        partition: &'a str,
+        values: &'a [(&'a str, Number)],
+    ) -> UpdateItem<'a, ItemKey<'a>> {
+        UpdateItem {
+            table_name: self.table.name(),
+            key: self.table.only(partition),
+            update_expression: ACQUIRE,
+            expressions: Expressions {
+                condition_expression: Some(IS_FREE),
+                expression_attribute_values: Some(Pairs(values)),
+                ..Expressions::default()
+            },
+            return_values: Some("UPDATED_NEW"),
+        }
+    }
+
+    async fn release(
+        &self,
+        client: &Client,
+        node: usize,
+        partition: &str,
+        token: i64,
+    ) -> Answer<WriteOutput> {
+        let request = UpdateItem {
+            table_name: self.table.name(),
+            key: self.table.only(partition),
+            update_expression: "REMOVE u",
+            expressions: Expressions {
+                condition_expression: Some("n = :token"),
+                expression_attribute_values: Some(Pairs(&[(":token", Number(token))])),
+                ..Expressions::default()
+            },
+            return_values: None,
+        };
+        client.send(node, &request).await
+    }
+}
+
+/// For so many seconds. All others have a lock for longer than any run.
+fn acquisition(holds: u64) -> [(&'static str, Number); 4] {
+    [(":none", Number(0)), (":one", Number(1)), (":now", in_seconds(0)), (":until", in_seconds(holds))]
+}
+
+fn token(written: &WriteOutput) -> Value {
+    written.attributes.as_ref().map_or(Value::Null, |item| item.recorded("n"))
+}
+
+#[async_trait]
+impl Workload for Locks {
+    fn description(&self) -> &'static Description {
+        &MUTEX
+    }
+
+    fn schema(&self) -> Option<Schema> {
+        Some(self.table.schema(Layout::Lock))
+    }
+
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+        self.table.create(client).await?;
+        let place = self.table.partition("probe").into_owned();
+        let values = acquisition(0);
+        let written = Patient::new(client, MUTEX.name).ask(&self.acquisition(&place, &values)).await?;
+        if token(&written).is_i64() {
+            return Ok(());
+        }
+        let why = "its UpdateItem does not return UPDATED_NEW, which holds the fencing token";
+        Err(SetUpError::cannot_run(client, MUTEX.name, why.to_owned()))
+    }
+
+    fn generator(&self) -> Box<dyn Generator> {
+        Box::new(LeaseGenerator::new(&self.shape))
+    }
+
+    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
+        let node = op.node.unwrap_or(client.home());
+        let key = op.key.as_ref().map(ToString::to_string).unwrap_or_default();
+        let partition = self.table.partition(&key);
+        if op.f == "release" {
+            let token = op.value.as_i64().unwrap_or_default();
+            let answer = self.release(client, node, &partition, token).await;
+            return answer.map(|_| op.value.clone()).completion(op);
+        }
+        let holds = if op.via.as_deref() == Some(FOR_A_SECOND) { 1 } else { MONTH };
+        let acquired = self.acquire(client, node, &partition, holds).await;
+        expiry::may_follow(op, acquired.completion(op))
+    }
+
+    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
+        MUTEX.checks(promise, &self.shape.terms)
+    }
+
+    fn functions(&self) -> Vec<&str> {
+        vec!["acquire", "release"]
+    }
+
+    fn services(&self) -> &'static [Service] {
+        &[Service::Write]
+    }
+
+    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
+        self.table.delete(client).await
+    }
+}

@@ -1,0 +1,137 @@
+//! Who takes or gives back which lock next. There are few of them, so that clients meet. One in four is also taken by some who never
+//! give it back. A lock of which nobody knows whether it is held is left, and another one takes its place.
+
+use std::collections::BTreeMap;
+
+use growler_checker::history::{CONDITION_FAILED, Event, EventType, Key};
+use rand::rngs::ChaCha8Rng;
+use rand::{RngExt, SeedableRng};
+use serde_json::Value;
+
+use super::FOR_A_SECOND;
+use crate::generator::{IDLE, invocation};
+use crate::operations::expiry::EXPIRY;
+use crate::workload::{Context, Generator, Invocation, Next, Shape};
+
+/// Locks that are in use.
+const LOCKS: usize = 4;
+
+/// Acquisitions of a lock, until another one takes its place: what a check has to do grows with them.
+const LIFE: u32 = 300;
+
+/// On the locks that have such holders, one in so many never gives it back.
+const LOST: u32 = 20;
+
+/// The generator of `mutex`.
+pub(super) struct LeaseGenerator {
+    rng: ChaCha8Rng,
+    /// The locks in use, and how often somebody tried to take each.
+    locks: Vec<(Key, u32)>,
+    count: usize,
+    /// What each client holds, and under which token.
+    held: BTreeMap<u64, (Key, Value)>,
+    is_over: bool,
+}
+
+impl LeaseGenerator {
+    pub(super) fn new(shape: &Shape) -> Self {
+        let mut generator = Self {
+            rng: ChaCha8Rng::seed_from_u64(shape.seed),
+            locks: Vec::new(),
+            count: 0,
+            held: BTreeMap::new(),
+            is_over: false,
+        };
+        generator.locks = (0..LOCKS).map(|_| generator.fresh()).collect();
+        generator
+    }
+
+    fn fresh(&mut self) -> (Key, u32) {
+        self.count += 1;
+        (Key::from(format!("m{}", self.count - 1)), 0)
+    }
+
+    /// Another lock takes the place of this one.
+    fn leave(&mut self, key: &Key) {
+        let fresh = self.fresh();
+        if let Some(lock) = self.locks.iter_mut().find(|(lock, _)| lock == key) {
+            *lock = fresh;
+        }
+    }
+
+    fn acquire(&mut self) -> Invocation {
+        let place = self.rng.random_range(0..self.locks.len());
+        let (key, uses) = &mut self.locks[place];
+        *uses += 1;
+        let (key, is_old) = (key.clone(), *uses == LIFE);
+        if is_old {
+            self.leave(&key);
+        }
+        let acquire = Invocation { key: Some(key.clone()), ..invocation("acquire", Value::Null) };
+        if place > 0 || !self.rng.random_ratio(1, LOST) {
+            return acquire;
+        }
+        let expiry =
+            Invocation { key: Some(key), via: Some(EXPIRY.into()), ..invocation("release", Value::Null) };
+        Invocation { via: Some(FOR_A_SECOND.into()), with: vec![expiry], ..acquire }
+    }
+}
+
+impl Generator for LeaseGenerator {
+    fn next(&mut self, context: &Context) -> Next {
+        match self.held.remove(&context.client) {
+            Some((key, token)) => Next::Op(Invocation { key: Some(key), ..invocation("release", token) }),
+            None if !self.is_over => Next::Op(self.acquire()),
+            None if self.held.is_empty() => Next::Done,
+            None => Next::Wait(IDLE),
+        }
+    }
+
+    fn update(&mut self, event: &Event) {
+        let (Some(key), Some(client)) = (&event.key, event.session()) else { return };
+        if matches!(event.via.as_deref(), Some(FOR_A_SECOND | EXPIRY)) {
+            return;
+        }
+        let is_refused = event.error_name() == Some(CONDITION_FAILED);
+        match (event.kind, event.f.as_str()) {
+            (EventType::Ok, "acquire") => {
+                self.held.insert(client, (key.clone(), event.value.to_value()));
+            }
+            (EventType::Info, _) => self.leave(key),
+            (EventType::Fail, "release") if !is_refused => self.leave(key),
+            _ => {}
+        }
+    }
+
+    fn holds(&self, client: u64) -> bool {
+        self.held.contains_key(&client)
+    }
+
+    fn finish(&mut self) {
+        self.is_over = true;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use growler_checker::history::Process;
+    use serde_json::json;
+
+    use super::*;
+    use crate::registry::tests::shape;
+
+    #[test]
+    fn who_holds_a_lock_gives_it_back_first() {
+        let mut generator = LeaseGenerator::new(&shape());
+        let context = Context { time: Duration::ZERO, client: 7, nodes: 2 };
+        let Next::Op(taken) = generator.next(&context) else { panic!("nothing to do") };
+        let answer = Event::new(Process::Client(7), EventType::Ok, "acquire", json!(3));
+        generator.update(&Event { key: taken.key.clone(), ..answer });
+        generator.finish();
+        let Next::Op(next) = generator.next(&context) else { panic!("it keeps the lock") };
+        assert_eq!((next.f.as_str(), &next.key, &next.value), ("release", &taken.key, &json!(3)));
+        assert_eq!(generator.next(&context), Next::Done);
+    }
+}

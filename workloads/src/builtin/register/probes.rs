@@ -1,0 +1,277 @@
+//! What a server does with each kind of write, found out before the load.
+//!
+//! DynamoDB returns the item that a write replaced, and the item that a condition met; some compatible servers return
+//! only one of them, or from some operations only, or another item than the right one. So each operation is tried on
+//! keys of its own: on an item and where there is none, with conditions that hold and that do not. These tries are
+//! operations of the history, and judged by the same checks as all others. Hence nothing here asks whether an answer
+//! is *right*; three things are told apart:
+//!
+//! - an old image came ([`Image::Returned`]): it is asked for and recorded from then on, and where it is wrong, that
+//!   is a finding like any other;
+//! - none came although there was an item, or asking for it was refused ([`Image::Missing`]): this server does not
+//!   offer it. Its silence must not be read as "there was no item", so it is asked for no longer, which is told;
+//! - the operation itself is refused: this workload cannot be run there, and the reason is the server's own.
+//!
+//! A script that meets anything else (a server that is still settling) begins again on another key.
+
+use growler_checker::finding::{Note, NoteKind};
+use growler_checker::history::{EventType, Key};
+use serde_json::{Value, json};
+
+use super::{Registers, recorded};
+use crate::dynamodb::{Client, Failure, Item};
+use crate::generator::invocation;
+use crate::set_up::error::rejects_shape;
+use crate::set_up::retry::Patient;
+use crate::workload::{Invocation, Journal, SetUpError, Workload};
+
+/// The operation that a write is sent by.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum By {
+    Put,
+    Update,
+    Delete,
+}
+
+impl By {
+    const ALL: [Self; 3] = [Self::Put, Self::Update, Self::Delete];
+
+    /// What sends this write.
+    pub(super) fn of(op: &Invocation) -> Self {
+        match op.via.as_deref() {
+            _ if written(op).is_null() => Self::Delete,
+            Some("update") => Self::Update,
+            _ => Self::Put,
+        }
+    }
+
+    fn operation(self) -> &'static str {
+        match self {
+            Self::Put => "PutItem",
+            Self::Update => "UpdateItem",
+            Self::Delete => "DeleteItem",
+        }
+    }
+}
+
+/// What a write puts in place, null for a deletion: the second value of a `cas`.
+fn written(op: &Invocation) -> &Value {
+    op.value.get(1).unwrap_or(&op.value)
+}
+
+/// Which old item an answer shows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Old {
+    /// The one that a write replaced.
+    Replaced,
+    /// The one that a condition met and did not hold for.
+    Met,
+}
+
+/// What is known of an old image.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Image {
+    /// Nothing yet: it is asked for, and silence says nothing.
+    #[default]
+    Sought,
+    /// None has come so far, although there was an item. That may be a wrong answer too, such as the item before the
+    /// last but one.
+    Silent,
+    /// The server returns it, so that silence says that there was no item.
+    Returned,
+    /// The server does not offer it.
+    Missing,
+}
+
+/// What is known of all old images.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct OldImages([[Image; 2]; 3]);
+
+impl OldImages {
+    /// For loads that ask for none.
+    pub(super) const UNASKED: Self = Self([[Image::Missing; 2]; 3]);
+
+    fn image(&mut self, by: By, old: Old) -> &mut Image {
+        &mut self.0[by as usize][old as usize]
+    }
+
+    /// Whether this image is asked for.
+    pub(super) fn asks(&self, by: By, old: Old) -> bool {
+        self.0[by as usize][old as usize] != Image::Missing
+    }
+
+    /// What the history records of an answer's image.
+    pub(super) fn observed(&self, by: By, old: Old, item: Option<&Item>) -> Option<Value> {
+        match self.0[by as usize][old as usize] {
+            Image::Returned => Some(recorded(item)),
+            Image::Sought | Image::Silent => item.map(|item| recorded(Some(item))),
+            Image::Missing => None,
+        }
+    }
+
+    /// Learns from an answer with or without an image, where there was an item or was none.
+    fn learn(&mut self, by: By, old: Old, came: bool, was_there: bool) {
+        let image = self.image(by, old);
+        match image {
+            Image::Sought | Image::Silent if came => *image = Image::Returned,
+            Image::Sought if was_there => *image = Image::Silent,
+            _ => {}
+        }
+    }
+
+    /// Takes silence for good, once all has been tried.
+    fn settle(&mut self) {
+        let silent = self.0.as_flattened_mut().iter_mut().filter(|image| **image == Image::Silent);
+        silent.for_each(|image| *image = Image::Missing);
+    }
+
+    /// Asks no longer for an image that a refused request asked for. False if there was none left.
+    fn give_up(&mut self, by: By, is_conditional: bool) -> bool {
+        let asked = [(is_conditional, Old::Met), (true, Old::Replaced)];
+        let left = asked.into_iter().find(|(asked, old)| *asked && self.asks(by, *old));
+        left.is_some_and(|(_, old)| {
+            *self.image(by, old) = Image::Missing;
+            true
+        })
+    }
+
+    /// A note for each kind of image that the server does not return.
+    fn missing(&self) -> Vec<Note> {
+        let note = |(parameter, old): (&str, Old)| {
+            let missing = By::ALL.into_iter().filter(|by| !self.asks(*by, old)).map(By::operation);
+            let calls = missing.collect::<Vec<_>>().join(", ");
+            (!calls.is_empty()).then(|| {
+                let why = "which the server does not support; the run issues extra reads instead";
+                Note::new(NoteKind::NotTested, format!("{parameter} ({calls}), {why}"))
+            })
+        };
+        let images =
+            [("ReturnValues ALL_OLD", Old::Replaced), ("ReturnValuesOnConditionCheckFailure", Old::Met)];
+        images.into_iter().filter_map(note).collect()
+    }
+
+    /// Whether any image is not offered.
+    pub(super) fn are_missing(&self) -> bool {
+        self.0.as_flattened().contains(&Image::Missing)
+    }
+}
+
+/// What is done to one key, absent at first. Each value is written once, and each kind of image asked for after several
+/// writes: of a server that shows an older item than the last, the first would be none.
+fn script(by: By, conditional: bool) -> Vec<Invocation> {
+    let read = || invocation("read", Value::Null);
+    let write = |value: i64| invocation("write", json!(value));
+    let delete = || invocation("write", Value::Null);
+    let cas = |old: Value, new: Value| invocation("cas", json!([old, new]));
+    let put = |old: i64, new: i64| cas(json!(old), json!(new));
+    let update = |old: i64, new: i64| Invocation { via: Some("update".into()), ..put(old, new) };
+    let remove = |old: i64| cas(json!(old), Value::Null);
+    let insert = |new: i64| cas(Value::Null, json!(new));
+    match (by, conditional) {
+        (By::Put, false) => vec![read(), write(1), write(2), write(3), read()],
+        (By::Put, true) => {
+            vec![read(), put(0, 1), insert(2), insert(3), put(2, 4), write(5), put(0, 6), insert(7), read()]
+        }
+        (By::Update, false) => Vec::new(),
+        (By::Update, true) => vec![update(0, 1), write(2), update(2, 3), update(3, 4), update(0, 5), read()],
+        (By::Delete, false) => vec![delete(), write(1), write(2), delete(), read()],
+        (By::Delete, true) => vec![
+            delete(),
+            remove(0),
+            write(1),
+            write(2),
+            remove(0),
+            remove(2),
+            insert(3),
+            write(4),
+            delete(),
+            read(),
+        ],
+    }
+}
+
+/// An operation that was not served.
+struct Stumble {
+    op: Invocation,
+    /// Whether an item was there, as far as anybody knows.
+    was_there: bool,
+    failure: Failure,
+}
+
+impl Registers {
+    /// Tries every kind of write that this workload makes, and learns which old images the server returns. What it
+    /// does not offer comes back as sentences.
+    ///
+    /// # Errors
+    /// When it refuses a kind of operation, or nobody answers in time.
+    pub(super) async fn probe_writes(
+        &mut self,
+        client: &Client,
+        journal: &dyn Journal,
+    ) -> Result<Vec<Note>, SetUpError> {
+        for by in By::ALL {
+            // Patience counts from the first failure on: a slow server may take its time for a script.
+            let (mut patient, mut attempt) = (None, 1);
+            while let Err(stumble) = self.perform(client, journal, by, attempt).await {
+                let Stumble { op, failure, .. } = &stumble;
+                let patient = patient.get_or_insert_with(|| Patient::new(client, self.description.name));
+                let is_shape = rejects_shape(failure);
+                if patient.is_settling(failure) || !(is_shape || failure.is_refusal()) {
+                    patient.give_up_or_wait(client.home(), operation(op), stumble.failure).await?;
+                } else if !is_shape || op.f == "read" || !self.images.give_up(By::of(op), op.f == "cas") {
+                    return Err(self.refused(client, &stumble));
+                }
+                attempt += 1;
+            }
+        }
+        self.images.settle();
+        Ok(self.images.missing())
+    }
+
+    /// Carries one script out, as far as its operations are served.
+    async fn perform(
+        &mut self,
+        client: &Client,
+        journal: &dyn Journal,
+        by: By,
+        attempt: u32,
+    ) -> Result<(), Stumble> {
+        let key = Key::from(format!("probe-{}-{attempt}", by.operation()));
+        let mut was_there = false;
+        for op in script(by, self.conditional()) {
+            let op = Invocation { key: Some(key.clone()), ..op };
+            journal.begin(&op);
+            let completion = self.invoke(client, &op).await;
+            journal.end(&completion);
+            let applied = completion.kind == EventType::Ok;
+            if !completion.is_at_work() {
+                let failure = Failure::read_back(&completion.error.unwrap_or_default());
+                return Err(Stumble { op, was_there, failure });
+            }
+            if op.f != "read" {
+                let old = if applied { Old::Replaced } else { Old::Met };
+                self.images.learn(By::of(&op), old, completion.observed.is_some(), was_there);
+                was_there = if applied { !written(&op).is_null() } else { was_there };
+            }
+        }
+        Ok(())
+    }
+
+    /// That this workload cannot be run here, and what was refused.
+    fn refused(&self, client: &Client, stumble: &Stumble) -> SetUpError {
+        let Stumble { op, was_there, failure } = stumble;
+        let condition = match op.value.get(0) {
+            None => String::new(),
+            Some(Value::Null) => " on the condition that there is no item".to_owned(),
+            Some(old) => format!(" on the condition that the value is {old}"),
+        };
+        let place = if *was_there { "an item" } else { "no item" };
+        let context = format!("{condition}, where there is {place}");
+        SetUpError::rejected(client, self.description.name, operation(op), &context, failure)
+    }
+}
+
+/// The name of the operation that sends this.
+fn operation(op: &Invocation) -> &'static str {
+    if op.f == "read" { "GetItem" } else { By::of(op).operation() }
+}

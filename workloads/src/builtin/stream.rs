@@ -1,0 +1,168 @@
+//! The workload `stream`: clients write and delete items while one consumer polls the table's stream.
+//!
+//! Each value is written once, and deleted only on the condition that the item has it, so every record belongs to one
+//! operation. A poll lists the records that it got. After the load each item gets a closing write, whose record shows that
+//! the stream has caught up with that item.
+
+mod closing;
+mod consumer;
+mod generator;
+
+use async_trait::async_trait;
+use growler_checker::dynamodb::call::Schema;
+use growler_checker::dynamodb::deadline;
+use growler_checker::dynamodb::item::Layout;
+use growler_checker::history::POLL;
+use growler_checker::verdict::Check;
+use serde::Serialize;
+use serde_json::{Value, json};
+use tokio::sync::Mutex;
+
+use crate::dynamodb::request::{DeleteItem, Expressions, PutItem, UpdateItem};
+use crate::dynamodb::{Answer, Client, Number, Outcome, Pairs};
+use crate::set_up::retry::Patient;
+use crate::tables::{ItemKey, Table};
+use crate::workload::{
+    Completion, Deadline, Description, Generator, Invocation, SetUpError, Shape, Workload,
+};
+use consumer::Consumer;
+use generator::StreamGenerator;
+
+/// `growler list workloads`: streams.
+pub(crate) static STREAM: Description = Description {
+    name: "stream",
+    about: "Writers beside a consumer of the table's stream: every change is delivered once, in order per item",
+    stores: &["leader"],
+    model: "stream",
+    promises: &["dynamodb-region"],
+    needs: &[
+        "CreateTable",
+        "DescribeTable",
+        "DeleteTable",
+        "PutItem",
+        "UpdateItem",
+        "DeleteItem",
+        "DescribeStream",
+        "GetShardIterator",
+        "GetRecords",
+    ],
+    lags: false,
+};
+
+/// A write of the whole item; the others are by UpdateItem.
+const PUT: &str = "put";
+
+/// A table, and who reads its stream.
+pub(crate) struct Streamed {
+    shape: Shape,
+    table: Table,
+    consumer: Mutex<Consumer>,
+}
+
+#[derive(Serialize)]
+struct Register<'a> {
+    #[serde(flatten)]
+    key: ItemKey<'a>,
+    v: Number,
+}
+
+impl Streamed {
+    pub(crate) fn new(shape: &Shape) -> Self {
+        let table = shape.tables.table(STREAM.name, false).streamed();
+        Self { shape: shape.clone(), table, consumer: Mutex::new(Consumer::default()) }
+    }
+
+    async fn write(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
+        let name = op.key.as_ref().map(ToString::to_string).unwrap_or_default();
+        let value = Number(op.value.get(0).unwrap_or(&op.value).as_i64().unwrap_or_default());
+        let partition = self.table.partition(&name);
+        let (table_name, key) = (self.table.name(), self.table.only(&partition));
+        let values = [(":v", value)];
+        let of = |condition_expression| Expressions {
+            condition_expression,
+            expression_attribute_values: Some(Pairs(&values)),
+            ..Expressions::default()
+        };
+        let answer = if op.f == "cas" {
+            let request =
+                DeleteItem { table_name, key, expressions: of(Some("v = :v")), return_values: None };
+            client.send(node, &request).await
+        } else if op.via.as_deref() == Some(PUT) {
+            let item = Register { key, v: value };
+            let request =
+                PutItem { table_name, item, expressions: Expressions::default(), return_values: None };
+            client.send(node, &request).await
+        } else {
+            let update_expression = "SET v = :v";
+            let request =
+                UpdateItem { table_name, key, update_expression, expressions: of(None), return_values: None };
+            client.send(node, &request).await
+        };
+        answer.map(|_| op.value.clone()).completion(op)
+    }
+
+    /// A poll that fails halfway still lists the records that it got, since no later one returns them.
+    async fn poll(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
+        let (records, drained) =
+            self.consumer.lock().await.poll(client, node, deadline::is_argument(&op.value)).await;
+        let outcome = drained.map_or_else(Outcome::Fail, |()| Outcome::Ok(Value::Null));
+        Completion { value: json!(records), ..Answer::from(outcome).completion(op) }
+    }
+}
+
+#[async_trait]
+impl Workload for Streamed {
+    fn description(&self) -> &'static Description {
+        &STREAM
+    }
+
+    fn schema(&self) -> Option<Schema> {
+        Some(self.table.schema(Layout::Register))
+    }
+
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+        self.table.create(client).await?;
+        let patient = Patient::new(client, STREAM.name);
+        loop {
+            let found = match self.table.stream(client).await {
+                Ok(Some(stream)) => {
+                    *self.consumer.get_mut() = Consumer::new(stream);
+                    self.consumer.get_mut().probe(client).await
+                }
+                Ok(None) => {
+                    return Err(SetUpError::unsupported(client, STREAM.name, "its tables have no streams"));
+                }
+                Err(failure) => Err(failure),
+            };
+            match found {
+                Ok(()) => return Ok(()),
+                Err(failure) => patient.give_up_or_wait(client.home(), "DescribeStream", failure).await?,
+            }
+        }
+    }
+
+    fn generator(&self) -> Box<dyn Generator> {
+        self.generator_until(Deadline::bound(self.shape.convergence))
+    }
+
+    fn generator_until(&self, deadline: Deadline) -> Box<dyn Generator> {
+        Box::new(StreamGenerator::new(&self.shape, deadline))
+    }
+
+    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
+        let node = op.node.unwrap_or(client.home());
+        if op.f == POLL { self.poll(client, node, op).await } else { self.write(client, node, op).await }
+    }
+
+    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
+        STREAM.checks(promise, &self.shape.terms)
+    }
+
+    fn functions(&self) -> Vec<&str> {
+        vec!["write", POLL]
+    }
+
+    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
+        self.table.delete(client).await
+    }
+}

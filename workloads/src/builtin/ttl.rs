@@ -1,0 +1,201 @@
+//! The workload `ttl`: items that expire within seconds, most of which are given more time at the last moment.
+//!
+//! Who removes an item is the service itself, so in the history it is a client: a write of an item that soon expires has with it a
+//! conditional delete of the value that was written, whose outcome is unknown. That may remove what nobody renewed, at any time from
+//! then on, since the clocks of a cluster need not agree (or from shortly before the time was over, if nobody makes them jump); and it can never remove what was renewed, which is another value with a
+//! month to live.
+
+mod renewals;
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use growler_checker::dynamodb::call::Schema;
+use growler_checker::dynamodb::item::Layout;
+use growler_checker::verdict::Check;
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::dynamodb::request::{
+    ALL_OLD, Expressions, GetItem, PutItem, TimeToLive, UpdateItem, UpdateTimeToLive,
+};
+use crate::dynamodb::{Client, Number, Pairs};
+use crate::operations::expiry::{self, MONTH, in_seconds};
+use crate::operations::old_images::{Replaced, Sent};
+use crate::set_up::retry::Patient;
+use crate::tables::{ItemKey, Table};
+use crate::workload::{Completion, Description, Generator, Invocation, SetUpError, Shape, Workload};
+use renewals::RenewalGenerator;
+
+/// `growler list workloads`: items that expire.
+pub(crate) static TTL: Description = Description {
+    name: "ttl",
+    about: "Items with a TTL of seconds, most of them renewed just in time: none may expire early",
+    stores: &["leader"],
+    model: "cas-register",
+    promises: &["linearizable", "dynamodb-region"],
+    needs: &[
+        "CreateTable",
+        "DescribeTable",
+        "DeleteTable",
+        "UpdateTimeToLive",
+        "PutItem",
+        "UpdateItem",
+        "GetItem",
+    ],
+    lags: false,
+};
+
+/// A write of an item that soon expires.
+const SOON: &str = "expires-soon";
+
+/// A write of an item that does not say when it expires.
+const LASTING: &str = "lasting";
+
+/// A write that gives an item more time.
+const RENEWED: &str = "renewed";
+
+/// The attribute that says when.
+const EXPIRES: &str = "e";
+
+/// Seconds that an item has which soon expires. DynamoDB counts whole ones, so it may be one less.
+const SECONDS: u64 = 3;
+
+/// An item is not removed earlier than this after it was written, with clocks that differ by a second at most.
+const NOT_BEFORE: Duration = Duration::from_secs(1);
+
+/// How long a service may take to remove the first item. DynamoDB itself takes days, and no run is so long.
+const LONGEST: Duration = Duration::from_secs(15);
+
+/// Between two looks whether it is gone.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// Items that expire.
+pub(crate) struct Expiring {
+    shape: Shape,
+    table: Table,
+    replaced: Replaced,
+}
+
+#[derive(Serialize)]
+struct Register<'a> {
+    #[serde(flatten)]
+    key: ItemKey<'a>,
+    v: Number,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    e: Option<Number>,
+}
+
+impl Expiring {
+    pub(crate) fn new(shape: &Shape) -> Self {
+        let table = shape.tables.table(TTL.name, false);
+        Self { shape: shape.clone(), table, replaced: Replaced::default() }
+    }
+
+    fn put<'a>(&'a self, partition: &'a str, value: i64, via: &str) -> PutItem<'a, Register<'a>> {
+        let e = (via == SOON).then(|| in_seconds(SECONDS));
+        PutItem {
+            table_name: self.table.name(),
+            item: Register { key: self.table.only(partition), v: Number(value), e },
+            expressions: Expressions::default(),
+            return_values: Some(ALL_OLD),
+        }
+    }
+
+    fn get<'a>(&'a self, partition: &'a str) -> GetItem<'a, ItemKey<'a>> {
+        GetItem { table_name: self.table.name(), key: self.table.only(partition), consistent_read: true }
+    }
+}
+
+#[async_trait]
+impl Workload for Expiring {
+    fn description(&self) -> &'static Description {
+        &TTL
+    }
+
+    fn schema(&self) -> Option<Schema> {
+        Some(self.table.schema(Layout::Expiring))
+    }
+
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+        if !self.table.is_own() {
+            let why = format!(
+                "it enables TTL, and growler does not change the existing table {}",
+                self.table.name()
+            );
+            return Err(SetUpError::untestable(client, TTL.name, &why));
+        }
+        self.table.create(client).await?;
+        let patient = Patient::new(client, TTL.name);
+        let time_to_live_specification = TimeToLive { attribute_name: EXPIRES, enabled: true };
+        patient.ask(&UpdateTimeToLive { table_name: self.table.name(), time_to_live_specification }).await?;
+        patient.ask(&self.put("probe", 1, SOON)).await?;
+        let began = patient.waited();
+        while patient.ask(&self.get("probe")).await?.item.is_some() {
+            if patient.waited() - began > LONGEST {
+                let why = format!(
+                    "an expired item was still present {} s later, as DynamoDB allows",
+                    LONGEST.as_secs()
+                );
+                return Err(SetUpError::untestable(client, TTL.name, &why));
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+        Ok(())
+    }
+
+    fn generator(&self) -> Box<dyn Generator> {
+        Box::new(RenewalGenerator::new(&self.shape))
+    }
+
+    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
+        let node = op.node.unwrap_or(client.home());
+        let key = op.key.as_ref().map(ToString::to_string).unwrap_or_default();
+        let partition = self.table.partition(&key);
+        if op.f == "read" {
+            let answer = client.send(node, &self.get(&partition)).await;
+            return answer.map(|got| got.item.map_or(Value::Null, |item| item.recorded("v"))).completion(op);
+        }
+        let value = op.value.as_i64().unwrap_or_default();
+        let (sent, written) = if let Some(via @ (SOON | LASTING)) = op.via.as_deref() {
+            (Sent::Put, client.send(node, &self.put(&partition, value, via)).await)
+        } else {
+            let is_renewal = op.via.as_deref() == Some(RENEWED);
+            let values = [(":v", Number(value)), (":e", in_seconds(MONTH))];
+            let values = Pairs(&values[..1 + usize::from(is_renewal)]);
+            let expressions =
+                Expressions { expression_attribute_values: Some(values), ..Expressions::default() };
+            let request = UpdateItem {
+                table_name: self.table.name(),
+                key: self.table.only(&partition),
+                update_expression: if is_renewal { "SET v = :v, e = :e" } else { "SET v = :v" },
+                expressions,
+                return_values: Some(ALL_OLD),
+            };
+            (Sent::Update, client.send(node, &request).await)
+        };
+        let mut observed = None;
+        let answer = written.map(|written| {
+            observed = self.replaced.observed(sent, &written, |item| item.recorded("v"));
+            op.value.clone()
+        });
+        expiry::may_follow(op, Completion { observed, ..answer.completion(op) })
+    }
+
+    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
+        TTL.checks(promise, &self.shape.terms)
+    }
+
+    fn functions(&self) -> Vec<&str> {
+        vec!["write", "read"]
+    }
+
+    /// An item is renewed once.
+    fn races(&self) -> bool {
+        false
+    }
+
+    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
+        self.table.delete(client).await
+    }
+}

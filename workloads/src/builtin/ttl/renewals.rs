@@ -1,0 +1,227 @@
+//! Which item is made, renewed or looked at next, and when: each has an agenda of its own. It is looked at before its time can be over.
+//! Most are renewed, mostly shortly before they expire. Once that was acknowledged they are written some more times, without a word of
+//! when they expire: each of these writes would find that the item is gone. The others are looked at instead.
+//!
+//! Every other item is there for good before it gets its time. If that write is lost, the value of before shows; an item that is simply
+//! not there might have expired.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use growler_checker::history::{Event, EventType, Key};
+use rand::rngs::ChaCha8Rng;
+use rand::{RngExt, SeedableRng};
+use serde_json::{Value, json};
+
+use super::{LASTING, NOT_BEFORE, RENEWED, SOON};
+use crate::generator::{FinalReads, IDLE, invocation};
+use crate::operations::expiry::EXPIRY;
+use crate::workload::{Context, Generator, Invocation, Next, Shape};
+
+/// How often an item is made: some thousand are renewed in a minute, and a service that looks for what is over has not too much
+/// to do.
+const EVERY: Duration = Duration::from_millis(10);
+
+/// When an item is renewed, in milliseconds after it was made. It has two or three seconds to live.
+const RENEWAL: std::ops::Range<u64> = 1_000..2_900;
+
+/// The same for one item in four, of which some are gone by then.
+const LATE_RENEWAL: std::ops::Range<u64> = 1_000..5_500;
+
+/// When it is looked at while it cannot have expired yet: in time for a slow server, and as late as can be.
+const EARLY: [Duration; 2] = [Duration::from_millis(600), Duration::from_millis(920)];
+
+/// When after that it is looked at and written, in milliseconds. A renewal that was not heeded has shown by then.
+const AFTERWARDS: std::ops::Range<u64> = 2_500..5_000;
+
+/// Writes after an item was renewed.
+const MORE: i64 = 4;
+
+/// Values of an item, at most.
+const VALUES: i64 = MORE + 4;
+
+/// The generator of `ttl`.
+pub(super) struct RenewalGenerator {
+    rng: ChaCha8Rng,
+    /// When an item may be gone, at the earliest: at once if clocks jump.
+    not_before: Option<Duration>,
+    /// Items so far.
+    made: i64,
+    /// Those whose time was acknowledged.
+    there: BTreeSet<i64>,
+    next_one: Duration,
+    /// What is to be done, by the time at which it is due.
+    agenda: BTreeMap<(Duration, i64), Task>,
+    tasks: i64,
+    final_reads: Option<FinalReads>,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Task {
+    /// It gets its time.
+    Limit(i64),
+    /// It gets more time.
+    Renew(i64),
+    /// It gets the value of this number, and nothing else.
+    Write(i64, i64),
+    Look(i64),
+}
+
+fn key(item: i64) -> Option<Key> {
+    Some(Key::from(format!("e{item}")))
+}
+
+/// What is written to an item, each once.
+fn value(item: i64, nth: i64) -> i64 {
+    item * VALUES + nth + 1
+}
+
+fn look(item: i64) -> Invocation {
+    Invocation { key: key(item), ..invocation("read", Value::Null) }
+}
+
+impl RenewalGenerator {
+    pub(super) fn new(shape: &Shape) -> Self {
+        Self {
+            rng: ChaCha8Rng::seed_from_u64(shape.seed),
+            not_before: (!shape.clocks_jump).then_some(NOT_BEFORE),
+            made: 0,
+            there: BTreeSet::new(),
+            next_one: Duration::ZERO,
+            agenda: BTreeMap::new(),
+            tasks: 0,
+            final_reads: None,
+        }
+    }
+
+    fn plan(&mut self, due: Duration, task: Task) {
+        self.tasks += 1;
+        self.agenda.insert((due, self.tasks), task);
+    }
+
+    /// What is done to an item some seconds after it was renewed, or was not.
+    fn afterwards(&mut self, renewed: Duration, task: impl Fn(i64) -> Task) {
+        for nth in 0..MORE {
+            let later = renewed + Duration::from_millis(self.rng.random_range(AFTERWARDS));
+            self.plan(later, task(nth));
+        }
+    }
+
+    /// A new item.
+    fn make(&mut self, now: Duration) -> Invocation {
+        let item = self.made;
+        self.made += 1;
+        if item % 2 == 0 {
+            return self.limit(item, now);
+        }
+        let write = invocation("write", value(item, MORE + 2).into());
+        Invocation { key: key(item), via: Some(LASTING.into()), ..write }
+    }
+
+    /// Gives an item its time, and plans all that will be done to it.
+    fn limit(&mut self, item: i64, now: Duration) -> Invocation {
+        let around = if self.rng.random_ratio(1, 4) { LATE_RENEWAL } else { RENEWAL };
+        let renewed = now + Duration::from_millis(self.rng.random_range(around));
+        for early in EARLY {
+            self.plan(now + early, Task::Look(item));
+        }
+        if self.rng.random_ratio(4, 5) {
+            self.plan(renewed, Task::Renew(item));
+        } else {
+            self.afterwards(renewed, |_| Task::Look(item));
+        }
+        self.plan(renewed + Duration::from_millis(AFTERWARDS.end), Task::Look(item));
+        let value = value(item, 0);
+        let removal = invocation("cas", json!([value, null]));
+        let removal =
+            Invocation { key: key(item), via: Some(EXPIRY.into()), after: self.not_before, ..removal };
+        let write = invocation("write", value.into());
+        Invocation { key: key(item), via: Some(SOON.into()), with: vec![removal], ..write }
+    }
+
+    fn operation(&mut self, now: Duration) -> Next {
+        if let Some(first) = self.agenda.first_entry().filter(|task| task.key().0 <= now) {
+            return Next::Op(match first.remove() {
+                Task::Look(item) => look(item),
+                Task::Limit(item) => self.limit(item, now),
+                Task::Renew(item) => {
+                    let write = invocation("write", value(item, 1).into());
+                    Invocation { key: key(item), via: Some(RENEWED.into()), ..write }
+                }
+                Task::Write(item, nth) => {
+                    Invocation { key: key(item), ..invocation("write", value(item, nth).into()) }
+                }
+            });
+        }
+        if now >= self.next_one {
+            self.next_one = now + EVERY;
+            return Next::Op(self.make(now));
+        }
+        if self.made == 0 {
+            return Next::Wait(IDLE);
+        }
+        Next::Op(look(self.rng.random_range(0..self.made)))
+    }
+}
+
+impl Generator for RenewalGenerator {
+    fn next(&mut self, context: &Context) -> Next {
+        match &mut self.final_reads {
+            Some(reads) => reads.next(context),
+            None => self.operation(context.time),
+        }
+    }
+
+    fn update(&mut self, event: &Event) {
+        if let Some(reads) = &mut self.final_reads {
+            reads.update(event);
+        }
+        let item = event.value.as_i64().unwrap_or_default() / VALUES;
+        match event.via.as_deref().filter(|_| event.kind == EventType::Ok) {
+            Some(LASTING) => self.plan(Duration::from_nanos(event.time), Task::Limit(item)),
+            Some(SOON) => {
+                self.there.insert(item);
+            }
+            // If its renewal may have failed, or its first time may still come, it may expire, whoever writes it.
+            Some(RENEWED) if self.there.contains(&item) => {
+                self.afterwards(Duration::from_nanos(event.time), |nth| Task::Write(item, nth + 2));
+            }
+            _ => {}
+        }
+    }
+
+    fn finish(&mut self) {
+        if self.final_reads.is_none() {
+            self.final_reads = Some(FinalReads::new((0..self.made).map(look).collect()));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use growler_checker::history::Process;
+
+    use super::*;
+    use crate::registry::tests::shape;
+
+    #[test]
+    fn most_items_are_renewed_about_when_they_expire() {
+        let mut generator = RenewalGenerator::new(&shape());
+        let (mut made, mut renewed) = (BTreeMap::new(), BTreeSet::new());
+        for step in 0..20_000 {
+            let time = Duration::from_millis(step);
+            let Next::Op(op) = generator.next(&Context { time, client: 0, nodes: 2 }) else { continue };
+            if op.via.as_deref() == Some(SOON) {
+                assert_eq!(op.with[0].value, json!([op.value, null]));
+                made.insert(op.key, time);
+            } else if op.via.as_deref() == Some(LASTING) {
+                let acknowledged = Event::new(Process::Client(0), EventType::Ok, "write", op.value);
+                generator.update(&Event { via: Some(LASTING.into()), ..acknowledged });
+            } else if op.f == "write" && renewed.insert(op.key.clone()) {
+                let after = time - made[&op.key];
+                assert!(after.as_millis() >= 1_000 && after.as_millis() < 6_000, "{after:?}");
+            }
+        }
+        assert!(made.len() > 1_500 && renewed.len() > made.len() / 2, "{} of {}", renewed.len(), made.len());
+    }
+}

@@ -1,0 +1,116 @@
+//! Reads a profile from AWS's shared configuration and credentials files.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+
+/// The two shared files, and the name of the profile to read from them.
+#[derive(Debug, Clone)]
+pub(crate) struct ProfileFiles {
+    pub(crate) name: String,
+    credentials: Option<PathBuf>,
+    config: Option<PathBuf>,
+}
+
+/// A profile's settings. It has no `Debug`, because they include secrets.
+pub(crate) struct Profile {
+    pub(crate) name: String,
+    /// None if neither file has the profile.
+    settings: Option<BTreeMap<String, String>>,
+}
+
+impl ProfileFiles {
+    /// `name` overrides the environment's choice of profile.
+    pub(crate) fn locate(get: &dyn Fn(&str) -> Option<String>, name: Option<&str>) -> Self {
+        let at_home = |name: &str| {
+            get("HOME").or_else(|| get("USERPROFILE")).map(|home| Path::new(&home).join(".aws").join(name))
+        };
+        let file = |variable: &str, name: &str| get(variable).map(PathBuf::from).or_else(|| at_home(name));
+        let name =
+            name.map(str::to_owned).or_else(|| get("AWS_PROFILE")).or_else(|| get("AWS_DEFAULT_PROFILE"));
+        Self {
+            name: name.unwrap_or_else(|| "default".to_owned()),
+            credentials: file("AWS_SHARED_CREDENTIALS_FILE", "credentials"),
+            config: file("AWS_CONFIG_FILE", "config"),
+        }
+    }
+
+    /// The path of the credentials file, for messages.
+    pub(crate) fn credentials_file(&self) -> String {
+        self.credentials.as_ref().map_or_else(|| "~/.aws/credentials".to_owned(), |f| f.display().to_string())
+    }
+
+    /// The path of the configuration file, for messages.
+    pub(crate) fn config_file(&self) -> String {
+        self.config.as_ref().map_or_else(|| "~/.aws/config".to_owned(), |f| f.display().to_string())
+    }
+
+    /// Reads the profile. The credentials file overrides the configuration file.
+    pub(crate) fn read(&self) -> Result<Profile, (PathBuf, io::Error)> {
+        let prefixed = format!("profile {}", self.name);
+        let in_config = [prefixed.as_str(), "default"];
+        let in_config = &in_config[..if self.name == "default" { 2 } else { 1 }];
+        let mut settings: Option<BTreeMap<_, _>> = None;
+        for (file, sections) in [(&self.config, in_config), (&self.credentials, &[self.name.as_str()][..])] {
+            let Some(path) = file else { continue };
+            let text = match std::fs::read(path) {
+                Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
+                Err(e) if e.kind() == io::ErrorKind::NotFound => continue,
+                Err(e) => return Err((path.clone(), e)),
+            };
+            for found in sections.iter().filter_map(|section| section_of(&text, section)) {
+                settings.get_or_insert_default().extend(found);
+            }
+        }
+        Ok(Profile { name: self.name.clone(), settings })
+    }
+}
+
+impl Profile {
+    pub(crate) fn exists(&self) -> bool {
+        self.settings.is_some()
+    }
+
+    pub(crate) fn get(&self, key: &str) -> Option<String> {
+        self.settings.as_ref()?.get(key).filter(|value| !value.is_empty()).cloned()
+    }
+}
+
+/// The `key = value` lines of one `[section]` of an INI text. Nested settings (indented lines) are left out.
+fn section_of(text: &str, section: &str) -> Option<BTreeMap<String, String>> {
+    let mut inside = false;
+    let mut settings: Option<BTreeMap<_, _>> = None;
+    for line in text.trim_start_matches('\u{feff}').split(['\n', '\r']) {
+        let trimmed = line.trim();
+        if let Some(header) = trimmed.strip_prefix('[').and_then(|rest| rest.split(']').next()) {
+            inside = header.replace(['"', '\''], "").split_whitespace().eq(section.split_whitespace());
+            if inside {
+                settings.get_or_insert_default();
+            }
+        } else if inside
+            && !line.starts_with([' ', '\t', '#', ';'])
+            && let Some((key, value)) = trimmed.split_once('=')
+        {
+            let value = value.split(" #").next().unwrap_or_default();
+            settings.get_or_insert_default().insert(key.trim().to_ascii_lowercase(), value.trim().to_owned());
+        }
+    }
+    settings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_byte_order_mark_line_ends_and_quotes_do_not_matter() {
+        for text in [
+            "[profile my work]\nregion = eu-west-1\n",
+            "\u{feff}[profile my work]\r\nregion = eu-west-1 \r\n",
+            "[profile \"my work\"]\rregion=eu-west-1",
+        ] {
+            assert_eq!(section_of(text, "profile my work").unwrap()["region"], "eu-west-1", "{text:?}");
+            assert_eq!(section_of(text, "profile my"), None);
+        }
+    }
+}

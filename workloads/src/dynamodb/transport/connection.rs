@@ -1,0 +1,131 @@
+//! How a session keeps a connection to a node, and what each way of losing it proves.
+//!
+//! Over https it is reqwest's ([`secure`]), over plain http one connection of our own on hyper, the library
+//! under reqwest ([`plain`]). Reqwest's pool cannot be held to one connection a session: while an answer's
+//! connection is still on its way back into the pool, the next request dials another (one in twenty did, on
+//! two threads), and when an idle connection turns out to be dead it dials again by itself. Both are harmless
+//! to an application; a tester whose faults act on connections wants to know each of them. Neither way ever
+//! sends a request twice.
+//!
+//! Whoever answers may be broken or mean it badly, so that an answer's size is bounded here, whatever it says of
+//! itself: a body by [`LONGEST_ANSWER`], what comes before it by [`LONGEST_HEAD`] or hyper's own like bound. How
+//! long it may take is the caller's deadline.
+
+mod plain;
+mod secure;
+
+use std::io;
+use std::pin::pin;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::{HeaderMap, Response};
+use http_body_util::BodyExt;
+use hyper::body::Body;
+
+use super::endpoint::{Route, Way};
+use super::tls::Tls;
+use crate::dynamodb::error::ClientError;
+use crate::dynamodb::outcome::Seen;
+
+/// Bytes of a response's body: a page of 1 MB, the item that crosses that limit, and their JSON.
+const LONGEST_ANSWER: usize = 2 << 20;
+
+/// Bytes of a status line with its headers.
+const LONGEST_HEAD: usize = 1 << 16;
+
+/// One session's connection to one node, made when it is first needed.
+#[derive(Debug)]
+pub(crate) enum Connection {
+    Plain(plain::Plain),
+    Secure(secure::Secure),
+}
+
+impl Connection {
+    /// A connection along `route`, which may take `connect` to come about.
+    pub(crate) fn new(route: &Route, tls: &Tls, connect: Duration) -> Result<Self, ClientError> {
+        match &route.way {
+            Way::Plain(address) => Ok(Self::Plain(plain::Plain::new(address.clone(), connect))),
+            Way::Secure { url, resolve, certified } => {
+                let config = tls.config(certified.as_ref())?;
+                let secure = secure::Secure::new(url.clone(), resolve.as_ref(), None, config, connect)?;
+                Ok(Self::Secure(secure))
+            }
+            Way::Tunnel { url, proxy } => Ok(Self::Secure(secure::Secure::new(
+                url.clone(),
+                None,
+                Some(proxy),
+                tls.config(None)?,
+                connect,
+            )?)),
+        }
+    }
+
+    /// Posts once, and reads the whole response. Dropping the future closes the connection.
+    pub(crate) async fn exchange(
+        &self,
+        path: &str,
+        headers: HeaderMap,
+        body: Bytes,
+    ) -> Result<Response<Bytes>, (Seen, String)> {
+        match self {
+            Self::Plain(plain) => plain.exchange(path, headers, body).await,
+            Self::Secure(secure) => secure.exchange(headers, body).await,
+        }
+    }
+}
+
+/// The whole body. It is copied together: a body in a million pieces would cost many times its length.
+async fn collect<B: Body<Data = Bytes>>(body: B) -> Result<Bytes, (Seen, String)>
+where
+    B::Error: std::error::Error + 'static,
+{
+    let mut body = pin!(body);
+    let mut whole = Vec::new();
+    while let Some(frame) = body.frame().await {
+        let frame = frame.map_err(|e| (Seen::Truncated, innermost(&e)))?;
+        let Some(data) = frame.data_ref() else { continue };
+        if whole.len() + data.len() > LONGEST_ANSWER {
+            let why = format!(
+                "the response is longer than {LONGEST_ANSWER} bytes, more than any request can return"
+            );
+            return Err((Seen::Oversized, why));
+        }
+        whole.extend_from_slice(data);
+    }
+    Ok(whole.into())
+}
+
+/// What it means that a request was sent and no answer began: there came something else, or nothing.
+fn unanswered(error: &(dyn std::error::Error + 'static)) -> (Seen, String) {
+    match causes(error).find_map(|cause| cause.downcast_ref::<hyper::Error>()) {
+        Some(e) if e.is_parse() => (Seen::Garbage, format!("not an HTTP/1.1 response: {e}")),
+        _ => (Seen::ConnectionLost, innermost(error)),
+    }
+}
+
+/// What it means that no connection came about.
+fn not_connected(error: Option<&io::Error>) -> Seen {
+    match error.map(io::Error::kind) {
+        Some(io::ErrorKind::ConnectionRefused) => Seen::Refused,
+        Some(io::ErrorKind::TimedOut) => Seen::ConnectTimeout,
+        _ => Seen::NotConnected,
+    }
+}
+
+/// What an error was caused by, outermost first, the error itself included.
+fn causes<'a>(
+    error: &'a (dyn std::error::Error + 'static),
+) -> impl Iterator<Item = &'a (dyn std::error::Error + 'static)> {
+    let mut next = Some(error);
+    std::iter::from_fn(move || {
+        let cause = next?;
+        next = cause.source();
+        Some(cause)
+    })
+}
+
+/// The innermost cause's message: what the operating system or hyper said.
+fn innermost(error: &(dyn std::error::Error + 'static)) -> String {
+    causes(error).last().map(ToString::to_string).unwrap_or_default()
+}

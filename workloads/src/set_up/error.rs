@@ -1,0 +1,185 @@
+//! Why a workload could not be set up or torn down: said with what to do, and sorted by whose matter it is.
+
+use std::time::Duration;
+
+pub use crate::dynamodb::limitation::Limitation;
+use crate::dynamodb::{Client, Failure};
+
+/// Why a workload could not be set up or torn down.
+#[derive(Debug, thiserror::Error)]
+pub enum SetUpError {
+    /// The system under test could not be reached, or did not answer in time.
+    #[error("cannot reach {endpoint}: {reason}")]
+    Unreachable {
+        /// The endpoint as the user named it.
+        endpoint: String,
+        /// What happened.
+        reason: String,
+    },
+    /// Somebody answers, and says nothing that DynamoDB would.
+    #[error("{endpoint} does not respond like DynamoDB: {reason}")]
+    NotUnderstood {
+        /// The endpoint as the user named it.
+        endpoint: String,
+        /// What was asked, and the beginning of what came.
+        reason: String,
+    },
+    /// The system answers, and did not get done what set-up or tear-down asks.
+    #[error("{endpoint} did not complete {operation} within {patience:?}: {reason}")]
+    NotReady {
+        /// The endpoint as the user named it.
+        endpoint: String,
+        /// The DynamoDB operation.
+        operation: &'static str,
+        /// How long it had.
+        patience: Duration,
+        /// Its last answer.
+        reason: String,
+    },
+    /// The workload cannot run on this system or table. Its message may end with a [`Limitation`].
+    #[error("{endpoint} cannot run the {workload} workload: {reason}")]
+    Unsupported {
+        /// The endpoint as the user named it.
+        endpoint: String,
+        /// The workload.
+        workload: &'static str,
+        /// What is missing.
+        reason: String,
+    },
+    /// The system refused a request of the set-up.
+    #[error("{endpoint} rejected {operation}: {reason}")]
+    Refused {
+        /// The endpoint as the user named it.
+        endpoint: String,
+        /// The DynamoDB operation.
+        operation: &'static str,
+        /// Its error, as it came.
+        reason: String,
+    },
+    /// Items of the run stay in a table that was there before.
+    #[error("{items} items in table {table} could not be removed: {reason}")]
+    ItemsLeft {
+        /// The table.
+        table: String,
+        /// How many.
+        items: usize,
+        /// Why the first of them could not.
+        reason: String,
+    },
+}
+
+impl SetUpError {
+    /// The limitation behind an error of a set-up with this client, if there is one. Call it once for each set-up.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn take_limitation(&self, client: &Client) -> Option<Limitation> {
+        let mut recorded = client.limitations().take();
+        match self {
+            Self::Unsupported { reason, .. } => recorded.remove(reason),
+            _ => None,
+        }
+    }
+
+    /// The server states that it lacks something that the workload needs.
+    pub(crate) fn unsupported(client: &Client, workload: &'static str, reason: impl Into<String>) -> Self {
+        Self::cannot_run(
+            client,
+            workload,
+            client.limitations().record(Limitation::NotOffered, &reason.into()),
+        )
+    }
+
+    /// The server may have the feature, but this run cannot test it.
+    pub(crate) fn untestable(client: &Client, workload: &'static str, reason: &str) -> Self {
+        Self::cannot_run(client, workload, client.limitations().record(Limitation::Untestable, reason))
+    }
+
+    /// The workload cannot run, and no [`Limitation`] accounts for that.
+    pub(crate) fn cannot_run(client: &Client, workload: &'static str, reason: String) -> Self {
+        Self::Unsupported { endpoint: client.endpoint(client.home()).url.clone(), workload, reason }
+    }
+
+    /// The server rejected a request that the workload needs. `context` says which, beyond its operation.
+    pub(crate) fn rejected(
+        client: &Client,
+        workload: &'static str,
+        operation: &'static str,
+        context: &str,
+        failure: &Failure,
+    ) -> Self {
+        let reason = format!("it rejects {operation}{context}: {failure}");
+        if concerns_access(failure) {
+            let endpoint = client.endpoint(client.home()).url.clone();
+            Self::Refused { endpoint, operation, reason: failure.to_string() }
+        } else if is_unsupported(failure) {
+            Self::unsupported(client, workload, reason)
+        } else {
+            Self::cannot_run(client, workload, reason)
+        }
+    }
+}
+
+/// Whether an error is about the caller or the table, and so says nothing about the server's features.
+pub(crate) fn concerns_access(failure: &Failure) -> bool {
+    const IN_NAMES: [&str; 8] =
+        ["Access", "Auth", "Credential", "Forbidden", "Resource", "Signature", "Token", "UnrecognizedClient"];
+    let name = failure.error.as_str();
+    matches!(name, "http-401" | "http-403" | "http-407") || IN_NAMES.iter().any(|part| name.contains(part))
+}
+
+/// Whether the server states, by status, error name or message, that it lacks what was requested.
+pub(crate) fn is_unsupported(failure: &Failure) -> bool {
+    const STATEMENTS: [&str; 7] = [
+        "unknownoperation",
+        "unsupported",
+        "notsupport",
+        "doesntsupport",
+        "unimplemented",
+        "notimplemented",
+        "nothandled",
+    ];
+    // The client's own errors quote the operating system: "address family not supported".
+    let is_response = failure.is_refusal() || failure.error == "http-500";
+    let letters: String = failure.to_string().chars().filter(char::is_ascii_alphabetic).collect();
+    let text = ["yet", "been", "currently"]
+        .iter()
+        .fold(letters.to_lowercase(), |text, filler| text.replace(filler, ""));
+    failure.error == "http-501"
+        || (is_response && !concerns_access(failure) && STATEMENTS.iter().any(|words| text.contains(words)))
+}
+
+/// Whether the server does not accept an optional parameter or call: it says so, or rejects a valid request as invalid.
+pub(crate) fn rejects_shape(failure: &Failure) -> bool {
+    const INVALID: [&str; 4] =
+        ["ValidationException", "SerializationException", "TransactionCanceledException", "http-400"];
+    is_unsupported(failure) || (failure.is_refusal() && INVALID.contains(&failure.error.as_str()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_servers_statement_means_that_a_feature_is_missing() {
+        // Whether it states a missing feature, and whether it excuses an optional shape.
+        for (name, message, expected) in [
+            ("UnknownOperationException", "", (true, true)),
+            ("http-501", "", (true, true)),
+            ("ValidationException", "Streams not yet supported on this table", (true, true)),
+            ("http-500", "The action has not been implemented", (true, true)),
+            ("ValidationException", "1 validation error detected", (false, true)),
+            ("http-500", "Internal server error", (false, false)),
+            ("AccessDeniedException", "no policy allows dynamodb:Scan", (false, false)),
+            ("IncompleteSignatureException", "Unsupported AWS 'algorithm'", (false, false)),
+            ("UnrecognizedClientException", "The security token is invalid", (false, false)),
+            ("ExpiredTokenException", "", (false, false)),
+            ("http-403", "anonymous requests are not supported", (false, false)),
+            ("ResourceNotFoundException", "Table unsupported-1 not found", (false, false)),
+            ("not-connected", "Address family not supported by protocol", (false, false)),
+            ("ThrottlingException", "", (false, false)),
+        ] {
+            let failure = Failure::new(name, message);
+            assert_eq!((is_unsupported(&failure), rejects_shape(&failure)), expected, "{failure}");
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! Optional request shapes. One that the server rejects is left out, and the rest is still tested.
+
+use std::collections::BTreeMap;
+
+use growler_checker::finding::{Note, NoteKind};
+
+use crate::dynamodb::{Answer, Client};
+use crate::set_up::error::{SetUpError, rejects_shape};
+use crate::set_up::retry::Patient;
+
+/// A request shape that a workload can do without.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Feature {
+    DescendingQuery,
+    Projection,
+    ParallelScan,
+    ScanFilter,
+    OldImages,
+    FailureImages,
+    LocalIndex,
+    GlobalIndex,
+    IndexScan,
+    IndexRange,
+    LargePages,
+    Call(&'static str),
+}
+
+impl Feature {
+    fn name(self) -> &'static str {
+        match self {
+            Self::DescendingQuery => "descending queries",
+            Self::Projection => "ProjectionExpression",
+            Self::ParallelScan => "parallel scans",
+            Self::ScanFilter => "FilterExpression",
+            Self::OldImages => "ReturnValues ALL_OLD",
+            Self::FailureImages => "ReturnValuesOnConditionCheckFailure",
+            Self::LocalIndex => "local secondary indexes",
+            Self::GlobalIndex => "global secondary indexes",
+            Self::IndexScan => "Scan on an index",
+            Self::IndexRange => "sort key conditions on an index",
+            Self::LargePages => "pages cut at 1 MB",
+            Self::Call(api) => api,
+        }
+    }
+}
+
+/// The features that are left out, each with the reason.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Features(BTreeMap<Feature, String>);
+
+impl Features {
+    pub(crate) fn has(&self, feature: Feature) -> bool {
+        !self.0.contains_key(&feature)
+    }
+
+    /// Leaves a feature out if there is a reason to.
+    pub(crate) fn leave_out(&mut self, feature: Feature, reason: Option<String>) {
+        self.0.extend(reason.map(|reason| (feature, reason)));
+    }
+
+    /// One note for each that is left out.
+    pub(crate) fn notes(&self) -> Vec<Note> {
+        self.0
+            .iter()
+            .map(|(feature, reason)| Note::new(NoteKind::NotTested, format!("{} ({reason})", feature.name())))
+            .collect()
+    }
+}
+
+/// Repeats a read until it succeeds or is rejected, and returns the rejection.
+///
+/// # Errors
+/// When the server does neither in time, or denies access.
+pub(crate) async fn rejection<T, F: Future<Output = Answer<T>>>(
+    client: &Client,
+    workload: &'static str,
+    feature: Feature,
+    read: impl Fn() -> F,
+) -> Result<Option<String>, SetUpError> {
+    let patient = Patient::new(client, workload);
+    loop {
+        let Err(failure) = read().await.outcome.into_result() else { return Ok(None) };
+        if rejects_shape(&failure) {
+            return Ok(Some(failure.to_string()));
+        }
+        patient.give_up_or_wait(client.home(), feature.name(), failure).await?;
+    }
+}

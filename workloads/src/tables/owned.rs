@@ -1,0 +1,246 @@
+//! A table that a run makes for itself, and removes.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use serde::Serialize;
+use serde::de::IgnoredAny;
+use serde_json::{Value, json};
+
+use super::{IndexedBy, PK, SK, active, describe, describe_until, replica_deletion, tracker};
+use crate::dynamodb::request::{
+    AttributeDefinition, CreateTable, DeleteTable, Index, IndexUpdate, KeySchema, Projection, RequestKind,
+    StreamSpecification, TableDescription, UpdateTable,
+};
+use crate::dynamodb::{Client, Failure, Outcome, Request};
+use crate::set_up::error::SetUpError;
+use crate::set_up::retry::Patient;
+
+/// How long a creation that was not answered may take to have its effect.
+const SETTLES_WITHIN: Duration = Duration::from_secs(1);
+
+/// The table or one of its indexes is still being built or changed.
+const IN_USE: &str = "ResourceInUseException";
+
+/// A table of the run's own.
+///
+/// It knows whether it may exist: one that was never asked for is not looked for at the end, and one whose
+/// creation was never answered (the user interrupted, or the answer got lost) may still come into being
+/// after the first attempt to remove it.
+#[derive(Debug)]
+pub(super) struct Own {
+    pub(super) name: String,
+    /// Who needs it, in messages.
+    pub(super) owner: &'static str,
+    pub(super) sorted: bool,
+    pub(super) indexes: &'static [IndexedBy],
+    pub(super) has_stream: bool,
+    /// Its provisioned read units, and write units. None: it is billed on demand.
+    pub(super) units: Option<u32>,
+    /// By region. A table of this name may exist in each.
+    traces: Mutex<BTreeMap<Option<String>, Trace>>,
+}
+
+/// A [`CreateTable`], which may provision capacity.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Creation<'a> {
+    #[serde(flatten)]
+    table: CreateTable<'a>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    provisioned_throughput: Option<Value>,
+}
+
+impl Request for Creation<'_> {
+    type Output = IgnoredAny;
+    const OPERATION: &'static str = CreateTable::OPERATION;
+    const KIND: RequestKind = CreateTable::KIND;
+}
+
+/// What a table's creation has left on the server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Trace {
+    Nothing,
+    /// It was asked for, and that was not answered.
+    Perhaps,
+    Made,
+}
+
+impl Own {
+    /// A table that is not there yet; `sorted`: with a sort key.
+    pub(super) fn new(name: String, owner: &'static str, sorted: bool) -> Self {
+        Self { name, owner, sorted, indexes: &[], has_stream: false, units: None, traces: Mutex::default() }
+    }
+
+    /// One that somebody has made in the client's region.
+    pub(super) fn made(client: &Client, name: String, owner: &'static str) -> Self {
+        let traces = Mutex::new([(client.region().map(str::to_owned), Trace::Made)].into());
+        Self { traces, ..Self::new(name, owner, false) }
+    }
+
+    fn trace(&self, client: &Client) -> Trace {
+        let traces = self.traces.lock().unwrap_or_else(PoisonError::into_inner);
+        traces.get(&client.region().map(str::to_owned)).copied().unwrap_or(Trace::Nothing)
+    }
+
+    /// Records whether it exists in the client's region.
+    pub(super) fn leave(&self, client: &Client, trace: Trace) {
+        let region = client.region();
+        self.traces.lock().unwrap_or_else(PoisonError::into_inner).insert(region.map(str::to_owned), trace);
+        let label = region.map_or_else(|| self.name.clone(), |region| format!("{} in {region}", self.name));
+        tracker::note(&label, (trace != Trace::Nothing).then_some(trace == Trace::Made));
+    }
+
+    /// Makes it, and waits until every node knows it as active.
+    ///
+    /// # Errors
+    /// When it is refused, or nobody answers in time.
+    pub(super) async fn create(&self, client: &Client) -> Result<(), SetUpError> {
+        let patient = Patient::new(client, self.owner);
+        let mut node = client.home();
+        while let Some(failure) = self.ask_for(client, node).await {
+            patient.give_up_or_wait(node, CreateTable::OPERATION, failure).await?;
+            node += 1;
+        }
+        let building = |table: &TableDescription| {
+            let index = table.global_indexes.iter().find(|index| index.index_status == "CREATING")?;
+            Some(format!("index {} of table {} is CREATING", index.index_name, self.name))
+        };
+        for node in 0..client.nodes() {
+            if building(&active(client, &patient, node, &self.name).await?).is_some() {
+                describe_until(client, &patient, node, &self.name, building).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Asks one node for it, once: why it is not there, if it is not.
+    async fn ask_for(&self, client: &Client, node: usize) -> Option<Failure> {
+        let parts = if self.sorted { 2 } else { 1 };
+        let part = |attribute_name, key_type| KeySchema { attribute_name, key_type };
+        let keys = self
+            .indexes
+            .iter()
+            .map(|index| (index, [part(index.partition_key, "HASH"), part(index.sort_key, "RANGE")]));
+        let keys: Vec<_> = keys.collect();
+        let indexes = |global: bool| -> Vec<Index<'_>> {
+            let projection = Projection { projection_type: "ALL" };
+            let these = keys.iter().filter(|(index, _)| index.is_global() == global);
+            these.map(|(index, key)| Index { index_name: index.name, key_schema: key, projection }).collect()
+        };
+        let of_indexes = self.indexes.iter().flat_map(|index| [index.partition_key, index.sort_key]);
+        let mut attributes: Vec<_> = [PK, SK].into_iter().take(parts).chain(of_indexes).collect();
+        attributes.sort_unstable();
+        attributes.dedup();
+        let string = |attribute_name| AttributeDefinition { attribute_name, attribute_type: "S" };
+        let attributes: Vec<_> = attributes.into_iter().map(string).collect();
+        let request = CreateTable {
+            table_name: &self.name,
+            key_schema: &[part(PK, "HASH"), part(SK, "RANGE")][..parts],
+            attribute_definitions: &attributes,
+            local_secondary_indexes: &indexes(false),
+            global_secondary_indexes: &indexes(true),
+            stream_specification: self.has_stream.then_some(StreamSpecification {
+                stream_enabled: true,
+                stream_view_type: "NEW_AND_OLD_IMAGES",
+            }),
+            billing_mode: if self.units.is_some() { "PROVISIONED" } else { "PAY_PER_REQUEST" },
+        };
+        let throughput = |units| json!({"ReadCapacityUnits": units, "WriteCapacityUnits": units});
+        let request = Creation { table: request, provisioned_throughput: self.units.map(throughput) };
+        let before = self.trace(client);
+        // Before it is sent: an interruption drops this future in the middle.
+        self.leave(client, Trace::Perhaps);
+        let failure = match client.send(node, &request).await.outcome {
+            Outcome::Ok(_) => None,
+            // The name carries the run's id: who has it already is an attempt of ours whose answer got lost.
+            Outcome::Fail(failure) if failure.error == IN_USE => None,
+            Outcome::Fail(failure) => {
+                self.leave(client, before);
+                return Some(failure);
+            }
+            // An error that growler does not know, or a 4xx status: the server rejected the request.
+            Outcome::Info(failure) if failure.is_refusal() => {
+                self.leave(client, before);
+                return Some(failure);
+            }
+            Outcome::Info(failure) => return Some(failure),
+        };
+        self.leave(client, Trace::Made);
+        failure
+    }
+
+    /// Removes it. One that is not there is removed.
+    ///
+    /// # Errors
+    /// When no node could be brought to remove it: the message names it.
+    pub(super) async fn delete(&self, client: &Client) -> Result<(), SetUpError> {
+        if self.trace(client) == Trace::Nothing {
+            return Ok(());
+        }
+        let patient = Patient::new(client, self.owner);
+        let mut node = client.home();
+        while let Err(failure) = self.ask_away(client, node).await {
+            let late = self.trace(client) == Trace::Perhaps && patient.waited() < SETTLES_WITHIN;
+            if failure.error == "ResourceNotFoundException" && !late {
+                break;
+            }
+            let message = format!("{} (table {})", failure.message, self.name).trim_start().to_owned();
+            let failure = Failure { message, ..failure };
+            if failure.error == IN_USE || replica_deletion::unblock(client, &self.name, &failure).await? {
+                self.leave(client, Trace::Made);
+                let state = format!("cannot delete yet: {failure}");
+                tracker::wait(client, &patient, node, DeleteTable::OPERATION, state).await?;
+            } else if let Err(error) = patient.give_up_or_wait(node, DeleteTable::OPERATION, failure).await {
+                self.find_out(client, node).await;
+                return if self.trace(client) == Trace::Nothing { Ok(()) } else { Err(error) };
+            }
+            node += 1;
+        }
+        self.leave(client, Trace::Nothing);
+        Ok(())
+    }
+
+    /// If its creation was never answered, asks whether it exists.
+    async fn find_out(&self, client: &Client, node: usize) {
+        if self.trace(client) == Trace::Perhaps {
+            match describe(client, node, &self.name).await {
+                Ok(_) => self.leave(client, Trace::Made),
+                Err(failure) if failure.error == "ResourceNotFoundException" => {
+                    self.leave(client, Trace::Nothing);
+                }
+                Err(_) => {}
+            }
+        }
+    }
+
+    /// Asks one node to remove it, once.
+    async fn ask_away(&self, client: &Client, node: usize) -> Result<(), Failure> {
+        let request = DeleteTable { table_name: &self.name };
+        client.send(node, &request).await.outcome.into_result().map(drop)
+    }
+}
+
+/// Asks a node to add a global index to a table, once.
+pub(super) async fn add_index(
+    client: &Client,
+    node: usize,
+    table_name: &str,
+    index: &IndexedBy,
+) -> Outcome<()> {
+    let part = |attribute_name, key_type| KeySchema { attribute_name, key_type };
+    let key_schema = &[part(index.partition_key, "HASH"), part(index.sort_key, "RANGE")];
+    let string = |part: &KeySchema<'static>| AttributeDefinition {
+        attribute_name: part.attribute_name,
+        attribute_type: "S",
+    };
+    let create =
+        Index { index_name: index.name, key_schema, projection: Projection { projection_type: "ALL" } };
+    let request = UpdateTable {
+        table_name,
+        attribute_definitions: &key_schema.each_ref().map(string),
+        global_secondary_index_updates: &[IndexUpdate { create }],
+    };
+    client.send(node, &request).await.outcome.map(|_| ())
+}

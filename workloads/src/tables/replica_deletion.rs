@@ -1,0 +1,80 @@
+//! The two reasons for which DynamoDB rejects the deletion of a replica.
+
+use crate::dynamodb::request::replica::{
+    DescribeReplicas, ReplicaUpdate, Replication, STRONG, UpdateReplicas,
+};
+use crate::dynamodb::request::{DeleteTable, DescribeTable};
+use crate::dynamodb::{Client, Failure, Request};
+use crate::set_up::error::SetUpError;
+
+impl Replication {
+    /// How the client's region describes a table, asked once.
+    pub(super) async fn describe(client: &Client, node: usize, table_name: &str) -> Result<Self, Failure> {
+        let answer = client.send(node, &DescribeReplicas(DescribeTable { table_name })).await;
+        answer.outcome.into_result().map(|output| output.table)
+    }
+
+    pub(super) fn is_strong(&self) -> bool {
+        self.multi_region_consistency.as_deref() == Some(STRONG)
+    }
+
+    /// The table or a replica that is not active, with its status. What has no status is active.
+    pub(super) fn pending(&self) -> Option<String> {
+        let replicas = self
+            .replicas
+            .iter()
+            .map(|one| (format!("its replica in {}", one.region_name), &one.replica_status));
+        std::iter::once(("it".to_owned(), &self.table_status)).chain(replicas).find_map(|(what, status)| {
+            let status = status.as_ref().filter(|status| !status.eq_ignore_ascii_case("ACTIVE"))?;
+            Some(format!("{what} is {status}"))
+        })
+    }
+}
+
+/// Whether a deletion that failed will succeed later. A strongly consistent global table must first lose its other replicas,
+/// which this requests.
+///
+/// # Errors
+/// When the table seeded a replica too recently, or its replicas may not be removed.
+pub(super) async fn unblock(
+    client: &Client,
+    table_name: &str,
+    failure: &Failure,
+) -> Result<bool, SetUpError> {
+    if failure.error != "ValidationException" {
+        return Ok(false);
+    }
+    if failure.message.contains("24 hours") {
+        return Err(refused(client, DeleteTable::OPERATION, table_name, failure));
+    }
+    let Ok(table) = Replication::describe(client, client.home(), table_name).await else { return Ok(false) };
+    if table.pending().is_some() {
+        return Ok(true);
+    }
+    if !table.is_strong() {
+        return Ok(false);
+    }
+    let here = client.region().or_else(|| table.table_arn.as_deref()?.split(':').nth(3));
+    let others =
+        table.replicas.iter().map(|replica| replica.region_name.as_str()).filter(|name| Some(*name) != here);
+    let replica_updates = others.map(|region_name| ReplicaUpdate::Delete { region_name }).collect();
+    let request = UpdateReplicas { table_name, replica_updates, multi_region_consistency: None };
+    match client.send(client.home(), &request).await.outcome.into_result() {
+        Err(failure) if failure.is_refusal() && failure.error != "ResourceInUseException" => {
+            Err(refused(client, UpdateReplicas::OPERATION, table_name, &failure))
+        }
+        _ => Ok(true),
+    }
+}
+
+fn refused(client: &Client, operation: &'static str, table: &str, failure: &Failure) -> SetUpError {
+    let reason = if failure.message.contains("24 hours") {
+        format!(
+            "AWS keeps a table for 24 hours after it seeded a replica; {table} costs only its storage until \
+             then: run `growler clean` tomorrow ({failure})"
+        )
+    } else {
+        failure.to_string()
+    };
+    SetUpError::Refused { endpoint: client.endpoint(client.home()).url.clone(), operation, reason }
+}
