@@ -4,18 +4,14 @@ mod access;
 mod audit;
 mod check;
 mod clean;
-mod compare;
 mod doctor;
-mod export;
+pub(crate) mod inspect;
 mod list;
 mod mark;
 mod merge;
 mod packaging;
 mod replay;
-mod report;
-mod repro;
 mod results;
-mod runs;
 mod shrink;
 mod store;
 mod suite;
@@ -30,6 +26,11 @@ use growler_results::visible::without_secrets;
 use crate::error::{Blame, CommandError};
 use crate::spec::What;
 use crate::terminal::{complain, has_colours, print, print_json, print_lines, print_verdict};
+use inspect::compare;
+use inspect::export;
+use inspect::report;
+use inspect::repro;
+use inspect::runs;
 
 /// Test a DynamoDB-compatible store's consistency guarantees under faults.
 ///
@@ -125,7 +126,9 @@ pub(crate) fn run(cli: Cli) -> Result<Verdict, CommandError> {
         Command::List(c) => c.run(),
         Command::Completions(c) => c.run(),
         Command::Man(c) => c.run(),
-        Command::AlarmRunner => crate::watch::alarm::serve_commands().usage().map(|()| Verdict::Pass),
+        Command::AlarmRunner => {
+            crate::campaign::watch::alarm::serve_commands().usage().map(|()| Verdict::Pass)
+        }
     }
 }
 

@@ -1,16 +1,16 @@
 //! From a history to what the checks say of it: the same for `growler test`, `growler check` and a suite.
 //!
 //! [`mod@terms`] are what a run is held to beyond its promise; [`checks`] run, and what they find is verified; [`sensitivity`]
-//! says how much a run that passed would have shown; [`pace`] bounds the time for all of it.
+//! says how much a run that passed would have shown; [`time_budget`] bounds the time for all of it.
 //!
 //! Nothing here decides the verdict: [`growler_results::verdict::judge`] does. Nothing here may touch the system under
 //! test, or know whether there still is one.
 
 mod checks;
-mod pace;
 pub(crate) mod sensitivity;
 mod terms;
+mod time_budget;
 
 pub(crate) use checks::{Checks, LINEARIZABLE};
-pub(crate) use pace::Pace;
 pub(crate) use terms::{recorded_terms, terms};
+pub(crate) use time_budget::Pace;

@@ -6,7 +6,7 @@
 //! command), `spec` (what a run is), `target` (the system under test), `run` (its phases), `judge` (the checks) and `suite`
 //! (many runs as one).
 
-mod audit;
+mod campaign;
 mod clean;
 mod cli;
 mod clock;
@@ -15,26 +15,23 @@ mod interrupt;
 mod judge;
 mod mechanism;
 mod memory;
-mod offer;
 mod panics;
 mod run;
-mod shrink;
 mod spec;
 mod status_file;
-mod suite;
+mod supported_workloads;
 mod target;
 mod terminal;
-mod watch;
 
 use std::process::ExitCode;
 
 use clap::Parser;
 use growler_results::verdict::Verdict;
 
+pub use campaign::suite::rows_of_suite;
 pub use clock::RunClock;
 pub use memory::Allocator;
 pub use run::{Counters, Load, Mode};
-pub use suite::rows_of_suite;
 
 /// Runs the `growler` command with the process's own arguments.
 #[must_use]

@@ -13,42 +13,23 @@
 //! stopped, and what was recorded stays. What happened is noted ([`Notes`]) and judged at the end ([`mod@end`]). The
 //! checks read the history back from the file: what is judged is exactly what was kept.
 
-mod adaptation;
-mod arrivals;
-mod burst;
-mod carried;
 mod control;
 mod descriptors;
-mod detour;
 mod driver;
+mod dry_run;
 mod end;
-mod exchanges;
 mod fail_fast;
 mod faults;
 mod health;
-mod later;
-mod leaders;
-mod line_file;
 mod load;
-mod log_times;
-mod marks;
-mod members;
-mod noise;
-mod outages;
-mod outlook;
 mod overload;
-mod pacing;
 mod phases;
 mod placement;
-mod probing;
-mod processes;
 mod progress;
-mod record;
+pub(crate) mod recording;
 mod recovery;
-mod requests;
 mod set_up;
 mod shape;
-mod surge;
 mod window;
 
 use std::sync::Arc;
@@ -62,18 +43,19 @@ use growler_results::verdict::Crash;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use descriptors::raise as raise_descriptors;
+pub(crate) use dry_run::{hourly_outlook, memory_warning, outlook, outlook_of_all};
 pub(crate) use end::Finished;
 pub(crate) use health::Listener;
 pub use load::{Counters, Load, Mode};
-pub(crate) use marks::{Mark, Part, tell};
-pub(crate) use outlook::{hourly_outlook, memory_warning, outlook, outlook_of_all};
-pub(crate) use record::{arguments, storable};
+use recording::description;
+pub(crate) use recording::description::{arguments, storable};
+pub(crate) use recording::marks::{Mark, Part, tell};
 pub(crate) use window::{Session, Unchecked, check_window};
 
 use self::driver::{CapReached, Criteria, Tenancy};
-use self::exchanges::ExchangeRecorder;
 use self::fail_fast::Alarm;
 use self::progress::Progress;
+use self::recording::exchanges::ExchangeRecorder;
 use crate::clock::RunClock;
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
@@ -199,7 +181,7 @@ impl Run {
         let recorder = Recorder::create(&folder.history(), move || clock.now_ns()).environment()?;
         let exchanges = ExchangeRecorder::create(folder.path(), clock);
         progress.say(&format!("run {}, seed {}", folder.path().display(), spec.seeds.root()));
-        let test = record::test_file(&spec, started);
+        let test = description::test_file(&spec, started);
         let mut notes = Notes { warnings: spec.faults.skipped.clone(), ..Notes::default() };
         notes.warnings.extend(folder.latest_elsewhere());
         for unseen in spec.unseen_bugs() {

@@ -13,16 +13,16 @@ mod cluster;
 mod names;
 mod objectives;
 mod options;
-mod planted;
+mod planted_bugs;
 mod regions;
 mod resolve;
 mod restores;
 mod secrets;
 mod seeds;
 mod target;
+pub(crate) mod toml_file;
 mod values;
 mod waits;
-pub(crate) mod written;
 
 use std::path::PathBuf;
 use std::time::Duration;

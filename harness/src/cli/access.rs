@@ -12,7 +12,7 @@ use crate::target::Connector;
 
 /// Options of commands that have an `--endpoint`.
 #[derive(Debug, Args)]
-pub(super) struct Access {
+pub(crate) struct Access {
     /// Allow an endpoint that is not on this machine
     #[arg(long, requires = "theirs")]
     allow_remote: bool,
@@ -36,12 +36,12 @@ impl Access {
     }
 
     /// That these nodes may be asked, and can be.
-    pub(super) fn check(&self, urls: Vec<String>) -> Result<(), CommandError> {
+    pub(crate) fn check(&self, urls: Vec<String>) -> Result<(), CommandError> {
         self.endpoints(Endpoints { urls, ..Endpoints::default() }).check(self.allow_remote).usage()
     }
 
     /// A client of these values of `--endpoint`, without any cap.
-    pub(super) async fn client(&self, values: &[String]) -> Result<Client, CommandError> {
+    pub(crate) async fn client(&self, values: &[String]) -> Result<Client, CommandError> {
         let access = self.endpoints(Endpoints::parse(values).usage()?).with_proxy();
         access.check(self.allow_remote).usage()?;
         let connector = Connector::new(&access).await.usage()?;

@@ -11,11 +11,12 @@ use growler_results::schema::Versioned;
 use growler_results::verdict::Verdict;
 use serde_json::json;
 
-use crate::audit::{self, Plan, RunOptions, Selection};
+use crate::campaign::audit::{self, Plan, RunOptions, Selection};
+use crate::campaign::suite;
 use crate::error::{Blame, CommandError};
 use crate::run::outlook_of_all;
 use crate::spec::{ClusterFile, duration};
-use crate::{suite, terminal};
+use crate::terminal;
 
 /// Options of `growler audit`.
 #[derive(Debug, Args)]

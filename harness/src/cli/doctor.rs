@@ -15,8 +15,8 @@ use super::access::Access;
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
 use crate::mechanism::Mechanism;
-use crate::offer::{Offer, offers};
 use crate::spec::ClusterFile;
+use crate::supported_workloads::{Offer, offers};
 use crate::target::{OwnCluster, Trial, enter_namespaces};
 
 /// What nobody can tell beforehand.

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use clap::Args;
 use growler_results::verdict::Verdict;
 
+use crate::campaign::suite;
 use crate::error::CommandError;
-use crate::suite;
 
 /// Options of `growler merge`.
 #[derive(Debug, Args)]

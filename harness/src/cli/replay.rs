@@ -7,8 +7,8 @@ use growler_results::verdict::Verdict;
 use serde::Serialize;
 use serde_json::json;
 
+use crate::campaign::shrink::{Original, Session, Source, shows};
 use crate::error::{Blame, CommandError};
-use crate::shrink::{Original, Session, Source, shows};
 use crate::terminal::{print, print_json, print_verdict, say, warn};
 
 const EXAMPLES: &str = "Examples:

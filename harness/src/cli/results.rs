@@ -13,7 +13,7 @@ use crate::terminal::{is_verbose, print_lines, print_verdict};
 const SHOWN: usize = 3;
 
 /// Prints the verdict in a few lines. `checked_as` names the models.
-pub(super) fn print(results: &Results, checked_as: Option<String>) {
+pub(crate) fn print(results: &Results, checked_as: Option<String>) {
     print_verdict(Some(results.verdict));
     print_lines(lines(results, checked_as, is_verbose()));
 }

@@ -9,8 +9,8 @@ use growler_results::test_file::command_line;
 use growler_results::verdict::Verdict;
 use serde_json::{Value, json};
 
+use crate::campaign::shrink::{Candidate, Limits, Original, Session, Shrunk, Source, Stop, Trials, shrink};
 use crate::error::{Blame, CommandError};
-use crate::shrink::{Candidate, Limits, Original, Session, Shrunk, Source, Stop, Trials, shrink};
 use crate::spec::duration;
 use crate::terminal::{print_json, print_lines, say, warn};
 

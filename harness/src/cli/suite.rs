@@ -8,8 +8,8 @@ use growler_results::schema::Versioned;
 use growler_results::suite::{Shard, SuiteFile, table};
 use growler_results::verdict::Verdict;
 
+use crate::campaign::suite::{self, Reports, Seeds};
 use crate::error::{Blame, CommandError};
-use crate::suite::{self, Reports, Seeds};
 use crate::terminal;
 
 /// Options of `growler suite`.
@@ -60,7 +60,7 @@ impl SuiteCommand {
 }
 
 /// Writes a suite's files, and prints its verdict.
-pub(super) fn publish(mut reports: Reports, json: bool) -> Result<Verdict, CommandError> {
+pub(crate) fn publish(mut reports: Reports, json: bool) -> Result<Verdict, CommandError> {
     let verdict = reports.publish();
     if json {
         warn_of_notes(&reports.suite);
@@ -74,6 +74,6 @@ pub(super) fn publish(mut reports: Reports, json: bool) -> Result<Verdict, Comma
 }
 
 /// Prints the runs' notes on standard error, for when standard output is JSON that nobody may read.
-pub(super) fn warn_of_notes(suite: &SuiteFile) {
+pub(crate) fn warn_of_notes(suite: &SuiteFile) {
     suite.note_lines().for_each(|note| terminal::warn(&format!("note: {note}")));
 }

@@ -3,9 +3,9 @@
 use clap::{Arg, Args};
 use growler_results::verdict::Verdict;
 
+use crate::campaign::watch::{WatchOptions, watch};
 use crate::error::CommandError;
 use crate::spec::TestOptions;
-use crate::watch::{WatchOptions, watch};
 
 const EXAMPLES: &str = "Examples:
   growler watch --endpoint http://127.0.0.1:8000 --on-alarm ./page.sh   a canary

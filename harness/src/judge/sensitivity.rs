@@ -17,7 +17,7 @@ use growler_checker::transactions::{self, Isolation, Level, Phenomenon, Within};
 use growler_checker::verdict::{Anomaly, Check};
 use growler_results::verdict::{Results, Verdict, VerdictInput};
 
-use super::pace::stopped_after;
+use super::time_budget::stopped_after;
 
 /// Whether the answer matters: the run passes so far, and no anomaly had to show.
 pub(crate) fn matters(input: &VerdictInput) -> bool {

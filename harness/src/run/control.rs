@@ -12,7 +12,7 @@ use super::load::Mode;
 use crate::interrupt::Interrupt;
 
 /// Holds and stops the load and the nemesis of one run.
-pub(super) struct Control {
+pub(crate) struct Control {
     early_end: EarlyEnd,
     watcher: Option<Watcher>,
     workers: watch::Sender<Mode>,
@@ -21,14 +21,14 @@ pub(super) struct Control {
 
 /// Who may end a run early. Cheap to clone.
 #[derive(Debug, Clone)]
-pub(super) struct EarlyEnd {
+pub(crate) struct EarlyEnd {
     interrupt: Interrupt,
     signal: AlarmSignal,
 }
 
 impl EarlyEnd {
     /// Waits until somebody does; for ever, where nobody does.
-    pub(super) async fn comes(&self) {
+    pub(crate) async fn comes(&self) {
         tokio::select! {
             biased;
             () = self.interrupt.wait() => (),
@@ -39,7 +39,7 @@ impl EarlyEnd {
 
 impl Control {
     /// Control over a load that has not begun. It may be watched, on a thread.
-    pub(super) fn new(interrupt: Interrupt, watching: Option<Watching>) -> std::io::Result<Self> {
+    pub(crate) fn new(interrupt: Interrupt, watching: Option<Watching>) -> std::io::Result<Self> {
         let watcher = watching.map(Watcher::start).transpose()?;
         let signal = watcher.as_ref().map_or_else(AlarmSignal::never, Watcher::signal);
         Ok(Self {
@@ -51,47 +51,47 @@ impl Control {
     }
 
     /// Where the load hands its events over, if somebody watches.
-    pub(super) fn feed(&self) -> Option<Arc<EventFeed>> {
+    pub(crate) fn feed(&self) -> Option<Arc<EventFeed>> {
         self.watcher.as_ref().map(Watcher::feed)
     }
 
     /// What the workers are to do.
-    pub(super) fn mode(&self) -> watch::Receiver<Mode> {
+    pub(crate) fn mode(&self) -> watch::Receiver<Mode> {
         self.workers.subscribe()
     }
 
     /// Tells them.
-    pub(super) fn tell_workers(&self, mode: Mode) {
+    pub(crate) fn tell_workers(&self, mode: Mode) {
         self.workers.send_replace(mode);
     }
 
     /// Whether the nemesis is to heal and leave.
-    pub(super) fn faults_end(&self) -> watch::Receiver<bool> {
+    pub(crate) fn faults_end(&self) -> watch::Receiver<bool> {
         self.nemesis.subscribe()
     }
 
     /// Tells it to.
-    pub(super) fn end_faults(&self) {
+    pub(crate) fn end_faults(&self) {
         self.nemesis.send_replace(true);
     }
 
     /// Who may end this run early.
-    pub(super) fn early_end(&self) -> &EarlyEnd {
+    pub(crate) fn early_end(&self) -> &EarlyEnd {
         &self.early_end
     }
 
     /// What rings when a violation has become certain.
-    pub(super) fn signal(&self) -> AlarmSignal {
+    pub(crate) fn signal(&self) -> AlarmSignal {
         self.early_end.signal.clone()
     }
 
     /// The violation that has become certain, if one has.
-    pub(super) fn alarm(&self) -> Option<Alarm> {
+    pub(crate) fn alarm(&self) -> Option<Alarm> {
         self.early_end.signal.alarm()
     }
 
     /// What watching came to. Nothing may be recorded any more.
-    pub(super) async fn finish(self) -> Watched {
+    pub(crate) async fn finish(self) -> Watched {
         match self.watcher {
             Some(watcher) => watcher.finish().await,
             None => Watched::default(),

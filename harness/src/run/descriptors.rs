@@ -17,7 +17,7 @@ use growler_store::node::besides_clients;
 use growler_workloads::probe::KEYS_TRIED;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 
-use super::burst;
+use super::load::burst;
 use crate::spec::TestSpec;
 
 /// Standard streams, the runtime's own, signals, the history, the scratch folder's lock, a file being written.

@@ -2,8 +2,12 @@
 //!
 //! The phases see only a [`Driver`]. It supplies the workload, and everything that depends on the protocol.
 
+pub(crate) mod adaptation;
+pub(crate) mod carried_registers;
 mod dynamodb;
 mod external;
+pub(crate) mod fault_target;
+pub(crate) mod probing;
 
 use std::sync::Arc;
 
@@ -14,22 +18,22 @@ use growler_checker::verdict::Check;
 use growler_nemesis::cluster::Cluster;
 use growler_results::test_file::Recovery;
 use growler_results::verdict::Limitation;
-pub(super) use growler_workloads::dynamodb::CapReached;
+pub(crate) use growler_workloads::dynamodb::CapReached;
 use growler_workloads::workload::{Executor, Generator, Service};
 
-pub(super) use dynamodb::{DynamoDb, Tenancy, Windowed};
-pub(super) use external::External;
+pub(crate) use dynamodb::{DynamoDb, Tenancy, Windowed};
+pub(crate) use external::External;
 
 /// What a successful set-up found.
 pub(crate) struct Prepared {
     /// One probe key for each partition, as `(key, partition)`.
-    pub(super) keys: Vec<(String, String)>,
+    pub(crate) keys: Vec<(String, String)>,
     /// What recovery probes ask for.
-    pub(super) services: &'static [Service],
+    pub(crate) services: &'static [Service],
     /// The events that the set-up recorded.
-    pub(super) before: Vec<Event>,
+    pub(crate) before: Vec<Event>,
     /// What the system lacks and the workload does without.
-    pub(super) notes: Vec<Note>,
+    pub(crate) notes: Vec<Note>,
 }
 
 /// Why a set-up failed.

@@ -31,7 +31,7 @@ pub(crate) struct Finished {
 }
 
 /// Checks, judges and reports.
-pub(super) async fn finish(mut run: Run) -> Finished {
+pub(crate) async fn finish(mut run: Run) -> Finished {
     run.progress.phase("check", "");
     if let Err(e) = run.recorder.finish() {
         push_once(&mut run.notes.environment, e.to_string());

@@ -13,11 +13,11 @@
 //! decides the verdict. If it should find nothing where the alarm was, growler has
 //! contradicted itself: [`contradiction`] says so, and it is a defect.
 //!
-//! That monitor follows registers. Other workloads are watched by looking again and again ([`again`]).
+//! That monitor follows registers. Other workloads are watched by looking again and again ([`periodic_check`]).
 //!
 //! It must never make a finding: silence proves nothing, and an alarm is only a reason to look now.
 
-mod again;
+mod periodic_check;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,7 +39,7 @@ use tokio::sync::{oneshot, watch};
 
 use crate::judge::LINEARIZABLE;
 use crate::spec::TestSpec;
-pub(super) use again::{Again, Judge};
+pub(crate) use periodic_check::{Again, Judge};
 
 /// The models whose histories the monitor can read.
 const MODELS: [&str; 2] = ["register", "cas-register"];
@@ -53,7 +53,7 @@ const BACKLOG: usize = 1 << 16;
 const CATCH_UP: Duration = Duration::from_secs(2);
 
 /// How a run is watched.
-pub(super) enum Watching {
+pub(crate) enum Watching {
     /// Answer by answer.
     Online,
     /// By looking again and again.
@@ -62,7 +62,7 @@ pub(super) enum Watching {
 
 impl Watching {
     /// How this test is; not at all, if nobody asked.
-    pub(super) fn of(spec: &TestSpec, checks: impl FnOnce() -> Vec<Box<dyn Check>>) -> Option<Self> {
+    pub(crate) fn of(spec: &TestSpec, checks: impl FnOnce() -> Vec<Box<dyn Check>>) -> Option<Self> {
         if !spec.demands.fail_fast {
             return None;
         }
@@ -84,7 +84,7 @@ impl Watching {
 }
 
 /// Whether this test can be watched, if it is to be.
-pub(super) fn check(spec: &TestSpec) -> anyhow::Result<()> {
+pub(crate) fn check(spec: &TestSpec) -> anyhow::Result<()> {
     if !spec.demands.fail_fast {
         return Ok(());
     }
@@ -121,7 +121,7 @@ pub(crate) struct Alarm {
 
 impl Alarm {
     /// The anomaly's name, as far as it is known.
-    pub(super) fn kind(&self) -> &str {
+    pub(crate) fn kind(&self) -> &str {
         self.kind.as_deref().unwrap_or(WATCHED_FOR)
     }
 
@@ -157,7 +157,7 @@ impl EventFeed {
     }
 
     /// Hands an event over; it was recorded right now, and no other since. Never waits.
-    pub(super) fn send(&self, event: Event) {
+    pub(crate) fn send(&self, event: Event) {
         let mut sender = self.sender.lock();
         let Some(open) = sender.as_ref() else { return };
         match open.try_send(event) {
@@ -186,7 +186,7 @@ struct Shared {
 
 /// The monitor of one run, on a thread of its own.
 #[derive(Debug)]
-pub(super) struct Watcher {
+pub(crate) struct Watcher {
     feed: Arc<EventFeed>,
     alarm: watch::Receiver<Option<Alarm>>,
     /// Answers when the thread has ended in order.
@@ -196,17 +196,17 @@ pub(super) struct Watcher {
 
 /// What watching came to.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Watched {
+pub(crate) struct Watched {
     /// The alarm, if there was one.
-    pub(super) alarm: Option<Alarm>,
+    pub(crate) alarm: Option<Alarm>,
     /// What was not watched, as a sentence.
-    pub(super) warning: Option<String>,
+    pub(crate) warning: Option<String>,
     /// A defect of growler, as a sentence.
-    pub(super) defect: Option<String>,
+    pub(crate) defect: Option<String>,
 }
 
 impl Watcher {
-    pub(super) fn start(watching: Watching) -> std::io::Result<Self> {
+    pub(crate) fn start(watching: Watching) -> std::io::Result<Self> {
         let (feed, events) = EventFeed::new(BACKLOG);
         let (raise, alarm) = watch::channel(None);
         let (end, ended) = oneshot::channel();
@@ -223,16 +223,16 @@ impl Watcher {
         Ok(Self { feed: Arc::new(feed), alarm, ended, shared })
     }
 
-    pub(super) fn feed(&self) -> Arc<EventFeed> {
+    pub(crate) fn feed(&self) -> Arc<EventFeed> {
         Arc::clone(&self.feed)
     }
 
-    pub(super) fn signal(&self) -> AlarmSignal {
+    pub(crate) fn signal(&self) -> AlarmSignal {
         AlarmSignal(Some(self.alarm.clone()))
     }
 
     /// Ends when everything has been looked at, or it takes too long. Nothing may be recorded any more.
-    pub(super) async fn finish(self) -> Watched {
+    pub(crate) async fn finish(self) -> Watched {
         self.feed.close();
         let ended = tokio::time::timeout(CATCH_UP, self.ended).await;
         self.shared.stop.store(true, Ordering::Relaxed);
@@ -311,7 +311,7 @@ impl AlarmSignal {
 
 /// A defect of growler, as a sentence: the check of the whole history, of so many events, found nothing
 /// where the alarm was. None where the check could not decide, or the event did not get into the history.
-pub(super) fn contradiction(
+pub(crate) fn contradiction(
     alarm: &Alarm,
     checks: &BTreeMap<String, CheckResult>,
     events: usize,

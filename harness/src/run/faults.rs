@@ -10,12 +10,12 @@ use crate::spec::{Target, TestSpec};
 const COVER: f64 = 0.4;
 
 /// The plan as far as it is known before the system is up: without a sequence of membership changes.
-pub(super) fn plan(spec: &TestSpec, main_start_ns: u64) -> anyhow::Result<Plan> {
+pub(crate) fn plan(spec: &TestSpec, main_start_ns: u64) -> anyhow::Result<Plan> {
     plan_for(spec, None, main_start_ns)
 }
 
 /// The fault plan of a run whose main phase begins at `main_start_ns`.
-pub(super) fn plan_for(
+pub(crate) fn plan_for(
     spec: &TestSpec,
     cluster: Option<&dyn Cluster>,
     main_start_ns: u64,

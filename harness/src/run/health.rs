@@ -24,8 +24,8 @@ pub(crate) trait Listener: Send + Sync {
 }
 
 /// Whether the system serves, across windows.
-pub(super) struct Health {
-    pub(super) listener: Arc<dyn Listener>,
+pub(crate) struct Health {
+    pub(crate) listener: Arc<dyn Listener>,
     outage_after: Duration,
     state: Mutex<State>,
 }
@@ -43,12 +43,12 @@ struct State {
 }
 
 impl Health {
-    pub(super) fn new(listener: Arc<dyn Listener>, outage_after: Duration) -> Self {
+    pub(crate) fn new(listener: Arc<dyn Listener>, outage_after: Duration) -> Self {
         Self { listener, outage_after, state: Mutex::default() }
     }
 
     /// A request was served.
-    pub(super) fn served(&self) {
+    pub(crate) fn served(&self) {
         let mut state = self.state.lock();
         let length = state.failing.take().map(|since| since.elapsed());
         state.failures = 0;
@@ -61,7 +61,7 @@ impl Health {
     }
 
     /// A request that was sent at `sent` was not served.
-    pub(super) fn failed(&self, sent: Instant, error: &str) {
+    pub(crate) fn failed(&self, sent: Instant, error: &str) {
         let mut state = self.state.lock();
         let sent = state.served.map_or(sent, |served| served.max(sent));
         let length = state.failing.get_or_insert(sent).elapsed();
@@ -74,12 +74,12 @@ impl Health {
     }
 
     /// Whether the latest requests have failed.
-    pub(super) fn is_failing(&self) -> bool {
+    pub(crate) fn is_failing(&self) -> bool {
         self.state.lock().failures >= FAILURES_MIN
     }
 
     /// Ends a window, and returns the outage in it. One that goes on is in the next window too.
-    pub(super) fn end_window(&self) -> Option<String> {
+    pub(crate) fn end_window(&self) -> Option<String> {
         let mut state = self.state.lock();
         let going_on = state.outage.clone();
         std::mem::replace(&mut state.of_window, going_on)

@@ -7,7 +7,17 @@
 //! A worker never sends an operation twice, unless a fault asks for a copy, which is an operation of its own; and it never takes back a line
 //! that was recorded.
 
-mod crowd;
+pub(crate) mod arrivals;
+pub(crate) mod burst;
+mod extra_clients;
+pub(crate) mod members;
+pub(crate) mod noise;
+pub(crate) mod outages;
+pub(crate) mod process_ids;
+pub(crate) mod rerouting;
+pub(crate) mod scheduled_events;
+pub(crate) mod scheduler_lag;
+pub(crate) mod surge;
 mod versions;
 
 use std::sync::Arc;
@@ -23,15 +33,15 @@ use growler_workloads::workload::{BACK_OFF, Completion, Context, Executor, Gener
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
-pub(super) use self::crowd::{Crowd, Member, Purpose};
+pub(crate) use self::extra_clients::{Crowd, Member, Purpose};
 use self::versions::record_versions;
-use super::arrivals::Arrivals;
-use super::detour::Detour;
-use super::exchanges::ExchangeRecorder;
 use super::fail_fast::EventFeed;
-use super::later::Later;
-use super::outages::Outages;
-use super::processes::Processes;
+use super::load::arrivals::Arrivals;
+use super::load::outages::Outages;
+use super::load::process_ids::Processes;
+use super::load::rerouting::Detour;
+use super::load::scheduled_events::Later;
+use super::recording::exchanges::ExchangeRecorder;
 use crate::clock::{RunClock, nanoseconds};
 
 /// What the workers should be doing.
@@ -130,17 +140,17 @@ impl Load {
 
     /// The same load, with its requests and responses logged.
     #[must_use]
-    pub(super) fn logging_to(self, exchanges: ExchangeRecorder) -> Self {
+    pub(crate) fn logging_to(self, exchanges: ExchangeRecorder) -> Self {
         Self { exchanges: Some(exchanges), ..self }
     }
 
     /// Keeps each operation in the region of its node. `regions` has one for each node.
-    pub(super) fn confine(&self, regions: Vec<String>) {
+    pub(crate) fn confine(&self, regions: Vec<String>) {
         self.source.lock().outages.regions = regions;
     }
 
     /// Sends nothing more to the nodes with these indexes.
-    pub(super) fn avoid(&self, lost: &[usize]) {
+    pub(crate) fn avoid(&self, lost: &[usize]) {
         self.source.lock().detour = Detour::around(lost, self.nodes.len());
     }
 
@@ -154,38 +164,38 @@ impl Load {
         source.generator.finish();
     }
 
-    pub(super) fn nodes(&self) -> &[Name] {
+    pub(crate) fn nodes(&self) -> &[Name] {
         &self.nodes
     }
 
-    pub(super) fn concurrency(&self) -> u64 {
+    pub(crate) fn concurrency(&self) -> u64 {
         self.concurrency
     }
 
     /// See [`Arrivals::backlog`].
-    pub(super) fn backlog(&self) -> (u64, Duration) {
+    pub(crate) fn backlog(&self) -> (u64, Duration) {
         self.arrivals.as_ref().map(|all| all.lock().backlog(self.clock.elapsed())).unwrap_or_default()
     }
 
     /// The arrivals so far for which the generator had no operation.
-    pub(super) fn skipped(&self) -> u64 {
+    pub(crate) fn skipped(&self) -> u64 {
         self.arrivals.as_ref().map_or(0, |arrivals| arrivals.lock().skipped)
     }
 
     /// Workers avoid these nodes from now on.
-    pub(super) fn outage_begins(&self, fault: FaultId, outage: Outage, nodes: Vec<usize>) {
+    pub(crate) fn outage_begins(&self, fault: FaultId, outage: Outage, nodes: Vec<usize>) {
         let mut source = self.source.lock();
         source.outages.begin(fault, outage, nodes);
         source.generator.outage_begins();
     }
 
     /// The nodes that will answer once this fault is healed.
-    pub(super) fn returning(&self, fault: FaultId) -> Vec<usize> {
+    pub(crate) fn returning(&self, fault: FaultId) -> Vec<usize> {
         self.source.lock().outages.returning(fault)
     }
 
     /// Workers return to the nodes of this fault.
-    pub(super) fn outage_ends(&self, fault: FaultId) -> Option<Outage> {
+    pub(crate) fn outage_ends(&self, fault: FaultId) -> Option<Outage> {
         self.source.lock().outages.end(fault)
     }
 
@@ -240,7 +250,7 @@ impl Load {
     }
 
     /// Lets the executor do its slow work before an operation is timed. False if the load is stopped meanwhile.
-    pub(super) async fn prepare(&self, executor: &dyn Executor) -> bool {
+    pub(crate) async fn prepare(&self, executor: &dyn Executor) -> bool {
         let stopped = async { self.mode.clone().wait_for(|m| *m == Mode::Stop).await.is_ok() };
         tokio::select! {
             biased;
@@ -250,7 +260,7 @@ impl Load {
     }
 
     /// Sends an operation whose invocation is recorded, and records its completion. False if it was not served.
-    pub(super) async fn complete(
+    pub(crate) async fn complete(
         &self,
         (op, invoked): Invoked,
         client: u64,
@@ -306,7 +316,7 @@ impl Load {
     }
 
     /// As [`Load::begin`], for an operation of a burst at `node`.
-    pub(super) fn begin_burst(
+    pub(crate) fn begin_burst(
         &self,
         client: u64,
         processes: &mut Processes,
@@ -411,7 +421,7 @@ impl Load {
 }
 
 /// The line of an invocation.
-pub(super) fn invoked(op: &Invocation, process: u64, client: u64, node: Option<Name>) -> Event {
+pub(crate) fn invoked(op: &Invocation, process: u64, client: u64, node: Option<Name>) -> Event {
     let mut event = Event::new(Process::Client(process), EventType::Invoke, op.f.clone(), op.value.clone());
     event.client = Number::new(client);
     event.key.clone_from(&op.key);
@@ -425,7 +435,7 @@ pub(super) fn invoked(op: &Invocation, process: u64, client: u64, node: Option<N
 }
 
 /// The lines that complete the operations of one request. The first holds the calls, and the others name the API call.
-pub(super) fn completions(
+pub(crate) fn completions(
     begun: Vec<Event>,
     mut first: Completion,
     mut observation: Option<Observation>,
@@ -465,7 +475,7 @@ fn ended(invoked: Event, completion: Completion) -> Event {
 }
 
 /// An operation, and its line, followed by those of what goes with it.
-pub(super) type Invoked = (Invocation, Vec<Event>);
+pub(crate) type Invoked = (Invocation, Vec<Event>);
 
 enum Begun {
     Op(Box<Invoked>),

@@ -13,16 +13,17 @@ use growler_workloads::workload::Description;
 use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
 
-use super::burst::{self, Bursts};
 use super::control::Control;
 use super::driver::{CapReached, Driver};
 use super::fail_fast::Watching;
+use super::load::burst::{self, Bursts};
+use super::load::process_ids::Processes;
+use super::load::surge::{self, Surges};
 use super::load::{Crowd, Load, Member, Mode, Purpose};
-use super::marks::Marks;
-use super::processes::Processes;
+use super::load::{noise, scheduler_lag};
+use super::recording::marks::Marks;
 use super::recovery::{self, Probes};
-use super::surge::{self, Surges};
-use super::{FINAL_READS, NOTABLE_WAIT, Run, faults, noise, pacing};
+use super::{FINAL_READS, NOTABLE_WAIT, Run, faults};
 use crate::clock::nanoseconds;
 use crate::target::System;
 
@@ -35,24 +36,24 @@ const READING: Duration = Duration::from_secs(60);
 const FINAL_RESTORES: u32 = 3;
 
 /// What the phases look at.
-pub(super) struct Scene<'a> {
+pub(crate) struct Scene<'a> {
     /// The system under test.
-    pub(super) system: &'a System,
+    pub(crate) system: &'a System,
     /// The workload and its clients.
-    pub(super) driver: &'a Arc<dyn Driver>,
+    pub(crate) driver: &'a Arc<dyn Driver>,
     /// What was recorded before the load.
-    pub(super) before: Vec<Event>,
+    pub(crate) before: Vec<Event>,
     /// Who asks whether it serves.
-    pub(super) probes: &'a Probes,
+    pub(crate) probes: &'a Probes,
 }
 
 impl Run {
     /// Warm-up, main phase with the nemesis, heal, recovery, final reads.
-    pub(super) async fn under_load(&mut self, scene: &Scene<'_>) -> anyhow::Result<()> {
+    pub(crate) async fn under_load(&mut self, scene: &Scene<'_>) -> anyhow::Result<()> {
         let watching = Watching::of(&self.spec, || scene.driver.checks(&self.spec.promise));
         let control = Control::new(self.interrupt.clone(), watching).context("cannot start a thread")?;
         let load = Arc::new(self.new_load(scene, &control));
-        let following = super::members::follow(&load, &scene.probes.roster, &scene.probes.nodes);
+        let following = super::load::members::follow(&load, &scene.probes.roster, &scene.probes.nodes);
         let mut workers = start(&load, scene, self.spec.load.concurrency)?;
         let warm_up_end = self.clock.elapsed() + self.spec.load.warm_up;
         let main_end = warm_up_end + self.spec.load.time - self.spec.load.warm_up;
@@ -93,7 +94,7 @@ impl Run {
         due.send_replace(Some(main_end));
         let nemesis = tokio::spawn(nemesis.run(control.faults_end()));
         let main = async { going && self.until(main_end, scene, &control).await };
-        let (mut going, pacing) = pacing::measure(&load, main).await;
+        let (mut going, pacing) = scheduler_lag::measure(&load, main).await;
         self.test.pacing = Some(pacing);
         control.tell_workers(if going { Mode::Hold } else { Mode::Stop });
         control.end_faults();
@@ -361,7 +362,7 @@ impl Run {
     /// Keeps the final reads away from corrupted nodes that do not serve, and says so.
     async fn avoid_lost_nodes(&mut self, load: &Load, probes: &Probes) {
         let lost = probes.lost_nodes().await;
-        load.avoid(&[super::members::absent(&probes.roster, &probes.nodes), lost.clone()].concat());
+        load.avoid(&[super::load::members::absent(&probes.roster, &probes.nodes), lost.clone()].concat());
         let note = |node: &usize| {
             format!(
                 "{} does not serve since it was corrupted: the final reads leave it out",
@@ -412,7 +413,7 @@ fn lagging(workload: &Description) -> Option<&'static str> {
 
 /// Starts the workers, each with a client that is at home at one of the nodes.
 fn start(load: &Arc<Load>, scene: &Scene<'_>, concurrency: usize) -> anyhow::Result<JoinSet<()>> {
-    let absent = super::members::absent(&scene.probes.roster, &scene.probes.nodes);
+    let absent = super::load::members::absent(&scene.probes.roster, &scene.probes.nodes);
     let homes: Vec<_> = (0..scene.probes.nodes.len()).filter(|node| !absent.contains(node)).collect();
     let mut workers = JoinSet::new();
     for client in 0..concurrency {

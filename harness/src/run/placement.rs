@@ -10,14 +10,14 @@ use tokio::time::{Instant, sleep};
 use crate::clock::nanoseconds;
 
 /// The faults after which the placement is checked.
-pub(super) const RESHAPING: [&str; 3] = ["membership", "replace", "split"];
+pub(crate) const RESHAPING: [&str; 3] = ["membership", "replace", "split"];
 
 /// The least time that a placement gets to settle: moving data takes longer than an election.
 const SETTLES_WITHIN: Duration = Duration::from_secs(30);
 const POLL_EVERY: Duration = Duration::from_millis(250);
 
 /// The first placement that passes the check, or else the last one before the deadline.
-pub(super) async fn settled(cluster: &dyn Cluster, roster: &Roster, recovery: Duration) -> FinalPlacement {
+pub(crate) async fn settled(cluster: &dyn Cluster, roster: &Roster, recovery: Duration) -> FinalPlacement {
     let mut record = FinalPlacement::default();
     record.members = roster.with(&[Standing::Joining, Standing::Member, Standing::Leaving]);
     record.zones = cluster.zones();

@@ -47,7 +47,7 @@ impl Progress {
     }
 
     /// A display that shows nothing.
-    pub(super) fn silent() -> Self {
+    pub(crate) fn silent() -> Self {
         Self { bar: None, is_silent: true }
     }
 

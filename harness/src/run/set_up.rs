@@ -7,16 +7,17 @@ use anyhow::Context;
 use growler_nemesis::Roster;
 
 use super::driver::{Driver, DynamoDb, External, Prepared, SetUpFailure, Windowed};
-use super::leaders::LeaderSampler;
-use super::log_times::LogTimes;
+use super::load::members;
 use super::phases::Scene;
+use super::recording::leaders::LeaderSampler;
+use super::recording::log_times::LogTimes;
 use super::recovery::Probes;
-use super::{Run, SET_UP, members};
+use super::{Run, SET_UP};
 use crate::target::System;
 
 impl Run {
     /// Brings the system up, uses it, and takes it down, and timestamps its logs all that time.
-    pub(super) async fn with_system(&mut self) {
+    pub(crate) async fn with_system(&mut self) {
         let logs = self.folder.path().join("nodes");
         let has_logs = self.spec.target.endpoints().is_none();
         let times = has_logs.then(|| LogTimes::start(&logs, &self.spec.target.nodes(), self.clock));
@@ -39,7 +40,7 @@ impl Run {
     }
 
     /// Runs the workload against a system that is up, and notes what became of its nodes.
-    pub(super) async fn use_system(&mut self, system: &System, began: u64) {
+    pub(crate) async fn use_system(&mut self, system: &System, began: u64) {
         self.test.system = system.describe();
         self.test.nodes = system.nodes();
         let leaders = LeaderSampler::start(system.leader_probes(), self.folder.path(), self.clock);

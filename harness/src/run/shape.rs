@@ -12,7 +12,7 @@ use crate::judge::terms;
 use crate::spec::TestSpec;
 
 /// The shape of the load, which writes to these tables.
-pub(super) fn shape(spec: &TestSpec, tables: Tables) -> Shape {
+pub(crate) fn shape(spec: &TestSpec, tables: Tables) -> Shape {
     Shape {
         keys: spec.load.keys,
         popularity: spec.load.popularity.0,
@@ -29,7 +29,7 @@ pub(super) fn shape(spec: &TestSpec, tables: Tables) -> Shape {
 }
 
 /// What else a workload is told of a run with this plan.
-pub(super) fn options(spec: &TestSpec, clock: RunClock, plan: &Plan) -> Options {
+pub(crate) fn options(spec: &TestSpec, clock: RunClock, plan: &Plan) -> Options {
     let mut options = Options::default();
     options.regions = spec.target.regions();
     options.clock_start = clock.began();
@@ -46,7 +46,7 @@ fn restore_tolerance(spec: &TestSpec, plan: &Plan) -> Duration {
 }
 
 /// A note if the plan widens the tolerance of restores.
-pub(super) fn widened_tolerance(spec: &TestSpec, plan: &Plan) -> Option<String> {
+pub(crate) fn widened_tolerance(spec: &TestSpec, plan: &Plan) -> Option<String> {
     let tolerance = restore_tolerance(spec, plan);
     let needed = spec.workload.min_duration(tolerance);
     let advice = match spec.load.time < needed {

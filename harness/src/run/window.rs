@@ -14,8 +14,8 @@ pub(crate) use checking::{Unchecked, check_window};
 
 use super::driver::Tenancy;
 use super::health::{Health, Listener};
-use super::log_times::LogTimes;
 use super::progress::Progress;
+use super::recording::log_times::LogTimes;
 use super::{Run, SET_UP};
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;

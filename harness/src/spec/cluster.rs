@@ -9,8 +9,8 @@
 
 mod condition;
 mod membership;
-mod place;
 mod support;
+mod template_context;
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU16;
@@ -22,12 +22,12 @@ use growler_nemesis::network::switch::SwitchNetwork;
 use serde::{Deserialize, Deserializer};
 use toml::Spanned;
 
-use super::{Endpoints, written};
+use super::{Endpoints, toml_file};
 use crate::mechanism::Mechanism;
 pub(crate) use condition::{Condition, Page};
 use membership::MembershipCommands;
-pub(crate) use place::{Addresses, Member, Place, Ports};
 pub(crate) use support::needs;
+pub(crate) use template_context::{Addresses, Member, Place, Ports};
 
 /// How long it takes until another node leads, where the file does not say.
 const FAILOVER: Duration = Duration::from_secs(3);
@@ -210,7 +210,7 @@ struct Text<'a> {
 
 impl Text<'_> {
     fn at<T>(&self, what: &Spanned<T>) -> String {
-        format!("{}:{}", self.name, written::line_of(self.text, what))
+        format!("{}:{}", self.name, toml_file::line_of(self.text, what))
     }
 
     /// A template that can be filled in.
@@ -252,7 +252,7 @@ impl ClusterFile {
 
     fn parse(path: &Path, text: &str) -> anyhow::Result<Self> {
         let text = Text { name: path.display().to_string(), text };
-        let written: Written = written::read(&text.name, text.text)?;
+        let written: Written = toml_file::read(&text.name, text.text)?;
         let names: Vec<String> = written.nodes.keys().map(|name| name.get_ref().clone()).collect();
         if names.is_empty() {
             bail!("{}: no [nodes.NAME] section: a cluster needs at least one node", text.name);

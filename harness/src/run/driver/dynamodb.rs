@@ -22,18 +22,20 @@ use growler_workloads::workload::{Executor, Generator, Mode, Sender, Service, Se
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
-pub(in crate::run) use tenancy::Tenancy;
-pub(in crate::run) use windowed::Windowed;
+pub(crate) use tenancy::Tenancy;
+pub(crate) use windowed::Windowed;
 
 use super::{Criteria, Driver, Prepared, SetUpFailure};
 use crate::clean::{keep_marking, table_prefix};
 use crate::interrupt::Interrupt;
-use crate::run::exchanges::ExchangeRecorder;
-use crate::run::probing::Probing;
+use crate::run::driver::adaptation;
+use crate::run::driver::fault_target::WithClients;
+use crate::run::driver::probing::Probing;
+use crate::run::load::noise;
 use crate::run::progress::Progress;
-use crate::run::requests::WithClients;
+use crate::run::recording::exchanges::ExchangeRecorder;
 use crate::run::shape::{options, shape, widened_tolerance};
-use crate::run::{Run, adaptation, faults, noise};
+use crate::run::{Run, faults};
 use crate::spec::TestSpec;
 use crate::target::{Connector, System};
 
@@ -62,7 +64,7 @@ pub(crate) struct DynamoDb {
 
 impl DynamoDb {
     /// The driver of this run, whose exchanges are observed from now on.
-    pub(in crate::run) fn new(run: &mut Run, system: &System, connector: &Connector) -> anyhow::Result<Self> {
+    pub(crate) fn new(run: &mut Run, system: &System, connector: &Connector) -> anyhow::Result<Self> {
         let existing = run.spec.target.access().and_then(|access| access.table.clone());
         let tables = Tables { prefix: table_prefix(run.folder.path()), existing };
         Self::in_tables(run, system, connector, tables)

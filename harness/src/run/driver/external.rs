@@ -68,7 +68,7 @@ pub(crate) struct External {
 
 impl External {
     /// The driver of this run. Nothing is started yet.
-    pub(in crate::run) fn new(run: &Run, system: &System, command: &ClientCommand) -> anyhow::Result<Self> {
+    pub(crate) fn new(run: &Run, system: &System, command: &ClientCommand) -> anyhow::Result<Self> {
         let (spec, endpoints) = (&run.spec, system.endpoints());
         let texts = endpoints.iter().map(|endpoint| endpoint.url.as_str()).chain([command.command.as_str()]);
         let launcher = Arc::new(Launcher {

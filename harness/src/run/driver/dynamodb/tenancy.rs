@@ -17,7 +17,7 @@ use tokio::task::JoinSet;
 use super::tear_down::TEAR_DOWN;
 use crate::clean::{self, keep_marking, table_prefix};
 use crate::interrupt::Interrupt;
-use crate::run::carried::Carried;
+use crate::run::driver::carried_registers::Carried;
 use crate::run::health::Health;
 use crate::spec::TestSpec;
 use crate::target::{Connector, System};
@@ -28,8 +28,8 @@ const RETRY: Duration = Duration::from_millis(500);
 const BACKLOG_MAX: usize = 32;
 
 /// The state that the windows of a watch share.
-pub(in crate::run) struct Tenancy {
-    pub(in crate::run) health: Health,
+pub(crate) struct Tenancy {
+    pub(crate) health: Health,
     pub(super) table: SharedTable,
     pub(super) canary: Arc<Canary>,
     pub(super) carried: Arc<Mutex<Carried>>,
@@ -46,7 +46,7 @@ pub(in crate::run) struct Tenancy {
 }
 
 impl Tenancy {
-    pub(in crate::run) fn new(
+    pub(crate) fn new(
         spec: &TestSpec,
         system: &System,
         connector: &Connector,
@@ -168,7 +168,7 @@ impl Tenancy {
     }
 
     /// Removes everything from a system that outlives the watch. Returns what is left, and how to remove it.
-    pub(in crate::run) async fn vacate(&self, spec: &TestSpec, interrupt: &Interrupt) -> Option<String> {
+    pub(crate) async fn vacate(&self, spec: &TestSpec, interrupt: &Interrupt) -> Option<String> {
         let mut marks = std::mem::take(&mut *self.marks.lock());
         marks.shutdown().await;
         let endpoints = spec.target.outliving()?;

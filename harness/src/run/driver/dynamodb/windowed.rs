@@ -18,20 +18,21 @@ use serde_json::Value;
 use super::DynamoDb;
 use super::tear_down::TEAR_DOWN;
 use super::tenancy::Tenancy;
-use crate::run::carried::{self, Carrying, is_carried};
+use crate::run::Run;
+use crate::run::driver::adaptation;
+use crate::run::driver::carried_registers::{self, Carrying, is_carried};
 use crate::run::driver::{Criteria, Driver, Prepared, SetUpFailure};
-use crate::run::{Run, adaptation};
 use crate::target::{Connector, System};
 
 /// A workload in one window.
-pub(in crate::run) struct Windowed {
+pub(crate) struct Windowed {
     inner: DynamoDb,
     tenancy: Arc<Tenancy>,
     number: u64,
 }
 
 impl Windowed {
-    pub(in crate::run) fn new(
+    pub(crate) fn new(
         run: &mut Run,
         system: &System,
         connector: &Connector,
@@ -39,7 +40,7 @@ impl Windowed {
         number: u64,
     ) -> anyhow::Result<Self> {
         // The workload's schema does not describe the carried registers.
-        run.exchanges.unobserved = Some(carried::PREFIX);
+        run.exchanges.unobserved = Some(carried_registers::PREFIX);
         let mut inner = DynamoDb::in_tables(run, system, connector, tenancy.tables_of(number))?;
         inner.canary = Arc::clone(&tenancy.canary);
         Ok(Self { inner, tenancy, number })

@@ -1,0 +1,106 @@
+//! `growler audit`: which of DynamoDB's guarantees does a system keep?
+//!
+//! An audit is a suite ([`crate::campaign::suite`]) with one run for each guarantee. [`growler_workloads::audit`] lists the guarantees and
+//! decides which of them a finding breaks. [`evaluate`] decides how each run counts and records that in the suite, so the
+//! audit and its suite have one verdict.
+
+mod expectation;
+mod outcome;
+mod plan;
+mod run_options;
+mod selection;
+mod summary;
+
+use std::path::Path;
+
+use growler_results::audit::{Answer, Asked, Audit, AuditFile};
+use growler_results::suite::SuiteFile;
+use growler_results::verdict::Verdict;
+use growler_workloads::audit::Guarantee;
+
+use outcome::Outcome;
+pub(crate) use plan::Plan;
+pub(crate) use run_options::RunOptions;
+pub(crate) use selection::Selection;
+
+/// Evaluates the finished suite in `directory`, and revises its verdict. Findings that the `earlier` audit covers do not fail it.
+pub(crate) fn evaluate(
+    suite: &mut SuiteFile,
+    target: String,
+    directory: &Path,
+    selection: &Selection,
+    earlier: Option<&Audit>,
+) -> Audit {
+    let read = |guarantee: &'static Guarantee| {
+        let row = suite.rows.iter().find(|row| row.name == guarantee.workload);
+        Outcome::read(guarantee, row.and_then(|row| row.runs.first()).cloned().unwrap_or_default(), directory)
+    };
+    let outcomes: Vec<_> = selection.guarantees().into_iter().map(read).collect();
+    let mut findings = outcome::findings(&outcomes);
+    if let Some(earlier) = earlier {
+        expectation::mark_known(&mut findings, earlier);
+    }
+    let mut rows = Vec::new();
+    for outcome in &outcomes {
+        let mut row = summary::row(outcome, &findings);
+        let mut verdict = outcome.verdict(&findings);
+        let is_undecided =
+            matches!(verdict, Verdict::Unknown | Verdict::Vacuous | Verdict::Environment | Verdict::Usage);
+        // Gates from before these rows existed must stay green.
+        if verdict == Verdict::Pass || (is_undecided && selection.is_optional(&row.workload)) {
+            verdict = expectation::enforce(&mut row, selection, earlier);
+        }
+        record(suite, &row, verdict);
+        rows.push(row);
+    }
+    let (verdict, reasons) = conclude(suite, &rows);
+    let (started, command) = (suite.started.clone(), suite.command.clone());
+    let mut audit = Audit::from(AuditFile { verdict, target, started, command, promises: rows });
+    audit.causes = summary::causes(&findings, &audit.table.promises);
+    audit.notes = suite.notes.clone();
+    for outcome in &outcomes {
+        let notes = outcome.results.iter().flat_map(|results| &results.typed_notes);
+        for note in notes.filter(|note| note.kind == growler_checker::finding::NoteKind::NotTested) {
+            audit.not_tested.entry(outcome.guarantee.workload.to_owned()).or_default().push(note.to_string());
+        }
+    }
+    audit.reasons = reasons;
+    audit.skipped = selection.skipped();
+    audit
+}
+
+/// Records in the suite how the run of a guarantee counts.
+fn record(suite: &mut SuiteFile, result: &Asked, verdict: Verdict) {
+    for row in suite.rows.iter_mut().filter(|row| row.name == result.workload) {
+        // A run that was never started counts as nothing: the suite reports the interruption.
+        for run in row.runs.iter_mut().filter(|run| run.verdict.is_some()) {
+            let own = std::mem::replace(&mut run.reasons, result.reasons.clone());
+            run.reasons.extend(own.into_iter().filter(|reason| !result.reasons.contains(reason)));
+            run.counts_as = Some(verdict);
+            row.verdict = Some(verdict);
+        }
+    }
+}
+
+/// Decides the suite's verdict, and returns it with the audit's reasons.
+fn conclude(suite: &mut SuiteFile, rows: &[Asked]) -> (Verdict, Vec<String>) {
+    suite.conclude();
+    let mut verdict = suite.verdict.unwrap_or(Verdict::Internal);
+    let reason = |kind: Verdict| {
+        let failed = suite.rows.iter().filter(|row| row.verdict.unwrap_or(Verdict::Interrupted) == kind);
+        let names: Vec<_> = failed.map(|row| row.name.as_str()).collect();
+        (kind != Verdict::Pass && !names.is_empty()).then(|| format!("{kind}: {}", names.join(", ")))
+    };
+    let mut reasons: Vec<_> = Verdict::ALL.into_iter().filter_map(reason).collect();
+    if verdict == Verdict::Pass && !rows.iter().any(|row| matches!(row.answer, Answer::Kept | Answer::Broken))
+    {
+        verdict = Verdict::Vacuous;
+        reasons.push("no guarantee was tested".to_owned());
+        suite.verdict = Some(verdict);
+        suite.reasons.clone_from(&reasons);
+    }
+    (verdict, reasons)
+}
+
+#[cfg(test)]
+mod tests;

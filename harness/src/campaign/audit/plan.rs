@@ -1,0 +1,259 @@
+//! Divides an audit's time and caps among its runs.
+
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use growler_results::audit::Audit;
+use growler_workloads::audit::{GUARANTEES, Guarantee};
+use serde_json::json;
+
+use super::outcome;
+use super::run_options::{RunOptions, Sharing};
+use super::selection::{Selection, is_opt_in};
+use crate::campaign::suite::{self, Ready, Seeds};
+use crate::spec::{Endpoints, Restores, duration};
+
+/// Concurrent runs: each has its own system, or mostly waits for a shared one.
+const PARALLEL: u32 = 2;
+
+/// The default `--time` for all guarantees but the optional ones. Each run gets its part of that.
+const TIME: Duration = Duration::from_secs(300);
+
+/// The load of each run if `--time` is too short for any, and its time for checking. Released versions accepted every `--time`.
+const FALLBACK: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(10));
+
+/// The runs of an audit.
+#[derive(Debug)]
+pub(crate) struct Plan {
+    guarantees: Vec<&'static Guarantee>,
+    pub(crate) parallel: u32,
+    /// Each run's time for its load and its checks.
+    load: Duration,
+    check: Duration,
+}
+
+impl Plan {
+    /// Fits the load and checks of these guarantees into `time`. `is_serial` forbids concurrent runs.
+    pub(crate) fn new(guarantees: Vec<&'static Guarantee>, time: Option<Duration>, is_serial: bool) -> Self {
+        let count = |runs: usize| u32::try_from(runs).unwrap_or(u32::MAX).max(1);
+        let (runs, most) = (count(guarantees.len()), if is_serial { 1 } else { PARALLEL });
+        let parallel = runs.min(most);
+        let slot = match time {
+            Some(time) => time / runs.div_ceil(parallel),
+            None => TIME / count(GUARANTEES.iter().filter(|row| !is_opt_in(row)).count()).div_ceil(most),
+        };
+        let tenths = |time: Duration| Duration::new(time.as_secs(), time.subsec_millis() / 100 * 100_000_000);
+        // What remains is for reading the history back, which the limit of the checks does not cover.
+        Self { guarantees, parallel, load: tenths(slot * 2 / 3), check: tenths(slot * 3 / 10) }
+    }
+
+    /// Removes from `selection` the optional guarantees that must not run unasked. Returns a sentence for each.
+    pub(crate) fn leave_out(
+        &self,
+        selection: &mut Selection,
+        options: &RunOptions,
+        seed: u64,
+        earlier: Option<&Audit>,
+    ) -> Vec<String> {
+        let mut lines = Vec::new();
+        for &guarantee in &self.guarantees {
+            let name = guarantee.workload;
+            if selection.is_optional(name)
+                && let Some(why) = self.obstacle(guarantee, options, seed, earlier)
+            {
+                selection.skip.push(name.to_owned());
+                lines.push(format!("{name} is left out: {why}"));
+            }
+        }
+        lines
+    }
+
+    fn obstacle(
+        &self,
+        guarantee: &'static Guarantee,
+        options: &RunOptions,
+        seed: u64,
+        earlier: Option<&Audit>,
+    ) -> Option<String> {
+        let name = guarantee.workload;
+        let unless = |why: &str| Some(format!("{why}; add --include {name} to run it"));
+        if options.get("table").is_some() {
+            return Some("it needs tables of its own".to_owned());
+        }
+        if let Err(error) = (Self { guarantees: vec![guarantee], ..*self }).suite_with(
+            (self.load, self.check),
+            "",
+            options,
+            seed,
+        ) {
+            return Some(error.to_string());
+        }
+        if options.get("allow-remote").is_some() {
+            return unless("it may cost money on a remote endpoint");
+        }
+        if earlier.is_some_and(|earlier| earlier.table.promises.iter().all(|row| row.workload != name)) {
+            return unless("--expect-file does not have it");
+        }
+        let needed = least_load(guarantee, options);
+        if needed > self.load { unless(&format!("it needs {needed:?} of load")) } else { None }
+    }
+
+    /// The suite of these runs, checked, and sentences that report their limits.
+    pub(crate) fn suite(&self, options: &RunOptions, seed: u64) -> anyhow::Result<(Ready, Vec<String>)> {
+        match self.suite_with((self.load, self.check), "--time gives each run", options, seed) {
+            Err(_) if self.load < FALLBACK.0 => {
+                self.suite_with(FALLBACK, "--time is too short and is exceeded: each run gets", options, seed)
+            }
+            fitted => fitted,
+        }
+    }
+
+    fn suite_with(
+        &self,
+        (load, check): (Duration, Duration),
+        origin: &str,
+        options: &RunOptions,
+        seed: u64,
+    ) -> anyhow::Result<(Ready, Vec<String>)> {
+        let Self { guarantees, parallel, .. } = self;
+        let runs = guarantees.len();
+        let times = format!(
+            "{origin} {load:?} of load and {check:?} of checking ({runs} in all, {parallel} at a time)"
+        );
+        let mut limits: Vec<_> = std::iter::once(times).chain(options.deadlines()).collect();
+        let mut text = format!("name = \"audit\"\nparallel = {parallel}\n[defaults]\n");
+        writeln!(text, "time = \"{}ms\"\ncheck-time = \"{}ms\"", load.as_millis(), check.as_millis())?;
+        let mut first = String::new();
+        // TOML reads these JSON values as the same.
+        for (name, sharing, value) in &options.0 {
+            match sharing {
+                Sharing::Same | Sharing::Deadline(..) => writeln!(text, "{name} = {value}")?,
+                Sharing::First => writeln!(first, "{name} = {value}")?,
+                Sharing::Cap(unit) => {
+                    let cap: u64 =
+                        value.as_str().unwrap_or_default().parse().with_context(|| format!("--{name}"))?;
+                    let part = cap / runs as u64;
+                    ensure!(
+                        part > 0,
+                        "--{name} {cap} is too little for {runs} runs: raise it, or use --only"
+                    );
+                    writeln!(text, "{name} = \"{part}\"")?;
+                    limits.push(format!("--{name} {cap} gives each run {part} {unit}"));
+                }
+            }
+        }
+        for (place, guarantee) in (0..).zip(guarantees) {
+            let name = guarantee.workload;
+            let own = if place < *parallel { first.as_str() } else { "" };
+            write!(text, "[[test]]\nname = \"{name}\"\n[test.options]\nworkload = \"{name}\"\n{own}")?;
+            let needed = least_load(guarantee, options);
+            if needed > load {
+                writeln!(text, "time = \"{}ms\"", needed.as_millis())?;
+                limits.push(format!("{name} gets {needed:?} of load, which --restore-tolerance needs"));
+            }
+            if let Some(endpoints) = in_first_region(guarantee, options)? {
+                writeln!(text, "endpoint = {}", json!(endpoints))?;
+            }
+        }
+        // The line in a file that the user never saw would only confuse.
+        let ready = suite::parse("audit", &text, Some(Seeds::These(vec![seed])), None).map_err(|e| {
+            let causes: Vec<_> = e.chain().skip(1).map(ToString::to_string).collect();
+            if causes.is_empty() { e } else { anyhow::anyhow!(causes.join(": ")) }
+        })?;
+        Ok((Ready { label: outcome::label, ..ready }, limits))
+    }
+}
+
+/// The shortest load with which a run can decide its guarantee, with a margin.
+fn least_load(guarantee: &Guarantee, options: &RunOptions) -> Duration {
+    let is_bundled = options.get("endpoint").or(options.get("cluster")).is_none();
+    // The run itself rejects an invalid value.
+    let given = options.get("restore-tolerance").and_then(|value| duration(value.as_str()?).ok());
+    let tolerance = given.unwrap_or(Restores::default_tolerance(is_bundled));
+    guarantee
+        .description()
+        .map_or(Duration::ZERO, |workload| workload.min_duration(tolerance).saturating_mul(5) / 4)
+}
+
+/// The endpoints of a run that uses one region, if the audit has several.
+fn in_first_region(guarantee: &Guarantee, options: &RunOptions) -> anyhow::Result<Option<Vec<String>>> {
+    let given =
+        options.get("endpoint").and_then(|values| serde_json::from_value::<Vec<String>>(values.clone()).ok());
+    let endpoints = Endpoints::parse(&given.unwrap_or_default())?;
+    let is_global = guarantee.description().is_some_and(|workload| workload.regions().is_some());
+    Ok((!is_global && !endpoints.regions.is_empty()).then(|| endpoints.values_in_first_region()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::spec::TestSpec;
+
+    fn plan(runs: usize, seconds: Option<u64>, is_serial: bool) -> Plan {
+        Plan::new(GUARANTEES[..runs].iter().collect(), seconds.map(Duration::from_secs), is_serial)
+    }
+
+    fn specs(plan: &Plan, options: &RunOptions) -> Vec<TestSpec> {
+        plan.suite(options, 1).unwrap().0.specs().unwrap()
+    }
+
+    #[test]
+    fn load_and_checking_fit_the_time() {
+        for (runs, seconds, is_serial) in [(18, 120, false), (18, 300, true), (3, 30, false), (1, 10, false)]
+        {
+            let plan = plan(runs, Some(seconds), is_serial);
+            let specs = specs(&plan, &RunOptions::default());
+            let rounds = specs.chunks(plan.parallel as usize);
+            let total: Duration =
+                rounds.map(|runs| runs[0].load.time + runs[0].demands.check_time.unwrap()).sum();
+            let time = Duration::from_secs(seconds);
+            assert!(specs.len() == runs && total <= time && total > time * 9 / 10, "{total:?} of {time:?}");
+        }
+        assert_eq!(plan(1, None, false).load, plan(18, Some(300), false).load);
+        let (suite, limits) = plan(18, Some(5), false).suite(&RunOptions::default(), 1).unwrap();
+        assert_eq!(suite.specs().unwrap()[0].load.time, FALLBACK.0);
+        assert!(limits[0].contains("--time is too short"), "{limits:?}");
+    }
+
+    #[test]
+    fn optional_rows_run_where_they_are_free_and_fit() {
+        let left_out = |endpoints: &[&str], include: &[&str], is_remote: bool| {
+            let mut options = RunOptions::default();
+            if !endpoints.is_empty() {
+                options.set("endpoint", json!(endpoints));
+            }
+            if is_remote {
+                options.set("allow-remote", json!(true));
+            }
+            let include = include.iter().map(|name| (*name).to_owned()).collect();
+            let mut selection = Selection { include, ..Selection::default() };
+            Plan::new(selection.guarantees(), None, false).leave_out(&mut selection, &options, 1, None);
+            let specs = specs(&Plan::new(selection.guarantees(), None, false), &options);
+            assert_eq!(specs.len() + selection.skip.len(), GUARANTEES.len());
+            selection.skip.join(" ")
+        };
+        let regions = ["us-east-1=http://127.0.0.1:1", "us-west-2=http://127.0.0.1:2"];
+        assert_eq!(left_out(&[], &[], false), "");
+        assert_eq!(left_out(&["http://127.0.0.1:1"], &[], false), "global-table global-table-strong restore");
+        assert_eq!(left_out(&regions, &[], false), "global-table-strong restore");
+        assert_eq!(left_out(&regions, &["restore"], true), "global-table global-table-strong");
+    }
+
+    #[test]
+    fn runs_share_the_caps_and_wait_once() {
+        let options = |cap: &str| {
+            RunOptions(vec![
+                ("endpoint", Sharing::Same, "http://127.0.0.1:1".into()),
+                ("wait", Sharing::First, "7s".into()),
+                ("max-requests", Sharing::Cap("requests"), cap.into()),
+            ])
+        };
+        let runs: Vec<_> = specs(&plan(3, None, false), &options("1000"))
+            .iter()
+            .map(|spec| (spec.load.caps[0], spec.target.endpoints().unwrap().wait.as_secs()))
+            .collect();
+        assert_eq!(runs, [(Some(333), 7), (Some(333), 7), (Some(333), 0)]);
+        assert!(plan(3, None, false).suite(&options("2"), 1).is_err());
+    }
+}

@@ -1,0 +1,103 @@
+//! The directory and the child processes of one `growler replay` or `growler shrink`.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use futures_util::future::join_all;
+use growler_results::schema::Versioned;
+use serde_json::json;
+use tokio::runtime::Runtime;
+
+use super::arguments::Arguments;
+use super::candidate::Candidate;
+use super::original::Original;
+use crate::campaign::suite::single::{self, Tested};
+use crate::error::{Blame, CommandError};
+use crate::interrupt::Interrupt;
+use crate::run::storable;
+
+/// Runs variants of a recorded run.
+pub(crate) struct Session {
+    pub(crate) original: Original,
+    /// Absolute, so that printed commands work anywhere.
+    pub(crate) directory: PathBuf,
+    runtime: Runtime,
+    interrupt: Interrupt,
+}
+
+impl Session {
+    /// Creates `<out>/<name>/<time>-<pid>/`, and checks that the original can run.
+    pub(crate) fn begin(original: Original, out: &Path, name: &str) -> Result<Self, CommandError> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().environment()?;
+        let interrupt = runtime.block_on(async { Interrupt::install() }).environment()?;
+        let now = jiff::Timestamp::now().strftime("%Y%m%dT%H%M%SZ");
+        let directory = out.join(name).join(format!("{now}-{}", std::process::id()));
+        let created = std::fs::create_dir_all(&directory).and_then(|()| std::path::absolute(&directory));
+        let directory =
+            created.with_context(|| format!("cannot create {}", directory.display())).environment()?;
+        let session = Self { original, directory, runtime, interrupt };
+        let checked = session.prepare(&session.original.candidate).and_then(|arguments| check(&arguments));
+        checked.inspect_err(|_| session.discard())?;
+        Ok(session)
+    }
+
+    /// Removes the directory, which holds nothing of use.
+    pub(crate) fn discard(&self) {
+        remove(&self.directory);
+    }
+
+    pub(crate) fn plan(&self) -> PathBuf {
+        self.directory.join("plan.json")
+    }
+
+    pub(crate) fn is_interrupted(&self) -> bool {
+        self.interrupt.requested()
+    }
+
+    /// Writes the candidate's plan file, and returns the arguments that use it.
+    pub(super) fn prepare(&self, candidate: &Candidate) -> Result<Arguments, CommandError> {
+        let path = self.plan();
+        if candidate.faults.is_empty() {
+            // Usually there is none.
+            let _ = std::fs::remove_file(&path);
+        } else {
+            let plan = Versioned::new(json!({"main_start_ns": 0, "faults": candidate.faults}));
+            let text = serde_json::to_string_pretty(&plan).internal()? + "\n";
+            std::fs::write(&path, text)
+                .with_context(|| format!("cannot write {}", path.display()))
+                .environment()?;
+        }
+        Ok(self.original.arguments(candidate, &path))
+    }
+
+    /// Writes the candidate's plan file, and returns its command as it may be shown.
+    pub(crate) fn command(&self, candidate: &Candidate) -> Result<Vec<String>, CommandError> {
+        Ok(storable(&self.prepare(candidate)?.words()))
+    }
+
+    /// Runs the original once, as a new run in `out`.
+    pub(crate) fn replay(&self, out: &Path, number: u32) -> Tested {
+        let words = self.original.arguments(&self.original.candidate, &self.plan()).words();
+        let log = self.directory.join(format!("{number}.log"));
+        self.runtime.block_on(single::test(words, out, &log, &self.interrupt))
+    }
+
+    /// Runs a test in each of these directories, concurrently.
+    pub(super) fn run_in(&self, arguments: &Arguments, directories: &[PathBuf]) -> Vec<Tested> {
+        let run = async |out: &PathBuf| {
+            single::test(arguments.words(), out, &out.join("log"), &self.interrupt).await
+        };
+        self.runtime.block_on(join_all(directories.iter().map(run)))
+    }
+}
+
+/// Whether `growler test` would accept these arguments.
+pub(super) fn check(arguments: &Arguments) -> Result<(), CommandError> {
+    crate::run::check(&arguments.spec()?).map(drop)
+}
+
+pub(super) fn remove(directory: &Path) {
+    if let Err(e) = std::fs::remove_dir_all(directory) {
+        tracing::warn!("cannot remove {}: {e}", directory.display());
+    }
+}

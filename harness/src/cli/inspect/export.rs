@@ -1,0 +1,168 @@
+//! `growler export`: writes a history in another tool's format, and runs nothing.
+
+use std::fs::{self, File};
+use std::io::{self, BufWriter, Write};
+use std::path::{Path, PathBuf};
+
+use anyhow::anyhow;
+use clap::{Args, ValueEnum};
+use growler_checker::history::Event;
+use growler_results::formats::{self, Annotations, ExportError, ExportOptions, Exported, Format};
+use growler_results::run::{RunFolder, make_beside};
+use growler_results::verdict::Verdict;
+
+use crate::error::{Blame, CommandError};
+use crate::terminal::warn;
+
+const DETAILS: &str =
+    "A Perfetto trace has a track for each client of each node and, for a run, tracks for its findings, phases, \
+     faults, recoveries and leaders. Open the file at ui.perfetto.dev:
+
+  growler export runs/latest --format perfetto --out trace.json
+
+Jepsen's tools check less than growler does. Knossos drops failed operations, ignores old images, \
+     and treats a read of nil as unknown. It finds violations that depend on these, including most lost \
+     updates, only with --for knossos:
+
+  growler export runs/latest --format jepsen-edn --key k7 --for \
+     knossos --out k7.edn
+
+This exports a put with an old image as a compare-and-set, a failed condition \
+     with an old image as a read, and a missing item as a string. Check it with Knossos' cas-register \
+     model, or read it back with `growler check k7.edn`.";
+
+/// Options of `growler export`.
+#[derive(Debug, Args)]
+#[command(after_long_help = DETAILS)]
+pub(crate) struct ExportCommand {
+    /// A run directory, or a history in any format that growler reads
+    #[arg(value_name = "RUN")]
+    run: PathBuf,
+
+    /// The format to write: jepsen-edn, jsonl, jsonl.zst or perfetto
+    #[arg(long, value_name = "NAME", value_parser = crate::cli::format)]
+    format: Format,
+
+    /// The file to write. [default: standard output]
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+
+    /// Export only this key, as a single-object history [default: all keys; in jepsen-edn, values become [key
+    /// value] pairs as in jepsen.independent]
+    #[arg(long, value_name = "KEY")]
+    key: Option<String>,
+
+    /// Translate operations into those this tool's models support (needs --format jepsen-edn)
+    #[arg(long = "for", value_name = "TOOL", value_enum)]
+    tool: Option<Tool>,
+}
+
+/// Whose models are weaker than ours.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Tool {
+    /// Knossos' register and cas-register
+    Knossos,
+}
+
+impl ExportCommand {
+    pub(crate) fn run(self) -> Result<Verdict, CommandError> {
+        let (_, history) = formats::read(&self.run, None).usage()?;
+        for warning in &history.warnings {
+            warn(&format!("growler: warning: {warning}"));
+        }
+        let annotations = self.annotations(&history.events)?;
+        for warning in annotations.warnings() {
+            warn(&format!("growler: warning: {warning}"));
+        }
+        let options = ExportOptions {
+            format: self.format,
+            key: self.key,
+            for_knossos: self.tool == Some(Tool::Knossos),
+        };
+        let export =
+            |out: &mut dyn Write| formats::export_annotated(&history.events, &annotations, &options, out);
+        let exported = match &self.out {
+            Some(path) => to_file(path, &export)?,
+            None => to_standard_output(&export)?,
+        };
+        if exported.left_out > 0 {
+            warn(&format!(
+                "growler: {} operations were left out: Knossos cannot express their weaker consistency",
+                exported.left_out
+            ));
+        }
+        Ok(Verdict::Pass)
+    }
+
+    /// What a trace shows beside the history. Another history that lies in a run's directory is not the run's.
+    fn annotations(&self, events: &[Event]) -> Result<Annotations, CommandError> {
+        let is_its_history = |run: &RunFolder| {
+            self.run.is_dir() || run.find_history().is_some_and(|own| own.file_name() == self.run.file_name())
+        };
+        match RunFolder::open(&self.run) {
+            Ok(run)
+                if self.format == Format::Perfetto && run.test_json().is_file() && is_its_history(&run) =>
+            {
+                Annotations::of_run(&run, events).usage()
+            }
+            _ => Ok(Annotations::default()),
+        }
+    }
+}
+
+/// Writes the history in the chosen format.
+type Export<'e> = &'e dyn Fn(&mut dyn Write) -> Result<Exported, ExportError>;
+
+/// Writes to standard output; a reader that goes away (`growler export … | head`) has seen enough.
+fn to_standard_output(export: Export<'_>) -> Result<Exported, CommandError> {
+    let mut out = BufWriter::new(io::stdout().lock());
+    match export(&mut out) {
+        Err(ExportError::Io(e)) if e.kind() == io::ErrorKind::BrokenPipe => Ok(Exported::default()),
+        written => sorted(written, "standard output"),
+    }
+}
+
+/// Writes the file whole: beside its place, and then onto it. What was there stays until then.
+fn to_file(path: &Path, export: Export<'_>) -> Result<Exported, CommandError> {
+    let shown = path.display().to_string();
+    // A device or a pipe is written to; nothing can be put in its place.
+    let in_place = fs::metadata(path).is_ok_and(|found| !found.is_file());
+    if path.file_name().is_none() {
+        return Err(anyhow!("--out {shown}: not a file name")).usage();
+    }
+    let made = match in_place {
+        true => File::create(path).map(|file| (path.to_owned(), file)),
+        false => make_beside(path, |path| File::create_new(path)),
+    };
+    let (beside, file) = match made {
+        Ok(made) => made,
+        Err(e) => return sorted(Err(e.into()), &shown),
+    };
+    let written = (|| {
+        let mut out = BufWriter::new(file);
+        let exported = export(&mut out)?;
+        out.flush()?;
+        if !in_place {
+            out.get_ref().sync_data()?;
+            fs::rename(&beside, path)?;
+        }
+        Ok(exported)
+    })();
+    if written.is_err() && !in_place {
+        // The first error is the one to tell.
+        let _ = fs::remove_file(&beside);
+    }
+    sorted(written, &shown)
+}
+
+/// A full disk is the surroundings' fault, a wrong path or option the user's.
+fn sorted(written: Result<Exported, ExportError>, to: &str) -> Result<Exported, CommandError> {
+    match written {
+        Err(ExportError::Io(e)) => {
+            let wrong_path = matches!(e.kind(), io::ErrorKind::NotFound | io::ErrorKind::IsADirectory);
+            let error = Err(anyhow!("cannot write to {to}: {e}; free some space or choose another --out"));
+            if wrong_path { error.usage() } else { error.environment() }
+        }
+        other => other.usage(),
+    }
+}

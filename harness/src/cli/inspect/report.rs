@@ -1,0 +1,35 @@
+//! `growler report`: builds the HTML report of a run or a suite again.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use growler_results::run::RunFolder;
+use growler_results::suite::{SuiteFolder, page};
+use growler_results::verdict::Verdict;
+
+use crate::error::{Blame, CommandError};
+
+/// Options of `growler report`.
+#[derive(Debug, Args)]
+pub(crate) struct ReportCommand {
+    /// The directory of a run or a suite, for example runs/latest
+    #[arg(value_name = "RUN")]
+    run: PathBuf,
+}
+
+impl ReportCommand {
+    pub(crate) fn run(self) -> Result<Verdict, CommandError> {
+        let folder = SuiteFolder::at(&self.run);
+        if self.run.is_dir()
+            && let Some(suite) = folder.read().usage()?
+        {
+            folder.write(&folder.index_html(), page::render(&suite).internal()?.as_bytes()).environment()?;
+            crate::cli::print(&folder.index_html().display().to_string());
+            return Ok(Verdict::Pass);
+        }
+        let folder = RunFolder::open(&self.run).usage()?;
+        let page = growler_results::report::build(&folder).usage()?;
+        crate::cli::print(&page.display().to_string());
+        Ok(Verdict::Pass)
+    }
+}

@@ -1,0 +1,34 @@
+//! What growler adapted to in a server, as sentences for people: nothing of it may happen in silence.
+
+use std::collections::BTreeMap;
+
+use growler_workloads::dynamodb::ShapeCounts;
+
+/// That answers were written otherwise than DynamoDB's, and how; none where none were.
+pub(crate) fn odd_shapes(counts: &ShapeCounts) -> Option<String> {
+    let mut by_shape: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    for ((operation, what), count) in counts {
+        by_shape.entry(what).or_default().push(format!("{count} × {operation}"));
+    }
+    let told: Vec<_> =
+        by_shape.iter().map(|(what, operations)| format!("{what} ({})", operations.join(", "))).collect();
+    (!told.is_empty())
+        .then(|| format!("nonstandard but harmless responses were accepted: {}", told.join("; ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn odd_shapes_are_told_once_each_with_who_answered_so() {
+        assert_eq!(odd_shapes(&ShapeCounts::new()), None);
+        let counts = ShapeCounts::from([
+            (("DeleteItem", "no item"), 2),
+            (("GetItem", "a number"), 1),
+            (("PutItem", "no item"), 30),
+        ]);
+        let told = odd_shapes(&counts).unwrap();
+        assert!(told.ends_with(": a number (1 × GetItem); no item (2 × DeleteItem, 30 × PutItem)"), "{told}");
+    }
+}

@@ -1,0 +1,230 @@
+//! Registers that are carried across the windows of a watch, to find writes that are lost long after.
+//!
+//! Each is written once, under a key that is never used again, and is carried only if that write was acknowledged. So no
+//! late write can change it. Every later history begins with that write, and the ordinary checks judge the reads.
+//!
+//! Slot `i` gets a new key every `2^(i+1)` windows, so the keys have all ages from one window upwards.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use growler_checker::history::{Event, EventType, Key};
+use growler_workloads::generator::{FinalReads, invocation};
+use growler_workloads::workload::{Context, Generator, Invocation, Next};
+use parking_lot::Mutex;
+use serde_json::Value;
+
+/// What the keys begin with.
+pub(crate) const PREFIX: &str = "carried-";
+/// Above every value that a workload writes in one window.
+const FIRST_VALUE: u64 = 1_000_000_000_000;
+/// Every key is read at least this often, if the rate allows.
+const PERIOD: Duration = Duration::from_secs(20);
+/// The workload has at least this many operations between two of these.
+const SPACING: u32 = 3;
+
+/// Whether an operation on this key is one on a carried register.
+pub(crate) fn is_carried(key: Option<&Key>) -> bool {
+    key.is_some_and(|key| key.to_string().starts_with(PREFIX))
+}
+
+#[derive(Debug, Clone)]
+struct Register {
+    key: Key,
+    value: Value,
+    /// The window and the time of the acknowledgement; none while the write is open.
+    acknowledged: Option<(u64, jiff::Timestamp)>,
+    /// A read returned something else. The window's checks report that once.
+    differed: bool,
+}
+
+impl Register {
+    fn write(&self) -> Invocation {
+        Invocation { key: Some(self.key.clone()), ..invocation("write", self.value.clone()) }
+    }
+
+    fn read(&self) -> Invocation {
+        Invocation { key: Some(self.key.clone()), ..invocation("read", Value::Null) }
+    }
+}
+
+/// The carried registers of a watch.
+#[derive(Debug)]
+pub(crate) struct Carried {
+    slots: Vec<Option<Register>>,
+    cursor: usize,
+    written: u64,
+    window: u64,
+    /// Keys that are no longer carried, and may still exist.
+    pub(crate) retired: Vec<String>,
+}
+
+impl Carried {
+    pub(crate) fn new(keys: usize) -> Self {
+        Self { slots: vec![None; keys], cursor: 0, written: 0, window: 0, retired: Vec::new() }
+    }
+
+    /// Begins a window, and returns the acknowledged writes that its history begins with.
+    pub(crate) fn begin(&mut self, window: u64) -> Vec<Invocation> {
+        self.window = window;
+        self.slots.iter().flatten().map(Register::write).collect()
+    }
+
+    /// Ends a window. Returns a note on each register that did not have its value.
+    pub(crate) fn end(&mut self) -> Vec<String> {
+        let oldest = self.window.trailing_zeros() as usize;
+        let mut notes = Vec::new();
+        for (at, slot) in self.slots.iter_mut().enumerate() {
+            let Some(old) = slot.take_if(|old| at == oldest || old.differed || old.acknowledged.is_none())
+            else {
+                continue;
+            };
+            if let Some((window, time)) =
+                old.acknowledged.filter(|(window, _)| old.differed && *window < self.window)
+            {
+                notes.push(format!(
+                    "the write of {} to {} was acknowledged at {time:.3}, in window {window}; this history repeats \
+                     it at its start",
+                    old.value, old.key
+                ));
+            }
+            self.retired.push(old.key.to_string());
+        }
+        notes
+    }
+
+    /// Ends the watch.
+    pub(crate) fn retire_all(&mut self) {
+        self.retired.extend(self.slots.drain(..).flatten().map(|old| old.key.to_string()));
+    }
+
+    fn next(&mut self) -> Option<Invocation> {
+        let at = self.cursor % self.slots.len().max(1);
+        self.cursor = at + 1;
+        match self.slots.get_mut(at)? {
+            Some(register) => register.acknowledged.map(|_| register.read()),
+            empty => {
+                self.written += 1;
+                let (key, value) = (format!("{PREFIX}{}", self.written), FIRST_VALUE + self.written);
+                let new =
+                    Register { key: key.into(), value: value.into(), acknowledged: None, differed: false };
+                Some(empty.insert(new).write())
+            }
+        }
+    }
+
+    fn update(&mut self, event: &Event) {
+        let register = self.slots.iter_mut().flatten().find(|one| Some(&one.key) == event.key.as_ref());
+        let Some(register) = register.filter(|_| event.kind == EventType::Ok) else { return };
+        if event.f == "write" {
+            register.acknowledged = Some((self.window, jiff::Timestamp::now()));
+        } else {
+            register.differed |= *event.value != register.value;
+        }
+    }
+}
+
+/// A workload's generator, with operations on the carried registers in between.
+pub(crate) struct Carrying {
+    workload: Box<dyn Generator>,
+    carried: Arc<Mutex<Carried>>,
+    interval: Duration,
+    due: Duration,
+    /// The workload's operations since the last one of these.
+    since: u32,
+    is_ending: bool,
+    /// They follow the workload's.
+    final_reads: Option<FinalReads>,
+}
+
+impl Carrying {
+    pub(crate) fn new(workload: Box<dyn Generator>, carried: Arc<Mutex<Carried>>, window: Duration) -> Self {
+        let interval = PERIOD.min(window / 2) / carried.lock().slots.len().max(1) as u32;
+        Self {
+            workload,
+            carried,
+            interval,
+            due: Duration::ZERO,
+            since: 0,
+            is_ending: false,
+            final_reads: None,
+        }
+    }
+}
+
+impl Generator for Carrying {
+    fn next(&mut self, context: &Context) -> Next {
+        if let Some(reads) = &mut self.final_reads {
+            return reads.next(context);
+        }
+        if !self.is_ending && self.since >= SPACING && context.time >= self.due {
+            (self.since, self.due) = (0, context.time + self.interval);
+            if let Some(op) = self.carried.lock().next() {
+                return Next::Op(op);
+            }
+        }
+        self.since = self.since.saturating_add(1);
+        match self.workload.next(context) {
+            Next::Done => {
+                let reads = self.carried.lock().slots.iter().flatten().map(Register::read).collect();
+                self.final_reads.insert(FinalReads::new(reads)).next(context)
+            }
+            next => next,
+        }
+    }
+
+    fn update(&mut self, event: &Event) {
+        if !is_carried(event.key.as_ref()) {
+            return self.workload.update(event);
+        }
+        self.carried.lock().update(event);
+        if let Some(reads) = &mut self.final_reads {
+            reads.update(event);
+        }
+    }
+
+    fn outage_begins(&mut self) {
+        self.workload.outage_begins();
+    }
+
+    fn burst(&mut self, seed: u64) -> Option<Invocation> {
+        self.workload.burst(seed)
+    }
+
+    fn finish(&mut self) {
+        self.is_ending = true;
+        self.workload.finish();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use growler_checker::history::Process;
+
+    use super::*;
+
+    fn complete(carried: &mut Carried, kind: EventType, value: Option<Value>) {
+        let op = carried.next().unwrap();
+        let event = Event::new(Process::Client(0), kind, op.f, value.unwrap_or(op.value));
+        carried.update(&Event { key: op.key, ..event });
+    }
+
+    #[test]
+    fn only_acknowledged_writes_are_carried_and_a_loss_is_reported_once() {
+        let mut carried = Carried::new(3);
+        carried.begin(1);
+        for kind in [EventType::Ok, EventType::Info, EventType::Ok] {
+            complete(&mut carried, kind, None);
+        }
+        assert!(carried.end().is_empty());
+        assert_eq!(carried.retired, ["carried-1", "carried-2"]);
+        assert_eq!(carried.begin(2)[0].key, Some("carried-3".into()));
+        for (kind, value) in
+            [(EventType::Fail, None), (EventType::Fail, None), (EventType::Ok, Some(Value::Null))]
+        {
+            complete(&mut carried, kind, value);
+        }
+        assert!(carried.end()[0].contains("carried-3 was acknowledged"));
+        assert!(carried.begin(3).is_empty());
+    }
+}

@@ -1,0 +1,115 @@
+//! The system under test as the nemesis of a run sees it: a cluster, and the requests that the run's own clients send to it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use growler_nemesis::cluster::{
+    Clocks, Cluster, ClusterError, CustomFaults, Disks, Membership, Mishap, Mishaps, Network, NodeName,
+    Placements, Processes, Requests, Roles, Splits,
+};
+use growler_workloads::dynamodb::{ClientFactory, mishaps};
+
+/// A cluster with its clients.
+pub(crate) struct WithClients {
+    /// The cluster.
+    pub(crate) cluster: Arc<dyn Cluster>,
+    /// What all clients of the run share.
+    pub(crate) clients: ClientFactory,
+}
+
+impl Cluster for WithClients {
+    fn nodes(&self) -> Vec<NodeName> {
+        self.cluster.nodes()
+    }
+
+    fn spares(&self) -> Vec<NodeName> {
+        self.cluster.spares()
+    }
+
+    fn zones(&self) -> BTreeMap<NodeName, String> {
+        self.cluster.zones()
+    }
+
+    fn cells(&self) -> BTreeMap<NodeName, String> {
+        self.cluster.cells()
+    }
+
+    fn regions(&self) -> BTreeMap<NodeName, String> {
+        self.cluster.regions()
+    }
+
+    fn membership(&self) -> Option<&dyn Membership> {
+        self.cluster.membership()
+    }
+
+    fn splits(&self) -> Option<&dyn Splits> {
+        self.cluster.splits()
+    }
+
+    fn placements(&self) -> Option<&dyn Placements> {
+        self.cluster.placements()
+    }
+
+    fn processes(&self) -> Option<&dyn Processes> {
+        self.cluster.processes()
+    }
+
+    fn network(&self) -> Option<&dyn Network> {
+        self.cluster.network()
+    }
+
+    fn clocks(&self) -> Option<&dyn Clocks> {
+        self.cluster.clocks()
+    }
+
+    fn disks(&self) -> Option<&dyn Disks> {
+        self.cluster.disks()
+    }
+
+    fn roles(&self) -> Option<&dyn Roles> {
+        self.cluster.roles()
+    }
+
+    fn requests(&self) -> Option<&dyn Requests> {
+        Some(self)
+    }
+
+    fn custom_faults(&self) -> Option<&dyn CustomFaults> {
+        self.cluster.custom_faults()
+    }
+}
+
+#[async_trait]
+impl Requests for WithClients {
+    async fn set_mishaps(&self, all: Vec<Mishaps>) -> Result<(), ClusterError> {
+        let nodes = self.nodes();
+        let rule = |of: &Mishaps| mishaps::Rule {
+            nodes: (0..nodes.len()).filter(|at| of.nodes.contains(&nodes[*at])).collect(),
+            mishaps: of.mishaps.iter().copied().map(in_client).collect(),
+            every: of.every,
+            delay: Duration::from_millis(of.delay_ms),
+        };
+        self.clients.mishaps().set(all.iter().map(rule).collect());
+        if all.is_empty() {
+            self.clients.mishaps().have_arrived().await;
+        }
+        Ok(())
+    }
+
+    fn met(&self, mishap: Mishap) -> u64 {
+        self.clients.mishaps().met(in_client(mishap))
+    }
+}
+
+/// The client's own word: it knows nothing of any nemesis.
+fn in_client(mishap: Mishap) -> mishaps::Mishap {
+    match mishap {
+        Mishap::AnswerLost => mishaps::Mishap::AnswerLost,
+        Mishap::Late => mishaps::Mishap::Late,
+        Mishap::Twice => mishaps::Mishap::Twice,
+        Mishap::Error => mishaps::Mishap::Error,
+        Mishap::Throttled => mishaps::Mishap::Throttled,
+    }
+}

@@ -1,0 +1,80 @@
+//! Operations before the load, by which a workload finds out what the server does with them.
+//!
+//! They are lines of the history like all others, and judged with them. The client that sends them is one more than
+//! the load has, and has ended before the first of these begins. What a run *covered* is counted without them.
+
+use growler_checker::history::{Event, EventType, Name, Process};
+use growler_results::history::Recorder;
+use growler_workloads::dynamodb::exchange;
+use growler_workloads::workload::{Completion, Invocation, Journal};
+use parking_lot::Mutex;
+
+use crate::run::load::process_ids::Processes;
+use crate::run::load::{completions, invoked};
+use crate::run::recording::exchanges::ExchangeRecorder;
+
+/// Records what one client sends before the load.
+pub(crate) struct Probing {
+    recorder: Recorder,
+    exchanges: ExchangeRecorder,
+    node: Option<Name>,
+    /// Clients of the load: their numbers come before this one's.
+    concurrency: u64,
+    processes: Mutex<Processes>,
+    open: Mutex<Vec<Event>>,
+    events: Mutex<Vec<Event>>,
+}
+
+impl Probing {
+    /// The journal of a client that asks `node`, before a load of so many others.
+    pub(crate) fn new(
+        recorder: &Recorder,
+        exchanges: &ExchangeRecorder,
+        node: Option<&String>,
+        concurrency: usize,
+    ) -> Self {
+        let concurrency = concurrency as u64;
+        Self {
+            recorder: recorder.clone(),
+            exchanges: exchanges.clone(),
+            node: node.map(|node| Name::from(node.as_str())),
+            concurrency,
+            processes: Mutex::new(Processes::new(concurrency, concurrency)),
+            open: Mutex::default(),
+            events: Mutex::default(),
+        }
+    }
+
+    /// All that was recorded.
+    pub(crate) fn take_events(&self) -> Vec<Event> {
+        std::mem::take(&mut *self.events.lock())
+    }
+
+    fn record(&self, event: Event) -> Event {
+        let recorded = self.recorder.record(event);
+        self.events.lock().push(recorded.clone());
+        recorded
+    }
+}
+
+impl Journal for Probing {
+    fn begin(&self, op: &Invocation) {
+        self.exchanges.record_set_up(exchange::take());
+        for op in std::iter::once(op).chain(&op.with) {
+            let process = self.processes.lock().take();
+            self.open.lock().push(self.record(invoked(op, process, self.concurrency, self.node.clone())));
+        }
+    }
+
+    fn end(&self, completion: &Completion) {
+        let (begun, mut exchanges) = (std::mem::take(&mut *self.open.lock()), exchange::take());
+        let ops = begun.iter().map(|event| event.index).collect();
+        for event in completions(begun, completion.clone(), self.exchanges.observe(&mut exchanges)) {
+            if let (EventType::Ok | EventType::Fail, Process::Client(number)) = (event.kind, event.process) {
+                self.processes.lock().give_back(number);
+            }
+            self.record(event);
+        }
+        self.exchanges.record(ops, exchanges);
+    }
+}

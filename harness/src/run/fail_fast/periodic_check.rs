@@ -1,0 +1,126 @@
+//! Watching by looking again and again, for workloads that no monitor follows answer by answer. What refutes a history refutes every longer
+//! one, since whatever was open then may have happened or not.
+//!
+//! Transactions have a monitor that forgets what can no longer matter. All else is judged by the checks of the whole history, and all that was
+//! recorded so far is kept for them: a look takes longer the longer the history is. The system under test may need the same processors, so
+//! each look is followed by a pause of thrice its time. Should it ever take so long that too many events wait meanwhile, the rest of the run
+//! is not watched.
+
+use std::sync::atomic::Ordering;
+use std::sync::mpsc::Receiver;
+use std::time::{Duration, Instant};
+
+use growler_checker::anomaly::{DOUBLE_APPLY, LOST_WRITE, RESURRECTED, admits};
+use growler_checker::finding::{Finding, Severity};
+use growler_checker::history::{Event, History};
+use growler_checker::internal::Report;
+use growler_checker::transactions::online::Monitor;
+use growler_checker::verdict::{Budget, Check};
+use tokio::sync::watch;
+
+use super::{Alarm, Shared};
+
+/// The least time between two looks.
+const EVERY: Duration = Duration::from_secs(1);
+/// How much longer a pause is than the look before it.
+const PAUSE: u32 = 3;
+/// What is not decided soon is left to the end of the run.
+const BUDGET: Budget = Budget { steps: 10_000_000, bytes: 256 << 20 };
+
+/// What a run is held to while it goes on.
+pub(crate) enum Judge {
+    /// The checks of its promise, and what was recorded so far.
+    Whole(Vec<Box<dyn Check>>, Vec<Event>),
+    /// How isolated its transactions have to be.
+    Isolation(Monitor),
+}
+
+impl Judge {
+    /// Takes the next event, and says what it found where it looked.
+    fn take(&mut self, event: Event) -> Vec<Finding> {
+        match self {
+            Self::Whole(_, events) => {
+                events.push(event);
+                Vec::new()
+            }
+            Self::Isolation(monitor) => {
+                monitor.observe(event).map_or_else(Vec::new, |result| Report::from(result).findings)
+            }
+        }
+    }
+
+    /// What is wrong in what there is now.
+    fn look(&mut self) -> Vec<Finding> {
+        match self {
+            Self::Whole(checks, events) => match History::new(events) {
+                Ok(history) => {
+                    checks.iter().flat_map(|check| check.examine(&history, &BUDGET).findings).collect()
+                }
+                Err(_) => Vec::new(),
+            },
+            Self::Isolation(monitor) => Report::from(monitor.look()).findings,
+        }
+    }
+}
+
+/// A run that is watched in this way.
+pub(crate) struct Again {
+    /// Who finds what is wrong.
+    pub(crate) judge: Judge,
+    /// Anomalies that are no failure.
+    pub(crate) allow: Vec<String>,
+}
+
+impl Again {
+    /// Looks until something is refuted, or there are no more events.
+    pub(super) fn look(
+        mut self,
+        events: &Receiver<Event>,
+        shared: &Shared,
+        raise: &watch::Sender<Option<Alarm>>,
+    ) {
+        let mut due = Instant::now() + EVERY;
+        for event in events {
+            if shared.stop.load(Ordering::Relaxed) {
+                return;
+            }
+            let began = Instant::now();
+            let alarm = self.see(event, began >= due);
+            shared.seen.fetch_add(1, Ordering::Relaxed);
+            if alarm.is_some() {
+                raise.send_replace(alarm);
+                return;
+            }
+            if began >= due {
+                due = Instant::now() + EVERY.max(began.elapsed() * PAUSE);
+            }
+        }
+    }
+
+    /// Takes the next event; the first violation that has become certain by now, if somebody looked.
+    pub(super) fn see(&mut self, event: Event, looks: bool) -> Option<Alarm> {
+        let (index, time) = (event.index, event.time);
+        let mut found = self.judge.take(event);
+        if found.is_empty() && looks {
+            found = self.judge.look();
+        }
+        let found = found.into_iter().find(|finding| !self.may_be_allowed(finding))?.anomaly;
+        Some(Alarm { kind: Some(found.kind), key: found.key, index, time })
+    }
+
+    /// Whether the finding is allowed, or may be once later operations show whether a missing write is late or lost.
+    fn may_be_allowed(&self, finding: &Finding) -> bool {
+        let is_open = |name: &str| {
+            matches!(Severity::of(name), Severity::Stale | Severity::Lost) || name == RESURRECTED
+        };
+        let allows = |allowed: &String| {
+            finding.names().any(|name| admits(allowed, name)) || (is_open(allowed) && is_open(finding.name()))
+        };
+        // The monitor of transactions sees a loss or a repeated append only by its consequences.
+        let is_unnamed = |allowed: &String| {
+            matches!(self.judge, Judge::Isolation(_))
+                && [LOST_WRITE, DOUBLE_APPLY].iter().any(|name| admits(allowed, name))
+        };
+        self.allow.iter().any(|allowed| allows(allowed) || is_unnamed(allowed))
+    }
+}

@@ -1,0 +1,218 @@
+//! Bursts: operations on recently written keys, sent to a node at the moment it returns.
+//!
+//! A node that wakes with an old state may serve it for a millisecond, which the ordinary load rarely hits. So each node has extra
+//! clients, idle until then. Half of them send an operation just before a resume or heal, which waits at the node. The other half
+//! follow in the next milliseconds: a lease may be renewed by an old message that the node reads only after the waiting requests.
+//! An unreachable node gets all after its return. The operations come from the generator and are recorded like all others.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use growler_checker::history::Event;
+use growler_nemesis::cluster::NodeName;
+use growler_nemesis::run::{Observer, Outage};
+use growler_nemesis::stage::FaultId;
+use growler_workloads::dynamodb::exchange;
+use growler_workloads::workload::Executor;
+use parking_lot::Mutex;
+use rand::rngs::ChaCha8Rng;
+use rand::{RngExt, SeedableRng};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use super::Load;
+use super::process_ids::Processes;
+use super::{noise, surge};
+use crate::spec::TestSpec;
+
+/// The clients of a burst at most.
+const CLIENTS: usize = 32;
+
+/// The same for external clients, each of which is a process.
+const EXTERNAL_CLIENTS: usize = 4;
+
+/// How long before a heal the first operations are sent: enough to connect on a busy machine.
+const NOTICE: Duration = Duration::from_millis(100);
+
+/// The nth late client waits n² times this long: up to 28 ms, and densest at the start.
+const STAGGER: Duration = Duration::from_micros(125);
+
+/// The least time between two bursts of a crash loop or rolling restart.
+const BETWEEN_RESTARTS: Duration = Duration::from_secs(2);
+
+/// What the bursts of a run are like.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Settings {
+    /// The clients of one burst. Each node has as many.
+    pub(crate) clients: usize,
+    /// The extra clients of surges and noise, which are numbered after those of bursts.
+    pub(crate) others: usize,
+    notice: Duration,
+    seed: u64,
+}
+
+impl Settings {
+    /// Bursts are smaller if the user asked for a light load: twice the concurrency, and one second of the rate.
+    pub(crate) fn of(spec: &TestSpec) -> Self {
+        let most = if spec.client.is_some() { EXTERNAL_CLIENTS } else { CLIENTS };
+        let by_rate = spec.load.rate.map_or(most, |rate| (rate / 2.0).ceil() as usize);
+        let clients = most.min(by_rate).min(spec.load.concurrency.saturating_mul(2));
+        Self {
+            clients: if spec.faults.kinds.is_empty() { 0 } else { clients },
+            others: surge::clients(spec) + noise::clients(spec),
+            notice: NOTICE.min(spec.load.timeout / 4),
+            seed: spec.seeds.stream("bursts"),
+        }
+    }
+}
+
+/// The first `clients` of a node get ready, and each sends so many operations.
+#[derive(Debug, Clone, Copy, Default)]
+struct Order {
+    clients: usize,
+    operations: usize,
+    /// The heal is still to come, so the late clients do nothing.
+    is_early: bool,
+}
+
+/// Aims a load at the faults of a nemesis. Its clients end when it is dropped.
+pub(crate) struct Bursts {
+    load: Arc<Load>,
+    settings: Settings,
+    nodes: Vec<Node>,
+    last_restart: Mutex<Option<Instant>>,
+}
+
+struct Node {
+    orders: watch::Sender<Order>,
+    /// How many operations of its clients are open.
+    open: Arc<AtomicU64>,
+}
+
+impl Bursts {
+    /// Adds idle clients to `workers`. `before` is what was recorded before the load; `executor` makes a client of a node.
+    pub(crate) fn start(
+        load: &Arc<Load>,
+        settings: Settings,
+        before: &[Event],
+        workers: &mut JoinSet<()>,
+        executor: impl Fn(usize) -> anyhow::Result<Box<dyn Executor>>,
+    ) -> anyhow::Result<Arc<Self>> {
+        let mut seeds = ChaCha8Rng::seed_from_u64(settings.seed);
+        let all = (load.nodes().len() * settings.clients + settings.others) as u64;
+        let mut nodes = Vec::new();
+        for index in 0..load.nodes().len() {
+            let node = Node { orders: watch::Sender::default(), open: Arc::default() };
+            for rank in 0..settings.clients {
+                let extra = (index * settings.clients + rank) as u64;
+                let client = Client {
+                    load: Arc::clone(load),
+                    executor: executor(index)?,
+                    // After the workers and the client that probes.
+                    number: load.concurrency() + 1 + extra,
+                    rank,
+                    processes: Processes::of_extra(extra, all, load.concurrency(), before),
+                    rng: ChaCha8Rng::seed_from_u64(seeds.random()),
+                    open: Arc::clone(&node.open),
+                };
+                workers.spawn(exchange::capturing(client.follow(node.orders.subscribe())));
+            }
+            nodes.push(node);
+        }
+        Ok(Arc::new(Self { load: Arc::clone(load), settings, nodes, last_restart: Mutex::default() }))
+    }
+
+    /// Divides one burst among these nodes.
+    fn order(&self, nodes: &[usize], operations: usize, is_early: bool) {
+        for (place, node) in nodes.iter().enumerate() {
+            let clients = self.settings.clients.saturating_sub(place).div_ceil(nodes.len());
+            self.nodes[*node].orders.send_replace(Order { clients, operations, is_early });
+        }
+    }
+
+    fn index(&self, node: &str) -> Option<usize> {
+        self.load.nodes().iter().position(|name| *name == node)
+    }
+}
+
+impl Observer for Bursts {
+    fn outage_begins(&self, fault: FaultId, outage: Outage, nodes: &[NodeName]) {
+        let nodes: Vec<_> = nodes.iter().filter_map(|node| self.index(node)).collect();
+        // A client process needs time to start.
+        self.order(&nodes, 0, false);
+        self.load.outage_begins(fault, outage, nodes);
+    }
+
+    fn notice(&self) -> Duration {
+        self.settings.notice
+    }
+
+    fn heal_is_near(&self, fault: FaultId) {
+        self.order(&self.load.returning(fault), 1, true);
+    }
+
+    fn waiting(&self, fault: FaultId) -> Option<u64> {
+        let open = |node: &usize| self.nodes[*node].open.load(Ordering::Relaxed);
+        Some(self.load.returning(fault).iter().map(open).sum())
+    }
+
+    fn outage_ends(&self, fault: FaultId) {
+        let nodes = self.load.returning(fault);
+        let had_notice = self.load.outage_ends(fault) != Some(Outage::Unreachable);
+        self.order(&nodes, if had_notice { 1 } else { 2 }, false);
+    }
+
+    fn restarted(&self, node: &str) {
+        let mut last = self.last_restart.lock();
+        if last.is_none_or(|last| last.elapsed() >= BETWEEN_RESTARTS) {
+            *last = Some(Instant::now());
+            self.order(self.index(node).as_slice(), 2, false);
+        }
+    }
+}
+
+/// One session, with one operation open at a time.
+struct Client {
+    load: Arc<Load>,
+    executor: Box<dyn Executor>,
+    number: u64,
+    /// Its place among the clients of its node.
+    rank: usize,
+    processes: Processes,
+    rng: ChaCha8Rng,
+    open: Arc<AtomicU64>,
+}
+
+impl Client {
+    async fn follow(mut self, mut orders: watch::Receiver<Order>) {
+        while orders.changed().await.is_ok() {
+            let order = *orders.borrow_and_update();
+            let is_late = self.rank % 2 == 1;
+            if self.rank >= order.clients || (is_late && order.is_early) {
+                continue;
+            }
+            if order.operations == 0 {
+                self.load.prepare(&*self.executor).await;
+            } else if is_late && self.rank > 1 {
+                tokio::time::sleep(STAGGER * (self.rank as u32 / 2).pow(2)).await;
+            }
+            for _ in 0..order.operations {
+                self.send().await;
+            }
+        }
+    }
+
+    async fn send(&mut self) {
+        let Self { load, executor, number, processes, .. } = self;
+        load.prepare(&**executor).await;
+        if let Some(begun) = load.begin_burst(*number, processes, executor.home(), self.rng.random()) {
+            self.open.fetch_add(1, Ordering::Relaxed);
+            load.complete(begun, *number, processes, &**executor).await;
+            self.open.fetch_sub(1, Ordering::Relaxed);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,45 @@
+//! Keeps the load on the nodes that are members now.
+
+use std::sync::Arc;
+
+use growler_nemesis::Roster;
+use growler_nemesis::run::Outage;
+use growler_nemesis::stage::FaultId;
+
+use super::Load;
+
+/// The outage of all nodes that are not members. No plan has so many faults.
+const ABSENCE: FaultId = FaultId::MAX;
+
+/// The indexes of the nodes that do not serve: spares, joining nodes and those that have left.
+pub(crate) fn absent(roster: &Roster, nodes: &[String]) -> Vec<usize> {
+    let serving = roster.serving();
+    (0..nodes.len()).filter(|node| !serving.contains(&nodes[*node])).collect()
+}
+
+/// Steers workers and bursts away from absent nodes: at once, and after every change for as long as the future is polled.
+pub(crate) fn follow(
+    load: &Arc<Load>,
+    roster: &Roster,
+    nodes: &[String],
+) -> impl Future<Output = ()> + use<> {
+    let (load, roster, nodes, mut changes) =
+        (Arc::clone(load), roster.clone(), nodes.to_vec(), roster.subscribe());
+    // Workers are at home at founders, so they must be spread also while every spare is a member.
+    let spread = Vec::from_iter((!absent(&roster, &nodes).is_empty()).then_some(nodes.len()));
+    let steer = move || {
+        let absent = absent(&roster, &nodes);
+        load.avoid(&[&absent[..], &spread[..]].concat());
+        if absent.is_empty() {
+            load.outage_ends(ABSENCE);
+        } else {
+            load.outage_begins(ABSENCE, Outage::Unreachable, absent);
+        }
+    };
+    steer();
+    async move {
+        while changes.changed().await.is_ok() {
+            steer();
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! The noise of the workload `noisy-neighbour`: when it comes, and where the two tables are.
+
+use std::time::Duration;
+
+use growler_results::test_file::Neighbours;
+use growler_store::deployment::cell_of_table;
+use growler_workloads::neighbours::{CAPACITY, NAME, NOISY, QUIET};
+use growler_workloads::tables::Tables;
+
+use super::Crowd;
+use crate::clock::{RunClock, nanoseconds};
+use crate::spec::TestSpec;
+
+/// The noisy table's requests per second during the noise.
+const LOUD: f64 = 10.0 * CAPACITY;
+
+/// The same for the rest of the run, so that there are always requests for both tables.
+const LOW: f64 = CAPACITY / 2.0;
+
+/// The part of the main phase that has the noise. The rest of it lets the table regain capacity for the final reads.
+const PART: [f64; 2] = [0.4, 0.9];
+
+/// They deliver the noise up to a latency of half a second.
+const CLIENTS: usize = 256;
+
+/// The clients that a run's noise needs.
+pub(crate) fn clients(spec: &TestSpec) -> usize {
+    if spec.workload.name == NAME { CLIENTS } else { 0 }
+}
+
+/// The requests that the noisy table is expected to get.
+pub(crate) fn requests(spec: &TestSpec) -> f64 {
+    let main = (spec.load.time - spec.load.warm_up).as_secs_f64();
+    let all = LOW * spec.load.time.as_secs_f64() + (LOUD - LOW) * (PART[1] - PART[0]) * main;
+    if spec.workload.name == NAME { all } else { 0.0 }
+}
+
+/// If the store has several cells, extends the prefix of `tables` so that the two are in different ones, and says where.
+pub(crate) fn separate(spec: &TestSpec, tables: &mut Tables) -> Option<Neighbours> {
+    let roster = spec.target.store().filter(|_| spec.workload.name == NAME)?.roster();
+    let cells = || roster.iter().filter_map(|node| node.cell.as_deref());
+    let cells_of =
+        |prefix: &str| [QUIET, NOISY].map(|table| cell_of_table(&format!("{prefix}{table}"), cells()));
+    // With two cells or more, at least every other prefix will do.
+    let mut prefixes = (0..64).map(|nth| format!("{}{nth}-", tables.prefix));
+    let prefix = prefixes.find(|prefix| matches!(cells_of(prefix), [quiet, noisy] if quiet != noisy))?;
+    let nodes = |cell: Option<&str>| -> Vec<String> {
+        roster.iter().filter(|node| node.cell.as_deref() == cell).map(|node| node.name.clone()).collect()
+    };
+    let mut neighbours = Neighbours::default();
+    [neighbours.quiet_nodes, neighbours.noisy_nodes] = cells_of(&prefix).map(nodes);
+    tables.prefix = prefix;
+    Some(neighbours)
+}
+
+/// Plans the noise of a main phase, and notes it in `neighbours`. The future sends it.
+pub(crate) fn schedule(
+    crowd: Crowd,
+    clock: RunClock,
+    [start, end]: [Duration; 2],
+    neighbours: &mut Neighbours,
+) -> impl Future<Output = ()> + use<> {
+    let [from, to] = PART.map(|part| start + (end - start).mul_f64(part));
+    neighbours.noise_ns = [from, to].map(nanoseconds);
+    neighbours.noise_rate = LOUD as u64;
+    NOISY.clone_into(&mut neighbours.noisy_prefix);
+    async move {
+        for (at, clients, rate) in
+            [(Duration::ZERO, CLIENTS / 8, LOW), (from, CLIENTS, LOUD), (to, CLIENTS / 8, LOW)]
+        {
+            tokio::time::sleep(at.saturating_sub(clock.elapsed())).await;
+            crowd.order(clients, Some(rate));
+        }
+        // The clients end when the crowd is dropped.
+        std::future::pending::<()>().await;
+    }
+}

@@ -1,0 +1,89 @@
+//! Which nodes the active faults have taken out, and where their clients go meanwhile.
+//!
+//! A client that waits for a paused node writes nothing, and a stale node shows only if the others have moved on.
+
+use std::collections::BTreeMap;
+
+use growler_nemesis::run::Outage;
+use growler_nemesis::stage::FaultId;
+
+/// One client in so many leaves a node that is cut off from its peers. The others are there to see what it serves alone.
+const LEAVES_CUT_OFF: usize = 4;
+
+/// The active outages, with the indexes of their nodes.
+#[derive(Debug, Default)]
+pub(crate) struct Outages {
+    active: BTreeMap<FaultId, (Outage, Vec<usize>)>,
+    /// The region of each node, if there are regions. No client leaves its own.
+    pub(crate) regions: Vec<String>,
+}
+
+impl Outages {
+    pub(crate) fn begin(&mut self, fault: FaultId, outage: Outage, nodes: Vec<usize>) {
+        self.active.insert(fault, (outage, nodes));
+    }
+
+    pub(crate) fn end(&mut self, fault: FaultId) -> Option<Outage> {
+        self.active.remove(&fault).map(|(outage, _)| outage)
+    }
+
+    /// The nodes that will answer once this fault is healed.
+    pub(crate) fn returning(&self, fault: FaultId) -> Vec<usize> {
+        let nodes = self.active.get(&fault).map_or(&[][..], |(_, nodes)| nodes);
+        let is_held = |node| self.of(node).any(|(other, outage)| other != fault && outage != Outage::CutOff);
+        nodes.iter().copied().filter(|node| !is_held(*node)).collect()
+    }
+
+    /// Where this client sends an operation that is meant for `node`.
+    pub(crate) fn route(&self, client: usize, node: usize, nodes: usize) -> usize {
+        // The first client of each node never leaves: evidence of a fault and the availability report need its requests.
+        let rank = client / nodes.max(1);
+        let leaves = |outage| if outage == Outage::CutOff { rank % LEAVES_CUT_OFF == 1 } else { rank > 0 };
+        if !self.of(node).any(|(_, outage)| leaves(outage)) {
+            return node;
+        }
+        let nearby = (0..nodes).filter(|other| self.regions.get(*other) == self.regions.get(node));
+        let healthy: Vec<_> = nearby.filter(|other| self.of(*other).next().is_none()).collect();
+        if healthy.is_empty() { node } else { healthy[rank % healthy.len()] }
+    }
+
+    fn of(&self, node: usize) -> impl Iterator<Item = (FaultId, Outage)> {
+        let all = self.active.iter().filter(move |(_, (_, nodes))| nodes.contains(&node));
+        all.map(|(fault, (outage, _))| (*fault, *outage))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Where the six clients of the first of three nodes go.
+    fn routes(outages: &Outages) -> Vec<usize> {
+        (0..6).map(|rank| outages.route(3 * rank, 0, 3)).collect()
+    }
+
+    #[test]
+    fn clients_stay_in_their_region() {
+        let mut outages =
+            Outages { regions: ["east", "west", "east"].map(str::to_owned).into(), ..Outages::default() };
+        outages.begin(0, Outage::Paused, vec![0]);
+        assert_eq!(routes(&outages), [0, 2, 2, 2, 2, 2]);
+        outages.begin(1, Outage::Unreachable, vec![2]);
+        assert_eq!(routes(&outages), [0; 6]);
+    }
+
+    #[test]
+    fn clients_leave_for_healthy_nodes_and_return() {
+        let mut outages = Outages::default();
+        outages.begin(0, Outage::CutOff, vec![0]);
+        assert_eq!(routes(&outages), [0, 2, 0, 0, 0, 2]);
+        outages.begin(1, Outage::Paused, vec![0]);
+        assert_eq!(routes(&outages), [0, 2, 1, 2, 1, 2]);
+        assert_eq!((outages.returning(0), outages.returning(1)), (vec![], vec![0]));
+        outages.begin(2, Outage::Unreachable, vec![1, 2]);
+        assert_eq!(routes(&outages), [0; 6], "no node is healthy");
+        outages.end(0);
+        outages.end(1);
+        assert_eq!(routes(&outages), [0; 6]);
+    }
+}

@@ -1,0 +1,63 @@
+//! The numbers under which a client's operations stand in the history.
+//!
+//! A number has one operation open at a time, and none after one whose outcome is unknown. So a client needs several: one after
+//! the other, and some at once for a request about several objects. The numbers of two clients are never the same.
+
+use growler_checker::history::{Event, Process};
+
+/// The numbers of one client.
+#[derive(Debug)]
+pub(crate) struct Processes {
+    free: Vec<u64>,
+    next: u64,
+    /// One number of each round is that of the client that probes before the load.
+    clients: u64,
+}
+
+impl Processes {
+    /// Those of `client` in a load of so many. Who probes before it is one more.
+    pub(crate) fn new(client: u64, concurrency: u64) -> Self {
+        Self { free: Vec::new(), next: client, clients: concurrency + 1 }
+    }
+
+    /// Those of one of `all` extra clients. They divide up the numbers that the probing client left unused `before` the load.
+    pub(crate) fn of_extra(extra: u64, all: u64, concurrency: u64, before: &[Event]) -> Self {
+        let round = concurrency + 1;
+        let rounds = |event: &Event| match event.process {
+            Process::Client(number) => number / round + 1,
+            Process::Nemesis => 0,
+        };
+        let used = before.iter().map(rounds).max().unwrap_or(0);
+        Self { free: Vec::new(), next: concurrency + (used + extra) * round, clients: all * round }
+    }
+
+    /// One that has no operation open.
+    pub(crate) fn take(&mut self) -> u64 {
+        self.free.pop().unwrap_or_else(|| {
+            let fresh = self.next;
+            self.next += self.clients;
+            fresh
+        })
+    }
+
+    /// Its operation has ended, and it is known how.
+    pub(crate) fn give_back(&mut self, number: u64) {
+        self.free.push(number);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn a_number_is_used_again_if_its_operation_ended_and_is_never_anybody_elses() {
+        let mut clients: Vec<_> = (0..4).map(|client| Processes::new(client, 3)).collect();
+        let taken: BTreeSet<_> = (0..40).map(|turn| clients[turn % 4].take()).collect();
+        assert_eq!(taken.len(), 40);
+        clients[1].give_back(5);
+        assert_eq!([clients[1].take(), clients[1].take()], [5, 41]);
+    }
+}

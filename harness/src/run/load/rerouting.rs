@@ -1,0 +1,27 @@
+//! Keeps the load away from nodes that are not members, and the final reads from corrupted nodes.
+
+use growler_workloads::workload::{Context, Generator, Next};
+
+/// Shows a generator a cluster that consists of the remaining nodes. The default hides none.
+#[derive(Debug, Default)]
+pub(crate) struct Detour {
+    remaining: Option<Vec<usize>>,
+}
+
+impl Detour {
+    /// Hides the nodes with these indexes, out of so many. An index beyond them hides none, but spreads clients over all.
+    pub(crate) fn around(lost: &[usize], nodes: usize) -> Self {
+        let remaining: Vec<_> = (0..nodes).filter(|node| !lost.contains(node)).collect();
+        Self { remaining: (!lost.is_empty() && !remaining.is_empty()).then_some(remaining) }
+    }
+
+    /// The generator's next operation, addressed to a remaining node.
+    pub(crate) fn next(&self, generator: &mut dyn Generator, context: &Context) -> Next {
+        let Some(remaining) = &self.remaining else { return generator.next(context) };
+        let mut next = generator.next(&Context { nodes: remaining.len(), ..*context });
+        if let Next::Op(op) = &mut next {
+            op.node = Some(remaining[op.node.unwrap_or(context.client as usize) % remaining.len()]);
+        }
+        next
+    }
+}

@@ -1,0 +1,50 @@
+//! What a service will do by itself is written down when it may first happen, and not before: so a check sees when it came too early.
+//!
+//! Every event of a client comes after all that was due by then, since whoever records one asks here first, under the same lock.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use growler_checker::history::Event;
+
+/// Invocations that are not due yet, by the time at which they are.
+#[derive(Debug, Default)]
+pub(crate) struct Later {
+    waiting: BTreeMap<(Duration, u64), Event>,
+    count: u64,
+}
+
+impl Later {
+    /// Keeps an invocation until then.
+    pub(crate) fn keep(&mut self, due: Duration, event: Event) {
+        self.count += 1;
+        self.waiting.insert((due, self.count), event);
+    }
+
+    /// The next one that is due by now. The clock is not asked where nothing waits.
+    pub(crate) fn take(&mut self, now: impl FnOnce() -> Duration) -> Option<Event> {
+        let first = self.waiting.first_entry()?;
+        let first = Some(first).filter(|first| first.key().0 <= now())?;
+        Some(first.remove())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use growler_checker::history::{EventType, Process};
+
+    use super::*;
+
+    #[test]
+    fn what_is_due_comes_in_its_order_and_nothing_before() {
+        let mut later = Later::default();
+        for (due, value) in [(5, 1), (3, 2), (5, 3)] {
+            let event = Event::new(Process::Client(1), EventType::Invoke, "cas", value.into());
+            later.keep(Duration::from_secs(due), event);
+        }
+        let mut due =
+            |now| later.take(|| Duration::from_secs(now)).and_then(|event: Event| event.value.as_i64());
+        assert_eq!([due(2), due(3), due(3)], [None, Some(2), None]);
+        assert_eq!([due(9), due(9), due(9)], [Some(1), Some(3), None]);
+    }
+}

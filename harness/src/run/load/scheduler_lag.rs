@@ -1,0 +1,49 @@
+//! Measures how late growler's own tasks run, to tell a starved harness from a slow system.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use growler_results::test_file::Pacing;
+use tokio::time::Instant;
+
+use super::Load;
+use crate::clock::nanoseconds;
+
+/// How often the timer fires.
+const PERIOD: Duration = Duration::from_millis(10);
+
+/// Tokio's timers fire up to this late on an idle machine.
+const RESOLUTION: Duration = Duration::from_millis(2);
+
+/// Runs `phase` beside a timer on the workers' runtime, and says how well `load` kept its pace meanwhile.
+pub(crate) async fn measure<T>(load: &Arc<Load>, phase: impl Future<Output = T>) -> (T, Pacing) {
+    let (stop, mut stopped) = tokio::sync::oneshot::channel::<()>();
+    let watched = Arc::clone(load);
+    let timer = tokio::spawn(async move {
+        // Missed ticks are made up, so a stall counts for as long as it lasted.
+        let mut ticks = tokio::time::interval(PERIOD);
+        let (mut delays, mut calm) = (Vec::new(), Vec::new());
+        loop {
+            tokio::select! {
+                biased;
+                due = ticks.tick() => {
+                    let delay = nanoseconds((Instant::now() - due).saturating_sub(RESOLUTION));
+                    delays.push(delay);
+                    calm.extend((!watched.is_surging()).then_some(delay));
+                }
+                _ = &mut stopped => return (delays, calm),
+            }
+        }
+    });
+    let skipped_before = load.skipped();
+    let output = phase.await;
+    let (backlog, age) = load.backlog();
+    let skipped = load.skipped() - skipped_before;
+    drop(stop);
+    let (delays, calm) = timer.await.unwrap_or_default();
+    let calm = if calm.len() < delays.len() { calm } else { Vec::new() };
+    let mut pacing = Pacing::with_delays(delays).with_calm_delays(calm);
+    pacing.shed = load.shed();
+    (pacing.backlog, pacing.backlog_age_ns, pacing.skipped) = (backlog, nanoseconds(age), skipped);
+    (output, pacing)
+}

@@ -1,0 +1,78 @@
+//! The load's side of the fault `surge`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use growler_nemesis::Plan;
+use growler_nemesis::cluster::LoadControl;
+
+use super::{Crowd, Load};
+use crate::spec::TestSpec;
+
+const SURGE: &str = "surge";
+
+/// What a surge adds, in multiples of the normal load. Clients are set aside for that much.
+pub(crate) const ADDED: usize = 9;
+
+/// The most clients that are set aside for the latency of an open loop.
+const OPEN_LOOP_CLIENTS: usize = 512;
+
+/// The most external clients, each of which is a process.
+const EXTERNAL_CLIENTS: usize = 72;
+
+/// The clients that a run's surges need. In an open loop, they can deliver the rate even if every request times out.
+pub(crate) fn clients(spec: &TestSpec) -> usize {
+    let load = &spec.load;
+    let closed = load.concurrency.saturating_mul(ADDED);
+    let open = |rate: f64| (ADDED as f64 * rate * load.timeout.as_secs_f64() * 1.25).ceil() as usize;
+    let clients = load.rate.map_or(closed, |rate| open(rate).clamp(ADDED, closed.max(OPEN_LOOP_CLIENTS)));
+    match spec.client {
+        _ if !spec.faults.kinds.iter().any(|kind| kind == SURGE) => 0,
+        Some(_) => clients.min(EXTERNAL_CLIENTS),
+        None => clients,
+    }
+}
+
+/// The planned surges, as times since the run began.
+pub(crate) fn windows(plan: &Plan) -> impl Iterator<Item = [Duration; 2]> {
+    plan.faults
+        .iter()
+        .filter(|fault| fault.fault == SURGE)
+        .map(|fault| fault.planned.map(Duration::from_nanos))
+}
+
+/// When the load ends, if it would at `planned`: late enough to see whether goodput returns after the last surge.
+pub(crate) fn load_end(spec: &TestSpec, plan: &Plan, planned: Duration) -> Duration {
+    // The check's two windows, of a second or 100 requests each, and a margin for the baseline's error and a late heal.
+    let windows = 2.0 * spec.load.rate.map_or(1.0, |rate| (130.0 / rate).clamp(1.0, 10.0));
+    let watch = spec.recovery.saturating_add(Duration::from_secs_f64(windows + 1.0));
+    let begun = self::windows(plan).filter(|[from, _]| *from < planned);
+    begun.map(|[_, to]| to.min(planned).saturating_add(watch)).fold(planned, Duration::max)
+}
+
+/// Multiplies a load: its rate in an open loop, and its clients in a closed one.
+pub(crate) struct Surges {
+    pub(crate) load: Arc<Load>,
+    pub(crate) crowd: Crowd,
+    pub(crate) rate: Option<f64>,
+}
+
+impl LoadControl for Surges {
+    fn set_factor(&self, factor: u32) {
+        let added = factor.saturating_sub(1);
+        let clients = match self.rate {
+            Some(_) if added > 0 => usize::MAX,
+            _ => (self.load.concurrency() as usize).saturating_mul(added as usize),
+        };
+        self.crowd.order(clients, self.rate.map(|rate| rate * f64::from(added)));
+        self.load.set_surging(added > 0);
+    }
+
+    fn offered(&self) -> u64 {
+        self.load.sent() + self.crowd.sent()
+    }
+
+    fn added(&self) -> u64 {
+        self.crowd.sent()
+    }
+}

@@ -1,0 +1,8 @@
+//! What a run records beside its operations: its description, exchanges, leaders, log times and annotations.
+
+pub(crate) mod description;
+pub(crate) mod exchanges;
+pub(crate) mod leaders;
+pub(crate) mod line_file;
+pub(crate) mod log_times;
+pub(crate) mod marks;

@@ -1,0 +1,66 @@
+//! Passes the exchanges that clients captured to the run's exchange log, and to the history.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use growler_checker::history::Observation;
+use growler_results::exchanges::{ExchangeLog, RawExchange};
+use growler_workloads::Observer;
+use growler_workloads::dynamodb::exchange::Exchange;
+
+use crate::clock::RunClock;
+
+/// A handle to the run's exchange log.
+#[derive(Clone)]
+pub(crate) struct ExchangeRecorder {
+    pub(crate) log: Arc<ExchangeLog>,
+    clock: RunClock,
+    /// Set once the workload is known.
+    pub(crate) observer: Option<Observer>,
+    /// Requests with this text in them are logged, but the history keeps nothing of them.
+    pub(crate) unobserved: Option<&'static str>,
+}
+
+impl ExchangeRecorder {
+    pub(crate) fn create(directory: &Path, clock: RunClock) -> Self {
+        Self { log: Arc::new(ExchangeLog::create(directory)), clock, observer: None, unobserved: None }
+    }
+
+    /// What the history keeps of one operation's exchanges.
+    pub(crate) fn observe(&self, exchanges: &mut [Exchange]) -> Option<Observation> {
+        let has = |text| str::from_utf8(&exchanges.first()?.request).ok().map(|body| body.contains(text));
+        if self.unobserved.and_then(has) == Some(true) {
+            return None;
+        }
+        self.observer.as_ref()?.observe(exchanges)
+    }
+
+    /// Logs the exchanges of the operations whose invocations have these indexes.
+    pub(crate) fn record(&self, ops: Vec<u64>, exchanges: Vec<Exchange>) {
+        self.log.append(ops, exchanges.into_iter().map(|exchange| self.raw(exchange)).collect());
+    }
+
+    /// Logs exchanges that belong to no operation, such as `CreateTable`.
+    pub(crate) fn record_set_up(&self, mut exchanges: Vec<Exchange>) {
+        if let Some(observer) = &self.observer {
+            observer.observe_set_up(&mut exchanges);
+        }
+        self.record(Vec::new(), exchanges);
+    }
+
+    fn raw(&self, exchange: Exchange) -> RawExchange {
+        let mut raw = RawExchange::default();
+        raw.api = exchange.api.into();
+        raw.node = exchange.node;
+        raw.sent_ns = self.clock.at_ns(exchange.sent);
+        raw.received_ns = self.clock.at_ns(exchange.received);
+        raw.request = exchange.request;
+        raw.error = exchange.error;
+        if let Some(response) = exchange.response {
+            raw.status = Some(response.status);
+            raw.request_id = response.request_id;
+            raw.response = (!exchange.truncated).then_some(response.body);
+        }
+        raw
+    }
+}

@@ -1,0 +1,194 @@
+//! What somebody tells a run that is going on: "failover by hand", "version 7 is rolled out". `growler mark` writes it to a socket in the
+//! run's folder, and it stands in the history, in the plan and on the page like a fault of growler's own, as one that was *told*.
+
+use std::fs::File;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::os::fd::AsRawFd;
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow, bail};
+use growler_checker::history::{Event, EventType, Process};
+use growler_nemesis::{Outcome, PlannedFault, TOLD};
+use growler_results::history::Recorder;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt};
+use tokio::net::UnixListener;
+use tokio::task::JoinHandle;
+
+use crate::clock::RunClock;
+
+/// The socket's name in the folder of a run.
+const SOCKET: &str = "marks.sock";
+
+/// The event with which something ends that was told of.
+const END_TOLD: &str = "end-told";
+
+/// How long either side may take to say its line.
+const SAID_WITHIN: Duration = Duration::from_secs(5);
+
+/// Bytes of such a line.
+const LONGEST: u64 = 4096;
+
+/// What is told.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Mark {
+    /// What happens, in the user's words.
+    pub(crate) text: String,
+    /// Which part of it.
+    pub(crate) part: Part,
+}
+
+/// Which part of something happens now.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Part {
+    /// All of it.
+    Moment,
+    /// Its beginning.
+    Begin,
+    /// Its end.
+    End,
+}
+
+/// Listens while a run goes on.
+pub(crate) struct Marks {
+    heard: Arc<Heard>,
+    listening: JoinHandle<()>,
+    socket: PathBuf,
+}
+
+struct Heard {
+    recorder: Recorder,
+    clock: RunClock,
+    /// The place in the plan of what is told first.
+    first: usize,
+    told: Mutex<Vec<PlannedFault>>,
+}
+
+/// A path to the socket that is short enough for the system, however long the folder's own is.
+fn short_path(folder: &File, path: &Path) -> PathBuf {
+    match cfg!(target_os = "linux") {
+        true => PathBuf::from(format!("/proc/self/fd/{}/{SOCKET}", folder.as_raw_fd())),
+        false => path.join(SOCKET),
+    }
+}
+
+impl Marks {
+    /// Listens in a run's folder. What is told has its places in the plan from `first` on.
+    pub(crate) fn listen(
+        folder: &Path,
+        recorder: Recorder,
+        clock: RunClock,
+        first: usize,
+    ) -> std::io::Result<Self> {
+        let open = File::open(folder)?;
+        let listener = UnixListener::bind(short_path(&open, folder))?;
+        let heard = Arc::new(Heard { recorder, clock, first, told: Mutex::default() });
+        let hears = Arc::clone(&heard);
+        let listening = tokio::spawn(async move {
+            while let Ok((stream, _)) = listener.accept().await {
+                let _ = tokio::time::timeout(SAID_WITHIN, hears.answer(stream)).await;
+            }
+        });
+        Ok(Self { heard, listening, socket: folder.join(SOCKET) })
+    }
+
+    /// Hears nothing any more: what was told, for the plan. What has not ended ends now.
+    pub(crate) fn end(self) -> Vec<PlannedFault> {
+        let open: Vec<_> =
+            self.heard.told.lock().iter().filter(|fault| fault.actual.is_none()).map(text_of).collect();
+        for text in open {
+            let _ = self.heard.hear(&Mark { text, part: Part::End });
+        }
+        std::mem::take(&mut *self.heard.told.lock())
+    }
+}
+
+impl Drop for Marks {
+    fn drop(&mut self) {
+        self.listening.abort();
+        let _ = std::fs::remove_file(&self.socket);
+    }
+}
+
+fn text_of(fault: &PlannedFault) -> String {
+    fault.detail["text"].as_str().unwrap_or_default().to_owned()
+}
+
+impl Heard {
+    async fn answer(&self, stream: tokio::net::UnixStream) -> std::io::Result<()> {
+        let (read, mut write) = stream.into_split();
+        let mut line = String::new();
+        tokio::io::BufReader::new(read.take(LONGEST)).read_line(&mut line).await?;
+        let heard = serde_json::from_str(&line).context("not a valid mark").and_then(|mark| self.hear(&mark));
+        let answer = heard.err().map_or_else(String::new, |why| format!("{why:#}"));
+        write.write_all(format!("{answer}\n").as_bytes()).await
+    }
+
+    /// Writes down what was told.
+    fn hear(&self, Mark { text, part }: &Mark) -> anyhow::Result<()> {
+        let (now, mut told) = (self.clock.now_ns(), self.told.lock());
+        let is_open = |fault: &PlannedFault| fault.actual.is_none() && text_of(fault) == *text;
+        let open = told.iter().position(is_open);
+        let at = match (part, open) {
+            (Part::End, None) => bail!("no interval called `{text}` has begun in this run"),
+            (Part::Begin | Part::Moment, Some(_)) => bail!("`{text}` has begun already: end it with --end"),
+            (Part::End, Some(at)) => at,
+            (Part::Begin | Part::Moment, None) => {
+                let detail = json!({ "text": text });
+                let (outcome, evidence) = (Some(Outcome::Installed), json!({ "told": true }));
+                let planned = [now, now];
+                told.push(PlannedFault {
+                    fault: TOLD.to_owned(),
+                    detail,
+                    planned,
+                    outcome,
+                    evidence,
+                    ..PlannedFault::default()
+                });
+                told.len() - 1
+            }
+        };
+        let event = |f: &str| {
+            let value = json!({ "text": text, "targets": [], "fault": self.first + at });
+            self.recorder.record(Event::new(Process::Nemesis, EventType::Info, f, value));
+        };
+        if *part != Part::End {
+            event(TOLD);
+        }
+        if *part != Part::Begin {
+            event(END_TOLD);
+            told[at].planned[1] = now;
+            told[at].actual = Some(told[at].planned);
+        }
+        Ok(())
+    }
+}
+
+/// Tells the run that is going on in this folder.
+pub(crate) fn tell(folder: &Path, mark: &Mark) -> anyhow::Result<()> {
+    if mark.text.trim().is_empty() {
+        bail!("the text is empty; for example: growler mark \"failover by hand\"");
+    }
+    let open = File::open(folder).with_context(|| format!("cannot open {}", folder.display()))?;
+    let stream = UnixStream::connect(short_path(&open, folder));
+    let stream = stream.map_err(|e| anyhow!("no run is active in {} ({e})", folder.display()))?;
+    stream.set_read_timeout(Some(SAID_WITHIN))?;
+    let line = serde_json::to_string(mark)?;
+    if line.len() as u64 >= LONGEST {
+        bail!("the mark is too long: {} bytes", line.len());
+    }
+    (&stream).write_all(format!("{line}\n").as_bytes())?;
+    let mut answer = String::new();
+    BufReader::new((&stream).take(2 * LONGEST)).read_line(&mut answer)?;
+    match answer.strip_suffix('\n') {
+        Some("") => Ok(()),
+        Some(why) => Err(anyhow!("{why}")),
+        None => Err(anyhow!("the run in {} ended before it recorded the mark", folder.display())),
+    }
+}
