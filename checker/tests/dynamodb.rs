@@ -1,9 +1,6 @@
 //! The checks of streams and indexes against oracles that try every order, and the names of causes.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
 
-#[path = "dynamodb/allowing.rs"]
 mod allowing;
-#[path = "dynamodb/causes.rs"]
 mod causes;
 
 use growler_checker::checks_for;

@@ -1,9 +1,6 @@
 //! Whatever the checker answers about long histories, its evidence holds: every order explains its key, and
 //! every certificate proves its anomaly.
 
-#[path = "oracle/simulation.rs"]
-mod simulation;
-
 use std::collections::BTreeMap;
 
 use growler_checker::checks_for;
@@ -15,7 +12,8 @@ use growler_checker::verdict::{Budget, Check};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::Value;
-use simulation::Simulation;
+
+use crate::oracle::simulation::Simulation;
 
 const RUN: Simulation = Simulation {
     keys: 40,

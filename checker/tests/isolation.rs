@@ -3,17 +3,10 @@
 //! The two must agree about every history and every level. Only ambiguous reads may leave the check undecided. Every anomaly
 //! must be confirmed by the verifier.
 
-#![expect(clippy::unwrap_used, reason = "a test's helpers may panic as the test may")]
-
-#[path = "isolation/blind.rs"]
 mod blind;
-#[path = "isolation/minimal.rs"]
 mod minimal;
-#[path = "isolation/online.rs"]
 mod online;
-#[path = "isolation/oracle.rs"]
 mod oracle;
-#[path = "isolation/store.rs"]
 mod store;
 
 use std::collections::BTreeMap;

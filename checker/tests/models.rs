@@ -3,11 +3,7 @@
 //! Verdicts must agree on every random history, and every certificate must be one by the definition: it still proves the
 //! violation when everything else is weakened, and none of its members can be weakened too.
 
-#![expect(clippy::unwrap_used, reason = "a test's helpers may panic as the test may")]
-
-#[path = "models/oracle.rs"]
-mod oracle;
-#[path = "models/unique.rs"]
+pub(crate) mod oracle;
 mod unique;
 
 use growler_checker::evidence::certificate::verify_all;

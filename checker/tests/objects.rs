@@ -1,8 +1,6 @@
 //! Queues, sets, locks and counters as Jepsen's tests record them: many clients, indeterminate operations, and one fault. Each gets
 //! its verdict within a budget of steps. The weaker models of counters are compared with brute force.
 
-#![expect(clippy::unwrap_used, reason = "a test's helpers may panic as the test may")]
-
 use std::collections::VecDeque;
 
 use growler_checker::checks_for;

@@ -4,10 +4,7 @@
 //! measured in steps, which do not depend on the machine. That these are a measure of time is held by a test of its own,
 //! which a busy machine could disturb:
 //!
-//! `cargo test --release -p growler-checker --test scale -- --ignored`
-
-#[path = "oracle/simulation.rs"]
-mod simulation;
+//! `cargo test --release -p growler-checker --test checker scale:: -- --ignored`
 
 use std::collections::BTreeMap;
 
@@ -15,7 +12,8 @@ use growler_checker::history::{Event, EventType, History, Key, Process};
 use growler_checker::linearizability::Linearizable;
 use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
 use serde_json::{Value, json};
-use simulation::Simulation;
+
+use crate::oracle::simulation::Simulation;
 
 /// Half a minute of the default workload or so.
 const RUN: Simulation = Simulation {

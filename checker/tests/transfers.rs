@@ -1,8 +1,6 @@
 //! Transfers that were acknowledged and are missing: by hand, and against an oracle.
 
-#[path = "transfers/oracle.rs"]
 mod oracle;
-#[path = "transfers/simulation.rs"]
 mod simulation;
 
 use growler_checker::history::{Event, HistoryBuilder};

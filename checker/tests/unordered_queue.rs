@@ -1,9 +1,6 @@
 //! Unordered queues: the check against an oracle that tries every order, its findings by hand, and its speed.
 
-#![expect(clippy::unwrap_used, reason = "a test's helpers may panic as the test may")]
-
-#[path = "unordered_queue/oracle.rs"]
-mod oracle;
+pub(crate) mod oracle;
 
 use std::collections::BTreeSet;
 

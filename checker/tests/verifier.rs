@@ -2,15 +2,6 @@
 //!
 //! What only registers have is in `certificates.rs` and `evidence.rs`.
 
-#![expect(clippy::unwrap_used, reason = "a test's helpers may panic as the test may")]
-
-#[allow(dead_code, reason = "the tests of the models use the rest")]
-#[path = "models/oracle.rs"]
-mod oracle;
-mod simulated;
-#[path = "unordered_queue/oracle.rs"]
-mod unordered;
-
 use std::collections::BTreeSet;
 
 use growler_checker::checks_for;
@@ -20,7 +11,10 @@ use growler_checker::verdict::{Anomaly, Budget, CheckResult};
 use rand::rngs::ChaCha8Rng;
 use rand::{Rng, RngExt, SeedableRng};
 use serde_json::{Value, json};
-use simulated::Simulated;
+
+use crate::models::oracle;
+use crate::simulated::Simulated;
+use crate::unordered_queue::oracle as unordered;
 
 const MODELS: [&str; 7] = ["counter", "set", "queue", "unordered-queue", "kv", "mutex", "multi-register"];
 

@@ -1,11 +1,11 @@
 //! Ctrl-C in every phase, once and twice, and `kill -9` of the harness: nothing is left behind, nothing that
 //! was recorded is lost, and the next run works.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
-mod support;
 
 use nix::sys::signal::Signal;
-use support::{Running, SHORT, children_of, code, eventually, exists, json, latest, run, state_of, stderr};
+
+use crate::support::{
+    Running, SHORT, children_of, code, eventually, exists, json, latest, run, state_of, stderr,
+};
 
 #[test]
 fn one_interruption_in_each_phase_ends_the_run_in_order() {

@@ -2,7 +2,6 @@
 //!
 //! What the compiler does not ask for, a reader does: who follows an import must not come back to where he began. The
 //! imports are read from the text, `super::…` and `crate::…` alike; tests may import what they like.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

@@ -1,6 +1,5 @@
 //! Holds the shape of the house: who may import whom, how long a file may be, that every module says what it
 //! is for, that whatever a text points to is there, and that nothing is called done that is not.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -9,6 +8,9 @@ use cargo_metadata::{DependencyKind, MetadataCommand};
 
 /// A file that is longer wants to be two rooms.
 const LONGEST_FILE: usize = 500;
+
+/// The most Rust files in one directory under `src/`.
+const LARGEST_DIRECTORY: usize = 22;
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace is above the crate").to_owned()
@@ -189,6 +191,44 @@ fn files_are_short_enough_to_be_read() {
         .filter(|(_, lines)| *lines > LONGEST_FILE)
         .collect();
     assert!(long.is_empty(), "files over {LONGEST_FILE} lines, make two rooms of each: {long:?}");
+}
+
+#[test]
+fn source_directories_are_small_enough_to_survey() {
+    let sources = sources();
+    let mut counts: BTreeMap<&Path, usize> = BTreeMap::new();
+    for (path, _) in sources.iter().filter(|(path, _)| path.iter().any(|part| part == "src")) {
+        *counts.entry(path.parent().unwrap()).or_default() += 1;
+    }
+    counts.retain(|_, files| *files > LARGEST_DIRECTORY);
+    assert!(counts.is_empty(), "over {LARGEST_DIRECTORY} Rust files, group them by feature: {counts:?}");
+}
+
+/// With `autotests = false`, cargo silently ignores a test file that nothing declares.
+#[test]
+fn every_test_file_is_declared() {
+    let metadata = MetadataCommand::new().manifest_path(root().join("Cargo.toml")).no_deps().exec().unwrap();
+    let targets = metadata.packages.iter().flat_map(|package| &package.targets);
+    let targets: BTreeSet<&Path> = targets.map(|target| target.src_path.as_std_path()).collect();
+    let sources: BTreeMap<PathBuf, String> = sources().into_iter().collect();
+    let is_declared = |path: &Path| {
+        let module = if path.ends_with("mod.rs") { path.with_file_name("") } else { path.with_extension("") };
+        let declaration = format!("mod {};", module.file_name().unwrap().to_string_lossy());
+        let folder = module.parent().unwrap();
+        let mut parents = vec![folder.join("mod.rs"), folder.with_extension("rs")];
+        let roots = targets.iter().filter_map(|target| target.strip_prefix(root()).ok());
+        parents.extend(roots.filter(|target| target.parent() == Some(folder)).map(Path::to_owned));
+        let mut lines = parents.iter().filter_map(|parent| sources.get(parent)).flat_map(|text| text.lines());
+        lines.any(|line| !line.trim_start().starts_with("//") && line.ends_with(&declaration))
+    };
+    // The SDK tests are projects of their own.
+    let undeclared: Vec<_> = sources
+        .keys()
+        .filter(|path| path.iter().nth(1).is_some_and(|part| part == "tests"))
+        .filter(|path| !path.starts_with("store/tests/sdks"))
+        .filter(|path| !targets.contains(root().join(path).as_path()) && !is_declared(path))
+        .collect();
+    assert!(undeclared.is_empty(), "these files need a `mod` line, or they never run: {undeclared:?}");
 }
 
 #[test]

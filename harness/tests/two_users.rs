@@ -2,9 +2,6 @@
 //! neither make the other's growler touch anything, nor stop it.
 //!
 //! Needs root, to be two others: elsewhere it says so and passes.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
-mod support;
 
 use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
@@ -14,8 +11,9 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
-use support::{SHORT, code, stderr, stdout};
 use tempfile::TempDir;
+
+use crate::support::{SHORT, code, stderr, stdout};
 
 /// The one who runs growler. Neither needs an account.
 const ONE: u32 = 60_001;
@@ -48,7 +46,10 @@ impl Machine {
         chown(&precious, Some(ONE), Some(ONE)).unwrap();
         chown(machine.at("home"), Some(ONE), Some(ONE)).unwrap();
         // Where it was built, others may not look.
-        fs::copy(env!("CARGO_BIN_EXE_growler"), machine.at("growler")).unwrap();
+        // `cp` writes the copy: if this process did, another test's child could inherit the open file (ETXTBSY).
+        let copied =
+            Command::new("cp").arg(env!("CARGO_BIN_EXE_growler")).arg(machine.at("growler")).status();
+        assert!(copied.unwrap().success());
         mode(&machine.at("growler"), 0o755);
         let can_run = machine.as_user(ONE, &machine.at("growler")).arg("--version").output();
         if !can_run.is_ok_and(|output| output.status.success()) {

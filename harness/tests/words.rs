@@ -1,16 +1,12 @@
 //! What growler says: nobody else can put a line among its own, no password gets into it, and it says no more than was
 //! asked for.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
-mod support;
-
 use std::io::Write;
 use std::sync::Arc;
 
-use support::hostile::{Habit, Hostile, Since};
-use support::wire::{self, Lie};
-use support::{code, growler, latest, run, stderr, stdout};
+use crate::support::hostile::{Habit, Hostile, Since};
+use crate::support::wire::{self, Lie};
+use crate::support::{code, growler, latest, run, stderr, stdout};
 
 /// Its keys and values wipe the screen, set the window's title, and pretend to be a verdict.
 const ANSI_KEY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cases/ansi-key.jsonl");

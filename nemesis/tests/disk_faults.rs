@@ -1,19 +1,15 @@
 //! Disk faults on a fake cluster: their plans, their evidence, how they overlap, and which failures of a node they excuse.
 
-#![allow(clippy::unwrap_used, reason = "tests, and helpers of tests")]
-
-#[allow(dead_code, reason = "shared with other tests")]
-mod fake;
-
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use fake::{Fake, clock};
 use growler_nemesis::cluster::{DiskEvent, ProcessState};
 use growler_nemesis::fault::{Evidence, Fault, build};
 use growler_nemesis::stage::Stage;
 use growler_nemesis::{Capabilities, Plan, PlanError, PlanRequest, PlannedFault};
 use serde_json::{Value, json};
+
+use crate::fake::{Fake, clock};
 
 fn planned(fault: &str, targets: &[&str], detail: Value) -> PlannedFault {
     let targets = targets.iter().map(|target| (*target).to_owned()).collect();

@@ -1,6 +1,5 @@
 //! The FUSE disks, through real mounts.
 #![cfg(target_os = "linux")]
-#![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};

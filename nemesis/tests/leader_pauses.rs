@@ -1,7 +1,5 @@
 //! Plans with more pauses of the leader.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
 use growler_nemesis::{Capabilities, Plan, PlanRequest, PlannedFault};
 
 fn request(seed: u64, seconds: u64, roles: bool) -> PlanRequest {

@@ -1,13 +1,8 @@
 //! Plans carried out on a cluster that is only an account of what was done to it.
 
-#![allow(clippy::unwrap_used, reason = "tests, and helpers of tests")]
-
-mod fake;
-
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use fake::{Fake, clock};
 use growler_nemesis::cluster::{Cluster as _, ClusterError, NemesisEvent, ProcessState};
 use growler_nemesis::plan::{Condition, Outcome, Plan, PlannedFault};
 use growler_nemesis::planner::{Capabilities, PlanRequest};
@@ -16,6 +11,8 @@ use growler_nemesis::run::{Nemesis, NemesisReport};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::sync::watch;
+
+use crate::fake::{Fake, clock};
 
 const MS: u64 = 1_000_000;
 const SOON: Duration = Duration::from_secs(20);

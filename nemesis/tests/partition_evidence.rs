@@ -1,7 +1,5 @@
 //! Held connects as evidence of a partition, with real proxies.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use std::sync::Arc;
 use std::time::Duration;
 

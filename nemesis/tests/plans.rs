@@ -1,7 +1,5 @@
 //! The rules that every random plan keeps, over many seeds, lengths and kinds.
 
-#![allow(clippy::unwrap_used, reason = "tests, and helpers of tests")]
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_nemesis::clock::MAX_DRIFT_PPM;

@@ -1,7 +1,7 @@
 //! Real processes. The nodes, and a harness that is killed, are this very test binary again: the ignored
 //! tests at the end.
 
-#![allow(clippy::unwrap_used, clippy::print_stdout, reason = "tests, and helpers of tests")]
+#![allow(clippy::print_stdout, reason = "tests, and helpers of tests")]
 
 use std::ffi::OsString;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -32,7 +32,9 @@ fn node(name: &str, folder: &Path) -> NodeCommand {
     NodeCommand {
         node: name.to_owned(),
         program: std::env::current_exe().unwrap(),
-        args: ["--exact", "helper_node_that_listens", "--ignored", "--nocapture"].map(OsString::from).into(),
+        args: ["--exact", "processes::helper_node_that_listens", "--ignored", "--nocapture"]
+            .map(OsString::from)
+            .into(),
         env: vec![("HELPER_ADDRESS".into(), ready.to_string().into())],
         log: folder.join(format!("{name}.log")),
         ready,
@@ -255,7 +257,7 @@ async fn proxies_follow_their_nodes_through_death_and_pause() {
 async fn nodes_die_with_a_harness_that_was_killed_even_if_stopped() {
     let folder = tempfile::tempdir().unwrap();
     let mut harness = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "helper_harness_that_is_killed", "--ignored", "--nocapture"])
+        .args(["--exact", "processes::helper_harness_that_is_killed", "--ignored", "--nocapture"])
         .env("HELPER_FOLDER", folder.path())
         .stdout(Stdio::null())
         .spawn()
@@ -279,7 +281,7 @@ async fn nodes_die_with_a_harness_that_was_killed_even_if_stopped() {
 fn nobody_is_taken_for_dead_because_no_file_can_be_opened() {
     let folder = tempfile::tempdir().unwrap();
     let harness = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "helper_harness_without_descriptors", "--ignored", "--nocapture"])
+        .args(["--exact", "processes::helper_harness_without_descriptors", "--ignored", "--nocapture"])
         .env("HELPER_FOLDER", folder.path())
         .output()
         .unwrap();

@@ -1,19 +1,18 @@
 //! The proxies as a network (the conformance suite), and what is theirs alone: following their nodes.
 
-mod conformance;
-
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use conformance::{
-    Rig, connect, counts, cut, grudge, heal, hears, hears_end, hears_nothing, hears_reset, says, soon,
-};
 use growler_nemesis::cluster::{CLIENTS, Flaw, Network};
 use growler_nemesis::network::{Link, ProxyNetwork};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
+
+use crate::conformance::{
+    Rig, connect, counts, cut, grudge, heal, hears, hears_end, hears_nothing, hears_reset, says, soon,
+};
 
 struct Proxied {
     network: ProxyNetwork,
@@ -54,7 +53,7 @@ async fn proxied() -> Proxied {
     Proxied { network, listeners }
 }
 
-conformance! { proxied() }
+crate::conformance! { proxied() }
 
 async fn refused(address: SocketAddr) {
     let error = soon("a refusal", TcpStream::connect(address)).await.expect_err("nothing listens");

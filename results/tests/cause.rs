@@ -1,8 +1,4 @@
 //! The section "At that moment": faults, leaders and log lines around a finding, also from damaged files.
-#![allow(clippy::unwrap_used)]
-
-#[allow(dead_code, reason = "shared with other tests")]
-mod support;
 
 use std::fs;
 use std::os::unix::fs::{FileExt, symlink};
@@ -12,6 +8,8 @@ use growler_results::verdict::{Crash, Judgement, RecoveryMiss, RunEnd};
 use growler_results::{Results, RunFolder, TestFile, report};
 use serde_json::json;
 use tempfile::TempDir;
+
+use crate::support;
 
 const MS: u64 = 1_000_000;
 

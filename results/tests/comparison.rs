@@ -1,5 +1,4 @@
 //! Comparisons of synthetic suites: the rules, and the rates of false and missed alarms in a seeded simulation.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::path::Path;
 

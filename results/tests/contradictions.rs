@@ -1,5 +1,4 @@
 //! The graph of transactions and the picture of operations mark what the real checkers found.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::path::Path;
 

@@ -1,5 +1,4 @@
 //! Histories written for other tools: what is kept, what comes back, what Knossos is told.
-#![allow(clippy::unwrap_used)]
 
 use std::path::Path;
 

@@ -1,5 +1,4 @@
 //! Files as people have them: with a mark before the text, in one array, in a folder of Jepsen's, packed by others.
-#![allow(clippy::unwrap_used)]
 
 use std::fs;
 use std::path::Path;

@@ -1,17 +1,14 @@
 //! Histories of other tools: every feature of their syntax, the line of every mistake, and garbage.
-#![allow(clippy::unwrap_used)]
-
-#[path = "support/log.rs"]
-mod log;
 
 use std::path::Path;
 
 use growler_checker::history::{Event, EventType, Key, Number, Process};
 use growler_results::formats::{Format, read, read_from};
 use growler_results::history::ReadHistory;
-use log::LOG;
 use proptest::prelude::*;
 use serde_json::{Value, json};
+
+use crate::support::log::LOG;
 
 fn parse(format: Format, text: &str) -> Result<ReadHistory, String> {
     read_from(text.as_bytes(), Path::new("h.edn"), format).map_err(|e| e.to_string())

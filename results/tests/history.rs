@@ -1,5 +1,4 @@
 //! Histories on disk: nothing recorded is lost, every file is a prefix, bad lines are named.
-#![allow(clippy::unwrap_used)]
 
 use std::fs;
 use std::io::Write;
@@ -130,7 +129,7 @@ fn kill_9_leaves_a_readable_prefix() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("history.jsonl");
     let mut child = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "record_until_killed"])
+        .args(["--exact", "history::record_until_killed"])
         .env("GROWLER_TEST_RECORD_UNTIL_KILLED", &path)
         .spawn()
         .unwrap();

@@ -1,16 +1,13 @@
 //! Nothing that is in another tool's file is left out of what is judged: it is read, or the file is refused.
-#![allow(clippy::unwrap_used)]
-
-#[path = "support/log.rs"]
-mod log;
 
 use std::path::Path;
 
 use growler_checker::history::{Event, Process};
 use growler_results::formats::{Format, read_from};
 use growler_results::history::ReadHistory;
-use log::LOG;
 use serde_json::json;
+
+use crate::support::log::LOG;
 
 fn parse(format: Format, text: &str) -> Result<ReadHistory, String> {
     read_from(text.as_bytes(), Path::new("h.edn"), format).map_err(|e| e.to_string())

@@ -1,5 +1,4 @@
 //! Long histories are parsed on several processors: that must show in nothing but the time.
-#![allow(clippy::unwrap_used)]
 
 use std::fs;
 use std::io::Write;

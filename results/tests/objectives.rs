@@ -1,5 +1,4 @@
 //! Figures agree with a naive computation, and objectives decide only what a run can show.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use growler_checker::anomaly::admits;
 use growler_checker::history::{Event, EventType, Number, Process, pair};

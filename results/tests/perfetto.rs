@@ -1,8 +1,4 @@
 //! Traces for Perfetto: every operation appears once, at its time, and no two slices of a thread overlap.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
-#[allow(dead_code, reason = "shared with the tests of reports")]
-mod support;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,6 +8,8 @@ use growler_results::formats::{Annotations, ExportOptions, Format, export_annota
 use growler_results::read_history;
 use proptest::prelude::*;
 use serde_json::{Value, json};
+
+use crate::support;
 
 #[derive(Debug)]
 struct Slice {

@@ -1,5 +1,4 @@
 //! The diagrams of counters, balances and elements, on findings of the real checks and on valid simulated histories.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -1,13 +1,8 @@
 //! What is made of a run for people and for CI: complete, escaped, and the same bytes every time.
-#![allow(clippy::unwrap_used)]
 
-#[path = "report/copies.rs"]
 mod copies;
-#[path = "report/eventual.rs"]
 mod eventual;
-#[path = "report/groups.rs"]
 mod groups;
-mod support;
 
 use std::fs;
 use std::path::Path;
@@ -18,6 +13,8 @@ use growler_checker::verdict::Anomaly;
 use growler_results::plan::PlanFile;
 use growler_results::{Results, RunFolder, TestFile, junit, report, summary};
 use serde_json::{Value, json};
+
+use crate::support;
 
 fn built(run: &RunFolder) -> String {
     fs::read_to_string(report::build(run).unwrap()).unwrap()
@@ -366,7 +363,7 @@ fn what_proves_a_violation_is_whole() {
     assert!(fs::read_to_string(run.summary_md()).unwrap().contains("account-39"));
 }
 
-/// Builds pages to look at: `GROWLER_LOOK=folder cargo test -p growler-results --test report -- --ignored`.
+/// Builds pages to look at: `GROWLER_LOOK=folder cargo test -p growler-results --test results report:: -- --ignored`.
 #[test]
 #[ignore = "writes pages for people to look at"]
 fn pages_to_look_at() {

@@ -1,5 +1,4 @@
 //! The listing of past runs, and its index page.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::ffi::OsStr;
 use std::fs;

@@ -1,5 +1,4 @@
 //! How a history is spelled does not change its verdict, and an operation that is not understood is an error with its line.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

@@ -1,5 +1,4 @@
 //! What is made of a suite for people and for CI: complete, escaped, linked, and the same bytes every time.
-#![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
 

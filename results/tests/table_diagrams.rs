@@ -1,5 +1,4 @@
 //! The diagrams of pages, streams and indexes, drawn from what the real checks find in small histories.
-#![allow(clippy::unwrap_used)]
 
 use std::fs;
 

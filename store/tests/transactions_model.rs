@@ -7,8 +7,6 @@
 //! Left out are replication (an entry of a partition's log is one step, and never lost), tokens, tables that come and go, and
 //! transactions within one partition, which are one step.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
-
 use std::collections::{BTreeSet, HashMap};
 
 /// The two transactions, or the two partitions.

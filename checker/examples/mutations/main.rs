@@ -129,8 +129,14 @@ struct Copy {
     patience: [Duration; 2],
 }
 
-/// The test of isolation.
-const ISOLATION: &str = "isolation";
+/// The binary of the checker's tests.
+const TESTS: &str = "checker";
+
+/// The filter that selects the tests of isolation.
+const ISOLATION: &str = "isolation::";
+
+/// The one file outside the checker that its tests include.
+const SIMULATION: &str = "bench/src/simulation_replicas.rs";
 
 /// The comparisons, which are examples of the checker.
 const COMPARISONS: [&str; 2] = ["fuzz", "exhaustive"];
@@ -143,6 +149,8 @@ impl Copy {
         let copied = fs::remove_dir_all(at.join("checker"))
             .or_else(|error| if error.kind() == std::io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
             .and_then(|()| copy_folder(&from, &at.join("checker")))
+            .and_then(|()| fs::create_dir_all(at.join("bench/src")))
+            .and_then(|()| fs::copy(root.join(SIMULATION), at.join(SIMULATION)).map(drop))
             .and_then(|()| fs::copy(root.join("Cargo.lock"), at.join("Cargo.lock")).map(drop));
         copied.map_err(|error| format!("the checker cannot be copied to {}: {error}", at.display()))?;
         let manifest = fs::read_to_string(root.join("Cargo.toml")).map_err(|error| error.to_string())?;
@@ -158,7 +166,7 @@ impl Copy {
     fn measure(&mut self, notices: Notices, histories: u64) -> Result<(), String> {
         match notices {
             Notices::Oracle => COMPARISONS.iter().try_for_each(|command| self.build_example(command))?,
-            Notices::Isolation => self.build("test", &["--no-run", "--test", ISOLATION])?,
+            Notices::Isolation => self.build("test", &["--no-run", "--test", TESTS])?,
         }
         let begin = Instant::now();
         if let Some(caught) = self.compare(notices, histories, 1)? {
@@ -199,9 +207,9 @@ impl Copy {
 
     /// Runs the test of isolation; which part of it failed, if one did.
     fn test(&self) -> Result<Option<String>, String> {
-        self.build("test", &["--no-run", "--test", ISOLATION])?;
+        self.build("test", &["--no-run", "--test", TESTS])?;
         let mut cargo = self.cargo("test");
-        cargo.args(["--test", ISOLATION]);
+        cargo.args(["--test", TESTS, ISOLATION]);
         let output = run(&cargo, self.patience[Notices::Isolation as usize])?;
         if output.status.success() {
             return Ok(None);

@@ -12,7 +12,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::support::{assert_cause, assert_not_hidden, evaluated};
+use crate::causes::support::{assert_cause, assert_not_hidden, evaluated};
 
 /// A cause by its name, the number of its key, and whether it comes at the end of the run.
 type Planted = (&'static str, usize, bool);

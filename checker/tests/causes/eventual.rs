@@ -9,7 +9,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::support::{assert_cause, assert_not_hidden, evaluated_with};
+use crate::causes::support::{assert_cause, assert_not_hidden, evaluated_with};
 
 const STEPS: u64 = 12;
 const PHANTOM: u64 = 999;
@@ -232,7 +232,7 @@ fn all_lost_elements_are_counted_although_ten_are_listed() {
 fn a_missed_write_of_ones_own_has_one_name_under_causal_consistency() {
     let missed = HistoryBuilder::new().write(0, 1).write(0, 2).read(0, 1).read(0, 1);
     let events = missed.read(0, 2).edit(|event| event.via = Some("final".into())).events();
-    let evaluation = crate::support::evaluated("register", "causal", &events);
+    let evaluation = crate::causes::support::evaluated("register", "causal", &events);
     let found: Vec<_> =
         evaluation.findings().map(|one| (one.check.as_str(), one.name(), one.count)).collect();
     let name = "read-your-writes-violated";

@@ -7,7 +7,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::support::{assert_cause, assert_not_hidden, evaluated, evaluated_with};
+use crate::causes::support::{assert_cause, assert_not_hidden, evaluated, evaluated_with};
 
 const STALE: &str = "stale-read";
 const LOST: &str = "lost-write";

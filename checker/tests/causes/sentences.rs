@@ -4,7 +4,7 @@ use growler_checker::default_promise;
 use growler_checker::history::HistoryBuilder;
 use serde_json::{Value, json};
 
-use crate::support::evaluated;
+use crate::causes::support::evaluated;
 
 /// Asserts that the explanations, without their times, contain this text.
 fn assert_says(model: &str, history: HistoryBuilder, expected: &str) {

@@ -11,7 +11,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::support::{assert_cause, assert_not_hidden, evaluated, evaluated_with};
+use crate::causes::support::{assert_cause, assert_not_hidden, evaluated, evaluated_with};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Model {

@@ -8,7 +8,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::causes::{evaluated, expect, get, index_read, op, put, with, with_call};
+use crate::dynamodb::causes::{evaluated, expect, get, index_read, op, put, with, with_call};
 
 /// An item of the composite layout in DynamoDB's JSON, with the value 4.
 fn composite(sk: &str) -> Value {

@@ -12,11 +12,11 @@ use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
-use crate::reading::keys;
-use crate::rules::{self, Ending, ending};
-use crate::rules_of_siblings::{Counts, siblings};
-use crate::simulated::{Flaws, Plan, history};
-use crate::undressed::undress;
+use crate::eventual::reading::keys;
+use crate::eventual::rules::{self, Ending, ending};
+use crate::eventual::rules_of_siblings::{Counts, siblings};
+use crate::eventual::simulated::{Flaws, Plan, history};
+use crate::eventual::undressed::undress;
 
 const SETTLE: Duration = Duration::from_secs(1);
 
@@ -154,7 +154,7 @@ fn vary_final_reads(rng: &mut ChaCha8Rng, events: &mut [Event]) {
 #[test]
 fn an_honest_store_raises_no_alarm() {
     let mut undecided = 0;
-    for seed in 0..3_000 * crate::times() {
+    for seed in 0..3_000 * crate::eventual::times() {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let plan = plan(&mut rng, Flaws::default());
         let mut events = history(&mut rng, plan);
@@ -171,13 +171,13 @@ fn an_honest_store_raises_no_alarm() {
             undecided += u64::from(result.valid == Validity::Unknown);
         }
     }
-    assert!(undecided > 50 && undecided < 4_500 * crate::times(), "{undecided}");
+    assert!(undecided > 50 && undecided < 4_500 * crate::eventual::times(), "{undecided}");
 }
 
 #[test]
 fn the_checks_say_what_the_rules_say_of_a_store_that_misbehaves() {
     let mut seen = Counts::new();
-    for seed in 0..4_000 * crate::times() {
+    for seed in 0..4_000 * crate::eventual::times() {
         let mut rng = ChaCha8Rng::seed_from_u64(1_000_000 + seed);
         let mut flaw = || if rng.random_bool(0.25) { 0.3 } else { 0.0 };
         let flaws = Flaws {

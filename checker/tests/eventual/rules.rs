@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use growler_checker::history::Rules;
 use serde_json::Value;
 
-use crate::reading::{Clock, Dot, NEVER, Op, Out, Stamp, covers};
+use crate::eventual::reading::{Clock, Dot, NEVER, Op, Out, Stamp, covers};
 
 /// What is there in the end.
 pub(crate) struct End<'o> {

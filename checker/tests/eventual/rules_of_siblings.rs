@@ -1,9 +1,9 @@
-//! The rules of the check of siblings, as those of [`crate::rules`].
+//! The rules of the check of siblings, as those of [`crate::eventual::rules`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::reading::{Dot, Op, Out, covers};
-use crate::rules::{End, writer};
+use crate::eventual::reading::{Dot, Op, Out, covers};
+use crate::eventual::rules::{End, writer};
 
 pub(crate) type Counts = BTreeMap<&'static str, u64>;
 

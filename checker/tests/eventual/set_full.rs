@@ -11,7 +11,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{Rng, RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::reading::{Op, Out, keys};
+use crate::eventual::reading::{Op, Out, keys};
 
 /// What Jepsen's checker tracks of an element: (position, time) of each.
 #[derive(Default, Clone, Debug)]
@@ -146,7 +146,7 @@ fn count(result: &CheckResult, name: &str) -> u64 {
 #[test]
 fn says_what_jepsen_says() {
     let mut seen = [0_u64; 4];
-    for seed in 0..8_000 * crate::times() {
+    for seed in 0..8_000 * crate::eventual::times() {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let events = random(&mut rng);
         let expected = keys(&events).values().next().map(|ops| jepsen(ops)).unwrap_or_default();

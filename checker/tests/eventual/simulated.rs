@@ -7,7 +7,7 @@ use rand::RngExt;
 use rand::rngs::ChaCha8Rng;
 use serde_json::{Value, json};
 
-use crate::state::{Clock, State, Version, join, merged, shown};
+use crate::eventual::state::{Clock, State, Version, join, merged, shown};
 
 /// How often each fault of the store happens where it could.
 #[derive(Debug, Clone, Copy, Default)]

@@ -1,6 +1,6 @@
 //! The verifier of certificates agrees with the brute-force oracle, on right certificates and on wrong ones.
 //!
-//! `CERTIFICATES_TIMES=100 cargo test --release -p growler-checker --test items certificates` is the long run.
+//! `CERTIFICATES_TIMES=100 cargo test --release -p growler-checker --test checker items::certificates::` is the long run.
 
 use crate::oracle::history::{Answer, Call, Op, Value, events};
 use crate::oracle::orders::{as_recorded, fault_of_certificate, linearizable, weakened};

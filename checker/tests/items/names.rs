@@ -5,7 +5,7 @@
 //! only. The statements below share no code with the checker. Where one speaks of what is possible, the oracle
 //! tries every order.
 //!
-//! `NAMES_TIMES=100 cargo test --release -p growler-checker --test items names` is the long run.
+//! `NAMES_TIMES=100 cargo test --release -p growler-checker --test checker items::names::` is the long run.
 
 use std::collections::BTreeMap;
 use std::iter::successors;

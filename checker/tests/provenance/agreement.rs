@@ -15,7 +15,7 @@ use super::statement::{Found, provenance};
 
 /// Histories of each model and promise.
 fn histories() -> u64 {
-    200 * crate::times()
+    200 * crate::provenance::times()
 }
 
 fn show(events: &[Event]) -> String {

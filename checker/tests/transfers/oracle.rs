@@ -9,7 +9,7 @@ use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
-use crate::simulation::{INITIAL, Simulation};
+use crate::transfers::simulation::{INITIAL, Simulation};
 
 fn times() -> usize {
     std::env::var("BANK_TIMES").map_or(1, |times| times.parse().expect("a number"))

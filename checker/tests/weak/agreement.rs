@@ -12,12 +12,12 @@ use growler_checker::verdict::{Anomaly, Budget, Check, CheckResult, Validity};
 use serde_json::Value;
 
 use super::rules;
-use super::simulation::{Replicas, Versions};
 use super::statement::Statement;
+use crate::simulation::{Replicas, Versions};
 
 /// Histories of each sort.
 fn histories() -> u64 {
-    400 * crate::times()
+    400 * crate::weak::times()
 }
 
 fn plans() -> Vec<(Replicas, Rules)> {

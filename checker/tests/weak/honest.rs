@@ -10,10 +10,10 @@ use growler_checker::history::Event;
 use growler_checker::history::Rules;
 use growler_checker::verdict::{Budget, Check, Validity};
 
-use super::simulation::{Replicas, Versions};
+use crate::simulation::{Replicas, Versions};
 
 fn histories() -> u64 {
-    200 * crate::times()
+    200 * crate::weak::times()
 }
 
 fn pass(checks: &[&dyn Check], events: &[Event], name: &str) {

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::fixture::{path, releases};
+use crate::releases::fixture::{path, releases};
 use crate::support::{json, run, stderr};
 
 fn strings(array: &Value) -> impl Iterator<Item = &str> {

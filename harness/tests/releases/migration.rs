@@ -9,8 +9,8 @@ use growler_store::engine::{Direction, Engine, EngineOptions, GroupRows, KeyRang
 use growler_store::migration::migrate;
 use growler_store::world::{Crash, Disk, InlineSpawn, OpenMode, SimDisk};
 
-use crate::data::read_back;
-use crate::fixture::{names_in, unpack};
+use crate::releases::data::read_back;
+use crate::releases::fixture::{names_in, unpack};
 use crate::support::store::free_ports;
 use crate::support::{Running, code};
 

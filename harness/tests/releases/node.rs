@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use crate::fixture::{names_in, unpack};
+use crate::releases::fixture::{names_in, unpack};
 use crate::support::store::free_ports;
 use crate::support::{Running, code, growler, stderr};
 

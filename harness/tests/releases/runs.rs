@@ -7,7 +7,7 @@ use growler_checker::anomaly::{admits, find};
 use growler_results::Results;
 use serde_json::Value;
 
-use crate::fixture::{names_in, releases, unpack};
+use crate::releases::fixture::{names_in, releases, unpack};
 use crate::support::{code, json, run, stderr, stdout};
 
 /// Calls `test` with the label, directory and recorded results of every run.

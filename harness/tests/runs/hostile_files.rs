@@ -5,7 +5,6 @@
 //! the test fails. Growler may not flood the terminal with what is in the file either. The files are made here; most
 //! of them would take gigabytes if they were read as they are.
 
-#[path = "../support/hostile_files.rs"]
 mod files;
 
 use std::fs;

@@ -1,7 +1,7 @@
 //! The JSON Schemas in docs/schemas say what runs write: no field more, none less.
 //!
 //! Those of whole files are derived from the types that are written. So a field that is new, gone or changed makes the
-//! first test red until the schemas are written again (`WRITE_SCHEMAS=1 cargo test -p growler --test runs schemas`), and the
+//! first test red until the schemas are written again (`WRITE_SCHEMAS=1 cargo test -p growler --test harness runs::schemas::`), and the
 //! change shows in their diff. That of a history's lines is written by hand, as its reader and writer are.
 
 use std::collections::BTreeSet;
@@ -130,7 +130,7 @@ fn schemas_are_those_of_the_types_that_are_written() {
         assert!(
             written == schema,
             "docs/schemas/{name}.schema.json is not what is written: run WRITE_SCHEMAS=1 cargo test -p growler --test \
-             schemas, look at the diff, and see docs/contract.md#versions"
+             harness runs::schemas::, look at the diff, and see docs/contract.md#versions"
         );
     }
 }

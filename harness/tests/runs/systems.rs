@@ -7,7 +7,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::namespaces::{is_skipped, skip};
+use crate::runs::namespaces::{is_skipped, skip};
 use crate::support::{self, growler, latest, stderr, stdout};
 
 /// Isolates n3 from its peers, and returns the verdict and the anomalies' types.

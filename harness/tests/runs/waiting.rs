@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::process::{Command, Output};
 
-use crate::clean::answering;
+use crate::runs::clean::answering;
 use crate::support::store::Store;
 use crate::support::{code, latest, run, stderr, stdout};
 

@@ -2,6 +2,8 @@
 //!
 //! Everything follows from a small generator of its own, so that the same run comes out everywhere.
 
+pub(crate) mod log;
+
 use std::path::Path;
 
 use growler_checker::history::{Event, EventType, Number, Process, pair};

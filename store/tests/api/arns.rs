@@ -3,7 +3,7 @@
 use growler_store::api::MemoryBackend;
 use serde_json::{Value, json};
 
-use crate::server::{create, item, key, start, with_table};
+use crate::api::server::{create, item, key, start, with_table};
 
 const ARN: &str = "arn:aws:dynamodb:us-east-1:123456789012:table/tab";
 

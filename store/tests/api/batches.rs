@@ -8,7 +8,7 @@ use growler_store::mutation::Mutation;
 use http::StatusCode;
 use serde_json::{Value, json};
 
-use crate::server::{create, item, key, start, validation, with_table};
+use crate::api::server::{create, item, key, start, validation, with_table};
 
 #[allow(clippy::needless_pass_by_value, reason = "calls read better so")]
 fn put(item: Value) -> Value {

@@ -8,7 +8,7 @@ use http::StatusCode;
 use http::header::CONTENT_ENCODING;
 use serde_json::json;
 
-use crate::server::{Answer, Server, item, key, request, send, with_table};
+use crate::api::server::{Answer, Server, item, key, request, send, with_table};
 
 async fn put(server: &Server, encoding: &str, body: Vec<u8>) -> Answer {
     let mut request = request("PutItem", body);

@@ -8,7 +8,7 @@ use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::server::{Server, create, item, start_within};
+use crate::api::server::{Server, create, item, start_within};
 
 /// Longer than anything should take on any machine.
 const LONG: Duration = Duration::from_secs(60);

@@ -3,7 +3,7 @@
 use growler_store::api::MemoryBackend;
 use serde_json::{Value, json};
 
-use crate::server::{Server, start};
+use crate::api::server::{Server, start};
 
 /// Attributes whose names start with `n` are numbers, and the others strings.
 fn definitions(names: &str) -> Value {

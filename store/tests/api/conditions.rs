@@ -8,7 +8,7 @@ use growler_store::item::json::Wire;
 use growler_store::item::{KeyValue, SortCondition};
 use proptest::prelude::*;
 
-use crate::samples::{parse_key_condition, placeholders, raw, schema, subject};
+use crate::api::samples::{parse_key_condition, placeholders, raw, schema, subject};
 
 fn holds(source: &str) -> bool {
     parse_condition("ConditionExpression", source, &mut placeholders()).unwrap().holds(&subject())

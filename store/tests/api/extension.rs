@@ -14,7 +14,7 @@ use http::StatusCode;
 use parking_lot::Mutex;
 use serde_json::json;
 
-use crate::server::{Answer, Server, create, item, key, start, with_table};
+use crate::api::server::{Answer, Server, create, item, key, start, with_table};
 
 /// A backend that notes what it is asked, and answers with versions made up for it.
 #[derive(Default)]

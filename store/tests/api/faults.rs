@@ -11,7 +11,7 @@ use hyper_util::rt::TokioIo;
 use serde_json::json;
 use tokio::net::TcpStream;
 
-use crate::server::{call, create, item, key, start, with_table};
+use crate::api::server::{call, create, item, key, start, with_table};
 
 /// A backend with a table whose every read and write fails in one way.
 struct Failing {

@@ -3,7 +3,7 @@
 use growler_store::api::MemoryBackend;
 use serde_json::{Value, json};
 
-use crate::server::{Server, start, validation};
+use crate::api::server::{Server, start, validation};
 
 /// Table `idx`: keys `pk` (S) and `sk` (N); local index `near` by `l` (S), showing `x`; global indexes `far` by `g` (S) and
 /// `n` (N), showing everything, and `flat` by `g` alone, showing the keys.

@@ -3,7 +3,7 @@
 use growler_store::api::MemoryBackend;
 use serde_json::{Value, json};
 
-use crate::server::{Server, create, key, start};
+use crate::api::server::{Server, create, key, start};
 
 /// Table `tab` with a global index by `g` and a local one by `l`.
 async fn indexed() -> Server {

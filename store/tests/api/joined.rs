@@ -3,7 +3,7 @@
 use growler_store::api::MemoryBackend;
 use serde_json::{Value, json};
 
-use crate::server::{Server, start};
+use crate::api::server::{Server, start};
 
 /// A table `tab` (`pk`, `sk`) with a local index by `l` and a global one by `g`, which shows keys alone.
 async fn indexed() -> Server {

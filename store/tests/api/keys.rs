@@ -7,7 +7,7 @@ use growler_store::item::key::{is_void, resume, segment_range};
 use growler_store::item::{KeyValue, PrimaryKey, SortCondition};
 use proptest::prelude::*;
 
-use crate::values::number;
+use crate::api::values::number;
 
 /// Short strings over bytes that are hard for encodings.
 fn hard_bytes() -> impl Strategy<Value = KeyValue> {

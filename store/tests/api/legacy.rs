@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::server::{Server, item, key, validation, with_table};
+use crate::api::server::{Server, item, key, validation, with_table};
 
 async fn with_items() -> Server {
     let server = with_table().await;

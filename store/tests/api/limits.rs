@@ -5,8 +5,8 @@ use growler_store::item::AttributeValue;
 use growler_store::item::nesting::MAX_LEVELS;
 use serde::de::DeserializeOwned;
 
-use crate::conditions::condition_error;
-use crate::samples::{item, placeholders, subject};
+use crate::api::conditions::condition_error;
+use crate::api::samples::{item, placeholders, subject};
 
 #[test]
 fn expressions_beyond_the_limits_are_refused_in_dynamodb_s_words() {

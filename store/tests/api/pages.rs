@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::server::{item, key, validation, with_table};
+use crate::api::server::{item, key, validation, with_table};
 
 #[tokio::test]
 async fn queries_page_in_order_both_ways() {

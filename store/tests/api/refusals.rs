@@ -4,7 +4,7 @@ use growler_store::api::MemoryBackend;
 use http::StatusCode;
 use serde_json::{Value, json};
 
-use crate::server::{call, create, key, start, validation, with_table};
+use crate::api::server::{call, create, key, start, validation, with_table};
 
 #[tokio::test]
 async fn tables_that_make_no_sense_or_need_more_than_there_is_are_refused() {

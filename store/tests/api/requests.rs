@@ -7,7 +7,7 @@ use http::{Method, Request, StatusCode};
 use http_body_util::Full;
 use serde_json::json;
 
-use crate::server::{call, create, item, key, send, start, with_table};
+use crate::api::server::{call, create, item, key, send, start, with_table};
 
 #[tokio::test]
 async fn answers_carry_dynamodb_s_headers_and_the_partition() {

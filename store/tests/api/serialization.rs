@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::server::{call, item, key, with_table};
+use crate::api::server::{call, item, key, with_table};
 
 const NO_CAST: &str = "class sun.reflect.generics.reflectiveObjects.ParameterizedTypeImpl cannot be cast to class java.lang.Class (sun.reflect.generics.reflectiveObjects.ParameterizedTypeImpl and java.lang.Class are in module java.base of loader 'bootstrap')";
 

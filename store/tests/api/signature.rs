@@ -4,7 +4,7 @@ use growler_store::api::MemoryBackend;
 use http::{Request, StatusCode};
 use http_body_util::Full;
 
-use crate::server::{Answer, send, start};
+use crate::api::server::{Answer, send, start};
 
 const SIGNED: &str = "AWS4-HMAC-SHA256 Credential=a, SignedHeaders=b, Signature=c";
 

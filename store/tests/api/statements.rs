@@ -5,7 +5,7 @@ use growler_store::partiql::{Change, Statement, parse_statement};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use crate::server::{Server, item, key, validation, with_table};
+use crate::api::server::{Server, item, key, validation, with_table};
 
 async fn run(server: &Server, statement: &str, parameters: Value) -> Value {
     let mut request = json!({"Statement": statement});

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::server::{Server, item, key, validation, with_table};
+use crate::api::server::{Server, item, key, validation, with_table};
 
 /// An operation of the API of streams.
 fn of_streams(operation: &str) -> String {

@@ -4,7 +4,7 @@ use growler_store::api::MemoryBackend;
 use http::StatusCode;
 use serde_json::{Value, json};
 
-use crate::server::{create, start, validation, with_table};
+use crate::api::server::{create, start, validation, with_table};
 
 #[tokio::test]
 async fn indexes_come_and_go_one_at_a_time() {

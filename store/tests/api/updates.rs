@@ -5,7 +5,7 @@ use growler_store::item::Item;
 use growler_store::item::json::Wire;
 use growler_store::mutation::{Action, Change, Mutation, MutationRefused, apply};
 
-use crate::samples::{item, placeholders, schema, subject};
+use crate::api::samples::{item, placeholders, schema, subject};
 
 fn updated(source: &str) -> Result<String, String> {
     let update = parse_update(source, &mut placeholders()).map_err(|error| error.to_string())?;

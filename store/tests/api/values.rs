@@ -5,7 +5,7 @@ use growler_store::item::size::item_size;
 use growler_store::item::{AttributeValue, Item, Number, NumberError};
 use proptest::prelude::*;
 
-use crate::samples::item;
+use crate::api::samples::item;
 
 pub(crate) fn number(text: &str) -> Number {
     text.parse().unwrap()

@@ -9,7 +9,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::cluster::regions::{Regions, Values, add, put, values};
+use crate::clusters::cluster::regions::{Regions, Values, add, put, values};
 
 const DAY_NS: i64 = 24 * 3600 * 1_000_000_000;
 

@@ -15,9 +15,9 @@ use growler_store::node::{Style, deployment};
 use growler_store::world::Clock;
 use serde_json::{Value, json};
 
-use crate::cluster::client::Client;
-use crate::cluster::leader::{LeaderCluster, defaults};
-use crate::cluster::{item, primary, things};
+use crate::clusters::cluster::client::Client;
+use crate::clusters::cluster::leader::{LeaderCluster, defaults};
+use crate::clusters::cluster::{item, primary, things};
 
 const ENFORCED: (&str, &str) = ("capacity", "table");
 const SHORT_BURST: (&str, &str) = ("burst-window", "2s");

@@ -17,8 +17,8 @@ use growler_store::quorum::options::Options as QuorumOptions;
 use growler_store::world::{Clock, Crash, SimDisk};
 use serde_json::{Value, json};
 
-use crate::cluster::client::Client;
-use crate::cluster::{Simulation, clients_of, leader, quorum};
+use crate::clusters::cluster::client::Client;
+use crate::clusters::cluster::{Simulation, clients_of, leader, quorum};
 
 const CELLS: &[(&str, &str)] = &[("a1", "a"), ("b1", "b")];
 static SECRET: LazyLock<Secret> = LazyLock::new(Secret::random);

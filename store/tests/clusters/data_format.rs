@@ -8,7 +8,7 @@ use growler_store::engine::{Direction, Engine, EngineOptions, GroupRows, KeyRang
 use growler_store::leader::options::Options;
 use growler_store::world::{Disk, InlineSpawn, OpenMode};
 
-use crate::cluster::leader::{LeaderCluster, defaults, put};
+use crate::clusters::cluster::leader::{LeaderCluster, defaults, put};
 
 #[tokio::test]
 async fn a_trailer_after_a_row_is_ignored_and_a_leftover_spool_is_deleted() {

@@ -8,7 +8,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::cluster::regions::{Regions, Values, add, keyed, put, replica_updates, values};
+use crate::clusters::cluster::regions::{Regions, Values, add, keyed, put, replica_updates, values};
 
 const ALL: [&str; 3] = ["a1", "b1", "c1"];
 

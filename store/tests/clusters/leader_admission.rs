@@ -4,9 +4,9 @@
 
 use std::time::Duration;
 
-use crate::cluster::client::Client;
-use crate::cluster::leader::{LeaderCluster, defaults, get, put};
-use crate::cluster::{item, primary};
+use crate::clusters::cluster::client::Client;
+use crate::clusters::cluster::leader::{LeaderCluster, defaults, get, put};
+use crate::clusters::cluster::{item, primary};
 use futures_util::future::join_all;
 use growler_store::api::backend::{Ask, BackendError, Consistency, ScanRange, Transacted, Transaction};
 use growler_store::bugs::{Bug, Bugs};

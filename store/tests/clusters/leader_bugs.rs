@@ -2,8 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
-use crate::cluster::leader::{LeaderCluster, defaults, delete, put};
-use crate::cluster::{item, primary};
+use crate::clusters::cluster::leader::{LeaderCluster, defaults, delete, put};
+use crate::clusters::cluster::{item, primary};
 use growler_store::api::backend::Ask;
 use growler_store::bugs::{Bug, Bugs};
 use growler_store::expression::{Condition, Path};

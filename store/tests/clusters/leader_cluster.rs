@@ -1,6 +1,6 @@
 //! What a cluster of the leader style keeps when nodes stop, come back and are cut off.
 
-use crate::cluster::leader::{LeaderCluster, defaults, delete, get, put};
+use crate::clusters::cluster::leader::{LeaderCluster, defaults, delete, get, put};
 use futures_util::future::join_all;
 use growler_store::api::backend::{BackendError, Consistency};
 use growler_store::leader::group::Role;

@@ -5,8 +5,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
-use crate::cluster::followed::{FOLLOWED, followed, followed_item};
-use crate::cluster::leader::{LeaderCluster, defaults};
+use crate::clusters::cluster::followed::{FOLLOWED, followed, followed_item};
+use crate::clusters::cluster::leader::{LeaderCluster, defaults};
 use growler_store::api::backend::Ask;
 use growler_store::item::AttributeValue;
 use growler_store::leader::options::Options;

@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use crate::cluster::followed::{FOLLOWED, followed, followed_item};
-use crate::cluster::leader::{LeaderCluster, defaults};
+use crate::clusters::cluster::followed::{FOLLOWED, followed, followed_item};
+use crate::clusters::cluster::leader::{LeaderCluster, defaults};
 use growler_store::admin::AdminRequest;
 use growler_store::api::backend::{Ask, Consistency};
 use growler_store::bugs::{Bug, Bugs};

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::cluster::client::Client;
-use crate::cluster::followed::{FOLLOWED, followed, followed_item, index};
-use crate::cluster::leader::{LeaderCluster, defaults};
+use crate::clusters::cluster::client::Client;
+use crate::clusters::cluster::followed::{FOLLOWED, followed, followed_item, index};
+use crate::clusters::cluster::leader::{LeaderCluster, defaults};
 use growler_store::api::backend::{Ask, Consistency};
 use growler_store::bugs::{Bug, Bugs};
 use growler_store::item::json::Wire;

@@ -4,9 +4,9 @@ use growler_store::item::{Extras, Item, Projected, TableSchema};
 use http::StatusCode;
 use serde_json::{Value, json};
 
-use crate::cluster::client::Client;
-use crate::cluster::followed::{FOLLOWED, followed, followed_item, index};
-use crate::cluster::leader::{LeaderCluster, defaults};
+use crate::clusters::cluster::client::Client;
+use crate::clusters::cluster::followed::{FOLLOWED, followed, followed_item, index};
+use crate::clusters::cluster::leader::{LeaderCluster, defaults};
 
 /// Repeats an idempotent request until it succeeds.
 async fn ok(cluster: &LeaderCluster, operation: &str, body: Value) -> Value {

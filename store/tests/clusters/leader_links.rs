@@ -5,7 +5,7 @@
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use crate::cluster::{LONG, Simulation};
+use crate::clusters::cluster::{LONG, Simulation};
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::future::join_all;

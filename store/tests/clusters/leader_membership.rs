@@ -14,7 +14,7 @@ use growler_store::leader::wire::partition_name;
 use growler_store::node::{Style, deployment};
 
 use self::load::Load;
-use crate::cluster::leader::{LeaderCluster, defaults, put};
+use crate::clusters::cluster::leader::{LeaderCluster, defaults, put};
 
 const NOTHING: [String; 0] = [];
 const SECOND: Duration = Duration::from_secs(1);

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use crate::cluster::leader::{LeaderCluster, by_lease, defaults, get, put};
+use crate::clusters::cluster::leader::{LeaderCluster, by_lease, defaults, get, put};
 use growler_store::api::backend::Consistency;
 use growler_store::bugs::{Bug, Bugs};
 use growler_store::leader::group::Role;

@@ -14,10 +14,10 @@ use growler_store::mutation::{Action, Mutation};
 use growler_store::node::{Style, deployment};
 use serde_json::json;
 
-use crate::cluster::client::Client;
-use crate::cluster::followed::{FOLLOWED, followed, followed_item, index};
-use crate::cluster::leader::{LeaderCluster, defaults, put};
-use crate::cluster::{item, primary, things, value_of};
+use crate::clusters::cluster::client::Client;
+use crate::clusters::cluster::followed::{FOLLOWED, followed, followed_item, index};
+use crate::clusters::cluster::leader::{LeaderCluster, defaults, put};
+use crate::clusters::cluster::{item, primary, things, value_of};
 
 const MS: Duration = Duration::from_millis(1);
 

@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use crate::cluster::leader::{LeaderCluster, defaults, delete, get, put};
-use crate::cluster::{item, primary, value_of};
+use crate::clusters::cluster::leader::{LeaderCluster, defaults, delete, get, put};
+use crate::clusters::cluster::{item, primary, value_of};
 use growler_store::api::backend::{BackendError, Consistency, Together, Transacted, Transaction};
 use growler_store::bugs::{Bug, Bugs};
 use growler_store::expression::{Condition, Path};
@@ -272,7 +272,7 @@ async fn a_table_that_goes_takes_its_holds_along() {
     let abandoned = Abandoned { id: 5, table: *table.keys().next().unwrap(), keys: keys.clone() };
     abandoned.take(&cluster, 4).await;
     cluster.node("n1").delete_table("things").await.unwrap();
-    cluster.create_table(crate::cluster::things()).await;
+    cluster.create_table(crate::clusters::cluster::things()).await;
     cluster.sleep(Duration::from_secs(5)).await;
     assert_eq!(
         read(&cluster, "n1", &keys).await,

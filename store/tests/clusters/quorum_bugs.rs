@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 
-use crate::cluster::quorum::{QuorumCluster, bare, delete, get, put, put_with};
-use crate::cluster::{LONG, item, primary, value_of};
+use crate::clusters::cluster::quorum::{QuorumCluster, bare, delete, get, put, put_with};
+use crate::clusters::cluster::{LONG, item, primary, value_of};
 use growler_store::api::backend::{Ask, BackendError};
 use growler_store::bugs::{Bug, Bugs};
 use growler_store::quorum::merkle::{LEAVES, leaf_of};

@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use crate::cluster::quorum::{QuorumCluster, bare, delete, get, put, put_with};
-use crate::cluster::{things, value_of};
+use crate::clusters::cluster::quorum::{QuorumCluster, bare, delete, get, put, put_with};
+use crate::clusters::cluster::{things, value_of};
 use futures_util::future::join_all;
 use growler_store::api::backend::{Ask, BackendError};
 use growler_store::quorum::options::{Options, Quorum};

@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::cluster::quorum::{QuorumCluster, bare, delete, get, get_with, put, put_with, write};
-use crate::cluster::{item, primary, value_of};
+use crate::clusters::cluster::quorum::{QuorumCluster, bare, delete, get, get_with, put, put_with, write};
+use crate::clusters::cluster::{item, primary, value_of};
 use growler_store::api::backend::{Ask, BackendError, Consistency, QueryRange, ScanRange};
 use growler_store::item::{
     AttributeValue, Billing, Extras, Item, KeyAttribute, KeyType, KeyValue, PrimaryKey, SortCondition,

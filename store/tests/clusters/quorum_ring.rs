@@ -18,7 +18,7 @@ use growler_store::world::Clock;
 use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 
-use crate::cluster::quorum::{QuorumCluster, bare, delete, get, put};
+use crate::clusters::cluster::quorum::{QuorumCluster, bare, delete, get, put};
 
 const SECOND: Duration = Duration::from_secs(1);
 

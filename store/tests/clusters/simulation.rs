@@ -10,10 +10,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::cluster::Cluster;
-use crate::cluster::client::Client;
-use crate::cluster::leader::{LeaderCluster, defaults};
-use crate::cluster::quorum::{QuorumCluster, bare};
+use crate::clusters::cluster::Cluster;
+use crate::clusters::cluster::client::Client;
+use crate::clusters::cluster::leader::{LeaderCluster, defaults};
+use crate::clusters::cluster::quorum::{QuorumCluster, bare};
 use growler_store::bugs::{Bug, Bugs};
 use growler_store::member::Member;
 use growler_store::quorum::options::{Options, Quorum};

@@ -8,7 +8,7 @@ use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 use serde_json::{Value, json};
 
-use crate::cluster::regions::{Regions, add, keyed, number, put, replica_updates, values};
+use crate::clusters::cluster::regions::{Regions, add, keyed, number, put, replica_updates, values};
 
 async fn strong() -> Regions {
     let regions = Regions::start(&["a", "b", "c"], 1).await;

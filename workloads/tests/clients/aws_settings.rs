@@ -14,7 +14,7 @@ use serde_json::json;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::support::{DEADLINE, Reply, Seen, Server, endpoint, factory};
+use crate::clients::support::{DEADLINE, Reply, Seen, Server, endpoint, factory};
 
 /// Issues `token-1`, `token-2`, …, each valid for `LIFETIME` seconds.
 const CLI: &str = r#"#!/bin/sh

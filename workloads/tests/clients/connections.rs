@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use crate::support::{DEADLINE, Reply, Server, endpoint, factory, try_factory};
+use crate::clients::support::{DEADLINE, Reply, Server, endpoint, factory, try_factory};
 use growler_workloads::dynamodb::request::{Expressions, PutItem};
 use growler_workloads::dynamodb::{Caps, Client, Outcome, Pairs, Text};
 use rustls::pki_types::PrivateKeyDer;
@@ -43,7 +43,7 @@ async fn a_connection_that_the_server_ends_politely_is_replaced_without_a_failur
 /// An answer that nobody asked for comes right behind another, and would fit the next request.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_answer_too_many_is_never_that_to_the_next_request() {
-    let two = crate::support::response(200, &[], b"{}").repeat(2);
+    let two = crate::clients::support::response(200, &[], b"{}").repeat(2);
     let server = Server::start(move |_| Reply::Stall(two.clone())).await;
     let client = server.client();
     for i in 0..100 {
@@ -58,7 +58,7 @@ async fn an_answer_too_many_is_never_that_to_the_next_request() {
 
 /// Closes connections behind a complete answer without saying so, or resets them, so that many requests meet
 /// a connection that is dead or dying.
-fn treacherous() -> impl Fn(&crate::support::Seen) -> Reply + Send + Sync {
+fn treacherous() -> impl Fn(&crate::clients::support::Seen) -> Reply + Send + Sync {
     let count = AtomicUsize::new(0);
     move |_| match count.fetch_add(1, Ordering::SeqCst) % 3 {
         0 => Reply::json(200, &json!({})),

@@ -5,9 +5,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::support::fake::{Gaps, dynamodb};
-use crate::support::versioned::versioned;
-use crate::support::{Reply, Server};
+use crate::clients::support::fake::{Gaps, dynamodb};
+use crate::clients::support::versioned::versioned;
+use crate::clients::support::{Reply, Server};
 use growler_checker::history::{Consistency, Event, EventType, Name, Number, Process};
 use growler_workloads::dynamodb::request::{Expressions, PutItem};
 use growler_workloads::dynamodb::{Ask, Client};
@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 const EVENTUAL: [&str; 5] = ["register", "session", "lww", "set", "cart"];
 
 fn shape() -> Shape {
-    crate::support::shape(Mode::Eventual, 3)
+    crate::clients::support::shape(Mode::Eventual, 3)
 }
 
 struct Bench {
@@ -31,7 +31,7 @@ struct Bench {
 impl Bench {
     async fn new(
         workload: &str,
-        script: impl Fn(&crate::support::Seen) -> Reply + Send + Sync + 'static,
+        script: impl Fn(&crate::clients::support::Seen) -> Reply + Send + Sync + 'static,
     ) -> Self {
         let server = Server::start(script).await;
         let client = server.client();

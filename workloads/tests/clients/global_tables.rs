@@ -16,7 +16,7 @@ use growler_workloads::tables::{Tables, Tracker};
 use growler_workloads::workload::{Invocation, Mode, Options, Workload};
 use serde_json::{Value, json};
 
-use crate::support::{DEADLINE, Reply, Seen, Server, endpoint, shape};
+use crate::clients::support::{DEADLINE, Reply, Seen, Server, endpoint, shape};
 
 const REGIONS: [&str; 3] = ["us-east-1", "us-west-2", "eu-west-1"];
 

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use crate::support::{DEADLINE, Reply, Seen, Server, endpoint, factory};
+use crate::clients::support::{DEADLINE, Reply, Seen, Server, endpoint, factory};
 use growler_workloads::dynamodb::mishaps::{Mishap, Rule};
 use growler_workloads::dynamodb::request::{Expressions, GetItem, PutItem, TransactWriteItems};
 use growler_workloads::dynamodb::{Client, ClientFactory, Outcome, Pairs, Text};

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::support::{DEADLINE, Reply, Server, client, endpoint, try_factory};
+use crate::clients::support::{DEADLINE, Reply, Server, client, endpoint, try_factory};
 use growler_workloads::dynamodb::outcome::{Class, TABLE};
 use growler_workloads::dynamodb::request::{Expressions, GetItem, PutItem, RequestKind};
 use growler_workloads::dynamodb::{Ask, Caps, Client, Failure, Outcome, Pairs, Request, Text};
@@ -134,7 +134,7 @@ async fn a_swallowed_request_is_unknown_after_the_deadline() {
 
 #[tokio::test]
 async fn a_body_that_stalls_is_unknown_after_the_deadline() {
-    let mut stalled = crate::support::response(200, &[], b"{}      ");
+    let mut stalled = crate::clients::support::response(200, &[], b"{}      ");
     stalled.truncate(stalled.len() - 4);
     let server = Server::start(move |_| Reply::Stall(stalled.clone())).await;
     expect(&client(&server.url(), SHORT), Class::Info, "timeout").await;
@@ -142,10 +142,10 @@ async fn a_body_that_stalls_is_unknown_after_the_deadline() {
 
 #[tokio::test]
 async fn a_truncated_body_is_unknown_even_when_its_beginning_is_json() {
-    let mut bytes = crate::support::response(200, &[], b"{}   ");
+    let mut bytes = crate::clients::support::response(200, &[], b"{}   ");
     bytes.truncate(bytes.len() - 3);
     expect_reply(Reply::Raw(bytes), Class::Info, "truncated-answer").await;
-    let mut error = crate::support::response(
+    let mut error = crate::clients::support::response(
         400,
         &[],
         &json!({"__type": "ValidationException"}).to_string().into_bytes(),
@@ -156,7 +156,7 @@ async fn a_truncated_body_is_unknown_even_when_its_beginning_is_json() {
 
 #[tokio::test]
 async fn a_body_without_end_is_given_up_long_before_the_deadline() {
-    let long = crate::support::response(200, &[], &vec![b' '; (2 << 20) + 1]);
+    let long = crate::clients::support::response(200, &[], &vec![b' '; (2 << 20) + 1]);
     expect_reply(Reply::Stall(long), Class::Info, "oversized-answer").await;
     let mut chunks = b"HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n".to_vec();
     chunks.extend(b"10\r\n                \r\n".repeat((2 << 16) + 1));

@@ -2,8 +2,8 @@
 
 #![allow(missing_docs, clippy::unwrap_used, reason = "a test")]
 
-use crate::support::fake::{Gaps, dynamodb};
-use crate::support::{Probed, Reply, Seen, Server};
+use crate::clients::support::fake::{Gaps, dynamodb};
+use crate::clients::support::{Probed, Reply, Seen, Server};
 use growler_checker::history::EventType;
 use growler_workloads::create;
 use growler_workloads::generator::invocation;
@@ -16,7 +16,7 @@ async fn probe(
     script: impl Fn(&Seen) -> Reply + Send + Sync + 'static,
 ) -> (Server, Box<dyn Workload>, Probed, Result<Vec<String>, SetUpError>) {
     let server = Server::start(script).await;
-    let mut workload = create(name, &crate::support::shape(Mode::Strong, 5)).unwrap();
+    let mut workload = create(name, &crate::clients::support::shape(Mode::Strong, 5)).unwrap();
     workload.set_up(&server.client()).await.unwrap();
     let probed = Probed::default();
     let found = workload.probe(&server.client(), &probed).await;

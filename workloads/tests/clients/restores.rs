@@ -12,7 +12,7 @@ use growler_workloads::tables::Tracker;
 use growler_workloads::workload::{Completion, Mode, Options, Shape, Workload};
 use serde_json::{Value, json};
 
-use crate::support::{DEADLINE, Probed, Reply, Seen, Server, shape};
+use crate::clients::support::{DEADLINE, Probed, Reply, Seen, Server, shape};
 
 const SOURCE: &str = "run1-restore";
 

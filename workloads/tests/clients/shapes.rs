@@ -3,8 +3,8 @@
 
 #![allow(missing_docs, clippy::unwrap_used, reason = "a test")]
 
-use crate::support::fake::{Gaps, dynamodb};
-use crate::support::{DEADLINE, Probed, Reply, Seen, Server, client, endpoint, try_factory};
+use crate::clients::support::fake::{Gaps, dynamodb};
+use crate::clients::support::{DEADLINE, Probed, Reply, Seen, Server, client, endpoint, try_factory};
 use growler_checker::history::EventType;
 use growler_workloads::dynamodb::request::{
     ALL_OLD, DescribeTable, Expressions, GetItem, PutItem, Query, TransactGetItems, TransactWriteItems,
@@ -197,7 +197,7 @@ async fn what_is_no_answer_is_told_with_the_operation_and_its_beginning() {
 #[tokio::test]
 async fn who_answers_with_a_web_page_is_told_as_that() {
     let server = Server::start(|_| Reply::Answer(200, Vec::new(), b"<html>hello</html>".to_vec())).await;
-    let mut register = create("register", &crate::support::shape(Mode::Strong, 5)).unwrap();
+    let mut register = create("register", &crate::clients::support::shape(Mode::Strong, 5)).unwrap();
     let error = register.set_up(&client(&server.url(), DEADLINE)).await.unwrap_err();
     assert!(matches!(error, SetUpError::NotUnderstood { .. }), "{error:?}");
     let message = error.to_string();
@@ -228,7 +228,7 @@ async fn a_register_on_a_server_with_empty_maps_is_recorded_as_any_other() {
     let server = Server::start(odd).await;
     let client = server.client();
     let mut workload: Box<dyn Workload> =
-        create("cas-register", &crate::support::shape(Mode::Strong, 5)).unwrap();
+        create("cas-register", &crate::clients::support::shape(Mode::Strong, 5)).unwrap();
     workload.set_up(&client).await.unwrap();
     assert_eq!(workload.probe(&client, &Probed::default()).await.unwrap(), Vec::<String>::new());
     for (f, value, kind, result, observed) in [

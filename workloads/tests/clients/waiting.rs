@@ -11,7 +11,7 @@ use growler_workloads::tables::Tracker;
 use growler_workloads::workload::Mode;
 use serde_json::{Value, json};
 
-use crate::support::{DEADLINE, Reply, Seen, Server, shape};
+use crate::clients::support::{DEADLINE, Reply, Seen, Server, shape};
 
 /// A table with a stream. `shards` answers `DescribeStream`, and `records` gets the iterator, which begins as the shard's id.
 async fn streamed(

@@ -5,8 +5,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::support::fake::{Gaps, dynamodb};
-use crate::support::{Probed, Reply, Seen, Server, client};
+use crate::clients::support::fake::{Gaps, dynamodb};
+use crate::clients::support::{Probed, Reply, Seen, Server, client};
 use growler_checker::history::{Consistency, EventType, Name};
 use growler_workloads::dynamodb::Client;
 use growler_workloads::generator::invocation;
@@ -17,7 +17,7 @@ use growler_workloads::{create, workloads};
 use serde_json::{Value, json};
 
 fn shape() -> Shape {
-    crate::support::shape(Mode::Strong, 5)
+    crate::clients::support::shape(Mode::Strong, 5)
 }
 
 struct Bench {

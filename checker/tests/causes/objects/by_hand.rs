@@ -5,7 +5,7 @@ use growler_checker::history::HistoryBuilder;
 use growler_checker::{Evaluation, Options};
 use serde_json::json;
 
-use crate::support::{evaluated, evaluated_with};
+use crate::causes::support::{evaluated, evaluated_with};
 
 #[derive(Debug, Clone, Copy)]
 enum Step {

@@ -3,7 +3,7 @@
 use growler_checker::history::{Consistency, HistoryBuilder};
 use serde_json::{Value, json};
 
-use crate::support::evaluated;
+use crate::causes::support::evaluated;
 
 fn done(f: &str, value: impl Into<Value> + Clone) -> HistoryBuilder {
     HistoryBuilder::new().invoke(0, f, value.clone()).ok(0, value)

@@ -5,7 +5,7 @@ use growler_checker::history::{Event, EventType};
 use serde_json::{Value, json};
 
 use super::{names, sequential};
-use crate::support::evaluated;
+use crate::causes::support::evaluated;
 
 /// Sequential transactions, of which the first fails.
 fn after_failure(transactions: &Value) -> Vec<Event> {

@@ -8,7 +8,7 @@ use growler_store::world::Crash;
 
 use super::load::Load;
 use super::{NOTHING, assert_placed, begin, lead, map, remove, settled};
-use crate::cluster::leader::LeaderCluster;
+use crate::clusters::cluster::leader::LeaderCluster;
 
 /// All that the steps of a move change: the map, and each replica's role and membership.
 async fn stage(cluster: &LeaderCluster) -> String {

@@ -11,7 +11,7 @@ use growler_store::world::{Clock, ManualClock};
 use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 
-use crate::cluster::leader::{LeaderCluster, get, put};
+use crate::clusters::cluster::leader::{LeaderCluster, get, put};
 
 const CLIENTS: u64 = 3;
 

@@ -1,6 +1,6 @@
 //! A scripted HTTP server: it answers each request as a test says, counts connections, and keeps what it saw.
 
-#![allow(dead_code, unreachable_pub, clippy::unwrap_used, reason = "each test binary uses its own part")]
+#![allow(dead_code, unreachable_pub, clippy::unwrap_used, reason = "each test file uses its own part")]
 
 pub mod fake;
 pub mod versioned;

@@ -1,6 +1,6 @@
 //! Where values come from: the check against a brute-force statement of its rule on random histories of every model and
 //! promise, against simulated stores that are healthy, and by hand.
-//! `PROVENANCE_TIMES=1000 cargo test --release -p growler-checker --test provenance` is the long run: 200,000 histories
+//! `PROVENANCE_TIMES=1000 cargo test --release -p growler-checker --test checker provenance::` is the long run: 200,000 histories
 //! of each model and promise.
 
 mod agreement;
@@ -9,10 +9,6 @@ mod healthy;
 mod random;
 mod refuted;
 mod statement;
-
-#[path = "../../../bench/src/simulation_replicas.rs"]
-#[allow(dead_code, unreachable_pub, reason = "the simulation is a module of another crate")]
-mod simulation;
 
 /// How many times as many random histories as usual.
 fn times() -> u64 {

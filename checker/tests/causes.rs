@@ -3,7 +3,6 @@
 //! Each module has two seeded tests for its models. The first plants one cause, in the middle and at the end of a run: it must
 //! be among the causes listed, and the name unless a milder one fits. The second plants every pair of causes on different
 //! keys and allows the first: the history must not pass unless both have the same name.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod banks;
 mod copies;

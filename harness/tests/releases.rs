@@ -1,7 +1,6 @@
 //! Compatibility with every release: its command line still works, and what it stored still opens.
 //!
 //! `tools/releases/fixtures.py` records the fixtures with a release's own binary. Never edit them to make a test pass.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod archive;
 mod data;
@@ -12,5 +11,3 @@ mod migration;
 mod node;
 mod runs;
 mod sentences;
-#[path = "../support/mod.rs"]
-mod support;

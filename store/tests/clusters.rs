@@ -1,7 +1,4 @@
 //! Whole clusters of either style, in one process, on simulated disks, networks and clocks.
-//!
-//! They are one program, since each program of tests takes its time to be linked, and then waits for its slowest test alone.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod backups;
 mod capacity;

@@ -1,5 +1,4 @@
 //! The checks of global tables and of restores, against brute-force oracles and on a history for each anomaly.
-#![allow(clippy::unwrap_used)]
 
 mod regions;
 mod regions_oracle;

@@ -1,8 +1,6 @@
 //! The store's DynamoDB side: values, expressions, and the protocol over real HTTP against the
 //! backend in memory.
 
-#![allow(clippy::unwrap_used)]
-
 mod arns;
 mod batches;
 mod bodies;

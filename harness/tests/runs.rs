@@ -1,7 +1,4 @@
 //! What a user does with growler, from the command line to the files that are left.
-//!
-//! They are one program, since each program of tests takes its time to be linked, and then waits for its slowest test alone.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod action;
 mod audit;
@@ -49,8 +46,6 @@ mod shrink;
 mod spending;
 mod store;
 mod suite;
-#[path = "../support/mod.rs"]
-mod support;
 mod surge;
 mod systems;
 mod waiting;

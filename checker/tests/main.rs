@@ -1,0 +1,25 @@
+//! The checker's integration tests, in one binary. Declare each new test file here.
+#![allow(clippy::unwrap_used, reason = "a test may panic")]
+
+mod bank;
+mod causes;
+mod copies;
+mod dynamodb;
+mod eventual;
+mod evidence;
+mod isolation;
+mod items;
+mod models;
+mod mutations;
+mod objects;
+mod oracle;
+mod provenance;
+mod scale;
+mod simulated;
+#[path = "../../bench/src/simulation_replicas.rs"]
+#[allow(dead_code, unreachable_pub, reason = "the simulation is a module of another crate")]
+mod simulation;
+mod transfers;
+mod unordered_queue;
+mod verifier;
+mod weak;

@@ -1,0 +1,11 @@
+//! The end-to-end tests and the checks of the repository, in one binary. Declare each new test file here.
+#![allow(clippy::unwrap_used, reason = "a test may panic")]
+
+mod interruption;
+mod releases;
+mod runs;
+mod structure;
+mod support;
+mod tidy;
+mod two_users;
+mod words;

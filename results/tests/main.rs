@@ -1,0 +1,22 @@
+//! The integration tests of histories, verdicts and reports, in one binary. Declare each new test file here.
+#![allow(clippy::unwrap_used, reason = "a test may panic")]
+
+mod cause;
+mod comparison;
+mod contradictions;
+mod export;
+mod foreign_files;
+mod formats;
+mod history;
+mod left_out;
+mod long_histories;
+mod objectives;
+mod perfetto;
+mod ranges;
+mod report;
+mod run_folder;
+mod runs_index;
+mod spellings;
+mod suite;
+mod support;
+mod table_diagrams;

@@ -1,0 +1,8 @@
+//! The store's integration tests, in one binary. Declare each new test file here.
+#![allow(clippy::unwrap_used, reason = "a test may panic")]
+
+mod api;
+mod clusters;
+mod engine;
+mod quorum;
+mod transactions_model;

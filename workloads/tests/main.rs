@@ -1,0 +1,4 @@
+//! The integration tests of the workloads and the client, in one binary. Declare each new test file here.
+#![allow(clippy::unwrap_used, reason = "a test may panic")]
+
+mod clients;
