@@ -1,8 +1,8 @@
 //! No check ignores input silently.
 //!
-//! To a check, each operation is *examined* (its response could fail the check), *context* (it explains responses), *ignored*
-//! by a named rule, or *not understood*. [`understand`] finds the last kind, by the shapes of the model. [`account`] adds the counts
-//! to a check's result, keeps it from being valid beside an operation that is not understood, marks it if it examined nothing, and
+//! To a check, each operation is *examined* (its response could fail the check), *context* (it explains responses),
+//! *ignored* by a named rule, or *not understood*. [`understand`] finds the last kind. [`account`] adds the counts to a
+//! check's result, prevents a valid verdict if an operation is not understood, flags a check that examined nothing, and
 //! notes its blind spots.
 
 mod roles;
@@ -19,7 +19,7 @@ use crate::linearizability::modelled::VocabularyError;
 use crate::linearizability::{HistoryError, InputError};
 use crate::verdict::{CheckResult, Report, Validity};
 
-/// Whether every operation has a function and values of this model, whatever the promise.
+/// Checks that every operation has a function and values that this model defines, under any consistency model.
 ///
 /// # Errors
 ///
@@ -48,7 +48,7 @@ pub fn event_of(error: &HistoryError) -> Option<u64> {
     }
 }
 
-/// Completes the result of the check with this name.
+/// Adds the operation counts and the blind spots to the result of the named check.
 pub fn account(check: &str, model: &str, history: &History<'_>, result: &mut CheckResult) {
     let mut report = Report::from(result.clone());
     account_for(check, model, history, &mut report);

@@ -1,8 +1,7 @@
-//! The catalogue of anomalies: every name that a check may put into a verdict.
+//! The catalogue of anomalies. A check may report only the names listed here.
 //!
-//! Names are public interface: people write them after `--expect` and `--allow`, and scripts read them from
-//! `results.json`. A name may have a parent, which admits it: who expects `nonlinearizable` is served by a
-//! `stale-read`. No check may report a name that is not listed here.
+//! Names are public interface: users pass them to `--expect` and `--allow`, and scripts read them from `results.json`. A
+//! name may have a parent, which also matches it: `--expect nonlinearizable` is satisfied by a `stale-read`.
 
 pub mod dynamodb;
 mod instance;
@@ -27,35 +26,35 @@ pub struct AnomalyKind {
     pub parent: Option<&'static str>,
 }
 
-/// No sequential order of the operations explains the answers.
+/// No sequential order of the operations explains the responses.
 pub const NONLINEARIZABLE: &str = "nonlinearizable";
-/// An old value was seen although a newer one was in force, and nothing shows that the newer one is lost.
+/// A read returned an overwritten value, and the newer write is not known to be lost.
 pub const STALE_READ: &str = "stale-read";
-/// A write that was in force is gone for good, and what it had replaced is back.
+/// A write disappeared permanently, and the value that it overwrote is back.
 pub const LOST_WRITE: &str = "lost-write";
 /// Two operations replaced the same value or absence, or a condition held on a value already replaced.
 pub const LOST_UPDATE: &str = "lost-update";
-/// A write says that it replaced what had been replaced before: its image is old, or a write was lost.
+/// A write returned an outdated old image: either the image is stale, or a write was lost.
 pub const STALE_IMAGE: &str = "stale-image";
-/// A value was seen that nobody ever wrote, or only by a write that failed and began later.
+/// A value was observed that was never written, or only by a later write that failed.
 pub const PHANTOM_VALUE: &str = "phantom-value";
-/// A value was seen of which only a write had been invoked that certainly failed.
+/// The value of a write that definitely failed was observed.
 pub const ABORTED_READ: &str = "aborted-read";
 /// A value was seen before its write was invoked.
 pub const FUTURE_READ: &str = "future-read";
-/// A value was shown beside a version that is not its own.
+/// A value was returned with the wrong version.
 pub const WRONG_VERSION: &str = "wrong-version";
-/// A deleted item came back for good.
+/// A deleted item reappeared permanently.
 pub const RESURRECTED: &str = "resurrected";
 /// One write took effect twice.
 pub const DOUBLE_APPLY: &str = "double-apply";
-/// A condition was refused although it held.
+/// A write was rejected although its condition was true.
 pub const CONDITION_REFUSED: &str = "condition-failed-though-it-held";
-/// A condition was accepted although it did not hold.
+/// A write was applied although its condition was false.
 pub const CONDITION_ACCEPTED: &str = "condition-held-though-it-failed";
-/// An element came out of a queue more often than it was put in.
+/// An element was dequeued more often than it was enqueued.
 pub const DOUBLE_DEQUEUE: &str = "double-dequeue";
-/// An element was put into a queue, nobody took it, and later the queue was empty.
+/// An enqueued element was never dequeued, and later the queue was empty.
 pub const LOST_ENQUEUE: &str = "lost-enqueue";
 /// An element left a FIFO queue before an earlier one.
 pub const OUT_OF_ORDER_DEQUEUE: &str = "out-of-order-dequeue";
@@ -63,7 +62,7 @@ pub const OUT_OF_ORDER_DEQUEUE: &str = "out-of-order-dequeue";
 pub const FALSE_EMPTY: &str = "false-empty";
 /// The system did not serve again in time after the faults were healed.
 pub const NOT_RECOVERED: &str = "not-recovered";
-/// A node died unasked, or cannot start from its own data.
+/// A node crashed, or cannot restart from its own data.
 pub const NODE_CRASHED: &str = "node-crashed";
 /// A latency, throughput, availability or recovery time is beyond its objective.
 pub const SLO_MISSED: &str = "slo-missed";
@@ -75,9 +74,9 @@ pub const MISPLACED_REPLICA: &str = "misplaced-replica";
 pub const METASTABLE_FAILURE: &str = "metastable-failure";
 /// The balances of one snapshot do not add up.
 pub const WRONG_TOTAL: &str = "wrong-total";
-/// There is more money than there was, for good.
+/// The total balance grew permanently.
 pub const MONEY_CREATED: &str = "money-created";
-/// There is less money than there was, for good.
+/// The total balance shrank permanently.
 pub const MONEY_LOST: &str = "money-lost";
 /// A snapshot shows half of a transfer.
 pub const TORN_READ: &str = "torn-read";
@@ -99,46 +98,46 @@ pub const DUPLICATE_ELEMENT: &str = "duplicate-element";
 pub const STALE_ELEMENT: &str = "stale-element";
 /// A last-writer-wins store kept a write with a lower timestamp.
 pub const LOST_AGAINST_LWW: &str = "lost-against-lww";
-/// A write vanished that nobody had replaced.
+/// A write disappeared although no write superseded it.
 pub const SIBLING_LOST: &str = "sibling-lost";
 /// A write and one that it had replaced were shown as siblings.
 pub const FALSE_CONFLICT: &str = "false-conflict";
 /// Siblings that were reconciled are still there in the end.
 pub const UNRESOLVED_SIBLINGS: &str = "unresolved-siblings";
-/// Less was served on a side of a partition than must be.
+/// One side of a partition served fewer requests than required.
 pub const UNAVAILABLE: &str = "unavailable";
-/// A client went back in time, in one of the four ways.
+/// One of the four session guarantees was violated.
 pub const SESSION_VIOLATED: &str = "session-violated";
 /// A client's read misses a write of its own.
 pub const READ_YOUR_WRITES_VIOLATED: &str = "read-your-writes-violated";
 /// A client's read misses what an earlier one showed.
 pub const MONOTONIC_READS_VIOLATED: &str = "monotonic-reads-violated";
-/// A client's write is there without an earlier one of the same client.
+/// A client's write was observed without an earlier write of that client.
 pub const MONOTONIC_WRITES_VIOLATED: &str = "monotonic-writes-violated";
-/// A client's write is there without what the client had read before.
+/// A client's write was observed without a write that the client had read before.
 pub const WRITES_FOLLOW_READS_VIOLATED: &str = "writes-follow-reads-violated";
 /// An effect was seen without its cause.
 pub const CAUSALITY_VIOLATED: &str = "causality-violated";
-/// A read was further behind than is allowed.
+/// A read was staler than the configured bound.
 pub const TOO_STALE: &str = "too-stale";
 
 /// No order of the transactions explains what they read.
 pub const NONSERIALIZABLE: &str = "nonserializable";
-/// Writes that came before each other: without an order, within that of sessions, of items, of real time.
+/// A cycle of write-write dependencies: alone, or with session, per-item or real-time order.
 pub const G0: [&str; 4] = ["G0", "G0-process", "G0-key-realtime", "G0-realtime"];
-/// The same of writes, and reads of them.
+/// A cycle of write-write and write-read dependencies, in the same four orders as [`G0`].
 pub const G1C: [&str; 4] = ["G1c", "G1c-process", "G1c-key-realtime", "G1c-realtime"];
-/// The same with one thing that was missed.
+/// A cycle with exactly one anti-dependency.
 pub const G_SINGLE: [&str; 4] =
     ["G-single", "G-single-process", "G-single-key-realtime", "G-single-realtime"];
-/// The same with several, no two in a row.
+/// A cycle with several anti-dependencies, none of them adjacent.
 pub const G_NONADJACENT: [&str; 4] =
     ["G-nonadjacent", "G-nonadjacent-process", "G-nonadjacent-key-realtime", "G-nonadjacent-realtime"];
-/// The same with any that were missed.
+/// A cycle with adjacent anti-dependencies.
 pub const G2_ITEM: [&str; 4] = ["G2-item", "G2-item-process", "G2-item-key-realtime", "G2-item-realtime"];
 /// A transaction saw one part of another and missed another part.
 pub const FRACTURED_READ: &str = "fractured-read";
-/// A transaction saw what another replaced, or added to, before it ended (G1b).
+/// A transaction read a value that its writer overwrote or appended to before it committed (G1b).
 pub const INTERMEDIATE_READ: &str = "intermediate-read";
 /// A transaction did not see its own writes.
 pub const INTERNAL: &str = "internal";

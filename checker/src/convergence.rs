@@ -1,21 +1,20 @@
-//! How consistent was a store that promises less than one order of everything?
+//! Checks for stores that guarantee less than a total order of operations.
 //!
-//! Each room judges one promise of its own, and says how much of the run it holds for:
+//! Each module checks one property, and reports how much of the run it covers:
 //!
 //! - [`sessions`]: the four session guarantees of each client.
-//! - [`causal`]: who sees an effect sees its causes.
-//! - [`staleness`]: how many versions, and how long, reads were behind.
-//! - [`replicas`]: what the replicas hold in the end, and whether anything acknowledged is missing.
-//! - [`resurrection`]: what was deleted stays deleted.
-//! - [`siblings`]: concurrent writes are kept until somebody reconciles them; carts.
-//! - [`lww`]: what last-writer-wins cost, and whether the store kept to it.
-//! - [`set_full`]: Jepsen's judgement of sets.
-//! - [`availability`]: who was served, on which side of a partition.
+//! - [`causal`]: a client that observes an effect also observes its causes.
+//! - [`staleness`]: how far reads lag, in versions and in time.
+//! - [`replicas`]: replicas converge, and their final state has every acknowledged write.
+//! - [`resurrection`]: deleted data stays deleted.
+//! - [`siblings`]: concurrent writes are kept until a client reconciles them; carts.
+//! - [`lww`]: the store follows last-writer-wins, and how many writes that rule discards.
+//! - [`set_full`]: Jepsen's set checker.
+//! - [`availability`]: which operations were served on each side of a partition.
 //!
-//! They share one thing: the history's [`Book`], which has read what a store said of its own versions and tells which answers
-//! include which writes. On it stand [`final_state`] (what there is of a key in the end) for the checks of replicas, and [`session_view`]
-//! (what each session saw of it) for those of sessions. `sensitivity` measures, for all of them, how much a run would have
-//! shown.
+//! They share the history's [`Book`], an index of the store's version metadata that determines which responses include
+//! which writes. [`final_state`] builds on it for the replica checks, and [`session_view`] for the session checks.
+//! `sensitivity` measures how many injected errors each check would have detected in a run.
 
 pub mod availability;
 pub mod causal;
@@ -39,8 +38,8 @@ use crate::history::version_index::{Book, Moment, Place};
 #[allow(deprecated)]
 pub use crate::deprecated::order;
 
-/// The invocations and completions of a history of so many events in their order: whose, and whether it is the
-/// completion. Completions of unknown outcome are left out.
+/// The invocations and completions of a history with `events` events, in order. Each item is the operation and whether this
+/// is its completion. Indeterminate completions are omitted.
 fn moments(book: &Book<'_>, events: usize) -> impl Iterator<Item = (Place, bool)> + use<> {
     let mut at = vec![None; events];
     for (place, entry) in book.entries.pairs() {

@@ -1,13 +1,11 @@
-//! Evidence, judged by itself: does an order explain a history, does a certificate prove a violation?
+//! Independent verifiers for the evidence behind a verdict.
 //!
-//! Every answer of a linearizability check comes with something that can be held against the history. A
-//! *valid* one has an order of the operations ([`order`]), an *invalid* one a [`certificate`]. What is in
-//! this folder judges both straight from `docs/contract.md` (`#functions-and-values` says what an answer
-//! means, `#certificates` what a certificate is), and shares no code with the engines that find them: it has
-//! its own reading of the table there, and knows of the engines' types only the list of jobs that an order
-//! names. A mistake would have to be made twice, in two different ways, to go unnoticed.
+//! A valid linearizability result comes with an [`order`] of the operations, an invalid one with a [`certificate`] (a
+//! minimal counterexample). These modules verify both directly from `docs/contract.md` (`#functions-and-values` and
+//! `#certificates`). They interpret histories themselves and share no search code with the engines, so a bug would have to
+//! be made twice, in two different ways, to go unnoticed.
 //!
-//! Nothing here may search for what an engine searches for, or trust anything that an engine says.
+//! Code here must not repeat an engine's search or trust an engine's output.
 
 pub mod certificate;
 pub mod dependencies;

@@ -1,9 +1,8 @@
-//! What was recorded, as the checkers see it: events in real-time order, and operations paired from them.
+//! Recorded histories: events in real-time order, and the operations paired from them.
 //!
-//! A recorder writes [`Event`]s; a checker wants [`Operation`]s, each an invocation with its completion.
-//! [`pair`] turns one into the other and refuses, with a [`PairError`] that names the line, what is no
-//! history. [`by_key`] splits operations into the objects that they concern. [`HistoryBuilder`] writes small
-//! histories by hand, for tests and examples.
+//! A recorder writes [`Event`]s. Checks work on [`Operation`]s, each an invocation with its completion. [`pair`] builds the
+//! operations, and rejects a malformed history with a [`PairError`] that names the event. [`by_key`] groups operations by
+//! object. [`HistoryBuilder`] builds small histories for tests and examples.
 
 mod builder;
 mod completions;

@@ -1,9 +1,9 @@
-//! What was there before a history began.
+//! Initial values of a history's objects.
 //!
-//! Most histories begin with objects that hold nothing; those of other tools may not. To every check that is as if a client
-//! whom the history does not have had put it there before anything else. So the history is given these operations in
-//! front, and judged like any other: no model, no check and no verifier has to know of it ([`Begun`]). Findings name the
-//! operations of the history as it was, so what stands in front is taken out of them again.
+//! Objects usually start empty, but in histories from other tools they may not. [`Begun`] prepends operations by an extra
+//! client that write the initial values, so models, checks and verifiers need no special case. For a register that starts
+//! at 4, `write 4` becomes events 0 and 1, and all other indexes grow by 2. Findings are mapped back to the original
+//! history.
 
 mod bank;
 mod inference;
@@ -26,16 +26,16 @@ pub(crate) fn is_initial(read: &Operation<'_>) -> bool {
     read.invocation.node.as_deref() == Some(INITIAL)
 }
 
-/// A history with what was there at first.
+/// A history with its initial values prepended.
 #[derive(Debug, Clone)]
 pub struct Begun {
-    /// The operations that put it there, and all events of the history after them.
+    /// The initial operations, followed by the history's events.
     pub events: Vec<Event>,
-    /// The process that stands for the beginning.
+    /// The process of the initial operations.
     pub process: u64,
-    /// The first index of the history itself.
+    /// The first index of the original history.
     first: u64,
-    /// By so much its indexes are greater now.
+    /// The offset added to the original indexes.
     shift: u64,
     /// The key of each initial operation.
     keys: Vec<Option<Key>>,
@@ -43,33 +43,32 @@ pub struct Begun {
     pub(crate) swapped: Option<Value>,
 }
 
-/// Why a history cannot begin so.
+/// Why an initial value is rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InitialError {
-    /// Its objects begin in one way only.
+    /// The model does not support initial values.
     #[error("a {model} does not support an initial value")]
     Model {
         /// The model.
         model: String,
     },
-    /// The value is none that such an object can hold.
+    /// The model's objects cannot hold this value.
     #[error("a {model} cannot have the initial value {value}; expected {wanted}")]
     Value {
         /// The model.
         model: String,
-        /// What was to be there.
+        /// The given value.
         value: String,
-        /// What could be.
+        /// What the model expects.
         wanted: &'static str,
     },
 }
 
 impl Begun {
-    /// The history of a `model` whose objects hold `initial` at first: all of them, or, where that is a JSON object, each
-    /// named one what stands under its key.
+    /// Prepends `initial` to a history of `model`. It is one value for all objects, or a JSON object with a value per key.
     ///
     /// # Errors
-    /// When no such object can hold this.
+    /// When the model's objects cannot hold this value.
     pub fn new(model: &str, initial: &Value, events: &[Event]) -> Result<Self, InitialError> {
         let (mut objects, mut of_objects) = (Objects::default(), Vec::<Vec<&Event>>::new());
         for event in events.iter().filter(|event| event.process != Process::Nemesis) {
@@ -128,12 +127,12 @@ impl Begun {
         self.shift > 0
     }
 
-    /// The index of an event of the history as it was; none of what stands in front of it.
+    /// Maps an index back to the original history. None for an initial operation.
     pub(crate) fn own(&self, index: u64) -> Option<u64> {
         index.checked_sub(self.shift).filter(|&index| index >= self.first)
     }
 
-    /// Puts a report into the terms of the given history: its own indexes and values, without the initial operations.
+    /// Maps a report back to the original history: its indexes and values, without the initial operations.
     pub(crate) fn restore_report(&self, report: &mut Report) {
         for finding in &mut report.findings {
             self.renumber(&mut finding.anomaly);
@@ -169,7 +168,7 @@ impl Begun {
     }
 }
 
-/// What an object of this key holds at first; null where nothing is said of it.
+/// The initial value of this key; null if none is given.
 fn named(initial: &Value, key: Option<&Key>) -> Value {
     match (initial, key) {
         (Value::Object(by_key), Some(key)) => by_key.get(&key.to_string()).cloned().unwrap_or_default(),
@@ -177,7 +176,7 @@ fn named(initial: &Value, key: Option<&Key>) -> Value {
     }
 }
 
-/// The operations that put it there, as functions and arguments.
+/// The operations that establish an initial value, as functions and arguments.
 fn puts<'h>(
     model: &str,
     value: &Value,
@@ -206,7 +205,7 @@ fn puts<'h>(
     }
 }
 
-/// Writes of this value to all registers that the transactions name; or to each what stands under its name.
+/// Steps that write the initial value of each register that the transactions name.
 fn registers<'h>(value: &Value, events: impl Iterator<Item = &'h Event>) -> Value {
     let mut names: Vec<&Value> = Vec::new();
     for step in events.filter_map(|event| event.value.as_array()).flatten() {
@@ -226,7 +225,7 @@ mod tests {
     use crate::promise::checks_for;
     use crate::verdict::{Budget, Validity};
 
-    /// What the checks say of a history that begins so.
+    /// Checks a history with this initial value.
     fn judged(model: &str, initial: &Value, history: &HistoryBuilder) -> (Validity, Vec<Anomaly>) {
         let begun = Begun::new(model, initial, &history.clone().events()).unwrap();
         let checks = checks_for(model, "linearizable").unwrap();

@@ -1,4 +1,4 @@
-//! Invariants: what must hold in every answer, whatever the order of the operations was.
+//! Invariants that every response must satisfy, whatever the order of the operations.
 
 pub mod bank;
 pub mod transfers;

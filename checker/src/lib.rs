@@ -1,9 +1,9 @@
 //! Histories in, verdicts out: growler's consistency checkers.
 //!
-//! This crate is pure. It does no I/O, reads no clock and spawns nothing but scoped threads whose results do
-//! not depend on scheduling; only [`dynamodb`] knows that API. The same history and budget give the same answer.
+//! This crate is pure. It does no I/O, reads no clock and spawns only scoped threads whose results do not depend on
+//! scheduling. The same history and budget give the same result. Only [`dynamodb`] knows the DynamoDB API.
 
-// A number that was cut off is a wrong verdict.
+// A truncated number could produce a wrong verdict.
 #![warn(clippy::cast_possible_truncation)]
 
 pub mod accounting;
@@ -30,7 +30,7 @@ pub use evaluation::{Evaluation, EvaluationError, Options, Vacuity, evaluate};
 pub use model::infer_model;
 pub use promise::{checks_for, default_promise, validate};
 
-/// What only growler's other crates need. It is no part of the public interface.
+/// For growler's other crates. Not part of the public interface.
 #[doc(hidden)]
 pub mod internal {
     pub use crate::dynamodb::diagnosis::diagnose_findings;

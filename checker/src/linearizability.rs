@@ -1,21 +1,19 @@
-//! Is each object linearizable? The check, its budget, and the way from an answer to a verdict.
+//! Checks that each object's history is linearizable.
 //!
-//! Linearizability is local (Herlihy & Wing 1990): a history is linearizable if that of every object is. So
-//! each key is judged by itself, several at a time, and the results are put together in the order of the
-//! keys. For one key:
+//! Linearizability is local (Herlihy & Wing 1990): a history is linearizable if every object's history is. Keys are
+//! therefore checked independently, in parallel, and the results are merged in key order. For one key:
 //!
-//! 1. `object`: what does each operation say?
-//! 2. `problem` turns it into jobs to be ordered.
-//! 3. Where every written value is unique, [`item`] decides in O(n log n). Elsewhere `unexplained` refutes in linear
-//!    time what shows a value that nobody can have written, and then [`general`] searches, after `reduce` has left out what cannot matter and `lifetimes` has found what is known of each value.
-//! 4. If there is no order, `judge` goes on until the rest has one: each time, `certificate` finds the few operations that prove it (by what is left when others
-//!    are weakened: `weaken`), `classify` names the anomaly and the observation that it denies, and `remainder` excludes
-//!    what its cause explains.
+//! 1. `register::object` normalises the operations, and `register::problem` turns them into jobs to be ordered.
+//! 2. If every written value is unique, [`item`] decides in O(n log n). Otherwise `precheck` looks for values that no
+//!    write can explain, in linear time, and then [`general`] searches, with help from `register::reduce` and
+//!    `lifetimes`.
+//! 3. If there is no order, `counterexample` finds a minimal counterexample, names the anomaly and excludes the
+//!    observations that it explains. `register_check` repeats this until the rest has an order.
 //!
-//! Models other than registers have a check of the same name in [`modelled`], straight on the general engine.
+//! Models other than registers have a check of the same name in [`modelled`], which uses the general engine directly.
 //!
-//! The budget is dealt out by the number of operations of each key, so the answer does not depend on which
-//! key is judged first, or on how many threads there are.
+//! The budget is divided among keys by their number of operations, so the result does not depend on the order in which
+//! keys are checked or on the number of threads.
 
 pub(crate) mod counterexample;
 pub mod general;
@@ -45,18 +43,18 @@ use crate::history::{History, Key, PairError};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::{Budget, Check, CheckResult, Report};
 
-/// The check that every item is linearizable, under the model `register` or `cas-register`. Its name in
-/// verdicts is `linearizable`. Eventual reads are skipped: they promise nothing here.
+/// Checks that every item is linearizable under the model `register` or `cas-register`. Its name in verdicts is
+/// `linearizable`. Eventually consistent reads are skipped.
 #[derive(Debug, Clone, Copy)]
 pub struct Linearizable {
     model: &'static str,
     engine: Engine,
 }
 
-/// Why a history cannot be judged.
+/// Why a history cannot be checked.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum HistoryError {
-    /// Its events are not operations.
+    /// Its events cannot be paired into operations.
     #[error(transparent)]
     Pair(#[from] PairError),
     /// Its operations are not those of the model.
@@ -80,14 +78,14 @@ impl Linearizable {
         Self { model: "cas-register", engine: Engine::Auto }
     }
 
-    /// The same check, answered by this engine.
+    /// Selects the engine that runs the check.
     #[must_use]
     pub fn with_engine(self, engine: Engine) -> Self {
         Self { engine, ..self }
     }
 
-    /// Whether the events are a history of this model. [`Check::check`] answers *unknown* for others; ask
-    /// here first where that should be an error.
+    /// Validates that the events are a history of this model. [`Check::check`] returns *unknown* for an invalid history;
+    /// call this first to get an error instead.
     ///
     /// # Errors
     ///
@@ -96,8 +94,8 @@ impl Linearizable {
         self.objects(history).map(|_| ())
     }
 
-    /// An order of the operations of every key that explains all answers, in the order of the keys: the
-    /// evidence behind *valid*. [`crate::evidence::order`] judges it.
+    /// Returns a linearization of each key, in key order: the evidence for a *valid* verdict. [`crate::evidence::order`]
+    /// verifies it.
     ///
     /// # Errors
     ///
@@ -154,22 +152,22 @@ impl Check for Linearizable {
     }
 }
 
-/// An order of one key's operations in which all of them answer as they did.
+/// An order of one key's operations that explains all their responses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Linearization {
-    /// Whose operations they are.
+    /// The key, if events carry one.
     pub key: Option<Key>,
-    /// The `index`es of their invocations. Operations that did not take effect, or say nothing, are left out.
+    /// The `index`es of the invocations. Operations that had no effect, or constrain nothing, are left out.
     /// None where there is no order, or none was found within the budget.
     pub order: Option<Vec<u64>>,
 }
 
-/// The number of operations that say something.
+/// The number of operations that constrain the order.
 fn entries_of(objects: &[Object<'_>]) -> usize {
     objects.iter().map(|object| object.entries.len()).sum()
 }
 
-/// The part of the budget that is this object's: by its number of operations among those of all objects.
+/// This object's share of the budget, in proportion to its number of operations.
 fn share(budget: &Budget, object: &Object<'_>, all: usize) -> Limits {
     let part = |total: u64| {
         let exact = u128::from(total) * object.entries.len() as u128 / all.max(1) as u128;

@@ -1,13 +1,13 @@
-//! Sequential models: what an object would answer if operations came one at a time.
+//! Sequential models: how an object behaves when operations run one at a time.
 //!
-//! A [`Model`] is the object's specification. A checker asks it one question: from this state, may this
-//! operation (with the answer it got) happen next, and which state does it leave? The object is
-//! linearizable if its operations, placed at single moments inside their intervals, form a run of the model.
+//! A [`Model`] is the object's specification. Given a state and an operation with its response, it returns the possible
+//! next states. A history is linearizable if each operation can be placed at one moment of its interval so that the
+//! sequence is a run of the model.
 //!
-//! A model's operation is a call *with its answer*, already normalised. For a register that makes four
-//! kinds of API call one shape: [`register::RegisterOp`], a need and an effect.
+//! A model's operation is a normalised call *with its response*. For example, four kinds of API call on a register all
+//! become a [`register::RegisterOp`]: a precondition and an effect.
 //!
-//! A model of one's own is a type for the state, one for the operations, and `step`:
+//! A custom model needs a state type, an operation type and `step`:
 //!
 //! ```
 //! use growler_checker::model::Model;
@@ -54,40 +54,39 @@ pub use registry::{InferError, Info, catalogue, find, infer_model};
 
 /// A sequential specification. Implementations are pure.
 pub trait Model {
-    /// What the object holds. Equal states have equal futures.
+    /// The object's state. Equal states must allow the same continuations.
     type State: Clone + Eq + Hash;
-    /// A call with its answer. Equal operations can stand in for each other.
+    /// A call with its response. Equal operations must be interchangeable.
     type Op: Clone + Eq + Hash;
 
-    /// What the object holds before the first operation.
+    /// The state before the first operation.
     fn initial(&self) -> Self::State;
 
-    /// The states that `op` may leave when it happens in `state`; none if it cannot happen there.
+    /// The possible states after `op` in `state`. Empty if `op` is not valid there.
     fn step(&self, state: &Self::State, op: &Self::Op) -> impl Iterator<Item = Self::State>;
 
-    /// Whether `op` leaves every state in which it can happen as it was. A checker may then place it as soon
-    /// as it fits. `false` is always right.
+    /// True if `op` never changes the state. The search may then place it as soon as it is valid. `false` is always safe.
     fn is_read(&self, _op: &Self::Op) -> bool {
         false
     }
 
-    /// Whether all that can follow this state can follow any other as well. Nobody who can choose would go there.
-    /// `false` is always right.
+    /// True if every continuation of this state is also valid from any other, so the search can avoid it when it has a
+    /// choice. `false` is always safe.
     fn is_worst(&self, _state: &Self::State) -> bool {
         false
     }
 
-    /// About how many bytes a state takes, what it owns elsewhere included: for the memory budget.
+    /// The approximate size of a state in bytes, including heap data, for the memory budget.
     fn bytes(&self, _state: &Self::State) -> usize {
         size_of::<Self::State>()
     }
 }
 
-/// The moment after the last event: operations without an end end there.
+/// The moment after the last event, at which indeterminate operations end.
 pub const END: Moment = Moment::END;
 
 ids! {
-    /// The place of a job in its list.
+    /// The index of a job in its list.
     pub JobId;
 }
 
@@ -106,24 +105,23 @@ impl From<JobId> for usize {
 /// An operation to be placed at one moment of `call ..= ret`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Job<O> {
-    /// The call with its answer.
+    /// The call with its response.
     pub op: O,
     /// The first moment at which it may take effect.
     pub call: Moment,
-    /// The last one.
+    /// The last moment at which it may take effect.
     pub ret: Moment,
     /// Whether it must take effect, or only may.
     pub must: bool,
 }
 
 impl<O> Job<O> {
-    /// Leaves out a job that need not take effect: it ends before it begins.
+    /// Excludes an optional job by giving it an empty interval.
     pub(crate) fn leave_out(&mut self) {
         (self.call, self.ret) = (Moment::START.next(), Moment::START);
     }
 }
 
-/// A model that is looked at is the same model.
 impl<M: Model + ?Sized> Model for &M {
     type State = M::State;
     type Op = M::Op;

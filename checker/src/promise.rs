@@ -1,8 +1,8 @@
-//! Promises: what a system is held to, and which checks that means for a model.
+//! Promises (consistency models), and the checks that each implies for a data model.
 //!
-//! A model says what an object does when operations come one at a time; a promise says how much of that
-//! illusion survives concurrency and faults. [`checks_for`] turns the pair into checks. A pair without a
-//! check is an error that says what can be checked: a promise is never passed over in silence.
+//! A model specifies an object's sequential behaviour. A promise specifies what is guaranteed under concurrency and faults.
+//! [`checks_for`] maps the pair to checks. An unsupported pair is an error that lists the supported promises; it is never
+//! silently skipped.
 
 mod aliases;
 mod registry;
@@ -10,7 +10,7 @@ mod registry;
 use std::time::Duration;
 
 pub use aliases::canonical;
-use registry::Judged;
+use registry::ModelChecks;
 use serde::Serialize;
 
 use crate::convergence::availability::{Availability, Floor};
@@ -128,13 +128,13 @@ pub enum PromiseError {
     /// No such model.
     #[error("unknown model `{model}`; see `growler list models`")]
     UnknownModel {
-        /// What was asked for.
+        /// The given name.
         model: String,
     },
     /// No such promise.
     #[error("unknown promise `{promise}`; see `growler list promises`")]
     UnknownPromise {
-        /// What was asked for.
+        /// The given name.
         promise: String,
     },
     /// Both exist, but this version has no check for the two.
@@ -144,15 +144,16 @@ pub enum PromiseError {
         model: String,
         /// The promise.
         promise: String,
-        /// The promises that the model can be held to.
+        /// The promises that the model can be checked against.
         checkable: String,
     },
 }
 
-/// The checks that hold a model to a promise. A bank's accounts and money are taken from the history (see
-/// [`Bank::from_history`](crate::invariants::bank::Bank::from_history)); who knows them uses `Bank::new`. Of the store nothing is known but what
-/// [`Rules::default`] says; who knows more, above all that the greatest timestamp wins, uses
-/// [`checks_on_terms`], since a check that is not told so takes such a store's losses for violations.
+/// The checks of a model against a promise, under [`Rules::default`]. Use [`checks_on_terms`] if more is known of the
+/// store. In particular, these checks may report the writes that a last-writer-wins store discards as violations.
+///
+/// A bank's accounts and total are inferred from the history (see
+/// [`Bank::from_history`](crate::invariants::bank::Bank::from_history)). Use `Bank::new` if they are known.
 ///
 /// # Errors
 ///
@@ -161,19 +162,19 @@ pub fn checks_for(model: &str, promise: &str) -> Result<Vec<Box<dyn Check>>, Pro
     checks_on_terms(model, promise, &Terms::default())
 }
 
-/// Whether it can be said of a read of this model how far it is behind. Of a set it cannot: each element is an
-/// item of its own, and `set-full` says how long each was missed. Global tables and restores have their own bounds.
+/// Whether staleness is defined for this model's reads. It is not for a set: each element is a separate item, and
+/// `set-full` reports how long each was missing. Global tables and restores have their own bounds.
 #[must_use]
 pub fn can_be_stale(model: &str) -> bool {
     !matches!(model, "set" | "global-table" | "restore")
 }
 
-/// What is known of a store, and what it is held to beyond its promise.
+/// Known properties of a store, and requirements beyond its promise.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct Terms {
-    /// What is known of its versions.
+    /// How its versions are ordered.
     pub rules: Rules,
-    /// How far behind a read may be (`--max-staleness`). None: that is measured and not judged.
+    /// The limit on a read's staleness (`--max-staleness`). If none, no limit is enforced.
     pub max_staleness: Option<Duration>,
     /// How much each side of a partition must serve (`--min-availability`). A floor of 0 measures only.
     pub floor: Option<Floor>,
@@ -182,7 +183,7 @@ pub struct Terms {
 /// The promises under which reads may be stale, so that their staleness is measured.
 pub const EVENTUAL: &[&str] = &["eventual", "sessions", "causal"];
 
-/// The checks that hold a model to a promise, for a store of which this is known and asked.
+/// The checks of a model against a promise, under these terms.
 ///
 /// # Errors
 ///
@@ -216,8 +217,8 @@ pub fn checks_on_terms(
     Ok(checks)
 }
 
-/// Why a model cannot be held to a promise.
-fn not_checked(judged: &Judged, promise: &str) -> PromiseError {
+/// The error for a promise that the model does not support.
+fn not_checked(judged: &ModelChecks, promise: &str) -> PromiseError {
     let model = judged.model.to_owned();
     let checkable: Vec<_> = judged.promises.iter().map(|promise| format!("`{promise}`")).collect();
     PromiseError::NotChecked { model, promise: promise.to_owned(), checkable: checkable.join(", ") }
@@ -228,8 +229,8 @@ fn provenance(model: &str) -> Option<Box<dyn Check>> {
     Provenance::of(model).map(|check| Box::new(check) as Box<dyn Check>)
 }
 
-/// The checks of a promise that is weaker than one order of everything. Each promise includes the one before it.
-/// How stale reads were, and who was served, is measured in any case.
+/// The checks of `eventual`, `sessions` and `causal`, each of which includes the one before. Availability is always
+/// measured, and so is staleness where it is defined.
 fn weak_checks(model: &str, promise: &str, terms: &Terms) -> Vec<Box<dyn Check>> {
     let rules = terms.rules;
     let mut checks: Vec<Box<dyn Check>> = vec![
@@ -258,16 +259,15 @@ fn weak_checks(model: &str, promise: &str, terms: &Terms) -> Vec<Box<dyn Check>>
     checks
 }
 
-/// What a recorded history of this model is held to when nobody says: the strongest promise that a
-/// DynamoDB-like store makes about it. That is linearizability also for a model that nobody knows, which is refused then.
+/// The default promise for a recorded history: the strongest that a DynamoDB-like store makes for this model. An unknown
+/// model gets `linearizable`, and is rejected later.
 #[must_use]
 pub fn default_promise(model: &str) -> &'static str {
     registry::find(model).map_or("linearizable", |judged| judged.default)
 }
 
-/// Whether a history is one of this model. A check answers *unknown* for others; who reads
-/// a file and gets that answer asks here, because there it is a mistake in the file. Who gets another answer
-/// need not ask.
+/// Validates that a history fits this model. A check returns *unknown* for one that does not. Call this after such a result
+/// to report the mistake in the input file; after any other result it is unnecessary.
 ///
 /// # Errors
 ///
@@ -282,10 +282,10 @@ mod tests {
 
     #[test]
     fn every_pair_has_a_check_and_is_marked_as_checked() {
-        for Judged { model, promises, default, .. } in registry::MODELS {
+        for ModelChecks { model, promises, default, .. } in registry::MODELS {
             for promise in *promises {
                 let checks = checks_for(model, promise).unwrap();
-                // Who judges transactions looks at where values come from, too.
+                // These checks cover provenance themselves.
                 let complete = ["isolation", "stream", "global-table", "restore"];
                 let traces =
                     |check: &dyn Check| check.name() == "provenance" || complete.contains(&check.name());

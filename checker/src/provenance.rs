@@ -1,27 +1,26 @@
-//! Where did this value come from? Every value that an answer shows, strong or eventual, of a client or of a replica,
-//! was brought by an operation that was invoked before the answer came and did not certainly fail.
+//! Checks that every value in a response (strong or eventual, from a client or a replica) was written by an operation that
+//! was invoked before the response and did not definitely fail.
 //!
-//! That is the least that any store promises: stale answers and lost writes may be its right, values out of nowhere are
-//! not. So this check is part of every promise and of every model.
+//! A store may be allowed stale reads and lost writes, but never invented values, so this check is part of every consistency
+//! model and every data model.
 //!
-//! - **`phantom-value`**: nobody had tried to bring the value. **`aborted-read`**: somebody had, and that certainly
-//!   failed. **`future-read`**: it was brought only by operations that were invoked after the answer had come.
+//! - **`phantom-value`**: no operation tried to write the value. **`aborted-read`**: one did, and definitely failed.
+//!   **`future-read`**: all its writes were invoked after the response.
 //! - **`double-apply`**: a counter's sum needs an increment twice. Sums are named as in the counter's main check.
-//! - **`wrong-version`**: the value was brought, but the version beside it is that of another write, or of none
-//!   (`versions`).
+//! - **`wrong-version`**: the value was written, but its version is that of another write, or of none (`versions`).
 //!
-//! What shows values, and what brings them, is in `says`. Absence and the first state of an object need no writer. An
-//! operation that was never answered may take effect at any time after its invocation, so all that counts of it is that
-//! that came before. A counter is not what anybody wrote but what additions can have come to (`sums`), a string that
-//! grows is made of its pieces (`texts`), and an account holds no more than there is (`balances`).
+//! Example: a read during 1..2 returns 7. If the only write of 7 is invoked at 3, that is a future read. If it is invoked at
+//! 0 and is indeterminate, the read is valid, because such a write may apply at any time after its invocation.
 //!
-//! The certificate is the answer: one operation, of which everybody can see that nothing explains it. All answers with
-//! one cause are one finding. Two answers that contradict each other (`wrong-version`) are both
-//! named, and so is the snapshot that says how much money there is.
+//! `semantics` defines which operations write and observe values. Absence and the initial state need no writer. A counter
+//! must be a possible sum of increments (`causes::sums`), a string must consist of written pieces (`causes::strings`), and
+//! an account cannot exceed the total (`balances`).
 //!
-//! **How.** One walk over the operations in the order of their invocations notes, of each value of each object, the
-//! first invocation that brings it, and what each answer shows. Then the latter is looked up among the former. Linear
-//! time, but for strings (their lengths).
+//! The certificate is the unexplained response, plus the response that it contradicts (`wrong-version`) or the snapshot that
+//! gives a bank's total. All responses with one cause are one finding.
+//!
+//! One pass in invocation order records the first write of each value and what each response observed; the observations are
+//! then looked up. This takes linear time, except that strings also cost their lengths.
 
 mod balances;
 pub(crate) mod causes;
@@ -45,7 +44,7 @@ use crate::provenance::causes::sums::Sums;
 use crate::provenance::causes::{Cause, counter, invoked_at};
 use crate::verdict::{self, Budget, Check, CheckResult};
 
-/// The check that every value was brought by somebody. Its name in verdicts is `provenance`.
+/// Checks that every observed value was written. Its name in verdicts is `provenance`.
 #[derive(Debug, Clone)]
 pub struct Provenance {
     kind: ObjectKind,
@@ -53,7 +52,7 @@ pub struct Provenance {
 }
 
 impl Provenance {
-    /// The check for objects of this model; none where it is not known what brings their values.
+    /// The check for objects of this model; none if the model is not supported.
     #[must_use]
     pub fn of(model: &str) -> Option<Self> {
         Some(Self { kind: ObjectKind::of(model)?, initial: None })
@@ -102,14 +101,14 @@ impl Check for Provenance {
     }
 }
 
-/// The number of each operation's object, and something new for each object.
+/// The id of each operation's object, and a default `T` for each object.
 fn objects<T: Default>(operations: &[Operation<'_>]) -> (Vec<KeyId>, IdVec<KeyId, T>) {
     let mut objects = Objects::default();
     let keys = operations.iter().map(|operation| objects.number(operation.key())).collect();
     (keys, objects.into_keys().iter().map(|_| T::default()).collect())
 }
 
-/// When an answer came. Before that of an operation without one nothing can have happened.
+/// The moment of an operation's response; `Moment::START` if it has none.
 fn answered(operation: &Operation<'_>) -> Moment {
     operation.ret.map_or(Moment::START, Moment::of)
 }
@@ -125,7 +124,7 @@ fn counters(report: &mut Report<'_, '_>) {
             sums[object].add(Moment::of(add.call), delta);
         }
     }
-    // Of each counter, the places of its operations, and its wrong sums by their places among those.
+    // For each counter, the positions of its operations, and its wrong sums with positions relative to that list.
     let (_, mut counters) = objects::<(Vec<usize>, Vec<WrongSum>)>(operations);
     for (place, (operation, &object)) in operations.iter().zip(&of).enumerate() {
         let (places, wrong) = &mut counters[object];
@@ -186,7 +185,7 @@ fn texts(report: &mut Report<'_, '_>) {
         let Some((pieces, _)) =
             texts.split(text, end, By::Attempt).or_else(|| texts.split(text, end, By::Ever))
         else {
-            // Appends to a string that nobody wrote do not make it another fault.
+            // Appends to a phantom string belong to the same cause.
             let first = unwritten.filter(|(first, _)| text.starts_with(first)).unwrap_or((text, place));
             *unwritten = Some(first);
             report.unwritten_string(place, first.1);

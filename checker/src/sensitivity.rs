@@ -1,16 +1,14 @@
-//! How much would this very run have shown? The measure, and the words for it.
+//! Sensitivity: how likely was this run to detect a fault?
 //!
-//! A check that passes says that nothing was wrong, or that nobody looked. To tell one from the other, single
-//! faults are put into copies of a history that passed, and the same check judges each copy. The share that
-//! it refutes is the *sensitivity* of the run, per kind of fault. What is not refuted is counted by its
-//! reason, so that a low share says what to change.
+//! A check passes either because nothing was wrong or because the run could not have noticed. To distinguish the two,
+//! copies of a valid history each get one injected fault (a mutation) and are checked again. The fraction that the check
+//! rejects is the run's *sensitivity* to that kind of fault: 300 of 400 is 75 %. Undetected faults are counted by reason,
+//! so that a low score says what to change.
 //!
-//! What a kind of fault does to a history is known only to those who know the object: see
-//! [`Check::sensitivity`](crate::verdict::Check::sensitivity). Here is what they have in common: what is asked
-//! of them ([`SensitivityPlan`]), what they answer ([`Sensitivity`], [`Tally`]), and the catalogue of reasons.
-//! Nothing here reads a clock: the same history and plan give the same numbers, unless whoever asks ends the
-//! measure early ([`SensitivityPlan::stop`]). Then fewer faults were tried, and the share is less exact:
-//! [`Tally::interval`] says how much.
+//! Each check defines its own mutations: see [`Check::sensitivity`](crate::verdict::Check::sensitivity). This module has
+//! the shared input ([`SensitivityPlan`]), the output ([`Sensitivity`], [`Tally`]) and the reasons. The same history and
+//! plan give the same numbers, unless the caller stops early ([`SensitivityPlan::stop`]). That widens
+//! [`Tally::interval`].
 
 mod rng;
 mod sampling;
@@ -25,25 +23,24 @@ pub(crate) use sampling::{Sampled, tallies};
 
 use crate::anomaly::{self, Anomaly};
 
-/// What the name of a kind of fault ends with where the fault is amid writes: while it happened, another write of the
-/// item was open. Most answers that are wrong then would be right in another order of the two, so that no test could
-/// tell. Such kinds are told apart, and a run is not held to them: what they might hide shows where it is calm, and
-/// that there were races at all is another measure, the exposure.
+/// The suffix of fault kinds that occur while another write to the item is in progress. Most such wrong responses would be
+/// correct in another order of the writes, so no test could detect them. These kinds are reported separately and do not
+/// count against a run: the same faults show without contention, and exposure measures whether there was contention.
 pub const AMID_WRITES: &str = "-amid-writes";
 
-/// A kind of fault: a transaction took place though what it only checks had been changed.
+/// A fault kind: a transaction committed although an item that it only checks had changed.
 pub(crate) const CHECK_IGNORED: &str = "check-ignored";
 
-/// A kind of fault: who reads two writes sees them in the other order than everybody else.
+/// A fault kind: one reader observes two writes in the opposite order from other readers.
 pub(crate) const LONG_FORK: &str = "long-fork";
 
-/// Whether a run is held to this kind of fault.
+/// Whether this kind of fault counts towards the sensitivity that a run must reach.
 #[must_use]
 pub fn is_judged(kind: &str) -> bool {
     !kind.ends_with(AMID_WRITES)
 }
 
-/// The anomaly as which a fault of this kind shows. Who allows that one does not ask for this kind.
+/// The anomaly that a fault of this kind causes. If that anomaly is allowed, the kind need not be detected.
 #[must_use]
 pub fn shows_as(kind: &str) -> &str {
     match kind.strip_suffix(AMID_WRITES).unwrap_or(kind) {
@@ -58,28 +55,26 @@ pub fn shows_as(kind: &str) -> &str {
     }
 }
 
-/// Faults of each kind that are tried in any case, where there are as many places.
+/// The minimum number of faults tried per kind, if the history has that many sites.
 pub const LEAST: u64 = 20;
 
 /// What to measure, and how much work that may be.
 #[derive(Debug, Clone, Copy)]
 pub struct SensitivityPlan<'s> {
-    /// Every random choice follows from it.
+    /// The seed of all random choices.
     pub seed: u64,
-    /// Faults of each kind to try, where there are as many suitable places.
+    /// The number of faults to try per kind, if the history has that many sites.
     pub injections: u64,
-    /// Operations to be judged again, all copies together. Where the plan would take more, fewer faults are
-    /// tried.
+    /// The most operations to recheck, summed over all copies. Fewer faults are tried to stay within it.
     pub operations: u64,
-    /// What this check found, where the history did not pass it and that is allowed. What was set aside for it is no
-    /// part of the history that is measured.
+    /// Allowed anomalies that this check found. The observations that they exclude are not measured.
     pub found: &'s [Anomaly],
-    /// Once this is true no more faults are tried, but for [`LEAST`] of each kind.
+    /// Once true, no more faults are tried beyond [`LEAST`] of each kind.
     pub stop: Option<&'s AtomicBool>,
 }
 
 impl SensitivityPlan<'_> {
-    /// The usual plan: 400 faults of each kind, which makes a share exact to about 5 %.
+    /// The default plan: 400 faults of each kind, for a margin of error of about 5 %.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self { seed, injections: 400, operations: 50_000_000, found: &[], stop: None }
@@ -113,14 +108,14 @@ pub struct Tally {
 }
 
 impl Tally {
-    /// The share that was refuted, 0 to 1.
+    /// The fraction of injected faults that were detected, from 0 to 1.
     #[must_use]
     pub fn share(&self) -> f64 {
         self.refuted as f64 / self.injected.max(1) as f64
     }
 
-    /// Where the share of all places lies, with a confidence of 95 %: Wilson's score interval (Wilson 1927). Where
-    /// every place was tried the share is exact.
+    /// The 95 % confidence interval of that fraction over all sites: Wilson's score interval (Wilson 1927). It is a single
+    /// point if every site was tried.
     #[must_use]
     pub fn interval(&self) -> [f64; 2] {
         if self.injected == 0 {
@@ -136,14 +131,14 @@ impl Tally {
         [(middle - half).max(0.0), (middle + half).min(1.0)]
     }
 
-    /// The commonest reason why a fault was not refuted.
+    /// The most common reason why a fault was not detected.
     #[must_use]
     pub fn main_reason(&self) -> Option<&'static Reason> {
         let most = self.rest.iter().max_by_key(|&(name, &count)| (count, std::cmp::Reverse(name)))?;
         reason(most.0)
     }
 
-    /// Counts one fault: refuted, or not for a reason.
+    /// Counts one fault as detected, or as undetected for a reason.
     pub(crate) fn count(&mut self, outcome: Result<(), &'static Reason>) {
         self.injected += 1;
         match outcome {
@@ -153,7 +148,7 @@ impl Tally {
     }
 }
 
-/// Why a fault was not refuted.
+/// Why a fault was not detected.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 pub struct Reason {
     /// Its name in `results.json`.
@@ -164,21 +159,21 @@ pub struct Reason {
     pub advice: &'static str,
 }
 
-/// Nobody looked at the item again.
+/// The item was never observed again.
 pub static NO_LATER_READ: Reason = Reason {
     name: "no-later-read",
     about: "the item was never observed again",
     advice: "read more, or use fewer keys, so that items are observed again",
 };
 
-/// The next write wiped the difference out unseen.
+/// The next write overwrote the difference without observing it.
 pub static NEXT_WRITE_IS_BLIND: Reason = Reason {
     name: "next-write-is-blind",
     about: "the next write was unconditional and returned no old image",
     advice: "use conditional writes or writes that return old images, or read more between writes",
 };
 
-/// Operations of unknown outcome explain it.
+/// Indeterminate operations explain the mutated history.
 pub static INDETERMINATE: Reason = Reason {
     name: "indeterminate",
     about: "an indeterminate operation explains it, or would have been the one to observe it",
@@ -192,7 +187,7 @@ pub static CONCURRENT: Reason = Reason {
     advice: "reduce contention: more keys, or a lower --concurrency",
 };
 
-/// The answers are the same, or fit another state as well.
+/// The responses fit both the correct and the mutated state.
 pub static INDISTINGUISHABLE: Reason = Reason {
     name: "indistinguishable",
     about: "the responses fit both the correct and the mutated state",
@@ -206,14 +201,14 @@ pub static UNDECIDED: Reason = Reason {
     advice: "use fewer operations per key (--ops-per-key), or a server that returns old images",
 };
 
-/// An eventually consistent store may answer so, as far as anybody knows.
+/// Eventual consistency permits the mutated response.
 pub static EXCUSED: Reason = Reason {
     name: "excused",
     about: "the missing write was unacknowledged, superseded, or unknown to every reader",
     advice: "use fewer keys, or let each client revisit its keys more often",
 };
 
-/// Every reason there is.
+/// All reasons.
 #[must_use]
 pub fn reasons() -> [&'static Reason; 7] {
     [

@@ -1,27 +1,29 @@
-//! How isolated transactions are: Elle's question, answered for whole histories.
+//! Checks the isolation of transactions over a whole history, as Elle does.
 //!
-//! A transaction reads and writes several objects, and the answers of all of them say who must have come before whom. If
-//! that closes a circle, no order of the transactions explains what they were told, and what the circle is made of says
-//! which consistency models are refuted (Kingsbury and Alvaro, "Elle", VLDB 2020; Adya, "Weak Consistency", 1999).
+//! The results of transactions imply dependencies between them. If these form a cycle, no serial order explains the
+//! results, and the cycle's edges determine which consistency models are violated (Kingsbury and Alvaro, "Elle", VLDB 2020;
+//! Adya, "Weak Consistency", 1999).
 //!
-//! 1. [`observations`] takes every [`observations::step`], and looks at what a transaction read of its own writes.
-//! 2. [`versions`] orders the writes to each object: for `list-append` the longest read shows it; for `rw-register` who
-//!    replaced what they had read. Answers that contradict each other by themselves are told as [`direct_anomalies`].
-//! 3. [`graph`] holds who came before whom, and [`cycles::real_time`] adds real time. Strongly connected components have circles.
-//! 4. Each [`component`] is judged by itself: [`cycles::search`] finds the shortest circle of each of the [`phenomena`].
+//! Example: T1 reads list x as empty and appends 1 to y, and T2 reads y as empty and appends 2 to x. Each missed the
+//! other's write, so each must precede the other. This cycle of two anti-dependencies is write skew (G2-item).
+//!
+//! 1. [`observations`] parses every [`observations::step`], and checks each transaction's reads of its own writes.
+//! 2. [`versions`] orders the writes to each object: by the longest read for `list-append`, and by read-modify-write
+//!    transactions for `rw-register`. Results that are wrong without any cycle are [`direct_anomalies`].
+//! 3. [`graph`] holds the dependencies, and [`cycles::real_time`] adds real-time order.
+//! 4. In each strongly connected [`component`], [`cycles::search`] finds the shortest cycle for each of the [`phenomena`].
 //! 5. Where reads leave the order of some writes open, [`inference`] decides whether any order is free of cycles.
 //! 6. The [`analysis`] continues without the culprits of each cycle ([`cycles::exclusion`]), so that none hides another.
-//! 7. [`diagnosis`] names the violations after their [`diagnosis::causes`], such as [`losses`]. [`diagnosis::proof`] gives their facts, which
-//!    [`evidence::dependencies`](crate::evidence::dependencies) verifies from the history alone.
+//! 7. [`diagnosis`] names the violations after their [`diagnosis::causes`], such as [`losses`]. [`diagnosis::proof`] gives
+//!    their facts, which [`evidence::dependencies`](crate::evidence::dependencies) verifies from the history alone.
 //!
-//! **What is certain.** An operation that was never answered counts as soon as somebody read an effect of it, and before
-//! that not at all; its end is unknown for ever, so it comes before nobody in time. Elements that no read shows come after
-//! all that one does. For lists that leaves nothing open: a history without a finding is serializable (and strictly so, if
-//! asked). So it is for registers where every write says what it replaced. The answer is *unknown* only if the budget runs out,
-//! or if reads are ambiguous.
+//! **Completeness.** An indeterminate transaction counts as committed only once one of its writes is read. Its end is
+//! unknown, so it precedes nothing in real time. Elements that no read returns follow all elements that one does. For lists
+//! this leaves nothing open: a history without an anomaly is serializable (strictly, if requested). The same holds for
+//! registers if every write reports what it replaced. The result is *unknown* only if the budget runs out or reads are
+//! ambiguous.
 //!
-//! This module must never conclude anything from reads that contradict each other, and must give the same answer whatever
-//! the machine.
+//! This module must never infer anything from contradictory reads, and must give the same result on every machine.
 
 #![expect(
     clippy::cast_possible_truncation,
@@ -53,7 +55,7 @@ use crate::linearizability::HistoryError;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::{Budget, Check, CheckResult, Report};
 
-/// The check that transactions are as isolated as a level asks. Its name in verdicts is `isolation`.
+/// Checks that transactions satisfy an isolation level. Its name in verdicts is `isolation`.
 #[derive(Debug, Clone, Copy)]
 pub struct Isolation {
     objects: Objects,
@@ -61,13 +63,13 @@ pub struct Isolation {
 }
 
 impl Isolation {
-    /// Holds transactions on such objects to a level.
+    /// The check of transactions on these objects against a level.
     #[must_use]
     pub fn new(objects: Objects, level: &'static Level) -> Self {
         Self { objects, level }
     }
 
-    /// What holds this model to this promise; none where that is no question of isolation.
+    /// The check for a model and an isolation level, by name. `None` if either is not a transactional one.
     #[must_use]
     pub fn of(model: &str, promise: &str) -> Option<Self> {
         let objects =
@@ -75,11 +77,11 @@ impl Isolation {
         Some(Self::new(objects, find(promise)?))
     }
 
-    /// Whether a history is one of such transactions.
+    /// Validates that a history consists of transactions on these objects.
     ///
     /// # Errors
     ///
-    /// What is wrong, and at which event.
+    /// What is malformed, and at which event.
     pub fn validate(objects: Objects, history: &History<'_>) -> Result<(), HistoryError> {
         Reading::new(objects, history.operations()).map(|_| ()).map_err(Into::into)
     }

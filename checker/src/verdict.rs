@@ -1,8 +1,7 @@
-//! What a check answers, and how answers combine.
+//! The results of checks, and how they combine.
 //!
-//! A check is a pure function of a history and a budget ([`Check`]). Its answer ([`CheckResult`]) is valid,
-//! invalid or unknown, and an invalid one carries [`Anomaly`]s: a name from the catalogue, the operations
-//! that prove it, and a sentence for people.
+//! A check is a pure function of a history and a budget ([`Check`]). Its result ([`CheckResult`]) is valid, invalid or
+//! unknown. An invalid one carries [`Anomaly`]s: each has a name, the operations that prove it, and an explanation.
 
 mod annotations;
 pub(crate) mod collector;
@@ -26,14 +25,14 @@ pub use crate::anomaly::{Anomaly, Dropped, Facet, Precedence};
 use crate::history::{Event, History};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 
-/// The three answers of a check, ordered by how they combine: the greatest wins.
+/// The outcome of a check. When outcomes are combined, the greatest wins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Validity {
-    /// The promise held.
+    /// The guarantee held.
     Valid,
     /// The check could not decide within its budget.
     Unknown,
-    /// The promise was broken, and there is a proof.
+    /// The guarantee was violated, and there is a proof.
     Invalid,
 }
 
@@ -83,7 +82,7 @@ pub struct CheckResult {
 }
 
 impl CheckResult {
-    /// The answer before anything was looked at: nothing is wrong.
+    /// A valid result without anomalies or statistics.
     #[must_use]
     pub fn valid() -> Self {
         let (anomalies, unknown) = (Vec::new(), Vec::new());
@@ -91,14 +90,14 @@ impl CheckResult {
         Self { valid: Validity::Valid, anomalies, unknown, stats, facets: None, reach }
     }
 
-    /// The answer of a check that could not decide anything, and why.
+    /// The result of a check that could not decide anything, with the reason.
     #[must_use]
     pub fn undecided(why: impl Into<String>) -> Self {
         Self { valid: Validity::Unknown, unknown: vec![why.into()], ..Self::valid() }
     }
 }
 
-/// How much work a check may do before it answers *unknown*.
+/// How much work a check may do before it returns *unknown*.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Budget {
     /// Search steps over the whole history, split over its keys deterministically.
@@ -113,22 +112,22 @@ impl Default for Budget {
     }
 }
 
-/// A promise that a history can be held to.
+/// Checks a history against one consistency property.
 pub trait Check: Send + Sync {
     /// The name under `checks` in `results.json`, for instance `linearizable`.
     fn name(&self) -> &'static str;
 
-    /// Judges a history. Pure: the same events and budget give the same answer, byte for byte.
+    /// Checks a history. Pure: the same events and budget give the same result, byte for byte.
     fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult;
 
-    /// The same as data, without sentences. Growler's own checks implement this, and derive `judge` from it.
+    /// The result as data, without explanations. Growler's own checks implement this, and derive `judge` from it.
     #[doc(hidden)]
     fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
         self.judge(history, budget).into()
     }
 
-    /// Judges events of which nothing is known yet; unknown where they are no history. Who has several checks makes
-    /// one [`History`] for all of them.
+    /// Checks raw events, and returns unknown if they are not a well-formed history. To run several checks, build one
+    /// [`History`] and call `judge` on each.
     fn check(&self, events: &[Event], budget: &Budget) -> CheckResult {
         match History::new(events) {
             Ok(history) => self.judge(&history, budget),
@@ -136,9 +135,8 @@ pub trait Check: Send + Sync {
         }
     }
 
-    /// Which share of single faults this check would have found in a history that passed it: faults are put
-    /// into copies of the history, and the check judges these. Pure, like [`Check::check`]. None where this
-    /// check knows of no faults to try, or where the history is none of its model.
+    /// The fraction of single faults that this check detects when they are injected into copies of a valid history. Pure,
+    /// like [`Check::check`]. `None` if the check defines no faults, or the history does not fit its model.
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
         let _ = (history, plan);
         None

@@ -1,4 +1,4 @@
-//! What each operation is to each check. The names of the rules appear in `stats` and in `docs/checks.md#accounting`.
+//! The role of each operation in each check. The names of the rules appear in `stats` and in `docs/checks.md#accounting`.
 
 use crate::dynamodb::global_table::FINAL_READ;
 use crate::dynamodb::pagination::is_paged;
@@ -25,7 +25,7 @@ const REPLICA: Role = Ignored("replica_reads");
 const INDEX: Role = Ignored("index_operations");
 const OTHER: Role = Ignored("other_requests");
 
-/// The rule of a check. One that is not listed uses every response.
+/// The function that assigns roles for a check. An unlisted check uses every response except those of index operations.
 pub(super) fn of(check: &str, model: &str) -> fn(&Operation<'_>) -> Role {
     match check {
         // These models do not use what a write observed.
@@ -95,7 +95,7 @@ fn data(operation: &Operation<'_>) -> Role {
     if operation.is_on_index() { INDEX } else { any(operation) }
 }
 
-/// A value that only a failed write brought is an aborted read.
+/// Keeps failed writes as context: a value that only a failed write wrote is an aborted read.
 fn with_failed_writes(operation: &Operation<'_>) -> Role {
     match data(operation) {
         FAILED if !is_read(operation) => Context,

@@ -1,6 +1,6 @@
 //! The functions and values of each model (`docs/contract.md#functions-and-values`).
 //!
-//! Steps of transactions are left to their checks, which parse every one of them under every promise.
+//! Steps of transactions are left to their checks, which parse all of them under every consistency model.
 
 use serde::Deserialize;
 use serde_json::Value;

@@ -1,4 +1,4 @@
-//! What the counts of a valid result say about its reach: whether the check could have failed at all, and what it could not see.
+//! The coverage of a valid result: whether the check could have failed at all, and its blind spots.
 
 use std::collections::BTreeSet;
 

@@ -1,8 +1,7 @@
-//! An anomaly that was found, with its proof, and what was set aside after it.
+//! A reported anomaly, its counterexample, and the observations excluded because of it.
 //!
-//! Of an item there are four sorts of observations, each of which a server can get wrong by itself ([`Facet`]). A finding
-//! rests on observations of one sort, and when one was made, only such are set aside before the item is judged on
-//! ([`Dropped`]).
+//! A server can get each of four kinds of observation wrong independently ([`Facet`]). An anomaly rests on one kind, and
+//! only observations of that kind are excluded before the check of the item continues ([`Dropped`]).
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -47,8 +46,7 @@ fn yes() -> bool {
 }
 
 impl Anomaly {
-    /// The bare claim that these operations, of an object without a key, are a violation of this kind: all
-    /// that a verifier needs.
+    /// A bare claim that these operations, on an object without a key, form this anomaly: all that a verifier needs.
     #[must_use]
     pub fn claim(kind: &str, ops: &[u64]) -> Self {
         Self {
@@ -175,7 +173,7 @@ pub struct Dropped {
 }
 
 impl Dropped {
-    /// One observation of an operation, or all that are left of its sort.
+    /// Excludes one facet of an operation, or of all remaining operations if `op` is `None`.
     #[must_use]
     pub fn whole(op: Option<u64>, facet: Facet) -> Self {
         Self { op, facet, about: Vec::new() }

@@ -1,10 +1,11 @@
-//! Where does a counter stand in a list of counters?
+//! Interpolation search in an ascending list of counters.
 //!
-//! Those of one actor run on, save for writes that nobody heard of again. So a counter stands close to where its share
-//! of the whole says: a search that begins there looks at one or two places, and one by halves at sixteen, each far
-//! from the next.
+//! An actor's counters are consecutive except for writes that were never observed, so an interpolated guess is close. The
+//! search gallops from it and usually probes one or two positions, where a binary search probes sixteen distant ones.
+//! For 12 in `[10, 11, 12, 14, 15]`, the guess is index 2 * 4 / 5 = 1. Indexes 1 and 2 are at most 12, while 4 and 3 are
+//! not, so the result is 3.
 
-/// How many items of an ascending list have counters up to this one. Logarithmic in how unevenly they run on.
+/// Counts the items of an ascending list whose counter is at most `counter`. Logarithmic in the error of the guess.
 pub(crate) fn upto<T>(list: &[T], counter: u64, of: impl Fn(&T) -> u64) -> usize {
     let (Some(first), Some(last)) = (list.first().map(&of), list.last().map(&of)) else { return 0 };
     if counter >= last {
@@ -14,7 +15,7 @@ pub(crate) fn upto<T>(list: &[T], counter: u64, of: impl Fn(&T) -> u64) -> usize
     }
     let share = u128::from(counter - first) * (list.len() as u128 - 1) / u128::from(last - first);
     let is_in = |at: usize| of(&list[at]) <= counter;
-    // All below `low` are in, and none from `high` on.
+    // Items below `low` are counted, and items from `high` on are not.
     let (mut low, mut high, mut width) = (share as usize, share as usize, 1);
     if is_in(low) {
         while high < list.len() && is_in(high) {

@@ -1,30 +1,28 @@
-//! Many short lists in two long ones.
+//! Many short lists stored contiguously, as in a compressed sparse row matrix.
 //!
-//! A history of many keys has a hundred thousand actors, each with a handful of writes. As vectors in a vector
-//! they would be scattered over the memory, each grown several times; here they lie one after the other.
+//! A history may have a hundred thousand actors with a few writes each. Nested vectors would be scattered and reallocated.
 
 use std::marker::PhantomData;
 
 use crate::collections::ids::Id;
 
-/// Of each of so many things, a list of items.
+/// A list of items for each id.
 #[derive(Debug, Clone)]
 pub(crate) struct Groups<I, T> {
-    /// Where the list of each thing begins, and where the last one ends.
+    /// The start of each list, followed by the end of the last.
     starts: Vec<u32>,
     items: Vec<T>,
     of: PhantomData<fn(I)>,
 }
 
 impl<I, T> Default for Groups<I, T> {
-    /// Of nothing.
     fn default() -> Self {
         Self { starts: Vec::new(), items: Vec::new(), of: PhantomData }
     }
 }
 
 impl<I: Id, T: Copy> Groups<I, T> {
-    /// From pairs of one of so many things and its item, each list in the order of the pairs. Linear.
+    /// Groups `(id, item)` pairs into `things` lists, keeping their order. Linear.
     pub(crate) fn new(things: usize, pairs: &[(I, T)]) -> Self {
         let mut starts = vec![0; things + 1];
         for &(thing, _) in pairs {
@@ -43,7 +41,7 @@ impl<I: Id, T: Copy> Groups<I, T> {
         Self { starts, items, of: PhantomData }
     }
 
-    /// The same with each list in ascending order.
+    /// Sorts each list.
     pub(crate) fn sorted(mut self) -> Self
     where
         T: Ord,
@@ -54,17 +52,16 @@ impl<I: Id, T: Copy> Groups<I, T> {
         self
     }
 
-    /// The list of a thing.
+    /// The list with this id.
     pub(crate) fn of(&self, thing: I) -> &[T] {
         &self.items[self.starts[thing.index()] as usize..self.starts[thing.index() + 1] as usize]
     }
 
-    /// All lists, in the order of their things.
+    /// All lists, in id order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &[T]> {
         self.starts.windows(2).map(|bounds| &self.items[bounds[0] as usize..bounds[1] as usize])
     }
 
-    /// Whether all lists are empty.
     pub(crate) fn is_empty(&self) -> bool {
         self.items.is_empty()
     }

@@ -1,26 +1,19 @@
-//! Numbers that stand for things: which operation, which key, which moment.
+//! Typed indexes for operations, keys and the like.
 //!
-//! A check of a million operations knows each of them by its place in a list, each key by its number, and keeps what it
-//! finds out under these. All of them would fit into a `u32`, and so would each fit where another one belongs. So each
-//! sort is a type of its own, made by [`ids!`], and what there is of each thing is kept in an [`IdVec`], which takes no
-//! other numbers than its own.
+//! Plain `u32` indexes are easy to mix up. So [`ids!`] declares a type for each kind, and an [`IdVec`] accepts only its own
+//! index type. An id takes four bytes, and so does an [`Option`] of it.
 //!
-//! Such a number takes four bytes, and so does an [`Option`] of it: "none" needs no number that stands for it.
-//!
-//! This is the only place where lengths become numbers, and where it is said how many things there can be. It must never
-//! give two things one number: rather it panics.
+//! This is the only place that converts lengths to ids and limits their number. It panics rather than let two ids collide.
 
 use std::fmt::{self, Debug};
 use std::marker::PhantomData;
 use std::num::NonZeroU32;
 use std::ops::{Deref, DerefMut, Index, IndexMut};
 
-/// The number of a thing among those of its sort, from 0. The default is the first.
+/// A typed index, counted from 0. The default is 0.
 pub(crate) trait Id: Copy + Ord + Default {
-    /// The number of the thing at a place.
     fn new(index: usize) -> Self;
 
-    /// Its place.
     fn index(self) -> usize;
 }
 
@@ -35,7 +28,7 @@ impl Id for u32 {
     }
 }
 
-/// Declares types of numbers, each an [`Id`].
+/// Declares types that implement [`Id`].
 macro_rules! ids {
     ($($(#[$about:meta])* $visibility:vis $name:ident;)+) => {$(
         $(#[$about])*
@@ -70,19 +63,19 @@ macro_rules! ids {
 }
 pub(crate) use ids;
 
-/// What stands for a place in an [`Id`]. The greatest number stands for none: a type may give it a meaning.
+/// The representation of an index in an [`Id`]. `u32::MAX` is reserved, so a type may use it as a sentinel.
 #[inline]
 pub(crate) fn number(index: usize) -> NonZeroU32 {
     let number = u32::try_from(index.wrapping_add(1)).ok().and_then(NonZeroU32::new);
     number.filter(|&number| number < NonZeroU32::MAX).expect("there are fewer than four billion of anything")
 }
 
-/// Things with their numbers, from the first.
+/// Like `enumerate`, with typed indexes.
 pub(crate) fn numbered<I: Id, T>(things: impl IntoIterator<Item = T>) -> impl Iterator<Item = (I, T)> {
     things.into_iter().enumerate().map(|(index, thing)| (I::new(index), thing))
 }
 
-/// Of each thing of a sort, an item: a vector that is asked by the thing's number.
+/// A vector indexed by a typed id.
 #[derive(Clone)]
 pub(crate) struct IdVec<I, T> {
     items: Vec<T>,
@@ -90,13 +83,13 @@ pub(crate) struct IdVec<I, T> {
 }
 
 impl<I: Id, T> IdVec<I, T> {
-    /// One thing more, and its number.
+    /// Appends an item and returns its id.
     pub(crate) fn push(&mut self, item: T) -> I {
         self.items.push(item);
         I::new(self.items.len() - 1)
     }
 
-    /// The item of a thing that may be new: it and those before it that are new too begin with the default.
+    /// The item with this id. Extends the vector with defaults if it is too short.
     pub(crate) fn reach(&mut self, id: I) -> &mut T
     where
         T: Default,
@@ -107,17 +100,15 @@ impl<I: Id, T> IdVec<I, T> {
         &mut self.items[id.index()]
     }
 
-    /// The numbers of all things.
     pub(crate) fn ids(&self) -> impl ExactSizeIterator<Item = I> + DoubleEndedIterator + use<I, T> {
         (0..self.items.len()).map(I::new)
     }
 
-    /// All items, in the order of their things.
     pub(crate) fn into_vec(self) -> Vec<T> {
         self.items
     }
 
-    /// All items, with the numbers of their things.
+    /// All items with their ids.
     pub(crate) fn pairs(&self) -> impl Iterator<Item = (I, &T)> {
         numbered(&self.items)
     }

@@ -1,13 +1,9 @@
-//! Work on many objects at once: pure functions, on as many threads as there are processors.
-//!
-//! What comes out is in the order of what went in, however the work was shared, so that an answer never
-//! depends on scheduling.
+//! A parallel map. Results keep the order of the input, so a verdict never depends on scheduling.
 
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 
-/// Applies a pure function to every item, on as many threads as there are processors. The results are in the
-/// order of the items, however the work was shared.
+/// Applies a pure function to every item, with up to one thread per CPU. Results keep the order of the items.
 pub(crate) fn in_parallel<T, R: Send>(
     items: impl ExactSizeIterator<Item = T> + Send,
     apply: impl Fn(T) -> R + Sync,
@@ -28,12 +24,11 @@ pub(crate) fn in_parallel<T, R: Send>(
     results.into_inner().unwrap_or_else(PoisonError::into_inner).into_iter().flatten().collect()
 }
 
-/// Takes steps on as many threads as there are processors, but no more than `most`, until one says that nothing is
-/// left. It knows nothing of the items, so that it is built once and not for each type of them.
+/// Calls `step` on one thread per CPU, at most `most`, until it returns false. Not generic, so it is compiled only once.
 fn until_done(most: usize, step: &(dyn Fn() -> bool + Sync)) {
     let threads = thread::available_parallelism().map_or(1, usize::from).min(most);
     thread::scope(|scope| {
-        // This thread works too, so the work gets done where a limit allows no other.
+        // This thread works too, so the work completes even if no thread can be spawned.
         let start = |_| thread::Builder::new().spawn_scoped(scope, || while step() {}).ok();
         let workers: Vec<_> = (1..threads).filter_map(start).collect();
         while step() {}

@@ -1,20 +1,20 @@
-//! Lists that grow one item at a time, though how long they will be is known: side by side in one long list.
+//! Growing lists whose final lengths are known, stored contiguously.
 //!
-//! A sweep over a million operations puts each into the list of its session and key, in the order of time. Were these
-//! vectors, they would be grown several times and lie scattered over the memory.
+//! A sweep appends each of a million operations to the list of its session and key. Separate vectors would be scattered and
+//! reallocated.
 
 use crate::collections::ids::{Id, IdVec};
 
-/// Many lists.
+/// A list with a fixed capacity for each id.
 #[derive(Debug)]
 pub(crate) struct Rows<I, T> {
-    /// Where each list begins, and where it ends so far.
+    /// The start and the current end of each list.
     bounds: IdVec<I, (u32, u32)>,
     items: Vec<T>,
 }
 
 impl<I: Id, T: Copy + Default> Rows<I, T> {
-    /// So many empty lists, and of each item that will be pushed, in any order, onto which it will be.
+    /// Creates empty lists. `pushes` names the target list of every future push, in any order.
     pub(crate) fn new(lists: usize, pushes: impl Iterator<Item = I>) -> Self {
         let mut bounds = IdVec::from(vec![(0, 0); lists]);
         pushes.for_each(|list| bounds[list].1 += 1);
@@ -26,7 +26,7 @@ impl<I: Id, T: Copy + Default> Rows<I, T> {
         Self { bounds, items: vec![T::default(); length as usize] }
     }
 
-    /// Adds an item to a list. It must have been announced.
+    /// Appends an item. `new` must have reserved space for it.
     pub(crate) fn push(&mut self, list: I, item: T) {
         let (_, end) = self.bounds[list];
         assert!(self.bounds.get(list.index() + 1).is_none_or(|next| end < next.0), "unannounced");
@@ -34,13 +34,12 @@ impl<I: Id, T: Copy + Default> Rows<I, T> {
         self.bounds[list].1 += 1;
     }
 
-    /// A list so far.
+    /// The items pushed to a list so far.
     pub(crate) fn of(&self, list: I) -> &[T] {
         let (start, end) = self.bounds[list];
         &self.items[start as usize..end as usize]
     }
 
-    /// Whether a list is empty so far.
     pub(crate) fn is_empty(&self, list: I) -> bool {
         let (start, end) = self.bounds[list];
         start == end

@@ -1,13 +1,13 @@
-//! A stretch of a long list that many share: clocks, for one, of which each is as long as it is.
+//! A range in a shared list, for variable-length data such as clocks.
 
 use crate::collections::ids::{Id, ids};
 
 ids! {
-    /// Where a stretch begins or ends.
+    /// The start or end of a span.
     Bound;
 }
 
-/// A stretch of a long list; of nothing by default.
+/// A range in a list. Empty by default.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Span {
     from: Bound,
@@ -15,12 +15,11 @@ pub(crate) struct Span {
 }
 
 impl Span {
-    /// All that was added to a list since it had so many items.
+    /// The items appended since the list had this length.
     pub(crate) fn since<T>(length: usize, list: &[T]) -> Self {
         Self { from: Bound::new(length), to: Bound::new(list.len()) }
     }
 
-    /// Its items.
     #[inline]
     pub(crate) fn of<T>(self, list: &[T]) -> &[T] {
         &list[self.from.index()..self.to.index()]

@@ -1,19 +1,20 @@
-//! Who was served, when, and on which side of a partition.
+//! Measures which operations were served, when, and on which side of a partition.
 //!
-//! An operation was *served* if it was answered ([`Operation::is_served`]). The stats count operations and those served by second (of the invocation),
-//! node asked, and side of the partition, and in sum by side. `settled` sums up what counts for a floor (see
-//! below), by whether the side has the `majority` of the nodes or is a `minority`.
+//! [`Operation::is_served`] defines *served*. The stats count all operations and served operations by second of invocation,
+//! node and side, with totals by side. `settled` totals the operations that count towards a floor (see below), by whether
+//! their side has the `majority` of the nodes or is a `minority`.
 //!
-//! A **side** is a set of nodes that reach each other, perhaps through others, under all partitions in force
-//! together; a link that is cut in one direction counts as cut. While nothing is cut there is no side.
+//! A **side** is a set of nodes that can reach each other, directly or not, under all active partitions. A link that is cut
+//! in one direction counts as cut. Without a partition there are no sides.
 //!
-//! With a [`Floor`] the check judges: of each partition and each side with enough nodes, the share of
-//! operations served must reach the floor (`unavailable`). **What counts** is chosen so that a store which
-//! keeps its promise cannot fail: only operations that were invoked and completed between two neighbouring
-//! events of the nemesis, no earlier than `after` from the first of these (it takes that long to notice who is
-//! gone), and while nothing but partitions and wrong clocks was in force. An operation that has no completion
-//! does not count: the history may have ended too early. `replica-read`s, which ask a node for what it holds
-//! itself, never count.
+//! With a [`Floor`], the served fraction must reach the floor for each partition and each side with enough nodes
+//! (`unavailable`). So that a correct store cannot fail, an operation **counts** only if it was invoked and completed
+//! between two consecutive nemesis events, at least `after` past the first (the time for failure detection), while only
+//! partitions and clock faults were active. Operations without a completion do not count, because the history may have
+//! ended too early. Neither do `replica-read`s, which return a node's local state.
+//!
+//! Example: the floor is 0.9 for sides of at least 2 nodes. Side `n1+n2` serves 80 of 100 counted operations and is
+//! `unavailable`. Side `n3` serves none, but is too small to be checked.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -31,17 +32,17 @@ use crate::verdict::{Budget, Check, CheckResult, Report};
 /// The name for all clients together in a grudge.
 const CLIENTS: &str = "clients";
 
-/// Operations that were not served which a certificate names.
+/// The maximum number of unserved operations that a finding cites.
 const SHOWN: usize = 5;
 
-/// How much of what was asked during a partition must be served.
+/// The minimum availability during a partition.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Floor {
-    /// The share that must be served, from 0 to 1. 0 judges nothing, and what counts is summed up all the same.
+    /// The fraction that must be served, from 0 to 1. With 0 nothing fails, but the totals are still reported.
     pub share: f64,
-    /// What happens earlier after an event of the nemesis does not count: the bound of failure detection.
+    /// The bound on failure detection. Operations invoked sooner after a nemesis event do not count.
     pub after: Duration,
-    /// Sides with fewer nodes promise nothing.
+    /// Sides with fewer nodes are not checked.
     pub nodes: usize,
     /// Reads do not count.
     pub writes_only: bool,
@@ -50,7 +51,7 @@ pub struct Floor {
 /// The check of availability. Its name in verdicts is `availability`. Without a floor it measures only.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Availability {
-    /// What must be served; none where it is only measured.
+    /// The required availability, or `None` to only measure.
     pub floor: Option<Floor>,
 }
 
@@ -77,14 +78,14 @@ impl Check for Availability {
     }
 }
 
-/// A time in which the same faults were in force: from one event of the nemesis to the next.
+/// The interval between two nemesis events, during which the set of active faults is constant.
 struct Era<'h> {
     /// The position of the event that it begins with; 0 for the first, which begins with the history.
     begun: usize,
     time: u64,
-    /// The event that began the oldest partition in force, if there is one.
+    /// The event that began the oldest active partition, if any.
     partition: Option<&'h Event>,
-    /// Something other than a partition keeps nodes from answering.
+    /// Whether a fault other than a partition keeps nodes from responding.
     otherwise_disturbed: bool,
     sides: Sides<'h>,
 }
@@ -134,9 +135,8 @@ fn cut_links(value: &Value) -> impl Iterator<Item = (&str, &str)> {
     })
 }
 
-/// Which nodes reach each other.
 struct Sides<'h> {
-    /// Of each node, the number of its side.
+    /// The index of each node's side.
     of: BTreeMap<&'h str, usize>,
     /// The nodes of each side, joined with `+`, and how many they are.
     names: Vec<(String, usize)>,
@@ -184,9 +184,9 @@ impl Share {
     }
 }
 
-/// What the floor looks at: a partition and a side of it.
+/// The counted operations of one side of one partition.
 #[derive(Default)]
-struct Judged {
+struct SideCount {
     share: Share,
     nodes: usize,
     /// When the partition began.
@@ -199,8 +199,8 @@ struct Judged {
 struct Count<'e> {
     by_second: BTreeMap<(u64, &'e str, Option<&'e str>), Share>,
     by_side: BTreeMap<Option<&'e str>, Share>,
-    judged: BTreeMap<(u64, &'e str), Judged>,
-    /// What counts for a floor, on sides with the majority of the nodes and on all others.
+    judged: BTreeMap<(u64, &'e str), SideCount>,
+    /// The operations that count towards a floor, on majority sides and on all other sides.
     majority: Share,
     minority: Share,
 }

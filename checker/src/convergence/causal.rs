@@ -1,36 +1,38 @@
-//! Causal consistency: who sees an effect sees its causes, through whatever clients and items.
+//! Causal consistency: a client that observes an effect also observes its causes, across clients and keys.
 //!
-//! The past of an operation is what led to it: what its client did before (session order), the write whose
-//! value it read (writes-into), and the past of all these. A history is refuted by
+//! The causal past of an operation is the transitive closure of session order (its client's earlier operations) and
+//! writes-into (the write whose value it read). A history is invalid if it has:
 //!
-//! 1. a read of a value that nobody wrote, or whose write had failed, or was only invoked after the read;
-//! 2. an operation that lacks a write of its past to the same key, or what a read of its past showed of the key
-//!    (`order` says what lacks means). That is a circle of session order and writes-into with one step back:
-//!    from the operation to the write that it should have come after;
-//! 3. a circle of session order, writes-into and version order: no order of all writes is that of every
-//!    session and that of every key.
+//! 1. a read of a value that was never written, or whose write failed or was invoked after the read;
+//! 2. an operation that lacks a write to the same key in its past, or a version of the key that a read in its past observed
+//!    (`version_index` defines "lacks"). This is a cycle of session order and writes-into with one back edge, from the
+//!    operation to the write that it should have followed;
+//! 3. a cycle of session order, writes-into and version order: no total order of the writes agrees with every session and
+//!    every key.
 //!
-//! This is causal convergence (Perrin et al. 2016; Bouajjani et al. 2017) for unique values and a known version
-//! order, which makes it decidable in polynomial time; with the saturation of vector clocks (as in Plume, Liu
-//! et al. 2024, and AWDIT, Møldrup & Pavlogiannis 2025) nearly in linear time. Version order is no cause: who
-//! sees the later of two blind writes need not see what led to the earlier.
+//! Example of (2): A writes x=1 and then y=2. B reads y=2, and then reads the version of x from before x=1. The write of
+//! x=1 is in the past of B's second read, which lacks it.
 //!
-//! **Soundness.** The past only grows by what is certain. A write of unknown outcome is in nobody's past unless
-//! its value was read, which proves that it took effect; and it is no part of the past of what its client did
-//! later, since it may have taken effect after that. A value with several writers leads to no cause, unless
-//! the answer carries the dot of one. That something is lacking is said by `order` only for certain. Version
-//! order makes a circle only where versions cannot have begun anew: for clocks, whose actors then have new
-//! names, and for timestamps and numbers of keys that were never deleted. In a store that answers truly each
-//! step of (3) goes forward: by the clock that covers a write, that write was there before.
+//! This is causal convergence (Perrin et al. 2016; Bouajjani et al. 2017) with unique values and a known version order,
+//! which makes it decidable in polynomial time. Vector clock saturation (as in Plume, Liu et al. 2024, and AWDIT, Møldrup &
+//! Pavlogiannis 2025) makes it nearly linear. Version order is not causality: a client that observes the later of two blind
+//! writes need not observe the causes of the earlier one.
 //!
-//! **How.** Causes of an answered operation lie before its answer in the history: (1) refutes the rest. So one
-//! sweep over the events computes each session's vector clock: of each other session, how many of its
-//! operations are in the past. A write keeps its client's vector if another session reads its value. Each
-//! operation is held against the trails (`trails`) of those sessions that told something of its key since what
-//! it includes, up to its vector; of most there are none. O(n s) time in the worst case for n operations and s
-//! sessions, in practice O(n) but for the joining of vectors; memory O(n + s (s + r)) for r writes that others
-//! read. Where the vectors need more than the budget's bytes the answer is *unknown*. Circles by version order
-//! are found by peeling what cannot be on one, in O(n).
+//! **Soundness.** Only certain dependencies enter a past. An indeterminate write enters one only if its value was read,
+//! which proves that it was applied. It is not in the past of its client's later operations, because it may have been
+//! applied after them. A value with several writers yields no cause, unless the response carries the dot of one.
+//! `version_index` reports a missing write only when that is certain. Version order contributes edges only where versions
+//! cannot have restarted: for clocks, whose actors get new names on a restart, and for timestamps and numbers of keys that
+//! were never deleted. If the store reports its versions truthfully, each edge of (3) goes forward in time, because a write
+//! exists before any clock that covers it.
+//!
+//! **Algorithm.** The causes of an operation precede its response in the history, or (1) applies. So one sweep over the
+//! events computes each session's vector clock: how many operations of each other session are in its past. A write stores
+//! its client's vector if another session reads its value. Each operation is checked, up to its vector, against the trails
+//! (`session_view::logs`) of the sessions that logged a version of its key beyond what it includes. Usually there are none.
+//! For n operations and s sessions this takes O(n s) time in the worst case, and in practice O(n) plus the vector joins.
+//! Memory is O(n + s (s + r)) for r writes that other sessions read. If the vectors exceed the memory budget, the result is
+//! *unknown*. Cycles with version order are found by pruning the operations that cannot be on one, in O(n).
 
 mod cycle;
 mod path;
@@ -40,7 +42,7 @@ mod vectors;
 use super::sensitivity::{FaultKind, Scope, measure};
 use super::session_view::incarnations::Lives;
 use super::session_view::logs::{Logs, Trails};
-use super::session_view::observed_writes::Shown;
+use super::session_view::observed_writes::ObservedWrites;
 use super::session_view::segments::{PartId, Parts};
 use super::stats::{self, Rate};
 use crate::collections::ids::IdVec;
@@ -60,7 +62,7 @@ pub struct Causal {
 }
 
 impl Causal {
-    /// The check for a store of which this is known.
+    /// The check for a store with these rules.
     #[must_use]
     pub fn new(rules: Rules) -> Self {
         Self { rules }
@@ -78,7 +80,7 @@ impl Check for Causal {
 
     fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
         let book = history.book(self.rules);
-        let shown = Shown::new(book);
+        let shown = ObservedWrites::new(book);
         let causes = causes(book, &shown);
         let mut findings = Findings::new();
         match Vectors::new(book, &causes, budget.bytes) {
@@ -101,30 +103,30 @@ impl Check for Causal {
     }
 }
 
-/// Of each answered read the write that it shows, if it is known.
+/// For each successful read, the write that it observed, if known.
 type Causes = IdVec<Place, Option<Place>>;
 
-fn causes<'h>(book: &Book<'h>, shown: &Shown<'h>) -> Causes {
+fn causes<'h>(book: &Book<'h>, shown: &ObservedWrites<'h>) -> Causes {
     let answers = book.entries.pairs().map(|(place, entry)| (entry.act == Act::Read && entry.is_ok(), place));
     answers.map(|(is_read, place)| if is_read { shown.write_of(book, place) } else { None }).collect()
 }
 
 struct Audit<'b, 'h> {
     book: &'b Book<'h>,
-    shown: &'b Shown<'h>,
+    shown: &'b ObservedWrites<'h>,
     causes: &'b Causes,
     vectors: Vectors,
-    /// What each session tells of each life: a trail for each part.
+    /// One part, with one trail, for each session in each incarnation of a key.
     parts: Parts,
     trails: Trails<PartId>,
     lives: Lives,
-    /// What any session wrote or was shown of each life of a key.
+    /// What all sessions wrote or observed in each incarnation of a key.
     logs: Logs<PartId>,
-    /// Of each trail, the last operation that was held against it.
+    /// For each trail, the last operation that was checked against it.
     asked: IdVec<PartId, Option<Place>>,
-    /// Of each session, its answered operations so far.
+    /// The successful operations of each session so far.
     lines: IdVec<SessionId, Vec<Place>>,
-    /// Reads of values that nobody can have written by then, with the write that came too late.
+    /// Reads of values that cannot have been written yet, each with its write if that was invoked too late.
     baseless: Vec<(Place, Option<Place>)>,
     /// Operations that lack something of their past.
     lacking: Vec<Lack>,
@@ -132,7 +134,7 @@ struct Audit<'b, 'h> {
 }
 
 impl<'b, 'h> Audit<'b, 'h> {
-    fn new(book: &'b Book<'h>, shown: &'b Shown<'h>, causes: &'b Causes, vectors: Vectors) -> Self {
+    fn new(book: &'b Book<'h>, shown: &'b ObservedWrites<'h>, causes: &'b Causes, vectors: Vectors) -> Self {
         let parts = Parts::new(book, |place| match book.order(place) {
             Order::Clock => shown_dot(book, causes, place).map(|dot| book.life_of(dot)),
             _ => book.life(place).filter(|_| book.needs(place) > 0),
@@ -170,7 +172,7 @@ impl<'b, 'h> Audit<'b, 'h> {
         }
     }
 
-    /// A read's cause and its past become part of its session's.
+    /// Adds the write that a read observed, and that write's past, to the past of the reader's session.
     fn learn(&mut self, place: Place) {
         let entry = self.book.entry_at(place);
         if entry.act != Act::Read {
@@ -206,7 +208,7 @@ impl<'b, 'h> Audit<'b, 'h> {
             let recent = self.logs.recent(self.book, life, place);
             let any =
                 recent.filter(|&trail| self.asked[trail].replace(place) != Some(place)).find_map(missed)?;
-            // What the session itself did comes first, since that has the name of a session guarantee.
+            // Prefer a missed operation of the same session, because that is reported as a session guarantee.
             let own = self.parts.find(entry.session, life).and_then(missed);
             Some(Lack { response: place, missed: own.unwrap_or(any).place })
         });
@@ -218,7 +220,7 @@ impl<'b, 'h> Audit<'b, 'h> {
         self.lacking.extend(lack);
     }
 
-    /// From here on, what this operation wrote or showed is part of its session.
+    /// Adds what this operation wrote or observed to its session.
     fn absorb(&mut self, place: Place) {
         let entry = self.book.entry_at(place);
         self.lines[entry.session].push(place);

@@ -20,12 +20,11 @@ use serde_json::Value;
 
 use crate::history::{Event, Process};
 
-/// One fault.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Fault<'h> {
     /// Its kind: the function of the event, or growler's name for a fault of clocks or files.
     pub(super) kind: &'h str,
-    /// What was done to whom.
+    /// The value of the event, which describes the fault and its targets.
     pub(super) value: &'h Value,
     /// The `index` of the event that began it.
     pub(super) index: u64,
@@ -38,12 +37,12 @@ pub(crate) struct Fault<'h> {
 }
 
 impl Fault<'_> {
-    /// Whether it keeps a node, or a link, from answering; a clock that is wrong does not.
+    /// Whether it keeps a node or link from responding. Clock faults do not.
     pub(crate) fn keeps_from_answering(&self) -> bool {
         !matches!(self.kind, "clock" | "region-clock")
     }
 
-    /// Whether it can destroy what one node alone held, at some time between two positions.
+    /// Whether it can destroy data stored on only one node, at some time between two positions.
     pub(super) fn destroys_data(&self, from: usize, to: usize) -> bool {
         ["replace", "power-loss", "corrupt"].contains(&self.kind)
             && self.begun < to

@@ -4,7 +4,7 @@
 //! client's last successful read counts, if it began at least [`SETTLE`] after the key's last write and the last heal. So
 //! does the last read of each node, because one client may read several nodes in turn.
 //!
-//! All final reads must agree. What is lost is judged without those that are [`superseded`].
+//! All final reads must agree. The check for lost writes ignores those that are [`superseded`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -83,7 +83,7 @@ impl<'h> Quiet<'h> {
             }
             reads.retain(is_settled);
         }
-        // A test that marks its reads knows more about its own kinds of fault than their names say.
+        // A test that marks its final reads is trusted to have healed faults of kinds that growler does not know.
         let counts = |fault: &&Fault<'_>| !is_marked || fault.is_known;
         let active = reads.first().and_then(|first| self.active_at(first.call).find(counts));
         FinalReads { timing: active.map_or(Timing::Settled, |fault| Timing::DuringFault(fault.index)), reads }
@@ -105,7 +105,7 @@ impl<'h> Quiet<'h> {
     }
 }
 
-/// Tells of each of these final reads whether its node was read again afterwards. The node may have lost what it showed.
+/// Returns a predicate: whether the node of a final read was read again afterwards. The node may have lost what it showed.
 pub(crate) fn superseded<'o, 'h: 'o>(
     reads: impl IntoIterator<Item = &'o Operation<'h>>,
 ) -> impl Fn(&Operation<'_>) -> bool {

@@ -1,7 +1,7 @@
-//! What there is of a key in the end, and whose work it is.
+//! The final state of a key, and the writes that produced it.
 //!
-//! [`responses`] has the answers by which checks judge that, [`contents`] what they show, [`replaced`] what was rightly replaced,
-//! [`superseded`] what lost by its timestamp, and [`survivors`] what is left, with all that may excuse a missing write.
+//! [`responses`] selects the final responses, and [`contents`] compares them. [`replaced`] bounds the versions that writes
+//! replaced, and [`superseded`] those that lost by timestamp. [`survivors`] decides whether a missing write is lost.
 
 pub(crate) mod contents;
 pub(crate) mod replaced;

@@ -1,31 +1,33 @@
-//! Last writer wins: what did the rule cost, and did the store keep to it?
+//! Checks that a store follows last-writer-wins, and counts the writes that the rule discards.
 //!
-//! Of two concurrent writes the one with the greater timestamp (nanoseconds, then node) is kept, and the other
-//! is gone although it was acknowledged. That is what was asked for, so it is counted and not held against the
-//! store. `lost-against-lww` is the opposite, and there are two proofs of it:
+//! Of two concurrent writes, the one with the greater timestamp (nanoseconds, then node) is kept. The other is discarded
+//! although it was acknowledged. That is intended, so it is only counted. `lost-against-lww` is the opposite outcome, and
+//! has two proofs:
 //!
-//! 1. An answer's clock covers an acknowledged write's dot, but the answer's timestamp is less than the write's.
-//! 2. In the end ([`super::final_state::responses`]) all answers' timestamps are less than that of an acknowledged write.
+//! 1. A response's clock covers an acknowledged write's dot, but its timestamp is less than the write's.
+//! 2. All final responses ([`super::final_state::responses`]) have timestamps less than that of an acknowledged write.
 //!
-//! **What is sound.** Timestamps are what the answers say, so a write that was never answered cannot mislead:
-//! if it is shown, its timestamp is. Only a *delete* can hide: a greater one may have won, its tombstone been
-//! collected, and something older been written since. So neither proof counts if a delete with a timestamp not
-//! less than the write's (or one that was never answered: any) was invoked before the answer came, unless the
-//! write that is shown was over before that delete was invoked: then the delete would have won over it too.
-//! Deletes themselves are not missed, for the same reason. A version without a timestamp proves nothing. And who
-//! sends a context replaces what it covers even where the coordinator had never seen that, nor its timestamp:
-//! what a context covers that some write was sent with before the answer came may be gone, and so may what one of
-//! those had won over (`outdone`).
+//! Example of (1): blind writes create a:1 with timestamp 20 and b:1 with timestamp 10. A read with clock {a:1, b:1}
+//! returns timestamp 10. Its replica had seen both writes and kept the older one.
+//!
+//! **Soundness.** Timestamps come from responses, so an indeterminate write cannot mislead: a read that shows it also shows
+//! its timestamp. Only a *delete* can hide: it may have won, its tombstone may have been collected, and an older timestamp
+//! may have been written since. So neither proof counts if a delete with a timestamp not less than the write's (or any
+//! indeterminate delete) was invoked before the response. The exception is when the observed write completed before that
+//! delete was invoked, because the delete would then have won over it too. For the same reason, deletes are never reported
+//! as lost. A version without a timestamp proves nothing. A write replaces what its context covers, even if its coordinator
+//! never saw those versions or their timestamps. So a version may be gone if it is covered by the context of a write
+//! invoked before the response, or lost to one that is (`final_state::superseded`).
 //!
 //! The stats count, of the acknowledged writes with clocks:
 //!
-//! - `lww_losses`: those that nobody ever replaced knowingly. Of each actor, the first write that covers the
-//!   lost one is looked at: had it seen no concurrent write with a greater timestamp, it replaced a version that
-//!   was there. Where every such write had seen one, or where there is none and the end shows a greater
-//!   timestamp instead, the write was lost by the rule.
-//! - `lww_losses_conditional`: those of them that were conditional (`cas`).
-//! - `lww_losses_by_skew`: those that began after another write of the key had ended whose timestamp is
-//!   greater: with right clocks they would have been the later ones.
+//! - `lww_losses`: those that were never knowingly replaced. The check examines each actor's first write that covers the
+//!   candidate. If that write had seen no concurrent write with a greater timestamp, it replaced a live version. The
+//!   candidate was lost to the rule if every such write had seen one, or if there is no such write and the final state has
+//!   a greater timestamp instead.
+//! - `lww_losses_conditional`: the losses that were conditional writes (`cas`).
+//! - `lww_losses_by_skew`: the losses that began after a write of the key with a greater timestamp had completed. With
+//!   accurate clocks they would have had the greater timestamp.
 
 mod losses;
 
@@ -38,7 +40,7 @@ use rustc_hash::FxHashMap;
 use super::final_state::contents::shows;
 use super::final_state::replaced::{self, Causes};
 use super::final_state::responses::{End, Quiet};
-use super::final_state::superseded::{Newest, Outdone};
+use super::final_state::superseded::{CoveredStamps, Newest};
 use super::final_state::survivors::versions_of;
 use super::proof::{Tally, finding, state};
 use super::replicas::SETTLE;
@@ -66,7 +68,7 @@ impl Default for Lww {
 }
 
 impl Lww {
-    /// The same check, but ordinary reads count as the end only this long after all was quiet.
+    /// The same check, but ordinary reads count as final only this long after the last write and the last heal.
     #[must_use]
     pub fn settling(self, settle: std::time::Duration) -> Self {
         Self { settle }
@@ -114,7 +116,7 @@ struct Counts {
     by_skew: u64,
 }
 
-/// An acknowledged write that says its dot and its timestamp.
+/// An acknowledged write with a known dot and timestamp.
 #[derive(Clone, Copy)]
 struct Write<'h> {
     counter: u64,
@@ -127,17 +129,17 @@ struct Write<'h> {
 /// A write that was sent with a context.
 struct Sent<'h> {
     call: Moment,
-    /// What the contexts covered of all up to it.
+    /// The join of the contexts of this write and all earlier ones.
     covered: Causes,
     /// The greatest timestamp that they covered.
     newest: Option<Newest<'h>>,
 }
 
-/// One key made ready.
+/// The writes and deletes of one key, indexed for the check.
 struct KeyAudit<'h> {
-    /// The acknowledged writes that say their timestamps, deletes aside, in order of invocation.
+    /// The acknowledged writes with known timestamps, excluding deletes, in order of invocation.
     writes: Vec<(Place, Stamp<'h>)>,
-    /// Those of them that say their dots, by actor and counter.
+    /// Those with known dots, by actor and counter.
     lines: FxHashMap<ActorId, Vec<Write<'h>>>,
     /// The deletes that did not fail, in order of invocation, each with the greatest timestamp up to it.
     deletes: Vec<(Moment, Newest<'h>)>,
@@ -147,7 +149,7 @@ struct KeyAudit<'h> {
 
 impl<'h> KeyAudit<'h> {
     fn new(book: &Book<'h>, places: &[Place]) -> Self {
-        let outdone = LazyCell::new(|| Outdone::new(book, places));
+        let outdone = LazyCell::new(|| CoveredStamps::new(book, places));
         let mut key =
             Self { writes: Vec::new(), lines: HashMap::default(), deletes: Vec::new(), sent: Vec::new() };
         for &place in places {
@@ -181,9 +183,9 @@ impl<'h> KeyAudit<'h> {
         key
     }
 
-    /// The greatest timestamp among the writes of one actor that a clock covers, if it is greater than the one
-    /// shown, and whose it is; those aside that some context covered before a moment. Logarithmic,
-    /// save where the greatest one may have been replaced: then linear in the writes since.
+    /// The write with the greatest timestamp among those that `seen` covers, if that timestamp exceeds `shown`. Ignores
+    /// writes that a context sent before `came` may have replaced. Logarithmic, unless the greatest may have been replaced:
+    /// then linear in the writes since.
     fn newest(
         &self,
         book: &Book<'_>,
@@ -206,21 +208,20 @@ impl<'h> KeyAudit<'h> {
         unreplaced.map(|write| (write.stamp, write.place)).max()
     }
 
-    /// Whether a delete that may since have been forgotten may have won over a write with this timestamp, for
-    /// an answer that came at a moment and shows what was written until another.
+    /// Whether a delete, whose tombstone may have been collected, may have won over a write with this timestamp. The
+    /// response arrived at `came`, and shows a write that completed at `shown_end`.
     fn may_be_deleted(&self, stamp: Stamp<'_>, came: Moment, shown_end: Moment) -> bool {
         let begun = self.deletes.partition_point(|&(call, _)| call < came.min(shown_end));
         begun.checked_sub(1).is_some_and(|last| self.deletes[last].1.may_beat(Some(stamp)))
     }
 
-    /// Whether a write that was sent with a context before a moment may have replaced another one, or one that had
-    /// won over that.
+    /// Whether a write sent with a context before `came` may have replaced this version, or one that had won over it.
     fn may_be_replaced(&self, dot: Option<Dot>, stamp: Stamp<'_>, came: Moment) -> bool {
         let by_name = |sent: &Sent<'_>| dot.is_none_or(|dot| sent.covered.may_have(dot));
         self.may_be_outdone(stamp, came) || self.sent_before(came).is_some_and(by_name)
     }
 
-    /// Whether it may have replaced one that had won over all up to this timestamp.
+    /// Whether a write sent with a context before `came` may have replaced a version that had won over this timestamp.
     fn may_be_outdone(&self, stamp: Stamp<'_>, came: Moment) -> bool {
         let newest = self.sent_before(came).and_then(|sent| sent.newest);
         newest.is_some_and(|newest| newest.may_beat(Some(stamp)))
@@ -249,8 +250,8 @@ struct Audit<'b, 'h> {
 }
 
 impl<'h> Audit<'_, 'h> {
-    /// The timestamp that an answer shows; none if it shows something without one. Where there is nothing, it
-    /// is less than any.
+    /// The timestamp of a response. `None` if it has data but no timestamp. An empty response without one gives
+    /// `Some(None)`, which is less than any timestamp.
     fn shown(&self, answer: Place) -> Option<Option<Stamp<'h>>> {
         let stamp = self.book.entry_at(answer).stamp;
         let is_empty = self.book.dots(answer).is_none_or(<[Dot]>::is_empty)
@@ -258,7 +259,7 @@ impl<'h> Audit<'_, 'h> {
         if stamp.is_some() || is_empty { Some(stamp) } else { None }
     }
 
-    /// When the write that an answer shows had ended.
+    /// When the write that a response shows completed.
     fn shown_end(&self, answer: Place) -> Moment {
         match self.book.dots(answer) {
             Some(&[dot]) => {
@@ -268,7 +269,7 @@ impl<'h> Audit<'_, 'h> {
         }
     }
 
-    /// Looks for answers that know of a write and show something older.
+    /// Finds responses whose clock covers a write, but whose timestamp is lower than that write's.
     fn by_clocks(&self, places: &[Place], key: &KeyAudit<'h>, lost: &mut Tally<Place, Lost<'h>>) {
         let book = self.book;
         for &answer in places.iter().filter(|&&place| shows(book, place)) {
@@ -282,7 +283,7 @@ impl<'h> Audit<'_, 'h> {
         }
     }
 
-    /// Looks for writes with a greater timestamp than all that there is in the end.
+    /// Finds writes with a greater timestamp than every final response.
     fn in_the_end(&self, key: &KeyAudit<'h>, end: &End, lost: &mut Tally<Place, Lost<'h>>) {
         let shown =
             end.answers.iter().map(|&answer| Some((self.shown(answer)?, answer))).collect::<Option<Vec<_>>>();
@@ -316,7 +317,7 @@ impl<'h> Audit<'_, 'h> {
         });
     }
 
-    /// Counts what was lost by the rule.
+    /// Counts the writes that last-writer-wins discarded.
     fn count_losses(&mut self, places: &[Place], end: Option<&End>) {
         let book = self.book;
         let versions = end.and_then(|end| versions_of(book, &end.answers)).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! What the checks of this module share to make findings: operations as facts, and counts by cause.
+//! Shared helpers that build findings: operations as facts, and counts by cause.
 
 use std::hash::Hash;
 
@@ -57,7 +57,7 @@ pub(super) fn not_in_final_reads(book: &Book<'_>, end: &End, add: &Operation<'_>
     finding.with_context(end.indexes(book)).caused_by(add.index)
 }
 
-/// The name of a value that a read cannot have returned, as the check of provenance has it. `write` is its write, which
+/// The provenance check's name for a read of a value that cannot have been written. `write` is the value's write, which
 /// failed or began after the read.
 pub(super) fn name_of_unwritten(write: Option<&Operation<'_>>) -> &'static str {
     match write.map(Operation::outcome) {
@@ -79,7 +79,6 @@ impl<C: Hash + Eq, P> Tally<C, P> {
         Self { places: FxHashMap::default(), proofs: Vec::new() }
     }
 
-    /// Counts one response.
     pub(super) fn add(&mut self, cause: C, proof: P) {
         let at = self.place(cause, proof);
         self.proofs[at].1 += 1;

@@ -1,42 +1,46 @@
-//! Convergence: once the faults are healed and the writes have stopped, do all replicas come to hold the same,
-//! and is everything in it that was acknowledged?
+//! Checks convergence: after faults are healed and writes stop, all replicas agree and hold every acknowledged write.
 //!
-//! The end of a key is what [`super::final_state::responses`] says. Two things are judged.
+//! [`super::final_state::responses`] selects the final responses of a key. There are two anomalies.
 //!
-//! **`diverged`**: two answers of the end show different versions, or different values. A replica that has
-//! collected a tombstone holds nothing, and agrees with one that still has it; two different tombstones do not
-//! agree. Lists are sets: their order does not count, nor do duplicates in a list that was built by `add`.
+//! **`diverged`**: two final responses show different versions or values. A replica that has collected a tombstone holds
+//! nothing, and agrees with one that still has it. Two different tombstones disagree. Lists compare as sets: order is
+//! ignored, and so are duplicates in a list built by `add`.
 //!
-//! *What is sound.* A write that was never answered may take effect between the answers of two replicas, and
-//! then they differ rightly. So while such a write of the key is open (or one that ended after the first answer
-//! of the end was asked for), two answers are held against each other only if all that they show was there
-//! before: each dot was acknowledged, or seen by somebody, before the first of them was asked for; and neither
-//! is empty while a delete or a `remove` is open. Without dots, a value counts as settled if no open write wrote it,
-//! or somebody saw it before and no other write can have left it (null: if no delete or `remove` is open), and of
-//! lists, if every open write is an `add`, each element that none of these adds, or that somebody saw before (where
-//! elements are removed, or a timestamp decides between lists: if somebody saw all that these add, and each was added
-//! once). Answers that differ otherwise are *undecided*: the answer of the check is unknown. So it is where a replica
-//! was not asked, a fault was in force, or nobody read any key in the end.
+//! *Soundness.* A write is *open* if it is indeterminate or completed after the first final read was invoked. It may be
+//! applied between the responses of two replicas, which then differ legitimately. So while a write of the key is open, two
+//! responses are compared only if all their contents are *settled*:
 //!
-//! **`lost-write`**: an acknowledged write that ended before the end and is in no answer of it, although
-//! nothing can have replaced it. By clocks: its dot is not among the versions, and neither they, nor any delete
-//! that did not fail (whose tombstone may have been collected), can have replaced it ([`super::final_state::replaced`]). A
-//! version of the end whose write was never answered may have replaced whatever the clock beside it covers.
-//! Where the greatest timestamp wins ([`Rules::lww`]), one that is not less than the write's excuses it too: of
-//! a version, or of a delete; and so does any context that a write was sent with and that covers it, or a version
-//! with such a timestamp, since such a write may replace a greater timestamp than its own (`outdone`). Without
-//! clocks, only if nobody can have deleted the item: by version numbers, if those of the end are less; by values,
-//! if the item is absent. Where the writes of an item are ordered ([`Rules::ordered_writes`]), by values also if it
-//! began after the writes of all that is shown had ended (of an absent item: after all deletes had; of a value
-//! that only failed writes wrote: after all of those had; of a value that nobody wrote: after it was first seen).
+//! - A dot is settled if it was acknowledged or observed before the first final read was invoked.
+//! - An empty response or null is settled if no delete or `remove` is open.
+//! - Without dots, a value is settled if no open write wrote it, or if it was observed earlier and has no other writer.
+//! - If every open write is an `add`, a list element is settled if none of them adds it or it was observed earlier. Where
+//!   elements are removed or timestamps decide between lists, the elements of all open adds must have been observed
+//!   earlier, and each added only once.
 //!
-//! A final read whose node was read again excuses no loss. Where it differs from the later ones only because it still had
-//! what is lost, the loss is the one finding.
+//! Any other difference is *undecided*, and the result is unknown. It is also unknown if a replica was not read, a fault
+//! was active, or no key has a final read.
 //!
-//! Where ordinary reads stand in for the replicas, `replica_coverage` is `unknown` in the stats: a replica that
-//! none of them reached may hold something else. The time to convergence of a key (`converged_ms`) runs from
-//! when all was quiet to the first of the answers from which on all agree, so it is an upper bound, as good as
-//! the answers are close together.
+//! **`lost-write`**: a write acknowledged before the final reads is in none of them, although nothing can have replaced it.
+//!
+//! - With clocks: its dot is not among the final versions, and neither they nor any delete that did not fail (its tombstone
+//!   may have been collected) can have replaced it ([`super::final_state::replaced`]). A final version from an
+//!   indeterminate write may have replaced anything that the response's clock covers.
+//! - Under [`Rules::lww`], a version or delete with a timestamp not less than the write's also explains its absence. So
+//!   does any write's context that covers it or a version with such a timestamp (`final_state::superseded`).
+//! - Without clocks, if the item was never deleted: the final version numbers are lower, or the item is absent.
+//! - Without versions, under [`Rules::ordered_writes`]: it began after the writes of all final values had completed. For an
+//!   absent item these are all deletes, and for a value that only failed writes wrote, all of those. A value without a
+//!   writer counts from when it was first observed.
+//!
+//! Example: a:1 and b:1 are acknowledged, each written with an empty context. If n1 finally holds a:1 and n2 holds b:1,
+//! they have diverged. If both hold only a:1, then b:1 is lost, unless last-writer-wins discarded it.
+//!
+//! A final read whose node was read again does not disprove a loss. If it differs from the later reads only because it
+//! still had the lost write, only the loss is reported.
+//!
+//! With ordinary reads instead of replica reads, the stat `replica_coverage` is `unknown`, because a replica that none of
+//! them reached may differ. A key's time to convergence (`converged_ms`) runs from the last write or heal to the first
+//! response from which all agree. It is an upper bound, and is tighter the more frequent the reads are.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -45,10 +49,10 @@ use rustc_hash::FxHashSet;
 use serde_json::Value;
 
 pub use super::final_reads::SETTLE;
-use super::final_state::contents::{Agreement, Holding, agreement, elements, shows};
+use super::final_state::contents::{Agreement, Contents, agreement, elements, shows};
 use super::final_state::replaced;
 use super::final_state::responses::{End, Ending, Quiet, Source};
-use super::final_state::survivors::Remains;
+use super::final_state::survivors::Survivors;
 use super::proof::{final_reads, finding, op, state};
 use super::sensitivity::{FaultKind, Scope, measure};
 use crate::anomaly::{DIVERGED, LOST_AGAINST_LWW, LOST_ELEMENT, LOST_WRITE, SIBLING_LOST};
@@ -94,7 +98,8 @@ impl Convergence {
         Self { peers: if model == "set" { Peers::Sets } else { Peers::Versions }, ..self }
     }
 
-    /// The same check, but ordinary reads count only this long after all was quiet (otherwise [`SETTLE`]).
+    /// The same check, but ordinary reads count only this long after the last write and the last heal (default:
+    /// [`SETTLE`]).
     #[must_use]
     pub fn settling(self, settle: Duration) -> Self {
         Self { settle, ..self }
@@ -132,7 +137,7 @@ impl Check for Convergence {
     }
 }
 
-/// How many keys there were of each sort.
+/// Counts of keys by outcome, and of lost writes.
 #[derive(Default)]
 struct Counts {
     keys: u64,
@@ -190,15 +195,15 @@ impl Audit<'_, '_> {
         self.report_losses(places, &end, lost);
     }
 
-    /// How long it took.
+    /// Records the key's time to convergence.
     fn converged(&mut self, places: &[Place], end: &End, last: Place) {
         let f = self.book.operation(last).f();
         let is_answer =
             |&&place: &&Place| self.book.entry_at(place).is_ok() && self.book.operation(place).f() == f;
         let mut answers: Vec<Place> = places.iter().filter(is_answer).copied().collect();
         answers.sort_by_key(|&place| std::cmp::Reverse(self.book.entry_at(place).end));
-        let agreed = Holding::of(self.book, last);
-        let same = |&&place: &&Place| Holding::of(self.book, place).agrees_with(&agreed);
+        let agreed = Contents::of(self.book, last);
+        let same = |&&place: &&Place| Contents::of(self.book, place).agrees_with(&agreed);
         let first = answers.iter().take_while(same).last().copied().unwrap_or(last);
         let time = self.book.operation(first).completion.map_or(0, |event| event.time);
         self.converged_ms.push(time.saturating_sub(end.quiet_ns) / NANOSECONDS_PER_MS);
@@ -208,7 +213,7 @@ impl Audit<'_, '_> {
         let book = self.book;
         self.findings.add_with(DIVERGED, || {
             let set = |read: Place, against: Place| {
-                let missing = Holding::of(book, read).lacks(&Holding::of(book, against));
+                let missing = Contents::of(book, read).lacks(&Contents::of(book, against));
                 let listed = missing.iter().take(LISTED).copied().cloned().collect();
                 SetState { read: state(book, read), missing: listed, missing_count: missing.len() }
             };
@@ -223,7 +228,7 @@ impl Audit<'_, '_> {
         });
     }
 
-    /// The writes that were acknowledged before the end.
+    /// The writes that were acknowledged before the final reads began.
     fn acknowledged(&self, places: &[Place], end: &End) -> impl Iterator<Item = Place> {
         places.iter().copied().filter(|&place| {
             let entry = self.book.entry_at(place);
@@ -231,9 +236,9 @@ impl Audit<'_, '_> {
         })
     }
 
-    /// The acknowledged writes that are gone without a reason, if the answers tell.
+    /// The acknowledged writes that are lost. `None` if the responses carry too little information.
     fn lost_writes(&self, places: &[Place], end: &End) -> Option<Vec<Place>> {
-        let remains = Remains::new(self.book, places, end, self.rules)?;
+        let remains = Survivors::new(self.book, places, end, self.rules)?;
         Some(self.acknowledged(places, end).filter(|&place| remains.lack(self.book, place)).collect())
     }
 
@@ -243,7 +248,7 @@ impl Audit<'_, '_> {
         if self.peers != Peers::Sets || end.superseded.is_empty() {
             return Vec::new();
         }
-        let held = |&read: &Place| elements(Holding::of(book, read).value);
+        let held = |&read: &Place| elements(Contents::of(book, read).value);
         let mut gone: FxHashSet<&Value> = end.superseded.iter().flat_map(held).collect();
         let later = places.iter().filter(|&&place| place > end.last() && shows(book, place));
         let operations = places.iter().map(|&place| book.operation(place));
@@ -260,11 +265,11 @@ impl Audit<'_, '_> {
     fn is_rollback(&self, places: &[Place], end: &End, lost: &[Place]) -> bool {
         let book = self.book;
         let agreed = |end: &End| match agreement(book, places, end, self.rules.lww) {
-            Agreement::Same(place) if !end.answers.is_empty() => Some(Holding::of(book, place)),
+            Agreement::Same(place) if !end.answers.is_empty() => Some(Contents::of(book, place)),
             _ => None,
         };
         let Some(after) = agreed(end).filter(|_| !lost.is_empty()) else { return false };
-        let differs = |&read: &Place| !Holding::of(book, read).agrees_with(&after);
+        let differs = |&read: &Place| !Contents::of(book, read).agrees_with(&after);
         let earlier = end.with_answers(end.superseded.iter().copied().filter(differs).collect());
         let Some(before) = agreed(&earlier) else { return false };
         if let Some(missed) = self.lost_writes(places, &earlier) {
@@ -281,7 +286,7 @@ impl Audit<'_, '_> {
             return;
         }
         let book = self.book;
-        let held = end.answers.iter().flat_map(|&read| elements(Holding::of(book, read).value));
+        let held = end.answers.iter().flat_map(|&read| elements(Contents::of(book, read).value));
         let operations = places.iter().map(|&place| book.operation(place));
         let removes = operations.filter(|op| op.f() == "remove" && op.outcome() != Outcome::Fail);
         let accounted: FxHashSet<&Value> = held.chain(removes.map(Operation::argument)).collect();

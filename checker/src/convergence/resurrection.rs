@@ -1,30 +1,29 @@
-//! Resurrection: does what was deleted stay deleted?
+//! Checks that deleted data stays deleted.
 //!
-//! `resurrected` means that something which an acknowledged delete had *replaced* is there again. Three ways
-//! to see that, each a proof by itself:
+//! `resurrected` means that a version which an acknowledged delete *replaced* has reappeared. Each of these proves it:
 //!
-//! 1. An answer whose clock covers the delete's dot shows a version that the delete replaced for certain
-//!    ([`super::final_state::replaced::at_least`]). Who knows of the delete cannot still have what it replaced.
-//! 2. In the end ([`super::final_state::responses`]) every replica shows such a version, whatever its clock says: the delete
-//!    was forgotten before all had seen it, as happens when a tombstone is collected too early.
-//! 3. Where there are no dots: in the end all show a value that one write alone can have written, and an
-//!    acknowledged delete replaced it: the delete itself said so (`observed`); or the write had ended before
-//!    the delete was invoked, in a store whose writes of an item are linearizable ([`Rules::ordered_writes`])
-//!    or whose greatest timestamp wins, the delete's being the greater. A value that nobody wrote, or only failed
-//!    writes, counts as written when it was first seen.
+//! 1. A response whose clock covers the delete's dot shows a version that the delete certainly replaced
+//!    ([`super::final_state::replaced::at_least`]). A replica that knows of the delete cannot still hold that version.
+//! 2. Every final response ([`super::final_state::responses`]) shows such a version, whatever its clock. The delete was
+//!    forgotten before all replicas had seen it, as when a tombstone is collected too early.
+//! 3. Without dots: every final response shows a value that at most one write can have written, and an acknowledged delete
+//!    replaced it. Either the delete returned it (`observed`), or the write completed before the delete was invoked and
+//!    writes are linearizable ([`Rules::ordered_writes`]) or the delete has the greater timestamp under last-writer-wins. A
+//!    value with no writer, or only failed ones, counts as written when it was first observed.
 //!
-//! **What is sound.** A read of a replica that does not know of the delete yet is stale, and no resurrection;
-//! so is a difference between replicas in the end (that is `diverged`). A write that was never answered has a
-//! dot of its own when it takes effect after the delete, so it is never taken for what was deleted; without
-//! dots, its value was seen by the delete or written before it, and one write takes effect once. A version that
-//! the delete had not seen is no resurrection. Reads that show one are told apart in the stats: of the last
-//! acknowledged delete that had ended before the read began,
+//! Example: a delete with context {a:1} gets the dot a:2. A read of version a:1 with clock {a:2} is a resurrection by (1).
+//! With clock {a:1} it is only stale, unless (2) applies.
 //!
-//! - `stale_reads` do not know;
-//! - in `reinserted` ones the version's write had replaced the delete;
-//! - in `concurrent` ones neither knew of the other; `lww_losses` are those of them where the greatest
-//!   timestamp wins, and the delete's is not;
-//! - of `indeterminate` ones the write was never answered, or answered without saying.
+//! **Soundness.** A read from a replica that has not yet seen the delete is stale, and final replicas that differ are
+//! `diverged`. Neither is a resurrection. An indeterminate write that is applied after the delete has its own dot, so it is
+//! never mistaken for the deleted version. Without dots, the value was observed by the delete or written before it, and a
+//! write is applied only once. A version that the delete had not seen is not a resurrection. The stats classify each read
+//! of a single non-null version against the last delete acknowledged before the read began:
+//!
+//! - `stale_reads`: the read's clock does not cover the delete.
+//! - `reinserted`: the version's write replaced the delete.
+//! - `concurrent`: neither had seen the other. `lww_losses` counts those in which the delete lost by timestamp.
+//! - `indeterminate`: the version's write was indeterminate, or its response had no dot.
 
 mod elements;
 
@@ -71,7 +70,7 @@ impl Resurrection {
         Self { is_set: model == "set", ..self }
     }
 
-    /// The same check, but ordinary reads count as the end only this long after all was quiet.
+    /// The same check, but ordinary reads count as final only this long after the last write and the last heal.
     #[must_use]
     pub fn settling(self, settle: std::time::Duration) -> Self {
         Self { settle, ..self }
@@ -142,7 +141,7 @@ struct Line(Vec<(u64, Vec<Dot>)>);
 
 /// A read that shows a deleted version.
 #[derive(Clone, Copy)]
-struct Back {
+struct Revival {
     read: Place,
     version: Dot,
     basis: Basis,
@@ -156,13 +155,12 @@ struct Audit<'b, 'h> {
 }
 
 impl Audit<'_, '_> {
-    /// Whether this is an acknowledged delete.
     fn is_delete(&self, place: Place) -> bool {
         let entry = self.book.entry_at(place);
         entry.act == Act::Delete && entry.is_ok()
     }
 
-    /// Whether the answer shows a value by this version: not a tombstone, for all that is known.
+    /// Whether this version in the response is known to be a value rather than a tombstone.
     fn is_value(&self, answer: Place, dot: Dot) -> bool {
         let shown = self.book.operation(answer).result().unwrap_or(&Value::Null);
         let alone = self.book.dots(answer).is_some_and(|dots| dots.len() == 1);
@@ -172,8 +170,8 @@ impl Audit<'_, '_> {
         }
     }
 
-    /// Looks for answers that know a delete and show what it replaced.
-    fn by_clocks(&self, places: &[Place], deletes: &[Place], back: &mut Tally<Dot, Back>) {
+    /// Finds responses whose clock covers a delete, but that show a version it replaced.
+    fn by_clocks(&self, places: &[Place], deletes: &[Place], back: &mut Tally<Dot, Revival>) {
         let book = self.book;
         let mut lines: FxHashMap<ActorId, Line> = HashMap::default();
         for &delete in deletes {
@@ -204,14 +202,14 @@ impl Audit<'_, '_> {
             let known: Vec<&Vec<Dot>> = known.collect();
             for &dot in dots {
                 if known.iter().any(|replaced| covers(replaced, dot)) && self.is_value(answer, dot) {
-                    back.add(dot, Back { read: answer, version: dot, basis: Basis::Context });
+                    back.add(dot, Revival { read: answer, version: dot, basis: Basis::Context });
                 }
             }
         }
     }
 
-    /// Finds the delete that had replaced the version.
-    fn version_is_back(&mut self, back: Back, count: u64, deletes: &[Place], end: Option<&End>) {
+    /// Reports a resurrected version, with the delete that had replaced it.
+    fn version_is_back(&mut self, back: Revival, count: u64, deletes: &[Place], end: Option<&End>) {
         let book = self.book;
         if self.findings.only_counts(anomaly::RESURRECTED) {
             return;
@@ -252,8 +250,8 @@ impl Audit<'_, '_> {
         finding(book, anomaly::RESURRECTED, &proof, facts)
     }
 
-    /// Looks at what all show in the end.
-    fn in_the_end(&mut self, places: &[Place], deletes: &[Place], end: &End, back: &mut Tally<Dot, Back>) {
+    /// Finds deleted versions or values that every final response shows.
+    fn in_the_end(&mut self, places: &[Place], deletes: &[Place], end: &End, back: &mut Tally<Dot, Revival>) {
         let book = self.book;
         let deletes: Vec<Place> =
             deletes.iter().copied().filter(|&delete| book.entry_at(delete).end < end.since).collect();
@@ -272,14 +270,14 @@ impl Audit<'_, '_> {
                         && deletes.iter().any(|&delete| replaced::replaced(book, delete, *dot))
                 };
                 for version in shared.into_iter().filter(is_back) {
-                    back.add_if_new(version, Back { read: answer, version, basis: Basis::FinalReads });
+                    back.add_if_new(version, Revival { read: answer, version, basis: Basis::FinalReads });
                 }
             }
             None => self.by_value(places, &deletes, end, back),
         }
     }
 
-    fn by_value(&mut self, places: &[Place], deletes: &[Place], end: &End, back: &Tally<Dot, Back>) {
+    fn by_value(&mut self, places: &[Place], deletes: &[Place], end: &End, back: &Tally<Dot, Revival>) {
         let (book, answer) = (self.book, end.last());
         let Some(shown) = book.operation(answer).result().filter(|value| !value.is_null()) else { return };
         if !matches!(agreement(book, places, end, self.rules.lww), Agreement::Same(_))
@@ -317,7 +315,7 @@ impl Audit<'_, '_> {
         }
     }
 
-    /// Counts what became of the deletes, as later reads show it.
+    /// Classifies the reads that show a value after a delete, for the stats.
     fn tell_apart(&mut self, places: &[Place], deletes: &[Place]) {
         let book = self.book;
         let mut ended: Vec<Place> = deletes.to_vec();

@@ -1,32 +1,31 @@
-//! How many single faults would a check have found in this history of an eventually consistent store?
+//! Measures how many single injected errors a check would detect in a history of an eventually consistent store.
 //!
-//! A fault changes answers as a replica that is behind would have given them: an answer is replaced by the
-//! newest older one that differs from it, with its value, version, context, timestamp and siblings, so that
-//! what is put in is something that this very store did hold.
+//! A mutation changes responses to what a lagging replica would have returned. It replaces a response with the newest older
+//! one that differs, including its value, version, context, timestamp and siblings. The injected state is therefore one
+//! that this store really held. Example: if a session read 1, 2 and 2, `stale-read` changes the last read to 1.
 //!
-//! | kind | the fault |
+//! | kind | mutation |
 //! |---|---|
-//! | `replica-behind` | in the end one replica holds what was there before |
-//! | `write-lost` | in the end every replica holds what was there before |
-//! | `delete-undone` | in the end every replica holds what was there before an acknowledged delete |
-//! | `stale-read` | a read of a session that had an answer of the key before is answered from before |
-//! | `sibling-dropped` | a read shows one of several concurrent versions less, and the same context: one of a client, before the end, which has faults of its own |
+//! | `replica-behind` | one replica's final state is an earlier state |
+//! | `write-lost` | every replica's final state is an earlier state |
+//! | `delete-undone` | every replica's final state is the state before an acknowledged delete |
+//! | `stale-read` | a read returns an earlier state, in a session that already had a response for the key |
+//! | `sibling-dropped` | a client's read, other than a final one, loses one concurrent version but keeps its context |
 //!
-//! The last two are told apart by whether a write of the key was open then ([`AMID_WRITES`]).
+//! The last two are counted separately by whether a write of the key was in progress ([`AMID_WRITES`]).
 //!
-//! The end of a key is every answer that was asked for after its last write had ended. A key that nobody could
-//! read then has places for these faults like any other, and none of them is found. Where nothing that had been
-//! acknowledged is lost, or what was lost had been replaced for certain, no promise is broken, and there is no place
-//! for a fault (`promised`). What may have been replaced by a write of which nobody knows what became is a place,
-//! and so is every read: but only who had seen the newer answer knows that one is behind. Such faults are not found,
-//! and counted as [`EXCUSED`]. This is the share that a user has to know: how often such a fault would have shown in
-//! *this* run.
+//! Here a key's final reads are all those invoked after its last write completed. A key without any still has mutation
+//! sites, and none of them is detected. A change that loses no acknowledged write, or only writes that were certainly
+//! replaced, violates nothing and is not a site (`acknowledged`). A version that an indeterminate write may have replaced
+//! is a site. So is every read, although only a session that had seen the newer response can tell that it is stale. Such
+//! mutations go undetected, and are counted as [`EXCUSED`]. The result tells the user how often such an error would have
+//! been detected in *this* run.
 //!
-//! **Cost.** A check that judges each key by itself judges the changed copy of that key again. The others are
-//! shown that copy first, since what they refute of one key they refute of all: their rules hold between
-//! operations that are there, and no further operation takes one back. Only where that is not refuted the whole
-//! history is judged. Fewer faults are tried where the plan's operations do not suffice, or it says stop. A
-//! history that does not pass, or a key that does not, is left out: what would show there is known already.
+//! **Cost.** A per-key check runs again on the mutated copy of that key. Other checks also try that copy first, because a
+//! violation in one key is a violation of the whole history: their rules relate operations that are present, and more
+//! operations cannot undo a violation. Only if the copy shows none is the whole history checked. Fewer mutations are tried
+//! if the plan's operation budget runs out or the plan says to stop. A history or key that does not pass unmodified is
+//! skipped.
 
 mod acknowledged;
 mod mutations;
@@ -44,7 +43,7 @@ use crate::sensitivity::{
 };
 use crate::verdict::{Budget, Check, Validity};
 
-/// A kind of fault.
+/// A kind of mutation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum FaultKind {
     ReplicaBehind,
@@ -55,7 +54,7 @@ pub(super) enum FaultKind {
 }
 
 impl FaultKind {
-    /// Whether such a fault may be amid writes. The others are at the end, when nothing is written any more.
+    /// Whether this kind can occur while writes are in progress. The others change only final reads.
     fn may_be_amid(self) -> bool {
         matches!(self, Self::StaleRead | Self::SiblingDropped)
     }
@@ -71,16 +70,16 @@ impl FaultKind {
     }
 }
 
-/// What a check has to look at to see a fault.
+/// How much of the history a check needs to detect a mutation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scope {
-    /// The key of the fault.
+    /// Only the mutated key.
     Key,
-    /// Everything, where the key alone does not show it.
+    /// The whole history, if the key alone shows no violation.
     History,
 }
 
-/// Tries faults of these kinds. None where the events are no history, or there is no place for any.
+/// Tries mutations of these kinds. `None` if there is no site for any.
 pub(super) fn measure(
     check: &dyn Check,
     kinds: &[FaultKind],
@@ -93,7 +92,7 @@ pub(super) fn measure(
     let keys: Vec<usize> = match scope {
         Scope::Key => {
             let answers = in_parallel(0..subject.keys(), |key| answer(&subject.of(key)));
-            // Of a key that nobody read in the end a check may know nothing.
+            // A check may return unknown for a key without final reads.
             let passes = |&key: &usize| match answers[key] {
                 Validity::Valid => true,
                 Validity::Unknown => subject.is_unread(key),
@@ -120,7 +119,7 @@ pub(super) fn measure(
     (!sensitivity.kinds.is_empty()).then_some(sensitivity)
 }
 
-/// How many places there are, and which of them are tried: as many as the plan asks for and affords.
+/// The number of sites, and a sample of them as large as the plan requests and can afford.
 fn pick(
     subject: &Subject<'_, '_>,
     scope: Scope,
@@ -141,7 +140,7 @@ fn pick(
     (places, (0..).zip(changes).filter_map(is_wanted).collect())
 }
 
-/// Whether the check finds the fault; why not.
+/// `Ok` if the check detects the mutation, and otherwise the reason why it does not.
 fn outcome(
     check: &dyn Check,
     subject: &Subject<'_, '_>,

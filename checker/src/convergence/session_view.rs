@@ -1,7 +1,7 @@
-//! What each session saw of a key, from one time that it was forgotten to the next.
+//! What each session observed of a key, in each incarnation of that key.
 //!
-//! [`incarnations`] are those times, [`segments`] what a session did in each, [`observed_writes`] whose write an answer shows, and [`logs`] what
-//! others must include because a session left it behind.
+//! [`incarnations`] splits a key's history where the store forgot the key, and [`segments`] groups operations by session
+//! and incarnation. [`observed_writes`] maps responses to writes. [`logs`] records what later responses must include.
 
 pub(crate) mod incarnations;
 pub(crate) mod logs;

@@ -1,36 +1,39 @@
 //! The four session guarantees (Terry et al. 1994), for each client, in the store's own version order.
 //!
-//! A session is what one client did, one operation after the other; it goes on under a new process number
-//! after an operation of unknown outcome. Of an answered operation, in words of [`order`](crate::history::version_index):
+//! A session is the sequence of one client's operations. It continues under a new process number after an indeterminate
+//! operation. A successful operation violates a guarantee as follows ([`version_index`](crate::history::version_index)
+//! defines "lacks"):
 //!
 //! | guarantee | a read lacks … | a write lacks … |
 //! |---|---|---|
-//! | read your writes | an earlier answered write of the session to the key | |
-//! | monotonic reads | what an earlier read of the session of the key showed | |
-//! | monotonic writes | a write W1 of another session, though the reading session has seen a W2 that this one began after W1 was answered | an earlier answered write of the session to the key |
-//! | writes follow reads | what a read R of another session showed, though the reading session has seen a W2 that this one began after R was answered | what an earlier read of the session of the key showed |
+//! | read your writes | an earlier acknowledged write of the session to the key | |
+//! | monotonic reads | what the session's earlier read of the key observed | |
+//! | monotonic writes | a write that precedes W | an earlier acknowledged write of the session to the key |
+//! | writes follow reads | what a read that precedes W observed | what the session's earlier read of the key observed |
 //!
-//! A session has seen a write if a read of its own has taken it in (the same read, or an earlier one): its clock
-//! covers the write's dot, or its number is not less than the write's (where no delete can have begun the
-//! numbers anew), or it shows exactly the write's value.
+//! W is a write of another session that the reader has *seen*, and "precedes" is the order of that session. A session has
+//! seen a write if its current read or an earlier one includes it: the read's clock covers the write's dot, its version
+//! number is at least the write's (if no delete can have restarted the numbers), or it returns the write's value.
 //!
-//! **Soundness.** Every violation is one in every run of the store that could have given these answers:
-//! - What must be included is only what was acknowledged, or shown to a client: so it took effect. A write of
-//!   unknown outcome is never asked for by itself. It may carry a demand (as W2): whoever has seen it proves
-//!   that it took effect, and by the client's own order it came after W1.
-//! - That an answer lacks something is only said for certain (`order`): not where a collected tombstone, a
-//!   write of unknown outcome in real time, or a missing version could explain it.
-//! - Only operations that were answered before another was invoked are before it in their session. A client
-//!   that has several open at once is taken for several sessions.
-//! - By timestamps, to see a newer version does not mean to have seen an older one, so only what a clock covers
-//!   or a value shows counts as seen.
+//! Example: A writes version 5 of x, then writes y. If A then reads version 4 of x, that violates read your writes. If B
+//! reads A's y and then version 4 of x, that violates monotonic writes.
 //!
-//! **How.** One sweep over the events. Each session keeps a trail of its writes and one of its reads on each
-//! key (`trails`), and each session the number of the last operation of each other that it must include. A read
-//! that includes the newest of all that was ever answered on its key lacks nothing, and most do; for the others
-//! each session with a trail on the key is asked once. O(n (s + log n)) for n operations and s sessions, in
-//! O(n) memory beside s² numbers where all see all. The budget's steps bound what the other sessions cost; if
-//! they run out, that part is *unknown* from there on.
+//! **Soundness.** A reported violation exists in every execution that could have produced these responses:
+//! - A response must include only what was acknowledged or observed, and therefore applied. An indeterminate write is never
+//!   required by itself. It can act as W, because observing it proves that it was applied, and it follows its client's
+//!   earlier operations.
+//! - `version_index` reports a missing write only when that is certain: not if a collected tombstone, an indeterminate
+//!   write under real-time order, or a missing version could explain it.
+//! - An operation precedes another in its session only if it completed before the other was invoked. A client with
+//!   concurrent operations is treated as several sessions.
+//! - With timestamps, seeing a newer version does not imply having seen an older one, so only clocks and values count.
+//!
+//! **Algorithm.** One sweep over the events. For each key, each session has a trail of its writes and one of its reads
+//! (`session_view::logs`). It also records the last operation of every other session that it must include. Most reads
+//! include the newest version of their key, and so lack nothing. The others are checked once against each session with a
+//! trail on the key. This takes O(n (s + log n)) time for n operations and s sessions, and O(n) memory plus s² numbers if
+//! all sessions see each other. The step budget bounds the cross-session work. Once it is exhausted, that part is
+//! *unknown*.
 
 mod dependencies;
 mod report;
@@ -38,7 +41,7 @@ mod report;
 use super::sensitivity::{FaultKind, Scope, measure};
 use super::session_view::incarnations::Lives;
 use super::session_view::logs::{Logs, Missing, Trails};
-use super::session_view::observed_writes::Shown;
+use super::session_view::observed_writes::ObservedWrites;
 use super::session_view::segments::{PartId, Parts};
 use super::stats;
 use crate::anomaly;
@@ -47,7 +50,7 @@ use crate::history::History;
 use crate::history::version_index::{Act, Book, Dot, Order, Place, Rules};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::{Budget, Check, CheckResult, Report};
-use dependencies::{Sighting, Sights};
+use dependencies::{Dependencies, Sighting};
 use report::Violations;
 
 /// The check of the four session guarantees. Its name in verdicts is `sessions`.
@@ -57,14 +60,13 @@ pub struct SessionGuarantees {
 }
 
 impl SessionGuarantees {
-    /// The check for a store of which this is known.
+    /// The check for a store with these rules.
     #[must_use]
     pub fn new(rules: Rules) -> Self {
         Self { rules }
     }
 }
 
-/// What a session may rely on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum Guarantee {
     ReadYourWrites,
@@ -107,7 +109,7 @@ impl Check for SessionGuarantees {
 
     fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
         let book = history.book(self.rules);
-        let shown = Shown::new(book);
+        let shown = ObservedWrites::new(book);
         let mut audit = Audit::new(book, &shown, budget);
         audit.sweep(history.events().len());
         let mut findings = audit.violations.into_findings();
@@ -145,21 +147,21 @@ fn trail(part: PartId, act: Act) -> TrailId {
 
 struct Audit<'b, 'h> {
     book: &'b Book<'h>,
-    /// What each session does in the lives that its answers know.
+    /// The operations of each session in each incarnation.
     parts: Parts,
-    /// Two of each part: of its writes, and of its reads.
+    /// Two for each part: its writes and its reads.
     trails: Trails<TrailId>,
     lives: Lives,
-    /// What any session was ever told of each life.
+    /// The responses of all sessions in each incarnation.
     logs: Logs<PartId>,
-    /// Of each part, the last read that was held against it.
+    /// For each part, the last read that was checked against it.
     asked: IdVec<PartId, Option<Place>>,
-    sights: Sights<'b, 'h>,
+    sights: Dependencies<'b, 'h>,
     violations: Violations<'b, 'h>,
 }
 
 impl<'b, 'h> Audit<'b, 'h> {
-    fn new(book: &'b Book<'h>, shown: &'b Shown<'h>, budget: &Budget) -> Self {
+    fn new(book: &'b Book<'h>, shown: &'b ObservedWrites<'h>, budget: &Budget) -> Self {
         let parts = Parts::new(book, |place| book.life(place));
         let pushes = parts.iter().map(|(place, part)| trail(part, book.entry_at(place).act));
         Self {
@@ -169,7 +171,7 @@ impl<'b, 'h> Audit<'b, 'h> {
             logs: Logs::new(book.lives(), parts.lives()),
             asked: vec![None; parts.owners.len()].into(),
             parts,
-            sights: Sights::new(book, shown, budget.steps),
+            sights: Dependencies::new(book, shown, budget.steps),
             violations: Violations::new(book),
         }
     }
@@ -193,7 +195,7 @@ impl<'b, 'h> Audit<'b, 'h> {
         } else {
             [Guarantee::MonotonicWrites, Guarantee::WritesFollowReads]
         };
-        // Of the session's writes and of its reads: whether there are any, and what is missing of them.
+        // For the session's writes and for its reads: whether there are any, and which one is missing.
         let mut found = [(false, None); 2];
         for life in self.lives.of(self.book, place) {
             let part = match self.parts.of[place] {
@@ -245,7 +247,7 @@ impl<'b, 'h> Audit<'b, 'h> {
         found
     }
 
-    /// From here on, what this operation wrote or was shown is part of its session.
+    /// Adds what this operation wrote or observed to its session.
     fn absorb(&mut self, place: Place) {
         let entry = self.book.entry_at(place);
         let (Some(life), Some(own)) = (self.book.life(place), self.parts.of[place]) else { return };

@@ -1,35 +1,36 @@
-//! Sets: does every element that was added stay? Jepsen's `set-full`, for one set per key.
+//! Checks that every element added to a set stays in it. This is Jepsen's `set-full`, with one set per key.
 //!
-//! Of each element, from its last `add` on:
+//! For each element, from its last `add` on:
 //!
-//! - It is *known* from the first completion that shows that it is there: of its `add`, or of a read that has
-//!   it.
-//! - *Last present* and *last absent* are the latest-invoked reads with it and without it, among the answered
-//!   ones that completed after the `add` was invoked.
-//! - It is **stable** if it was last present later than last absent, **lost** if it is known, was last absent
-//!   later than last present, and that read was invoked after it was known; else **never read**.
-//! - A stable element is **stale** if its *stable latency* is a millisecond or more: from when it was known to
-//!   when the last read without it was invoked. The *lost latency* is the same, to the last read with it.
+//! - It is *known* from the first completion that proves its presence: that of its `add`, or of a read that has it.
+//! - *Last present* and *last absent* are the latest-invoked reads with it and without it, among the successful reads that
+//!   completed after the `add` was invoked.
+//! - It is **stable** if last present is later than last absent. It is **lost** if it is known, last absent is later than
+//!   last present, and that read was invoked after it was known. Otherwise it is **never read**.
+//! - A stable element is **stale** if its *stable latency* is at least a millisecond. That latency runs from when it was
+//!   known to the invocation of the last read without it. The *lost latency* runs to the last read with it.
 //!
-//! The verdict is invalid for a lost element (`lost-element`), and for an element that is twice in one read
-//! (`duplicate-element`; Jepsen means that, but its condition for it never holds). It is unknown where no
-//! element was stable: nothing was shown then. A check made with [`SetFull::linearizable`] takes stale elements
-//! for a violation too (`stale-element`). Beyond Jepsen, a read of what nobody had yet tried to add, or of what
-//! was only added by operations that failed for certain, is `unexpected-element`, under the name that the check of provenance
-//! gives it.
+//! Example: an add completes at 10 ms. A read invoked at 15 ms lacks the element, and one at 20 ms has it. The element is
+//! stable and stale, with a latency of 5 ms. If a last read at 30 ms lacks it, it is lost.
 //!
-//! **What is sound.** An indeterminate `add` makes an element known only once a read has it: until then it
-//! may be absent. With lagging reads, that read may have come from the only node that had it, so it is not lost if a fault
-//! may have destroyed that copy. An element that somebody tried to `remove`, in whatever way that ended but `fail`, may come
-//! and go, so it is never lost, stable or stale: it is counted as `removed`. In a store that promises no more
-//! than convergence a read may lag behind, so "lost" presumes that a set's last read is a final one. Where the
-//! replicas themselves were read (`replica-read`), these decide: an element that one of them holds in the end is not
-//! lost, whatever a read said (whether they agree is for [`super::replicas`] to say), and one that was acknowledged
-//! before the end ([`super::final_state::responses`]), that nobody tried to remove, and that all of them were asked for and none holds
-//! is lost, although an ordinary read may have shown it: that read had merged it from somewhere else. Without replica reads,
-//! an element that every final read has is not lost, and one that only some have is `diverged`.
+//! The verdict is invalid if an element is lost (`lost-element`) or appears twice in one read (`duplicate-element`; Jepsen
+//! intends this check, but its condition never holds). Otherwise it is unknown if no element was stable. With
+//! [`SetFull::linearizable`], stale elements are violations too (`stale-element`). Unlike in Jepsen, reading an element
+//! whose `add` had not been invoked, or whose adds all failed, is `unexpected-element`, reported under the provenance
+//! check's name for it.
 //!
-//! All of it takes time linear in the number of operations and of elements read.
+//! **Soundness.** An indeterminate `add` makes an element known only once a read has it. With lagging reads, that read may
+//! have reached the only node that had it, so it is not lost if a fault may have destroyed that copy. An element with a
+//! `remove` that did not fail may come and go, so it is only counted as `removed`. In an eventually consistent store reads
+//! may lag, so "lost" assumes that a set's last read is final.
+//!
+//! If there are `replica-read`s, they decide. An element that any replica finally holds is not lost ([`super::replicas`]
+//! checks whether they agree). An element is lost if it was acknowledged before the final reads
+//! ([`super::final_state::responses`]), has no `remove` that may have been applied, and every replica was queried for it
+//! and lacks it. This holds even if an ordinary read returned it, having merged it from elsewhere. Without replica reads,
+//! an element in every final read is not lost, and one in only some is `diverged`.
+//!
+//! The check is linear in the number of operations and of elements read.
 
 mod missing;
 mod report;
@@ -126,7 +127,7 @@ struct Element<'h> {
     first_add: &'h Operation<'h>,
     /// The first `add` that did not fail.
     attempted: Option<&'h Operation<'h>>,
-    /// Somebody tried to remove it.
+    /// Whether a `remove` of it may have been applied.
     removed: bool,
     known: Option<Known>,
     last_present: Option<ReadId>,
@@ -143,7 +144,7 @@ impl Element<'_> {
     }
 }
 
-/// One read: its elements are a piece of [`Object::members`].
+/// One read. Its elements are a range of [`Object::members`].
 struct Read<'h> {
     operation: &'h Operation<'h>,
     ret: usize,
@@ -164,13 +165,13 @@ struct Object<'h> {
     elements: IdVec<ElementId, Element<'h>>,
     reads: IdVec<ReadId, Read<'h>>,
     members: Vec<ElementId>,
-    /// What the nodes held when they were last asked for what they hold themselves.
+    /// The elements in the last `replica-read` of any node.
     held: FxHashSet<&'h Value>,
-    /// Whether any of them was.
+    /// Whether any `replica-read` succeeded.
     replicas: bool,
     /// Otherwise, the final reads of clients.
     final_reads: Vec<ReadId>,
-    /// Elements that reads had although nobody can have added them, and that they had twice.
+    /// Elements that were read although they cannot have been added, and elements that appeared twice in one read.
     unexpected: Tally<ValueKey<'h>, WrongElement<'h>>,
     duplicates: Tally<ValueKey<'h>, WrongElement<'h>>,
 }
@@ -246,7 +247,7 @@ impl<'h> Object<'h> {
         element.attempted = element.attempted.or(may_be);
     }
 
-    /// Takes in one answered read; reads come in the order of their invocations.
+    /// Records a successful read. Reads must arrive in order of invocation.
     fn read(
         &mut self,
         operation: &'h Operation<'h>,
@@ -316,9 +317,8 @@ impl<'h> Object<'h> {
         holders
     }
 
-    /// Finds each element's last read without it. The reads are gone through from the last one back, with the
-    /// elements that were in all of them: each step costs no more than the read has elements, and those that
-    /// fall away.
+    /// Finds each element's last read without it. Scans the reads backwards, keeping the elements that were in all reads so
+    /// far. Each step is linear in the size of the read plus the number of elements dropped.
     fn find_last_absent(&mut self) {
         let mut present: Vec<ElementId> = self.elements.ids().collect();
         let mut marked = IdVec::from(vec![None; self.elements.len()]);

@@ -1,29 +1,29 @@
-//! Siblings: concurrent writes are kept beside each other until somebody reconciles them, and no others.
+//! Checks that concurrent writes, and only those, are kept as siblings until a client reconciles them.
 //!
-//! For stores that keep siblings (not for those where the greatest timestamp wins), by dots and clocks:
+//! The check uses dots and clocks, and does not apply to last-writer-wins stores. It reports:
 //!
-//! - **`sibling-lost`**: an answer's clock covers an acknowledged write's dot, the version is not among the
-//!   answer's, and nothing can have replaced it: neither the versions that are there, nor a delete that was
-//!   invoked before the answer came ([`super::final_state::replaced::at_most`]). It knew of the write and dropped it. Also, two
-//!   acknowledged writes that were told the same dot: one of them is not told from the other any more. (Not
-//!   where they carry the same token: then they are one write, sent twice.)
-//! - **`false-conflict`**: two versions in one answer, of which the writer of one had replaced the other for
-//!   certain ([`super::final_state::replaced::at_least`]).
-//! - **`unresolved-siblings`**: in the end ([`super::final_state::responses`]) an answer shows several versions, one of which an
-//!   acknowledged write had replaced together with a sibling that some read had shown beside it: that write
-//!   reconciled them, and the reconciliation did not reach everybody.
+//! - **`sibling-lost`**: a response's clock covers an acknowledged write's dot, but the response lacks that version, and
+//!   neither its versions nor a delete invoked before it can have replaced it ([`super::final_state::replaced::at_most`]).
+//!   Two acknowledged writes with the same dot are also reported, because the store can no longer distinguish them. If they
+//!   carry the same token, they are one write sent twice.
+//! - **`false-conflict`**: a response has two versions, and the write of one certainly replaced the other
+//!   ([`super::final_state::replaced::at_least`]).
+//! - **`unresolved-siblings`**: a final response ([`super::final_state::responses`]) has several versions, and an
+//!   acknowledged write replaced one of them together with a sibling that a read had returned with it. The reconciliation
+//!   did not reach every replica.
 //!
-//! For a **cart** (lists of elements that are added and removed one by one, siblings being merged by the
-//! reader) moreover: an answered `read` whose clock covers the dot of an acknowledged `add` shows the element,
-//! unless somebody may have removed it (`sibling-lost`). An element that was removed may come back when a
-//! sibling still has it; that is the paper's own example, counted as `returned`. Without versions, an element that
-//! was added and never removed must be in the final state (`lost-element`).
+//! Example: a:1 and b:1 are written with empty contexts. A read with clock {a:1, b:1} that returns only b:1 is
+//! `sibling-lost`. If b:1 was written with context {a:1} instead, a read that returns both is a `false-conflict`.
 //!
-//! **What is sound.** A version whose write was never answered may have replaced anything, so an answer that
-//! shows one proves no loss; where a delete was never answered and did not say what it was sent with, no answer
-//! of the key does from its invocation on. Tombstones are not missed: they may be collected. Only what an
-//! operation was certainly sent with makes a conflict false. An element counts as removed from the invocation
-//! of a `remove` that did not fail for certain.
+//! A **cart** is a list whose elements are added and removed one at a time, and whose siblings the reader merges. A
+//! successful `read` whose clock covers the dot of an acknowledged `add` must have the element, unless it may have been
+//! removed (`sibling-lost`). A removed element may reappear from a sibling, as in the Dynamo paper, and is counted as
+//! `returned`. Without versions, an element that was added and never removed must be in the final state (`lost-element`).
+//!
+//! **Soundness.** A version from an indeterminate write may have replaced anything, so a response that has one proves no
+//! loss. Neither does any response of the key after the invocation of an indeterminate delete with an unknown context.
+//! Tombstones are never reported as lost, because they may be collected. A false conflict relies only on what a write
+//! certainly replaced. An element counts as removed from the invocation of a `remove` that did not fail.
 
 mod unversioned;
 
@@ -62,7 +62,7 @@ impl Default for Siblings {
 }
 
 impl Siblings {
-    /// The same check, but ordinary reads count as the end only this long after all was quiet.
+    /// The same check, but ordinary reads count as final only this long after the last write and the last heal.
     #[must_use]
     pub fn settling(self, settle: std::time::Duration) -> Self {
         Self { settle, ..self }
@@ -128,7 +128,7 @@ struct Counts {
     returned: u64,
 }
 
-/// The acknowledged writes of one key that can be missed, by actor and counter.
+/// The acknowledged writes of one key that can be reported as lost, by actor and counter.
 struct Versions {
     by_actor: FxHashMap<ActorId, Vec<(u64, Place)>>,
     /// The deletes that did not fail, in order of invocation, each with all that those up to it can have replaced.
@@ -186,7 +186,7 @@ struct Audit<'b, 'h> {
 }
 
 impl Audit<'_, '_> {
-    /// Counts the siblings of an answer, and looks for false conflicts.
+    /// Counts the siblings in a response, and finds false conflicts.
     fn answered(&mut self, answer: Place, conflicts: &mut Tally<Place, Conflict>) {
         self.counts.answers += 1;
         let said = self.book.operation(answer).completion.and_then(|event| event.extra().siblings);
@@ -218,7 +218,7 @@ impl Audit<'_, '_> {
         });
     }
 
-    /// Looks for two writes that were told the same dot.
+    /// Finds pairs of writes that were assigned the same dot.
     fn same_dots(&self, places: &[Place], losses: &mut Tally<Place, Loss>) {
         let book = self.book;
         for &place in places {
@@ -234,7 +234,7 @@ impl Audit<'_, '_> {
         }
     }
 
-    /// Looks for answers that know of a write and have dropped it.
+    /// Finds responses whose clock covers a write that they lack, and that nothing can have replaced.
     fn lost(&self, places: &[Place], versions: &Versions, losses: &mut Tally<Place, Loss>) {
         let book = self.book;
         for &answer in places.iter().filter(|&&place| shows(book, place)) {
@@ -346,7 +346,7 @@ impl Audit<'_, '_> {
         });
     }
 
-    /// What a cart promises of its elements.
+    /// Checks that reads of a cart have every element whose `add` their clock covers, unless it may have been removed.
     fn cart(&mut self, places: &[Place], losses: &mut Tally<Place, Loss>) {
         let book = self.book;
         let cart = Cart::new(book, places);

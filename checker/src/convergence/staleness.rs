@@ -1,28 +1,30 @@
-//! How far behind were reads: in versions, and in time?
+//! Measures how far reads lag, in versions and in time.
 //!
-//! Of each answered read, among the writes to its key that had been answered before the read was invoked:
+//! For each successful read, among the writes to its key that were acknowledged before the read was invoked:
 //!
-//! - **k**, versions behind: the number of those that the read lacks (`order` says what lacks means).
-//! - **Δ**, time behind: from the answer of the first of those that it lacks to the read's invocation. Had the
-//!   read begun so much earlier, the write would have been open still. This is the Δ of Golab, Li & Shah (2011)
-//!   for one read, where the order of the versions is known: a key is Δ-atomic for the greatest of its reads'.
+//! - **k**, versions behind: the number that the read lacks (`version_index` defines "lacks").
+//! - **Δ**, time behind: from the completion of the first write that it lacks to the read's invocation. Had the read begun
+//!   that much earlier, it would have overlapped the write. This is the Δ of Golab, Li & Shah (2011) for one read with a
+//!   known version order: a key is Δ-atomic for the greatest Δ of its reads.
 //!
-//! Both are 0 for a read that lacks nothing. Where a read lacks what was written, but no answer tells, both are
-//! more in truth; they are never less. Under last-writer-wins a write that lost is not missed.
+//! Example: versions 1, 2 and 3 are acknowledged at 10, 20 and 30 ms. A read invoked at 50 ms that returns version 1 has
+//! k = 2 and Δ = 30 ms.
 //!
-//! The stats give, per kind of read (`eventual`, `strong`, `eventual query`, …), the share of stale reads, k and Δ
-//! as percentiles, and the curve of *probabilistically bounded staleness* (Bailis et al. 2012): for reads by the
-//! time since the last answered write of their key, how many lacked that write. A bound on Δ is a gate: a read
-//! that is further behind is `too-stale`, and each write that was missed is shown with the worst such read.
+//! Both are 0 for a read that lacks nothing. Both are lower bounds, because a read may lack a write that no response
+//! reveals. Under last-writer-wins, a write that lost does not count as missing.
 //!
-//! **Soundness.** Only writes that were answered before the read was invoked count, so one of unknown outcome
-//! never does. Of a key that may have been forgotten (collected tombstones) nothing is said: of each actor,
-//! and of a line of versions, the newest answered write speaks for the others there, and the write that Δ
-//! counts from is asked for itself.
+//! For each kind of read (`eventual`, `strong`, `eventual query`, …), the stats give the fraction of stale reads,
+//! percentiles of k and Δ, and the curve of *probabilistically bounded staleness* (Bailis et al. 2012): how many reads
+//! lacked their key's last acknowledged write, by the time since that write. With a bound on Δ, a read that exceeds it is
+//! `too-stale`, and each missed write is reported with the worst such read.
 //!
-//! **How.** One sweep over the events. Answered writes are put into columns, one for each line of versions (for
-//! clocks: each actor), which count and find the first among those beyond a place in O(log n). A read that
-//! includes the newest of everything is fresh at once. O(n (log n + a)) for a actors of a key, O(n) memory.
+//! **Soundness.** Only writes acknowledged before the read was invoked count, so indeterminate writes never do. Nothing is
+//! reported if a collected tombstone may explain the read. This is tested for the newest acknowledged write of each actor
+//! or total order, which represents the others, and separately for the write from which Δ is measured.
+//!
+//! **Algorithm.** One sweep over the events. Acknowledged writes go into columns, one for each sequence of versions (with
+//! clocks, one for each actor). A column counts the writes beyond a position, and finds the first, in O(log n). A read that
+//! includes all the newest versions skips this. For a actors per key, time is O(n (log n + a)) and memory is O(n).
 
 mod distribution;
 mod write_index;
@@ -54,7 +56,7 @@ pub struct Staleness {
 }
 
 impl Staleness {
-    /// The check for a store of which this is known, whose reads may be so far behind.
+    /// The check for a store with these rules, whose reads may lag by at most `max`.
     #[must_use]
     pub fn new(rules: Rules, max: Option<Duration>) -> Self {
         Self { rules, max }
@@ -79,7 +81,7 @@ impl Check for Staleness {
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
-        // Without a bound nothing is judged, and nothing would be found.
+        // Without a bound the check cannot fail, so it would detect no mutation.
         self.max.and_then(|_| measure(self, &[FaultKind::StaleRead], Scope::Key, history, plan))
     }
 }
@@ -89,18 +91,18 @@ impl Check for Staleness {
 struct Behind {
     versions: u64,
     time_ns: u64,
-    /// The first answered write that it lacks.
+    /// The first acknowledged write that it lacks.
     write: Place,
 }
 
-/// The answered writes of one life of a key so far.
+/// The acknowledged writes so far in one incarnation of a key.
 #[derive(Debug, Clone, Default)]
 struct Written {
-    /// The columns of the life, and of each the newest write so far.
+    /// The incarnation's columns, each with its newest write so far.
     columns: Vec<(ColumnId, Option<Place>)>,
 }
 
-/// The life in which an answered write made a version that compares with others.
+/// The incarnation in which an acknowledged write created a comparable version.
 fn life_written(book: &Book<'_>, write: Place) -> Option<LifeId> {
     let entry = book.entry_at(write);
     match book.order(write) {
@@ -117,7 +119,7 @@ struct Audit<'b, 'h> {
     lives: Lives,
     logs: Logs<()>,
     written: IdVec<LifeId, Written>,
-    /// Of each key, the write that was answered last.
+    /// For each key, the write that was acknowledged last.
     last: IdVec<KeyId, Option<Place>>,
     distributions: Vec<Distribution>,
     too_stale: Vec<(Behind, Place)>,
@@ -194,7 +196,6 @@ impl<'b, 'h> Audit<'b, 'h> {
         }
     }
 
-    /// How far a read is behind, if it is.
     fn behind(&self, place: Place) -> Option<Behind> {
         let (mut versions, mut first) = (0, None);
         for life in self.lives.of(self.book, place) {
@@ -225,7 +226,7 @@ impl<'b, 'h> Audit<'b, 'h> {
         (count, lacked.or_else(|| column.all_beyond(stand).find(|&write| self.book.lacks(read, write))))
     }
 
-    /// From the answer of a write to the invocation of a read.
+    /// The time from a write's completion to a read's invocation.
     fn time_between_ns(&self, write: Place, read: Place) -> u64 {
         let answered = self.book.operation(write).completion.map_or(0, |answer| answer.time);
         self.book.operation(read).invocation.time.saturating_sub(answered)

@@ -6,7 +6,7 @@ use crate::finding::wording::named;
 use crate::history::version_index::{Act, Book, Entry, Order};
 use crate::verdict::collector::Findings;
 
-/// Operations that were judged, and those of them that did not keep the promise.
+/// The number of operations checked, and of those that violated the guarantee.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Rate {
     pub(super) judged: u64,
@@ -28,7 +28,7 @@ impl Rate {
     }
 }
 
-/// Records how many keys compare by which order, what else all these checks count, and which keys they cannot check.
+/// Records the stats that these checks share, including the number of keys per version order, and any unchecked keys.
 pub(super) fn summarize(book: &Book<'_>, findings: &mut Findings) {
     let mut orders = Map::new();
     for order in [Order::Clock, Order::Timestamp, Order::Integer, Order::RealTime, Order::Nothing] {
@@ -51,7 +51,7 @@ pub(super) fn summarize(book: &Book<'_>, findings: &mut Findings) {
     }
 }
 
-/// Why a check cannot speak of some keys, if there are such.
+/// The reason why some keys cannot be checked, if there are any.
 fn incomparable(book: &Book<'_>) -> Option<String> {
     let read = |entry: &&Entry<'_>| entry.act == Act::Read && entry.is_ok();
     let of = book.entries.iter().filter(read).find(|entry| book.orders[entry.key] == Order::Nothing)?;

@@ -1,16 +1,18 @@
-//! Does a certificate prove what it claims? Decided from the definition, and from nothing else.
+//! Verifies a certificate (a minimal counterexample) directly from its definition.
 //!
 //! `docs/contract.md#certificates`: the history (of that key) stays non-linearizable when every operation
 //! outside the certificate is weakened, and becomes linearizable when any member is weakened too. So for a
 //! certificate of k members, [`verify`] decides k + 1 times whether a weakened history is linearizable.
 //!
-//! That is easy, although the history may have millions of operations, because weak operations are so weak. Whoever is no
-//! member has no duty left, and mostly no moment. Of a register, only its writes are left: `outline` turns all of them into a
-//! few places and ways between them, once; `search` then tries every order of the members, with ways between them, k + 1
-//! times. Of the other models `reading` says what each operation did, and `ordering` which of the weak ones can matter.
+//! This is cheap even for millions of operations, because a weakened operation is optional, loses its response, and usually
+//! loses its interval. For a register, `outline` reduces the weak writes to a small graph once, and `search` tries every
+//! order of the members on it. For other models, `semantics` interprets the operations and `ordering` searches.
 //!
-//! All of it is exact, and says why in its first lines. Where values repeat a search may be long, for then the question is
-//! hard: the answer is [`CertificateFault::Undecided`] when its steps are spent.
+//! Example: write 1, write 2 and a read of 1 run in sequence. All three are members: weakening the read drops its result,
+//! and weakening either write lets write 1 be the last write before the read.
+//!
+//! Every reduction is exact, and its module says why. If values repeat, the problem is hard and a search may exhaust its
+//! step budget. The result is then [`CertificateFault::Undecided`].
 
 mod ordering;
 mod outline;
@@ -36,23 +38,23 @@ use crate::history::{Event, EventType, Key, Operation, Outcome, by_key, pair};
 use crate::model::Model;
 use crate::verdict::{Anomaly, Dropped, Facet};
 
-/// What one certificate may cost, in steps of the search.
+/// The step budget for one certificate of a register.
 const STEPS: u64 = 5_000_000;
 
-/// What one search for an order may cost where the object is no register: each step may keep a state.
+/// The step budget for one search in other models. It is lower because each step may store a state.
 const MODELLED_STEPS: u64 = 300_000;
 
 /// Verifies the certificate of one anomaly of the `linearizable` check, the first one of its key.
 ///
 /// # Errors
 ///
-/// What is wrong with it.
+/// The reason why the certificate is not confirmed.
 pub fn verify(events: &[Event], model: &str, anomaly: &Anomaly) -> Result<(), CertificateFault> {
     verify_all(events, model, std::slice::from_ref(anomaly)).pop().unwrap_or(Err(CertificateFault::Empty))
 }
 
-/// Verifies the certificates of all anomalies of one history, in the order in which they were found: each is held
-/// against the history without what those before it set aside. The answers are in the anomalies' order.
+/// Verifies the certificates of all anomalies of one history, in the order in which they were found. Each is checked against
+/// the history minus what the earlier ones excluded. The results are in the same order.
 #[must_use]
 pub fn verify_all(events: &[Event], model: &str, anomalies: &[Anomaly]) -> Vec<Result<(), CertificateFault>> {
     if anomalies.is_empty() {
@@ -78,7 +80,7 @@ pub fn verify_all(events: &[Event], model: &str, anomalies: &[Anomaly]) -> Vec<R
     answers.into_iter().map(|(_, answer)| answer).collect()
 }
 
-/// What is held against the anomalies of one key.
+/// The context for verifying the anomalies of one key.
 struct Findings<'h> {
     /// The operations of all keys.
     all: &'h [Operation<'h>],
@@ -87,7 +89,6 @@ struct Findings<'h> {
 }
 
 impl Findings<'_> {
-    /// Verifies anomalies one after the other.
     fn verify(&self, anomalies: &[&Anomaly]) -> Vec<Result<(), CertificateFault>> {
         let is_register = matches!(self.model, "register" | "cas-register");
         let dropped: Vec<&[Dropped]> = anomalies.iter().map(|anomaly| anomaly.dropped.as_slice()).collect();
@@ -95,11 +96,11 @@ impl Findings<'_> {
         let failures = if is_register { BTreeMap::new() } else { self.failures(&dropped) };
         let mut object = self.object.clone();
         let mut answers = Vec::with_capacity(anomalies.len());
-        // What was set aside so far; of registers, what is left is in their operations.
+        // The exclusions so far. For a register, they are applied to its operations instead.
         let mut aside = Excluded::default();
         for (at, anomaly) in anomalies.iter().enumerate() {
             answers.push(match self.verify_one(&object, anomaly, &aside) {
-                // It says itself that this was not shown.
+                // The anomaly does not claim to be minimal.
                 Err(CertificateFault::NotNeeded { .. }) if !anomaly.irreducible => Ok(()),
                 answer => answer,
             });
@@ -120,7 +121,7 @@ impl Findings<'_> {
         answers
     }
 
-    /// The failed operations whose failure some finding excludes: each one's place, and an indeterminate completion.
+    /// The failed operations whose failure some finding excludes, each with its position and an indeterminate completion.
     fn failures(&self, dropped: &[&[Dropped]]) -> BTreeMap<u64, (usize, Event)> {
         let failure = |dropped: &Dropped| {
             let index = dropped.op.filter(|_| dropped.facet == Facet::Acknowledgements)?;
@@ -132,7 +133,7 @@ impl Findings<'_> {
         dropped.iter().copied().flatten().filter_map(failure).collect()
     }
 
-    /// Verifies an anomaly of an object of which this was set aside.
+    /// Verifies one anomaly, given what earlier findings excluded.
     fn verify_one(
         &self,
         object: &[Operation<'_>],
@@ -165,11 +166,11 @@ impl Findings<'_> {
     }
 }
 
-/// That the members of an anomaly prove a violation of an object that is no register.
+/// The claim that an anomaly's members prove a violation, for a model other than a register.
 struct Claim<'c> {
     object: &'c [Operation<'c>],
     anomaly: &'c Anomaly,
-    /// What earlier findings set aside.
+    /// What earlier findings excluded.
     dropped: &'c Excluded,
 }
 
@@ -189,23 +190,23 @@ impl Claim<'_> {
                     let index = usize::try_from(index).ok().and_then(|place| indexes.get(place)).copied();
                     CertificateFault::NotNeeded { index: index.unwrap_or_default() }
                 }
-                // None of its members says anything.
+                // No member has an effect or an observation.
                 CertificateFault::Empty => CertificateFault::ProvesNothing,
                 other => other,
             },
         )?;
-        // A member that says nothing proves nothing with the others.
+        // A member without an effect or an observation is redundant.
         let idle = members.iter().find(|index| place(index).is_none());
         idle.map_or(Ok(()), |&index| Err(CertificateFault::NotNeeded { index }))
     }
 }
 
-/// Verifies a certificate of an object of any model, of which nothing is known but what it does: `members` are places in
-/// `operations`. A fault names operations by their places.
+/// Verifies a certificate for any model, using only its transition function. `members` and the operations named in an error
+/// are positions in `operations`.
 ///
 /// # Errors
 ///
-/// What is wrong with it.
+/// The reason why the certificate is not confirmed.
 pub fn verify_with<M: Model>(
     model: &M,
     operations: &[Strength<M::Op>],
@@ -217,7 +218,7 @@ pub fn verify_with<M: Model>(
     prove(operations, members, true, can_be_ordered, steps)
 }
 
-/// Where the members are among the operations of their key.
+/// The positions of the members among the operations of their key.
 fn places(
     all: &[Operation<'_>],
     object: &[Operation<'_>],
@@ -241,7 +242,7 @@ fn places(
     if places.is_empty() { Err(CertificateFault::Empty) } else { Ok(places) }
 }
 
-/// Verifies a certificate of a register. The steps that are left come first.
+/// Verifies a certificate of a register. Returns the remaining steps and the result.
 fn of_register(
     object: &[Operation<'_>],
     members: &[usize],

@@ -1,12 +1,13 @@
-//! Does a circle of transactions stand in the history as it is told? Decided for one anomaly at a time.
+//! Verifies transactional anomalies against the history, one at a time.
 //!
-//! A circle claims of each of its transactions that it came before the next, and names the reads and writes that show it.
-//! Here each claim is looked up again, with definitions of its own that need no order of versions: who read a value comes
-//! after who wrote it; who read a list without an element comes before who appended that; of two elements the one that
-//! stands first was appended first. What is no circle claims something of one or two transactions, which is looked up too.
+//! A dependency cycle names the reads and writes behind each edge. Each edge is checked again, by rules that need no version
+//! order: a reader follows the writer of its value; a reader of a list without an element precedes its appender; and
+//! elements were appended in list order. Other anomalies concern one or two transactions and are checked directly.
 //!
-//! Where reads show only the end of a list, an element stands where some read has it; one that none has was appended after
-//! those up to which the reads together show the whole list.
+//! Example: T1 appends 1 to x and 2 to y, and T2 reads x = `[1]` and y = `[]`. So T1 precedes T2, and T2 precedes T1.
+//!
+//! If reads return only a list's tail, an element's position comes from any read that has it. An element that no read has
+//! was appended after the prefix that the reads cover together.
 
 mod constraints;
 mod levels;
@@ -16,25 +17,25 @@ mod transactions;
 use std::collections::{BTreeMap, HashMap};
 
 use serde_json::Value;
-use transactions::{Told, answers, is_read, part, precedes, reads, steps, writes};
+use transactions::{TransactionIndex, answers, is_read, part, precedes, reads, steps, writes};
 
 use super::error::CertificateFault;
 use crate::anomaly::{self, Anomaly, Dependency, DependencyKind};
 use crate::history::{Event, Operation, Outcome, pair};
 
-/// Verifies anomalies of the check `isolation` of one history. The answers are in their order.
+/// Verifies the anomalies that the `isolation` check found in one history. The results are in the same order.
 #[must_use]
 pub fn verify_all(events: &[Event], model: &str, anomalies: &[Anomaly]) -> Vec<Result<(), CertificateFault>> {
     let operations = match pair(events) {
         Ok(operations) => operations,
         Err(error) => return anomalies.iter().map(|_| Err(error.clone().into())).collect(),
     };
-    let told = Told::new(&operations);
+    let told = TransactionIndex::new(&operations);
     let verify = |found: &Anomaly| {
         let members = found.ops.iter().map(|&index| told.find(index)).collect::<Result<Vec<_>, _>>()?;
         let proven = match members.as_slice() {
             [] => return Err(CertificateFault::Empty),
-            // What did not take place contradicts nobody.
+            // An indeterminate transaction proves nothing unless it is known to have committed.
             members if members.iter().any(|op| op.outcome() == Outcome::Info && !told.happened(op)) => false,
             members if found.kind == anomaly::LOST_WRITE => {
                 loss::is_shown(&told, members)
@@ -59,7 +60,7 @@ pub fn verify_all(events: &[Event], model: &str, anomalies: &[Anomaly]) -> Vec<R
     anomalies.iter().map(verify).collect()
 }
 
-impl<'h> Told<'_, 'h> {
+impl<'h> TransactionIndex<'_, 'h> {
     /// Whether the cycle is possible, and its transactions violate the level that the anomaly `kind` rules out.
     fn is_cyclic_in_every_order(
         &self,
@@ -107,7 +108,7 @@ impl<'h> Told<'_, 'h> {
             (DependencyKind::Anti | DependencyKind::Update, [value]) => {
                 let missed = reads(before, key).into_iter().any(|seen| match seen {
                     seen if part(seen).is_some() => self.lacks(key, seen, value),
-                    // A register was empty, and never again, or the other replaced what was seen.
+                    // The register was empty and is never deleted, or `after` replaced the value that was read.
                     Value::Null => self.writers(key, &Value::Null).is_empty(),
                     seen => reads(after, key).contains(&seen),
                 });
@@ -124,7 +125,7 @@ impl<'h> Told<'_, 'h> {
         })
     }
 
-    /// What is wrong with one transaction, or between two.
+    /// Whether the members show this anomaly, which is not a cycle.
     fn shows(&self, kind: &str, members: &[&Operation<'h>]) -> bool {
         let mut keys: BTreeMap<String, &Value> = BTreeMap::new();
         for (_, key, _) in members.iter().flat_map(|member| steps(member)) {
@@ -182,7 +183,7 @@ impl<'h> Told<'_, 'h> {
     }
 }
 
-/// Whether a transaction read a key, after it had written there, without what it wrote.
+/// Whether a transaction's read of a key misses its own earlier write.
 fn misses_its_own(member: &Operation<'_>, key: &Value) -> bool {
     let mut own: Vec<&Value> = Vec::new();
     steps(member).into_iter().filter(|(_, of, _)| *of == key).any(|(f, _, value)| {
@@ -200,8 +201,8 @@ fn misses_its_own(member: &Operation<'_>, key: &Value) -> bool {
     })
 }
 
-/// Whether reads of the transactions have an element at two places of a list. What a reader had appended itself may come to stand later
-/// than it saw, and not before.
+/// Whether the members' reads have an element at two positions of a list. A reader's own append may end up later than the
+/// reader saw it, but not earlier.
 fn stand_twice(members: &[&Operation<'_>], key: &Value) -> bool {
     let (mut places, mut own): (HashMap<&Value, usize>, Vec<(&Value, usize)>) = (HashMap::new(), Vec::new());
     for (_, seen, mine) in members.iter().flat_map(|reader| answers(reader)).filter(|(of, ..)| *of == key) {
@@ -217,7 +218,7 @@ fn stand_twice(members: &[&Operation<'_>], key: &Value) -> bool {
     own.iter().any(|(element, at)| places.get(element).is_some_and(|place| place < at))
 }
 
-/// Whether two reads of the transactions have different elements at one place of a list.
+/// Whether two of the members' reads have different elements at one position of a list.
 fn disagree(members: &[&Operation<'_>], key: &Value) -> bool {
     let mut at: HashMap<usize, &Value> = HashMap::new();
     let parts = members.iter().flat_map(|member| reads(member, key)).filter_map(part);
@@ -225,7 +226,7 @@ fn disagree(members: &[&Operation<'_>], key: &Value) -> bool {
     shown.any(|(element, place)| at.insert(place, element).is_some_and(|other| other != element))
 }
 
-/// Whether a circle of these steps may have that name.
+/// Whether a cycle with these edges fits the anomaly name `kind`.
 fn is_called(kind: &str, steps: &[Dependency]) -> bool {
     let is_anti = |step: &Dependency| step.kind == DependencyKind::Anti;
     let missed = steps.iter().filter(|step| is_anti(step)).count();

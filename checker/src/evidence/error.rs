@@ -5,13 +5,13 @@ use crate::history::PairError;
 /// Why a certificate is not confirmed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CertificateFault {
-    /// The events are no history.
+    /// The events do not form a valid history.
     #[error(transparent)]
     Pair(#[from] PairError),
     /// It names no operation.
     #[error("the counterexample names no operation")]
     Empty,
-    /// It names what is no invocation.
+    /// It names an event that is not a client invocation.
     #[error("the counterexample names event {index}, which is not a client invocation")]
     Stranger {
         /// The index.
@@ -44,22 +44,22 @@ pub enum CertificateFault {
     /// The verifier could not decide.
     #[error("the counterexample could not be verified: {why}")]
     Undecided {
-        /// What stood in the way.
+        /// The reason.
         why: &'static str,
     },
 }
 
 impl CertificateFault {
-    /// The verifier took longer than it may.
+    /// The step budget is exhausted.
     pub(super) const SPENT: Self = Self::Undecided { why: "the verifier's step budget is exhausted" };
 
-    /// Whether the certificate is wrong, and growler with it. Otherwise nobody knows.
+    /// Whether the certificate is wrong, which is a bug in growler. False if the verifier could not decide.
     #[must_use]
     pub fn is_defect(&self) -> bool {
         !matches!(self, Self::Undecided { .. })
     }
 
-    /// Whether the violation was proven all the same: a certificate with a member too many proves no less.
+    /// Whether the violation is proven anyway: the certificate is only not minimal.
     #[must_use]
     pub fn proves_violation(&self) -> bool {
         matches!(self, Self::NotNeeded { .. })

@@ -1,9 +1,8 @@
-//! A history without what findings set aside: the table of [`Dropped`], applied to the events themselves.
+//! Applies the exclusions of earlier findings ([`Dropped`]) to the events of a register.
 //!
-//! A finding that comes later is one of the history without what the earlier ones of its object denied, so that is what
-//! its certificate is held against. Here an observation is taken away by writing down what the server would have said if
-//! it had not made it. A refused condition, for instance, becomes one that asked for something which never was. What
-//! comes out is a history of a register like any other.
+//! A later finding's certificate is checked against the history minus what earlier findings on its object excluded. An
+//! observation is removed by rewriting the events: for example, a rejected `cas` gets a condition on a value that is never
+//! written. The result is an ordinary register history.
 
 use std::collections::HashMap;
 
@@ -12,7 +11,7 @@ use serde_json::{Value, json};
 use crate::history::{Event, Operation, Outcome};
 use crate::verdict::{Dropped, Facet};
 
-/// The two events of an operation of which something was set aside.
+/// The rewritten events of an operation.
 #[derive(Debug, Clone)]
 pub(super) struct Rewritten {
     invocation: Event,
@@ -20,12 +19,12 @@ pub(super) struct Rewritten {
 }
 
 impl Rewritten {
-    /// The operation as it is now.
+    /// The operation with the rewritten events.
     pub(super) fn operation<'h>(&'h self, before: &Operation<'h>) -> Operation<'h> {
         Operation { invocation: &self.invocation, completion: self.completion.as_ref(), ..*before }
     }
 
-    /// Writes down what the operation was asked to do, in both events.
+    /// Sets the function and the value of both events.
     fn ask(&mut self, f: &str, value: &Value) {
         for event in [&mut self.invocation].into_iter().chain(&mut self.completion) {
             (event.f, event.value) = (f.into(), value.clone().into());
@@ -33,13 +32,13 @@ impl Rewritten {
     }
 }
 
-/// What a condition asked for that is not believed: nobody writes this.
+/// Replaces an excluded condition. No operation writes this value.
 fn something_else() -> Value {
     json!({ "set aside": "whatever it asked for" })
 }
 
-/// An operation of a register without one sort of its observations; none where it has no such. `original` is how it was
-/// recorded, `now` how earlier findings left it.
+/// Removes one facet from an operation; none if it does not apply. `original` is the recorded operation, and `now` is what
+/// earlier findings left of it.
 fn without(original: &Operation<'_>, now: &Operation<'_>, facet: Facet) -> Option<Rewritten> {
     let mut left = Rewritten { invocation: now.invocation.clone(), completion: now.completion.cloned() };
     let was_refused = now.outcome() == Outcome::Fail;
@@ -47,7 +46,7 @@ fn without(original: &Operation<'_>, now: &Operation<'_>, facet: Facet) -> Optio
         (Facet::Reads, "read") => left.completion = None,
         (Facet::Images, "write" | "cas") => {
             let completion = left.completion.as_mut()?;
-            // Who met something was refused.
+            // A failure with an observed value was a failed condition.
             if completion.observed.take().is_some() && was_refused {
                 completion.error = Some("condition-failed".into());
             }
@@ -69,7 +68,7 @@ fn without(original: &Operation<'_>, now: &Operation<'_>, facet: Facet) -> Optio
     Some(left)
 }
 
-/// What each of these findings, all of one register, changes in its operations: places, and what stands there then.
+/// For each finding of one register, the positions of the operations that it changes, and their new events.
 pub(super) fn changes(operations: &[Operation<'_>], findings: &[&[Dropped]]) -> Vec<Vec<(usize, Rewritten)>> {
     let mut now: HashMap<usize, Rewritten> = HashMap::new();
     let mut change = |place: usize, facet| {

@@ -1,13 +1,11 @@
-//! Is this order a linearization? The order is replayed, nothing is searched.
+//! Verifies that an order is a linearization by replaying it, without a search.
 //!
 //! An order of operations explains a history if
 //!
-//! - every operation that must have taken effect is in it once, any other at most once, and nothing else is;
-//! - it does not go against real time: no operation comes before one that had ended when it was called.
-//!   Moments can then be found for all of them. Give each the greatest moment of a call so far: it is within
-//!   the operation's interval if it is not past its end. If it is past, the one whose call that was began
-//!   after this one had ended, and yet comes first;
-//! - every answer is right where it stands, from the first state on.
+//! - it has every required operation once, every optional one at most once, and nothing else;
+//! - it respects real time: no operation comes before one that had ended when it was called. The latest call so far is then
+//!   a valid linearization point for each. With A during 1..2 and B during 3..4, the order B, A fails: A's point would be 3;
+//! - every response matches the state at its position, starting from the initial state.
 //!
 //! That takes one pass. [`replay`] does it for the jobs of a register, as the engines see them; [`explains`]
 //! for a recorded history; [`replay_with`] for any [`Model`].
@@ -21,11 +19,10 @@ use crate::history::{Moment, Operation, Outcome};
 use crate::model::register::{ABSENT, Need, RegisterOp};
 use crate::model::{END, Job, JobId, Model};
 
-/// Why an order is no linearization. Operations are named as the order names them: by place for jobs, by
-/// the `index` of the invocation for histories.
+/// Why an order is not a linearization. Jobs are named by position, and operations of a history by invocation `index`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum OrderFault {
-    /// It names what is no operation, or one that says nothing.
+    /// It names an unknown operation, or one without an effect or an observation.
     #[error("the order names {name}, which is not an operation with an effect or an observation")]
     Stranger {
         /// The name.
@@ -43,7 +40,7 @@ pub enum OrderFault {
         /// The operation.
         name: u64,
     },
-    /// It goes against real time.
+    /// It violates real-time order.
     #[error("operation {name} comes too late: it had ended before operation {after} was called")]
     OutOfTime {
         /// The operation.
@@ -51,7 +48,7 @@ pub enum OrderFault {
         /// One that comes before it, and was called after it had ended.
         after: u64,
     },
-    /// It does not explain an answer.
+    /// It does not explain a response.
     #[error("operation {name} cannot return its result at that position in the order")]
     Unexplained {
         /// The operation.
@@ -133,12 +130,12 @@ pub fn explains(operations: &[Operation<'_>], order: &[u64]) -> Result<(), Order
     Ok(())
 }
 
-/// What a job is called where nobody has another name for it: its place.
+/// A job's name in errors: its position.
 fn name_of(job: JobId) -> u64 {
     usize::from(job) as u64
 }
 
-/// Whether the order names what it has to, and no more, in an order that real time allows.
+/// Checks that the order has every required job, no unknown or repeated one, and respects real time.
 fn in_time<O>(jobs: &[Job<O>], order: &[JobId]) -> Result<(), OrderFault> {
     let mut placed = vec![false; jobs.len()];
     let mut latest: Option<(Moment, JobId)> = None;

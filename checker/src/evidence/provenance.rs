@@ -1,8 +1,7 @@
-//! Can what this answer shows have come from nobody? Decided for one certificate at a time, from the history alone.
+//! Verifies provenance anomalies from the history alone, one at a time.
 //!
-//! The check of provenance walks over a history once and keeps what it needs; here everything is looked up
-//! again for the one answer in question: all operations of its key, one after the other. What an operation
-//! brings and what an answer shows is read from `docs/contract.md#functions-and-values` once more.
+//! The provenance check indexes a history in one pass. This verifier instead scans all operations of the key for the one
+//! response in question, with its own interpretation of `docs/contract.md#functions-and-values`.
 
 use std::collections::HashSet;
 
@@ -13,11 +12,11 @@ use crate::anomaly;
 use crate::history::{self, Event, Operation, Outcome, by_key, pair};
 use crate::verdict::Anomaly;
 
-/// Why a bank's balances cannot be judged here.
+/// Why a bank's balances cannot be verified.
 const NO_TOTAL: CertificateFault =
     CertificateFault::Undecided { why: "the history does not give the total balance" };
 
-/// Verifies anomalies of the check `provenance` of one history of a model. The answers are in their order.
+/// Verifies the anomalies that the `provenance` check found in one history. The results are in the same order.
 #[must_use]
 pub fn verify_all(events: &[Event], model: &str, anomalies: &[Anomaly]) -> Vec<Result<(), CertificateFault>> {
     let operations = match pair(events) {
@@ -47,7 +46,7 @@ pub fn verify_all(events: &[Event], model: &str, anomalies: &[Anomaly]) -> Vec<R
     anomalies.iter().map(verify).collect()
 }
 
-/// Whether operations that did not fail, and were invoked before the answer came, do not explain it.
+/// Whether a response cannot be explained by the operations that were invoked before it and did not fail.
 fn is_unexplained(object: &[Operation<'_>], model: &str, answer: &Operation<'_>) -> bool {
     let Some(end) = answer.ret.filter(|_| answer.outcome() != Outcome::Info) else { return false };
     let counts = |other: &&Operation<'_>| other.outcome() != Outcome::Fail && other.call < end;
@@ -85,7 +84,7 @@ fn number(value: &Value) -> Option<i128> {
     value.as_i64().map(i128::from).or_else(|| value.as_u64().map(i128::from))
 }
 
-/// Whether a sum lies within what these can come to, and in their steps.
+/// Whether a sum is within the bounds of these increments and is a multiple of their greatest common divisor.
 fn is_a_sum(sum: i128, deltas: &[i128]) -> bool {
     let least: i128 = deltas.iter().filter(|&&delta| delta < 0).sum();
     let greatest: i128 = deltas.iter().filter(|&&delta| delta > 0).sum();
@@ -99,7 +98,7 @@ fn is_a_sum(sum: i128, deltas: &[i128]) -> bool {
     (least..=greatest).contains(&sum) && (sum == 0 || (step != 0 && sum % step == 0))
 }
 
-/// Whether a text is one that was put, or nothing, and then texts that were appended: from its end to its beginning.
+/// Whether a string is an optional put followed by appends. Works backwards from its end.
 fn is_made_of(text: &str, puts: &[&str], appends: &HashSet<&str>) -> bool {
     let longest = appends.iter().map(|append| append.len()).max().unwrap_or(0);
     let mut ends = vec![false; text.len() + 1];
@@ -111,7 +110,7 @@ fn is_made_of(text: &str, puts: &[&str], appends: &HashSet<&str>) -> bool {
     ends[0] || puts.iter().any(|put| text.starts_with(put) && ends[put.len()])
 }
 
-/// What an operation brings: into which part, and what. Null of a lock: a token that nobody knows.
+/// The values that an operation writes, each with its part of the object. For a lock, null is an unknown token.
 fn brings<'h>(model: &str, operation: &Operation<'h>) -> Vec<(Option<&'h Value>, &'h Value)> {
     let argument = operation.argument();
     match (model, operation.f()) {
@@ -125,7 +124,7 @@ fn brings<'h>(model: &str, operation: &Operation<'h>) -> Vec<(Option<&'h Value>,
     }
 }
 
-/// What an answer shows that somebody must have brought.
+/// The values in a response that need a writer.
 fn shows<'h>(model: &str, answer: &Operation<'h>) -> Vec<(Option<&'h Value>, &'h Value)> {
     let result = ok_result(answer);
     let is_there = |value: &&'h Value| !value.is_null();
@@ -152,7 +151,7 @@ fn shows<'h>(model: &str, answer: &Operation<'h>) -> Vec<(Option<&'h Value>, &'h
     }
 }
 
-/// What the steps of one sort say of which register, but for absence.
+/// The register and the value of each step of one kind, except null values.
 fn steps<'h>(list: &'h Value, sort: &str) -> Vec<(Option<&'h Value>, &'h Value)> {
     let step = |step: &'h Value| match step.as_array()?.as_slice() {
         [f, register, value] if f == sort && !value.is_null() => Some((Some(register), value)),
@@ -169,7 +168,7 @@ fn written<'h>(operation: &Operation<'h>) -> Option<&'h Value> {
     }
 }
 
-/// Whether one of the reads shows more in one account than another, of one moment, shows in all.
+/// Whether one account in a read holds more than the total of a snapshot.
 fn has_too_much(object: &[Operation<'_>], members: &[&Operation<'_>]) -> Result<bool, CertificateFault> {
     let balances = |read: &Operation<'_>| -> Option<Vec<i128>> {
         ok_result(read)?.as_object()?.values().map(number).collect()
@@ -199,12 +198,12 @@ enum Version {
     Stamp(i64, String),
 }
 
-/// Whether two versions are named in the same way. One that is named otherwise says nothing of the other.
+/// Whether two versions are of the same kind. Versions of different kinds cannot be compared.
 fn same_sort(one: &Version, other: &Version) -> bool {
     std::mem::discriminant(one) == std::mem::discriminant(other)
 }
 
-/// The versions that an answer carries; none where it says nothing of them.
+/// The versions in a response; none if it has no version information.
 fn versions(answer: &Operation<'_>) -> Option<Vec<Version>> {
     let extra = answer.completion.filter(|_| answer.outcome() == Outcome::Ok)?.extra();
     match (&extra.version, &extra.timestamp) {
@@ -228,7 +227,7 @@ fn read<'h>(answer: &Operation<'h>) -> Option<&'h Value> {
     ok_result(answer).filter(|_| matches!(answer.f(), "read" | "replica-read"))
 }
 
-/// The version that an acknowledged write made, if it says so.
+/// The version that an acknowledged write created, if its response reports exactly one.
 fn version_of(write: &Operation<'_>) -> Option<Version> {
     versions(write).filter(|versions| versions.len() == 1).and_then(|mut versions| versions.pop())
 }
@@ -248,13 +247,13 @@ fn is_unique(object: &[Operation<'_>], version: &Version) -> bool {
     }
 }
 
-/// Whether an acknowledged write of something like this made a version.
+/// Whether this version is unique, and an acknowledged write of a value that satisfies `like` created it.
 fn is_made(object: &[Operation<'_>], version: &Version, like: impl Fn(&Value) -> bool) -> bool {
     is_unique(object, version)
         && writes(object).any(|(write, value)| like(value) && version_of(write).as_ref() == Some(version))
 }
 
-/// Whether no write of what an answer shows can have made a version beside it.
+/// Whether no write of the returned value can have created any of the returned versions.
 fn has_foreign_version(object: &[Operation<'_>], answer: &Operation<'_>) -> bool {
     let (Some(shown), Some(value), Some(end)) = (versions(answer), read(answer), answer.ret) else {
         return false;
@@ -275,8 +274,8 @@ fn has_foreign_version(object: &[Operation<'_>], answer: &Operation<'_>) -> bool
     })
 }
 
-/// Whether two answers show one version with two values, or one write with two versions, none of which any acknowledged
-/// write made.
+/// Whether two responses show one version with two values, or one write with two versions, where no acknowledged write
+/// created those versions.
 fn contradict(object: &[Operation<'_>], one: &Operation<'_>, other: &Operation<'_>) -> bool {
     let (Some(ones), Some(others)) = (versions(one), versions(other)) else { return false };
     let (Some(value), Some(other_value)) = (read(one), read(other)) else { return false };

@@ -1,4 +1,4 @@
-//! What `docs/contract.md#functions-and-values` says of registers, and what weakening leaves of it
+//! The semantics of registers (`docs/contract.md#functions-and-values`), and the weak form of each operation
 //! (`docs/contract.md#certificates`).
 //!
 //! | operation and outcome | needs | sets |
@@ -8,17 +8,16 @@
 //! | `cas` [e, v], ok or info | e; and what it `observed`, where an ok one says so | v |
 //! | `cas` [e, v], fail, met o | o, which must not be e | nothing |
 //! | `cas` [e, v], fail, `condition-failed` and nothing observed | anything but e | nothing |
-//! | anything else that failed, a read without an answer, an eventual read | says nothing | |
+//! | anything else that failed, a read without a response, an eventual read | says nothing | |
 //!
-//! Operations that ended with `info`, or never, may happen; those that say something otherwise, must. A
-//! history that has been validated has no other function and no other shape of argument; what is met all
-//! the same says nothing here.
+//! Indeterminate operations are optional; all others with an effect or an observation are required. A validated history has
+//! no other functions or argument shapes, and any that appear are ignored.
 
 use serde_json::Value;
 
 use crate::history::{Operation, Outcome};
 
-/// What must be in force where an operation takes effect.
+/// An operation's precondition on the register's value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Need<'h> {
     /// Anything will do.
@@ -27,12 +26,12 @@ pub(super) enum Need<'h> {
     Is(&'h Value),
     /// Anything but this.
     Not(&'h Value),
-    /// Nothing will do: the answer contradicts itself.
+    /// No value satisfies it: the response contradicts itself.
     Never,
 }
 
 impl Need<'_> {
-    /// Whether it is met where `state` is in force.
+    /// Whether `state` satisfies the precondition.
     pub(super) fn is_met(self, state: &Value) -> bool {
         match self {
             Self::Any => true,
@@ -46,13 +45,13 @@ impl Need<'_> {
 /// What an operation does to the object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Effect<'h> {
-    /// What it needs.
+    /// Its precondition.
     pub(super) need: Need<'h>,
-    /// What it leaves; none where nothing changes.
+    /// The value that it writes, if any.
     pub(super) sets: Option<&'h Value>,
 }
 
-/// What an operation says with its answer; none if it says nothing.
+/// An operation's effect at full strength; none if it has no effect and no observation.
 pub(super) fn recorded<'h>(operation: &Operation<'h>) -> Option<Effect<'h>> {
     let outcome = operation.outcome();
     let observed = operation.observed();
@@ -83,7 +82,7 @@ pub(super) fn recorded<'h>(operation: &Operation<'h>) -> Option<Effect<'h>> {
     }
 }
 
-/// What is left of an operation that was weakened: a write still does what it did, condition included.
+/// An operation's weak form: a write keeps its effect and its condition, but loses what it observed.
 pub(super) fn weakened<'h>(operation: &Operation<'h>) -> Option<Effect<'h>> {
     match (operation.f(), operation.outcome()) {
         ("write", Outcome::Ok | Outcome::Info) => {

@@ -1,14 +1,14 @@
-//! Words that all checks share when they tell a person what they found: who did it, when, on which key, to which value.
+//! Phrases that all checks use to explain an anomaly: client, time, key and value.
 
 use serde_json::Value;
 
 use crate::history::internal::as_given;
 use crate::history::{Key, Operation};
 
-/// Letters of a value that are told.
+/// The most characters of a value that are printed.
 const LETTERS: usize = 60;
 
-/// When an operation was called and answered; by its events, if the history is not `timed`.
+/// When an operation was invoked and completed. Uses event indexes if the history is not `timed`.
 pub(crate) fn when(operation: &Operation<'_>, timed: bool) -> String {
     let start = operation.invocation;
     match operation.completion {
@@ -19,7 +19,7 @@ pub(crate) fn when(operation: &Operation<'_>, timed: bool) -> String {
     }
 }
 
-/// Who called it.
+/// The client or process that invoked an operation.
 pub(crate) fn who(operation: &Operation<'_>) -> String {
     match (operation.invocation.client, operation.session()) {
         (Some(client), _) => format!("client {client}"),
@@ -34,10 +34,10 @@ pub(crate) fn seconds(nanoseconds: u64) -> String {
     format!("{}.{:03} s", milliseconds / 1000, milliseconds % 1000)
 }
 
-/// So many operations are told one by one; of more, only the first.
+/// The most operations that an explanation lists.
 const TOLD: usize = 8;
 
-/// A list that a person may still want to read. All operations are in the certificate.
+/// Joins the first few entries and counts the rest. The certificate has all operations.
 pub(crate) fn listed(told: &[String]) -> String {
     match told.len() {
         0..=TOLD => told.join("; "),
@@ -45,7 +45,7 @@ pub(crate) fn listed(told: &[String]) -> String {
     }
 }
 
-/// A value of which a person need not see all.
+/// Truncates a long value.
 pub(crate) fn clipped(value: &str) -> String {
     match value.char_indices().nth(LETTERS) {
         Some((end, _)) => format!("{}…", &value[..end]),
@@ -53,7 +53,7 @@ pub(crate) fn clipped(value: &str) -> String {
     }
 }
 
-/// The sentence with a great first letter.
+/// Converts the first letter to upper case.
 pub(crate) fn capitalised(sentence: &str) -> String {
     let mut letters = sentence.chars();
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())

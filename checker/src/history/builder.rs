@@ -1,4 +1,4 @@
-//! A readable way to write a small history down, for tests and examples.
+//! A builder of small histories, for tests and examples.
 //!
 //! ```
 //! use growler_checker::history::HistoryBuilder;
@@ -14,9 +14,9 @@
 //! assert_eq!(events.len(), 6);
 //! ```
 //!
-//! A process has at most one operation open, so its number says which operation a completion ends. The
-//! builder never writes what the recorder could not have written, except through [`HistoryBuilder::edit`];
-//! to complete what is not open, or to invoke twice, is a mistake of the test and panics.
+//! A process has at most one open operation, so its number identifies the operation that a completion ends. Only
+//! [`HistoryBuilder::edit`] can produce events that the recorder could not. Completing without an open operation, or
+//! invoking twice, panics.
 
 use std::collections::BTreeMap;
 
@@ -39,14 +39,14 @@ impl HistoryBuilder {
         Self::default()
     }
 
-    /// The invocations that follow concern this key.
+    /// Sets the key of later invocations.
     #[must_use]
     pub fn on(mut self, key: impl Into<Key>) -> Self {
         self.key = Some(key.into());
         self
     }
 
-    /// The invocations that follow name no key.
+    /// Clears the key of later invocations.
     #[must_use]
     pub fn without_key(mut self) -> Self {
         self.key = None;
@@ -67,58 +67,58 @@ impl HistoryBuilder {
         self.push(event)
     }
 
-    /// The process' open operation happened, with this result.
+    /// Completes the process's open operation with `ok` and this result.
     #[must_use]
     pub fn ok(self, process: u64, result: impl Into<Value>) -> Self {
         self.complete(process, EventType::Ok, Some(result.into()))
     }
 
-    /// The process' open operation happened, and replaced (or met) `observed`.
+    /// Completes the process's open operation with `ok`; `observed` is the value just before it.
     #[must_use]
     pub fn ok_observed(self, process: u64, observed: impl Into<Value>) -> Self {
         let observed = observed.into();
         self.complete(process, EventType::Ok, None).edit(|event| event.observed = Some(observed.into()))
     }
 
-    /// The process' open operation certainly did not happen.
+    /// Completes the process's open operation with `fail`: it did not take effect.
     #[must_use]
     pub fn fail(self, process: u64) -> Self {
         self.complete(process, EventType::Fail, None)
     }
 
-    /// The condition of the process' open operation did not hold, and nothing more was said.
+    /// Fails the process's open operation on its condition, without an observed value.
     #[must_use]
     pub fn condition_failed(self, process: u64) -> Self {
         self.fail(process).edit(|event| event.error = Some("condition-failed".into()))
     }
 
-    /// The condition of the process' open operation met `observed` and did not hold.
+    /// Fails the process's open operation on its condition, which observed `observed`.
     #[must_use]
     pub fn condition_met(self, process: u64, observed: impl Into<Value>) -> Self {
         let observed = observed.into();
         self.condition_failed(process).edit(|event| event.observed = Some(observed.into()))
     }
 
-    /// The process' open operation may have happened, or may still.
+    /// Completes the process's open operation with `info`: it is indeterminate.
     #[must_use]
     pub fn info(self, process: u64) -> Self {
         self.complete(process, EventType::Info, None)
     }
 
-    /// A whole acknowledged write (of null: a delete).
+    /// Invokes and acknowledges a write. Writing null deletes.
     #[must_use]
     pub fn write(self, process: u64, value: impl Into<Value>) -> Self {
         let value = value.into();
         self.invoke(process, "write", value.clone()).ok(process, value)
     }
 
-    /// A whole read that returned `value` (null: absent).
+    /// Invokes and completes a read that returns `value`. Null means absent.
     #[must_use]
     pub fn read(self, process: u64, value: impl Into<Value>) -> Self {
         self.invoke(process, "read", ()).ok(process, value)
     }
 
-    /// A whole successful conditional write.
+    /// Invokes and acknowledges a conditional write.
     #[must_use]
     pub fn cas(self, process: u64, old: impl Into<Value>, new: impl Into<Value>) -> Self {
         let argument = json!([old.into(), new.into()]);

@@ -38,7 +38,7 @@ pub fn with_invocations(completions: Vec<Event>) -> Vec<Event> {
     events
 }
 
-/// Only an `ok` vouches for its reads. In an invocation, a value would be a condition that the transaction had to meet.
+/// Only the reads of an `ok` are reliable. In an invocation, a read value would count as a condition of the transaction.
 fn forget_reads(steps: &mut Value) {
     for step in steps.as_array_mut().into_iter().flatten().filter_map(Value::as_array_mut) {
         if let [act, _, value] = step.as_mut_slice()

@@ -1,5 +1,4 @@
-//! One event of a history: an invocation or a completion, as `docs/contract.md#histories` defines it. How it
-//! looks as JSON is the matter of `line`.
+//! An invocation or completion, as `docs/contract.md#histories` defines it. `json_line` has its JSON form.
 
 use std::fmt;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -19,7 +18,7 @@ pub enum Process {
     Nemesis,
 }
 
-/// The top four bits of a number that stands for a process's name. The others are a hash of it.
+/// The top four bits of the number of a process named by a string. The other bits are a hash of the name.
 const NAMED: u64 = 0xA;
 
 impl Process {
@@ -87,7 +86,7 @@ pub enum EventType {
     Info,
 }
 
-/// How much a read promises. Absent means a strong read.
+/// The consistency of a read. Absent means strongly consistent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Consistency {
@@ -97,20 +96,19 @@ pub enum Consistency {
 
 /// One event of a history.
 ///
-/// `observed: None` means that the server did not say; null that it said there was nothing.
-/// A history has millions of these, so text that repeats is shared, and what few events have is kept apart
-/// in [`Extra`]. The fields stay in this order, so that what every check looks at stands together and takes few fetches
-/// from memory.
+/// `observed: None` means that the server reported no previous value; null means that it reported an absent item. A history
+/// has millions of events, so repeated text is interned and rare fields are in [`Extra`]. The field order is fixed so that
+/// the fields every check reads share few cache lines.
 #[repr(C)]
 #[derive(Debug, Clone, PartialEq)]
 pub struct Event {
     /// Position in the history, from 0. Readers fill it in where a history has none.
     pub index: u64,
-    /// Who.
+    /// The process that issued it.
     pub process: Process,
     /// Invocation or kind of completion; in JSON, `type`.
     pub kind: EventType,
-    /// `eventual` where the read promises no more.
+    /// Set for eventually consistent reads.
     pub consistency: Option<Consistency>,
     /// The function.
     pub f: Name,
@@ -118,9 +116,9 @@ pub struct Event {
     pub key: Option<Key>,
     /// The argument; in a completion, the result.
     pub value: LazyValue,
-    /// What few events have; see [`Event::extra`]. None where there is nothing in it.
+    /// Rare fields; see [`Event::extra`]. None if all are absent.
     pub extra: Option<Box<Extra>>,
-    /// The value in force just before, where the server said.
+    /// The value just before the operation, if the server reported it.
     pub observed: Option<Box<Value>>,
     /// Nanoseconds since the run began, for durations and display only: real time is the order of events.
     pub time: u64,
@@ -128,29 +126,29 @@ pub struct Event {
     pub client: Option<Number>,
     /// Why a completion is not `ok`.
     pub error: Option<Reason>,
-    /// How it was asked: `get`, `query`, `scan`, `gsi`, `batch`, `txn`.
+    /// The access path: `get`, `query`, `scan`, `gsi`, `batch`, `txn`.
     pub via: Option<Name>,
-    /// The node that was asked.
+    /// The node that the request was sent to.
     pub node: Option<Name>,
-    /// The partition that answered, where the server says so: availability is counted by it.
+    /// The partition that responded, if the server reported it. Availability is counted per partition.
     pub partition: Option<Name>,
     /// On an invocation of an open-loop load: when it was due, in nanoseconds since the run began. Latency
     /// counts from here.
     pub intended: Option<Number>,
 }
 
-/// What few events have: the token of an operation that was sent more than once, and what a store returned
-/// of its own ordering. That comes first, since every check looks at it.
+/// Rare fields of an event: idempotency tokens and the store's version metadata. The metadata comes first because every
+/// check reads it.
 #[repr(C)]
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Extra {
-    /// What the store returned of its own ordering.
+    /// The version that the store returned.
     pub version: Option<Version>,
     /// The store's own timestamp.
     pub timestamp: Option<Timestamp>,
     /// The idempotency token.
     pub token: Option<String>,
-    /// Which sending of the token this was.
+    /// Which attempt with this token it was.
     pub attempt: Option<u64>,
     /// The causal context: on a completion what the store returned, on an invocation what the operation was
     /// sent with.
@@ -158,14 +156,14 @@ pub struct Extra {
     /// On a completion: the causal context that the operation was sent with, where it became known only after
     /// the invocation, since the operation began with a read of its own.
     pub sent: Option<CausalContext>,
-    /// How many versions the store held beside each other, where it said that there were several.
+    /// The number of concurrent versions, if the store reported several.
     pub siblings: Option<u64>,
     /// The store's region.
     pub region: Option<Name>,
 }
 
 impl Extra {
-    /// What most events have.
+    /// No field set, as in most events.
     pub const NOTHING: Self = Self {
         token: None,
         attempt: None,
@@ -204,18 +202,18 @@ impl Event {
         }
     }
 
-    /// What few events have.
+    /// The rare fields.
     #[must_use]
     pub fn extra(&self) -> &Extra {
         self.extra.as_deref().unwrap_or(&NOTHING)
     }
 
-    /// What few events have, to be filled in.
+    /// The rare fields, allocated if necessary.
     pub fn extra_mut(&mut self) -> &mut Extra {
         self.extra.get_or_insert_default()
     }
 
-    /// The name of its error: the first word, where there are several.
+    /// The error's name: the string itself, or the first element of a list.
     #[must_use]
     pub fn error_name(&self) -> Option<&str> {
         match self.error.as_deref()? {

@@ -1,10 +1,10 @@
-//! What the checks know operations and keys by: their numbers.
+//! Typed indexes of operations and keys.
 
 use crate::collections::ids::ids;
 
 ids! {
-    /// The place of an operation among those of its history.
+    /// The index of an operation in its history.
     pub(crate) Place;
-    /// The number of a key, in the order of their first operations.
+    /// The index of a key, in order of first use.
     pub(crate) KeyId;
 }

@@ -1,9 +1,8 @@
 //! An event as JSON: one line of a history file, as `docs/contract.md#histories` defines it.
 //!
-//! Written by hand, because a history has millions of lines: text that repeats is shared through a
-//! [`Names`], a field that is not known is passed over without being built, and what an event rarely has
-//! costs nothing when it is absent. The order of the fields in what is written is part of the format:
-//! recorded histories are compared byte for byte.
+//! Hand-written for speed: repeated text is interned in [`Names`], unknown fields are skipped without being built, and
+//! absent rare fields cost nothing. The order of the written fields is part of the format, because recorded histories are
+//! compared byte for byte.
 
 pub(crate) mod numbers;
 mod scanner;
@@ -112,12 +111,12 @@ impl<'de> Deserialize<'de> for Event {
 }
 
 impl Names {
-    /// Reads an event from one line of JSON; its text is shared with that of the events before. Of an integer
-    /// that 64 bits cannot hold it keeps every digit, as a text that ends in `N`. A text of that form gets another `N`.
+    /// Reads an event from one line of JSON and interns its text. An integer beyond 64 bits keeps every digit, as a string
+    /// that ends in `N`. A string of that form gets another `N`.
     ///
     /// # Errors
     ///
-    /// When the line is not JSON, or not an event, or there is no [`Room`](super::Room) for its values.
+    /// When the line is not JSON, is not an event, or its values exceed the memory limit ([`Room`](super::Room)).
     pub fn event(&mut self, line: &[u8]) -> Result<Event, serde_json::Error> {
         self.room.read(line.len());
         if let Some(event) = self.scanned(line) {
@@ -140,7 +139,7 @@ impl Names {
         event
     }
 
-    /// Reads any line, or says what is wrong with it.
+    /// The general parser: reads any line, or reports what is wrong with it.
     fn general(&mut self, line: &[u8]) -> Result<Event, serde_json::Error> {
         match str::from_utf8(line) {
             Ok(text) => self.whole(serde_json::Deserializer::from_str(text)),
@@ -190,15 +189,15 @@ enum Field {
     /// Jepsen's spelling of `"via": "final"`.
     #[serde(rename = "final?")]
     Final,
-    /// Passed over.
+    /// An unknown field, which is skipped.
     #[serde(other)]
     Other,
 }
 
-/// An event of which some fields have been read.
+/// A partly parsed event.
 #[derive(Default)]
 struct Draft {
-    /// A bit for each [`Field`] that was there.
+    /// A bit for each [`Field`] seen so far.
     seen: u32,
     index: u64,
     time: u64,
@@ -285,7 +284,7 @@ impl Draft {
         self.extra.get_or_insert_default()
     }
 
-    /// The event, if nothing is missing that it must have.
+    /// Builds the event. Fails if a required field is missing.
     #[inline]
     fn finish<E: Error>(self) -> Result<Event, E> {
         Ok(Event {
@@ -336,7 +335,7 @@ impl<'de> serde::de::Visitor<'de> for EventVisitor<'_> {
         while let Some(field) = map.next_key()? {
             draft.take(field, &mut map, self.0)?;
         }
-        // An event has room for one `via`. Earlier releases accepted such lines, so they are no error.
+        // An explicit `via` wins over `final?`. Earlier releases accepted lines with both, so they are not an error.
         if draft.is_final {
             draft.via.get_or_insert_with(|| self.0.name(super::FINAL));
         }

@@ -1,23 +1,22 @@
-//! How much memory the values of a history may take, measured by its text.
+//! Limits the memory that a history's values may take, relative to the size of its text.
 //!
-//! Two letters of JSON or EDN (`0,`) are 32 bytes in memory, and seven (`{"":0},`) are 640: a file of a few
-//! megabytes could ask for gigabytes. Real histories are not like that. Their lists hold numbers of several
-//! digits, and an object stands in an event that has some fifty letters of its own. So whoever reads values from
-//! a text tells a [`Room`] how long the text is and what is found in it, and stops where the room is full. A
-//! short text may hold anything.
+//! Two bytes of JSON or EDN (`0,`) take 32 bytes in memory, and seven (`{"":0},`) take 640, so a file of a few megabytes
+//! could need gigabytes. Real histories are less dense: their numbers have several digits, and each object comes with some
+//! fifty bytes of event. Parsers report bytes read and values found to a [`Room`], and stop when it is full. Short inputs
+//! are covered by a fixed allowance.
 
-/// So many elements any text may have.
+/// Elements allowed regardless of the input size.
 const ELEMENTS: u64 = 1 << 18;
-/// And one more for each so many bytes: `["w",1,2],` has four in ten.
+/// Bytes of input that allow one more element: `["w",1,2],` has four in ten bytes.
 const BYTES_PER_ELEMENT: u64 = 3;
-/// No event has more, however long it is.
+/// The limit on elements in one event.
 const ELEMENTS_OF_ONE: u64 = 1 << 20;
-/// So many objects any text may have.
+/// Objects allowed regardless of the input size.
 const OBJECTS: u64 = 1 << 15;
-/// And one more for each so many bytes.
+/// Bytes of input that allow one more object.
 const BYTES_PER_OBJECT: u64 = 48;
 
-/// What was found in a text so far.
+/// Counts the bytes and values parsed so far, and enforces the limit.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Room {
     bytes: u64,
@@ -27,7 +26,7 @@ pub struct Room {
     before: u64,
 }
 
-/// A text holds more values than a history can mean.
+/// The input has too many values for its size.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "too many values for the size of the input ({elements} elements and {objects} objects in {bytes} \
@@ -40,13 +39,13 @@ pub struct Full {
 }
 
 impl Room {
-    /// So much more text is read: the next event.
+    /// Starts the next event, which has this many bytes.
     pub fn read(&mut self, bytes: usize) {
         self.bytes += bytes as u64;
         self.before = self.elements;
     }
 
-    /// There is one more element of a list, or entry of an object.
+    /// Counts a list element or an object entry.
     ///
     /// # Errors
     /// [`Full`] when there are too many.
@@ -54,7 +53,7 @@ impl Room {
         self.more(1)
     }
 
-    /// Counts so many more elements if there is room for them, and says whether there was.
+    /// Counts these elements if they fit, and returns whether they did.
     pub(crate) fn take(&mut self, elements: u64) -> bool {
         let fits = self.more(elements).is_ok();
         if !fits {
@@ -63,14 +62,13 @@ impl Room {
         fits
     }
 
-    /// There are so many more.
     fn more(&mut self, elements: u64) -> Result<(), Full> {
         self.elements += elements;
         let of_one = self.elements - self.before;
         self.unless(of_one > ELEMENTS_OF_ONE || self.elements > ELEMENTS + self.bytes / BYTES_PER_ELEMENT)
     }
 
-    /// There is one more object with something in it.
+    /// Counts a non-empty object.
     ///
     /// # Errors
     /// [`Full`] when there are too many.

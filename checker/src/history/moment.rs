@@ -1,10 +1,9 @@
-//! When something happened: moments, in the order of real time.
+//! Logical time: moments in real-time order.
 //!
-//! Every event of a history is a moment of its own, later than those of all events before it. Before them all comes
-//! [`Moment::START`], after them all [`Moment::END`]: so an operation that may still take effect has an end like any
-//! other, and whatever is compared with it needs no exception.
+//! Each event has its own moment, later than those of all earlier events. [`Moment::START`] precedes all events and
+//! [`Moment::END`] follows them. An indeterminate operation ends at `END`, so comparisons need no special case.
 //!
-//! Moments say nothing of how much time passed. For that events have times.
+//! Moments do not measure durations. Use the events' times for that.
 
 /// A moment of a history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -18,45 +17,45 @@ impl Moment {
     /// After all events.
     pub const END: Self = Self(u32::MAX);
 
-    /// That of the event at a position of the history.
+    /// The moment of the event at this position.
     #[inline]
     #[must_use]
     pub fn of(position: usize) -> Self {
         Self(crate::collections::ids::number(position).get())
     }
 
-    /// That of an event which may not have come: if it did not, the end.
+    /// The moment of the event at this position, or `END` if there is no event.
     #[inline]
     pub(crate) fn or_end(position: Option<usize>) -> Self {
         position.map_or(Self::END, Self::of)
     }
 
-    /// How many moments it is after another one; 0 if it is none.
+    /// The number of moments since `other`; 0 if `other` is not earlier.
     #[must_use]
     pub fn since(self, other: Self) -> u32 {
         self.0.saturating_sub(other.0)
     }
 
-    /// The one after it; of the end, itself.
+    /// The next moment, saturating at `END`.
     #[must_use]
     pub fn next(self) -> Self {
         Self(self.0.saturating_add(1))
     }
 
-    /// The one before it; of the start, itself.
+    /// The previous moment, saturating at `START`.
     #[must_use]
     pub fn previous(self) -> Self {
         Self(self.0.saturating_sub(1))
     }
 
-    /// The position of its event. There must be one.
+    /// The position of its event. Not valid for `START` or `END`.
     #[inline]
     pub(crate) fn position(self) -> usize {
         self.0 as usize - 1
     }
 }
 
-/// Moments as they are counted: 0 is the start, and each event is one more.
+/// 0 is the start, and each event adds one.
 impl From<u32> for Moment {
     #[inline]
     fn from(number: u32) -> Self {

@@ -40,7 +40,7 @@ pub struct Operation<'h> {
     pub completion: Option<&'h Event>,
 }
 
-/// The function that asks one node for what it holds itself, and no other node: no client's read.
+/// The function that reads one node's local state without contacting others. It is not a client read.
 pub const REPLICA_READ: &str = "replica-read";
 
 /// The `via` of a read that the test marked as final.
@@ -56,12 +56,12 @@ pub const INDEX_STATUS: &str = "index-status";
 /// The function that reads the new records of a stream.
 pub const POLL: &str = "poll";
 
-/// The error of an operation whose condition did not hold. Only the bare word says that: an error of several words may
-/// come from another tool, which means something else by it.
+/// The error of an operation whose condition was false. Only the bare string counts: a list that contains it may come from
+/// another tool and mean something else.
 pub const CONDITION_FAILED: &str = "condition-failed";
 
 impl Outcome {
-    /// The word in a history.
+    /// Its name in a history.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -73,7 +73,7 @@ impl Outcome {
 }
 
 impl<'h> Operation<'h> {
-    /// What is known of it.
+    /// Its outcome. An open operation is `Info`.
     #[must_use]
     pub fn outcome(&self) -> Outcome {
         match self.completion.map(|event| event.kind) {
@@ -95,13 +95,13 @@ impl<'h> Operation<'h> {
         self.invocation.key.as_ref()
     }
 
-    /// The argument: the invocation's value, and where it had none, that of the `ok`.
+    /// The argument: the invocation's value or, if that is null in an update or transaction, the value of the `ok`.
     #[must_use]
     pub fn argument(&self) -> &'h Value {
         self.argument_told()
     }
 
-    /// The argument, which may still be text.
+    /// The argument, without unpacking it.
     pub(crate) fn argument_told(&self) -> &'h LazyValue {
         match self.completion {
             Some(event) if self.invocation.value.is_null() && says_argument(event) => &event.value,
@@ -109,7 +109,7 @@ impl<'h> Operation<'h> {
         }
     }
 
-    /// Whether the argument stands in the completion only.
+    /// Whether only the completion has the argument.
     pub(crate) fn argument_came_late(&self) -> bool {
         self.invocation.value.is_null() && !self.argument_told().is_null()
     }
@@ -120,19 +120,19 @@ impl<'h> Operation<'h> {
         self.completion.map(|event| &*event.value)
     }
 
-    /// The value in force just before, where the server said.
+    /// The value just before the operation, if the server reported it.
     #[must_use]
     pub fn observed(&self) -> Option<&'h Value> {
         self.completion.and_then(|event| event.observed.as_deref())
     }
 
-    /// Why it is not `ok`, where the completion says.
+    /// The completion's error, if any.
     #[must_use]
     pub fn error(&self) -> Option<&'h Value> {
         self.completion.and_then(|event| event.error.as_deref())
     }
 
-    /// Whether it failed because its condition did not hold: the system answered, and did what it should.
+    /// Whether it failed because its condition was false, which is a normal response.
     #[must_use]
     pub fn condition_failed(&self) -> bool {
         let says = |event: &Event| {
@@ -142,13 +142,13 @@ impl<'h> Operation<'h> {
         self.outcome() == Outcome::Fail && self.completion.is_some_and(says)
     }
 
-    /// Whether the system served it: `ok`, or a condition that did not hold. All else is a refusal, or no answer.
+    /// Whether the system served it: `ok`, or a failed condition. Anything else was rejected or got no response.
     #[must_use]
     pub fn is_served(&self) -> bool {
         self.outcome() == Outcome::Ok || self.condition_failed()
     }
 
-    /// Whether it asked a single node for what that holds itself ([`REPLICA_READ`]).
+    /// Whether it reads a single node's local state ([`REPLICA_READ`]).
     #[must_use]
     pub fn is_replica_read(&self) -> bool {
         self.f() == REPLICA_READ
@@ -160,7 +160,7 @@ impl<'h> Operation<'h> {
         matches!(self.f(), INDEX_READ | INDEX_STATUS)
     }
 
-    /// The API call that completed it, where the history says.
+    /// The API call that completed it, if recorded.
     #[must_use]
     pub fn api(&self) -> Option<&'static str> {
         Some(self.completion?.value.observation()?.api)
@@ -177,30 +177,30 @@ impl<'h> Operation<'h> {
         self.invocation.time
     }
 
-    /// When it was known how it ended, ns since the run began; none where it never was.
+    /// When it completed, ns since the run began. None if it is still open.
     #[must_use]
     pub fn end_ns(&self) -> Option<u64> {
         self.completion.map(|event| event.time.max(self.invocation.time))
     }
 
-    /// How long it took, ns, counted from when it was due where the load was open-loop; none where it never ended.
+    /// Its latency in ns, counted from the scheduled time under open-loop load. None if it is still open.
     #[must_use]
     pub fn latency_ns(&self) -> Option<u64> {
         let due = self.invocation.intended.map_or(self.invocation.time, Number::get);
         self.end_ns().map(|end| end.saturating_sub(due))
     }
 
-    /// The partition that answered, where it said so.
+    /// The partition that responded, if recorded.
     #[must_use]
     pub fn partition(&self) -> Option<&'h str> {
         let completed = self.completion.and_then(|event| event.partition.as_deref());
         completed.or(self.invocation.partition.as_deref())
     }
 
-    /// How it was asked, from whichever of its two events says.
+    /// The access path, from either event.
     #[must_use]
     pub fn via(&self) -> Option<&'h str> {
-        // That a read is final says nothing about how it was asked.
+        // `final` is a marker, not an access path.
         let via = |event: &'h Event| event.via.as_deref().filter(|&via| via != FINAL);
         self.completion.and_then(via).or(via(self.invocation))
     }
@@ -210,14 +210,14 @@ impl<'h> Operation<'h> {
         self.completion.into_iter().chain([self.invocation]).any(|event| event.via.as_deref() == Some(FINAL))
     }
 
-    /// The node that was asked, from whichever of its two events says.
+    /// The node that the request was sent to, from either event.
     #[must_use]
     pub fn node(&self) -> Option<&'h str> {
         let completed = self.completion.and_then(|event| event.node.as_deref());
         self.invocation.node.as_deref().or(completed)
     }
 
-    /// Whether this is a read that promises no more than eventual consistency.
+    /// Whether this is an eventually consistent read.
     #[must_use]
     pub fn is_eventual(&self) -> bool {
         let eventual = |event: &Event| event.consistency == Some(Consistency::Eventual);
@@ -231,7 +231,7 @@ impl<'h> Operation<'h> {
     }
 }
 
-/// Whether an event's value is an argument that can stand for the invocation's.
+/// Whether an event's value can replace a missing argument of the invocation.
 fn says_argument(event: &Event) -> bool {
     event.kind == EventType::Ok && is_argument(&event.f)
 }
@@ -251,23 +251,22 @@ pub fn by_key<'h>(operations: &[Operation<'h>]) -> BTreeMap<Option<&'h Key>, Vec
     objects.found.into_vec().into_iter().zip(split.into_vec()).collect()
 }
 
-/// The objects that were found, in the order of their first operations.
+/// Assigns ids to keys, in order of first use.
 #[derive(Default)]
 pub(crate) struct Objects<'h> {
     found: IdVec<KeyId, Option<&'h Key>>,
-    /// Those that go by a text, by where that is kept: so it need not be looked at.
+    /// Text keys by the address of their name, which avoids hashing the text.
     by_address: FxHashMap<usize, KeyId>,
-    /// Of a text needed once for each place where it is kept: one and the same text may be kept in several.
+    /// Consulted once per address for a text key, since equal texts may have different addresses.
     by_key: FxHashMap<Option<&'h Key>, KeyId>,
 }
 
 impl<'h> Objects<'h> {
-    /// The keys of all objects.
     pub(crate) fn into_keys(self) -> IdVec<KeyId, Option<&'h Key>> {
         self.found
     }
 
-    /// The number of the object with this key.
+    /// The id of this key, assigned if the key is new.
     pub(crate) fn number(&mut self, key: Option<&'h Key>) -> KeyId {
         let address = if let Some(Key::Text(name)) = key { Some(name.address()) } else { None };
         let known = address.and_then(|address| self.by_address.get(&address).copied());
@@ -289,7 +288,7 @@ mod tests {
         let mut history = HistoryBuilder::new();
         let keys = || [Key::from("1"), 1.into(), (-1).into(), "10".into(), "2".into()];
         for _ in 0..3 {
-            // New keys each time: equal texts at different places.
+            // New keys each time: equal texts at different addresses.
             for key in keys() {
                 history = history.on(key).read(0, 5);
             }

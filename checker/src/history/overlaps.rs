@@ -1,7 +1,7 @@
-//! Which of many operations were open at a time, by counting.
+//! Counts the intervals that overlap a given one, in O(log n) with two sorted lists.
 //!
-//! Of a set of intervals, those that meet another one are those that had begun before it ended, less those that were
-//! over before it began. Two sorted lists answer that in O(log n).
+//! The count is those that began before it ended, minus those that ended before it began. Of (0, 4), (1, 2) and (6, 7), two
+//! begin before 5 and one ends before 3, so one overlaps (3, 5).
 
 /// The intervals of some operations, as positions in a history: from the invocation to the end.
 #[derive(Debug, Clone, Default)]
@@ -11,7 +11,7 @@ pub struct Overlaps {
 }
 
 impl Overlaps {
-    /// Those of these invocations and ends. O(n log n).
+    /// Indexes these `(invocation, end)` intervals. O(n log n).
     #[must_use]
     pub fn new(intervals: impl IntoIterator<Item = (usize, usize)>) -> Self {
         let (mut calls, mut ends): (Vec<usize>, Vec<usize>) = intervals.into_iter().unzip();
@@ -20,8 +20,7 @@ impl Overlaps {
         Self { calls, ends }
     }
 
-    /// How many of them were open at some moment between `call` and `end`; what is among them itself counts as well.
-    /// O(log n).
+    /// How many intervals overlap `call` to `end`, including that interval itself if it is in the set. O(log n).
     #[must_use]
     pub fn meeting(&self, call: usize, end: usize) -> usize {
         let begun = self.calls.partition_point(|&other| other < end);

@@ -1,8 +1,8 @@
-//! A whole history, read once for all who judge it.
+//! A paired history, shared by all checks.
 //!
-//! Every check needs operations, and most need to know which answers include which writes. Both cost about as much as
-//! judging does, so they are made once: the operations when a [`History`] is, a [`Book`] when the first check asks for
-//! one. What is no history never gets this far: [`History::new`] says what is wrong with it.
+//! Every check needs operations, and most need to know which responses include which writes. Each costs about as much as a
+//! check, so it is computed once: the operations when a [`History`] is created, a [`Book`] on first use. [`History::new`]
+//! rejects a malformed history.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -10,14 +10,14 @@ use std::sync::{Arc, OnceLock};
 use super::version_index::{Book, Rules};
 use super::{Event, Key, Operation, PairError, by_key, pair};
 
-/// The events of a history, and what is made of them.
+/// The events of a history, with the operations and indexes derived from them.
 #[derive(Debug, Default)]
 pub struct History<'h> {
     events: &'h [Event],
     operations: Arc<Vec<Operation<'h>>>,
     /// One for each way to compare versions ([`Rules`]).
     books: [OnceLock<Book<'h>>; 4],
-    /// A model whose shapes all operations are known to have. Every check asks, and a pass over the events is slow.
+    /// A model that all operations were validated against. Cached because every check needs it and validation is slow.
     pub(crate) understood: OnceLock<&'static str>,
 }
 
@@ -31,7 +31,7 @@ impl<'h> History<'h> {
         Ok(Self { events, operations: pair(events)?.into(), ..Self::default() })
     }
 
-    /// The events, those of the nemesis too.
+    /// The events, including those of the nemesis.
     #[must_use]
     pub fn events(&self) -> &'h [Event] {
         self.events
@@ -49,7 +49,7 @@ impl<'h> History<'h> {
         by_key(&self.operations)
     }
 
-    /// What a store with these rules said of its versions. Read when it is first asked for.
+    /// The version index under these rules, built on first use.
     pub(crate) fn book(&self, rules: Rules) -> &Book<'h> {
         let place = usize::from(rules.lww) * 2 + usize::from(rules.ordered_writes);
         self.books[place].get_or_init(|| Book::new(&self.operations, rules))

@@ -1,7 +1,7 @@
 //! Pairing: from the events of a history to its operations.
 //!
-//! Pairing never guesses. A history in which a process has two operations open, comes back after an `info`, or
-//! completes something else than it invoked, is refused.
+//! Pairing never guesses. It rejects a history in which a process has two open operations, continues after an `info`, or
+//! completes something other than it invoked.
 
 use std::collections::HashMap;
 
@@ -21,7 +21,7 @@ pub enum PairError {
     StillOpen {
         /// The second invocation.
         index: u64,
-        /// Who.
+        /// The process.
         process: u64,
         /// The invocation that is still open.
         open: u64,
@@ -34,7 +34,7 @@ pub enum PairError {
     NotOpen {
         /// The completion.
         index: u64,
-        /// Who.
+        /// The process.
         process: u64,
         /// The function that it names.
         f: String,
@@ -47,12 +47,12 @@ pub enum PairError {
     Retired {
         /// The event that must not be there.
         index: u64,
-        /// Who.
+        /// The process.
         process: u64,
-        /// The `info` after which the number is spent.
+        /// The `info` that retired the process.
         retired: u64,
     },
-    /// A completion that is not that of the open operation.
+    /// A completion does not match the open operation.
     #[error(
         "event {index}: process {process} completes {completed}, but the operation it has open since event \
          {open} is {invoked}"
@@ -60,7 +60,7 @@ pub enum PairError {
     Mismatch {
         /// The completion.
         index: u64,
-        /// Who.
+        /// The process.
         process: u64,
         /// The invocation that is open.
         open: u64,
@@ -69,7 +69,7 @@ pub enum PairError {
         /// What was invoked.
         invoked: String,
     },
-    /// An `ok` that says another value than its invocation.
+    /// An `ok` has a different value than its invocation.
     #[error(
         "event {index}: the `{f}` that process {process} invoked at event {open} with {invoked} is ok \
          with {completed}: the value that was sent is ambiguous; give both events the same value, or omit \
@@ -78,7 +78,7 @@ pub enum PairError {
     Contradiction {
         /// The completion.
         index: u64,
-        /// Who.
+        /// The process.
         process: u64,
         /// The invocation.
         open: u64,
@@ -86,10 +86,10 @@ pub enum PairError {
         f: String,
         /// What it was invoked with.
         invoked: String,
-        /// What the completion says.
+        /// The completion's value.
         completed: String,
     },
-    /// An operation of unknown outcome whose argument nobody knows, in a history whose completions say them.
+    /// An indeterminate operation has no argument, in a history that records arguments in completions.
     #[error(
         "event {index}: the value with which process {process} invoked `{f}` is unknown: this history \
          records the values of `{f}` in completions (as in event {said}), and this operation has no ok; \
@@ -98,18 +98,18 @@ pub enum PairError {
     Unsaid {
         /// The invocation.
         index: u64,
-        /// Who.
+        /// The process.
         process: u64,
         /// The function.
         f: String,
-        /// An `ok` that says what its invocation did not.
+        /// An `ok` that has the argument that its invocation lacks.
         said: u64,
     },
 }
 
-/// Where a process is.
+/// The state of a process.
 enum Slot {
-    /// It has an operation open: its place in the list of operations.
+    /// It has an open operation, at this position in the list of operations.
     Open(usize),
     /// Its last operation ended with `ok` or `fail`.
     Idle,
@@ -117,11 +117,11 @@ enum Slot {
     Retired(u64),
 }
 
-/// Where each process is. Most have small numbers, and are found at once.
+/// The state of every process: a vector for small process numbers, a map for the rest.
 struct Slots {
     near: Vec<Slot>,
     far: FxHashMap<u64, Slot>,
-    /// So many are near at most.
+    /// Process numbers below this go in `near`.
     most: usize,
 }
 
@@ -145,7 +145,7 @@ impl Slots {
 ///
 /// A [`PairError`] for the first event that cannot belong to a history.
 pub fn pair(events: &[Event]) -> Result<Vec<Operation<'_>>, PairError> {
-    // Nearly every history is numbered; whether this one is shows on the way.
+    // Nearly every history has increasing indexes, so assume that and verify it while pairing.
     if let (Ok(operations), true) = pair_by(events, |_, event| event.index) {
         return Ok(operations);
     }
@@ -163,7 +163,7 @@ fn is_numbered_before(one: &Event, next: &Event) -> bool {
     one.index < next.index || one.index == next.index && is_pair()
 }
 
-/// Pairs events whose indexes are what `index` says, and tells whether these increased all along.
+/// Pairs events, numbering them with `index`. Also returns whether the indexes strictly increased.
 fn pair_by(
     events: &[Event],
     index: impl Fn(usize, &Event) -> u64,
@@ -195,8 +195,7 @@ fn pair_by(
     (Ok(operations), increasing)
 }
 
-/// Takes one event of a process that is in this slot, and tells whether it says an argument that its
-/// invocation did not.
+/// Applies one event to its process's state. Returns whether it supplies an argument that its invocation lacked.
 fn step<'h>(
     operations: &mut Vec<Operation<'h>>,
     slot: &mut Slot,
@@ -234,7 +233,7 @@ fn step<'h>(
     }
 }
 
-/// Refuses a completion of another function or key than what its process has open.
+/// Rejects a completion whose function or key differs from the open operation's.
 fn same_call(open: &Operation<'_>, event: &Event, index: u64, process: u64) -> Result<(), PairError> {
     let same_key = event.key.is_none() || event.key.as_ref() == open.key();
     if event.f == open.invocation.f && same_key {
@@ -253,7 +252,7 @@ fn same_call(open: &Operation<'_>, event: &Event, index: u64, process: u64) -> R
     })
 }
 
-/// Refuses an `ok` that contradicts what was invoked.
+/// Rejects an `ok` that contradicts its invocation.
 fn same_value(open: &Operation<'_>, event: &Event, index: u64, process: u64) -> Result<(), PairError> {
     if event.kind != EventType::Ok {
         return Ok(());
@@ -343,7 +342,7 @@ mod tests {
         let mut events = HistoryBuilder::new().read(0, 1).invoke(0, "read", ()).events();
         events.push(Event { index: 7, ..events[2].clone() });
         assert!(matches!(pair(&events), Err(PairError::StillOpen { index: 7, open: 2, .. })));
-        // The same fault, but now an index goes back after it.
+        // The same error, but now a later index decreases.
         events.push(Event { index: 5, ..events[3].clone() });
         assert!(matches!(pair(&events), Err(PairError::StillOpen { index: 3, open: 2, .. })));
     }
@@ -366,10 +365,10 @@ mod tests {
         let events = late.clone().events();
         let operations = pair(&events).unwrap();
         assert_eq!((operations[0].argument(), operations[1].argument()), (&5.into(), &().into()));
-        // A delete is acknowledged without a value: that says nothing else.
+        // A delete is acknowledged without a value, so its argument stays null.
         let events = HistoryBuilder::new().write(0, ()).events();
         assert!(pair(&events).unwrap()[0].argument().is_null());
-        // What a write without an ok wrote in such a history nobody knows: a delete it need not be.
+        // In such a history, a write without an ok has an unknown value. It need not be a delete.
         let events = late.invoke(1, "write", ()).events();
         assert!(matches!(pair(&events), Err(PairError::Unsaid { index: 4, process: 1, said: 1, .. })));
     }

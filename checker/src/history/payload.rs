@@ -1,18 +1,17 @@
-//! What the two events of an operation say of its value, and whether they can both be true.
+//! Checks that the values of an invocation and its completion agree.
 //!
-//! An invocation carries the argument, a completion repeats it or carries the answer. Where the invocation had
-//! none, the value of an `ok` counts, as in Jepsen, whose clients may choose it as they go. Where both say one,
-//! they must not contradict each other: of two different arguments one was never sent, and nobody can tell
-//! which. `fail` and `info` may carry what they like, for instance a reason.
+//! An invocation carries the argument; a completion repeats it or carries the result. If the invocation has no value, that
+//! of the `ok` counts, as in Jepsen, whose clients may choose it during the call. If both have one they must agree, or it
+//! is unknown which was sent. `fail` and `info` may carry anything, such as a reason.
 
 use serde_json::Value;
 
 use super::fields::steps::ACTS;
 
-/// Functions that change something, by what their value says.
+/// Update functions, whose value describes the change.
 const UPDATES: [&str; 8] = ["write", "cas", "add", "remove", "enqueue", "put", "append", "transfer"];
 
-/// Whether a function's value is its argument, also in an `ok`; that of any other `ok` is an answer.
+/// Whether the value of this function's `ok` is its argument rather than a result.
 pub(crate) fn is_argument(f: &str) -> bool {
     f == TRANSACTION || UPDATES.contains(&f)
 }
@@ -20,7 +19,7 @@ pub(crate) fn is_argument(f: &str) -> bool {
 /// The function of a transaction.
 pub const TRANSACTION: &str = "txn";
 
-/// The objects that the steps of a transaction are about, by name, each with whether the step changes it.
+/// For each step of a transaction, the name of its object and whether the step writes it.
 pub fn objects_of(steps: &Value) -> impl Iterator<Item = (String, bool)> {
     let steps = steps.as_array().map(Vec::as_slice).unwrap_or_default();
     steps.iter().filter_map(|step| {
@@ -29,8 +28,8 @@ pub fn objects_of(steps: &Value) -> impl Iterator<Item = (String, bool)> {
     })
 }
 
-/// Whether a value is a list of steps such as `["r", "k", null]`. Tools that record transactions call them what they like,
-/// or nothing at all.
+/// Whether a value is a list of steps such as `["r", "k", null]`. Other tools give transactions arbitrary function names,
+/// or none.
 #[must_use]
 pub fn is_transaction(value: &Value) -> bool {
     let is_step = |step: &Value| {
@@ -39,8 +38,7 @@ pub fn is_transaction(value: &Value) -> bool {
     value.as_array().is_some_and(|steps| !steps.is_empty() && steps.iter().all(is_step))
 }
 
-/// Whether an `ok` of `f` says something else than what was invoked. A null on either side says nothing, and
-/// neither does one inside a list, where a read has yet to be answered.
+/// Whether an `ok` of `f` contradicts its invocation. Null on either side matches anything, also inside a read step.
 #[must_use]
 pub fn contradicts(f: &str, invoked: &Value, completed: &Value) -> bool {
     match (invoked, completed) {
@@ -52,19 +50,19 @@ pub fn contradicts(f: &str, invoked: &Value, completed: &Value) -> bool {
                 || steps.into_iter().any(|(one, other)| contradicts_step(one, other))
         }
         _ if is_argument(f) => true,
-        // A list may be the answer to any list: what was asked is part of it, or is not said.
+        // Any list may be the result for any list: it may or may not repeat the request.
         (Value::Array(_), Value::Array(_)) => false,
         _ => true,
     }
 }
 
-/// The same for a step of a transaction, `[f, key, value]`. What a write writes is said from the beginning.
+/// `contradicts` for one step, `[f, key, value]`. A write's value must already be in the invocation.
 fn contradicts_step(invoked: &Value, completed: &Value) -> bool {
     let is_read = invoked.get(0).and_then(Value::as_str).is_some_and(|f| matches!(f, "r" | "read"));
     if is_read { !fills_in(invoked, completed) } else { invoked != completed }
 }
 
-/// Whether a value is another one, but for what was null in that.
+/// Whether two values are equal, treating null in either as a wildcard.
 fn fills_in(before: &Value, after: &Value) -> bool {
     match (before, after) {
         (Value::Null, _) | (_, Value::Null) => true,

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-/// Holds an integer itself. Following a reference into a long history would miss the cache at each lookup.
+/// Stores integers inline. Following a reference into a long history would miss the cache at each lookup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum ValueKey<'h> {
     Integer(i64),

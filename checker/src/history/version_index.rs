@@ -1,34 +1,35 @@
-//! How the versions of a key compare: what the store said of its own ordering, read once for all checks.
+//! An index of the store's version metadata, built once for all checks.
 //!
-//! A [`Book`] is a history made ready: its operations (paired), their keys and sessions as small numbers, and
-//! for each answer what it carries: a clock, dots, a timestamp, a version number. Of each key, [`Order`] says
-//! by what its versions are compared: the best thing that its answers carry.
+//! A [`Book`] holds a history's operations, ids for their keys and sessions, and each response's clock, dots, timestamp and
+//! version number. Each key gets an [`Order`], chosen from the best metadata that its responses carry.
 //!
-//! | order | an answer includes a write if |
+//! | order | a response includes a write if |
 //! |---|---|
 //! | [`Order::Clock`] | its clock covers the write's dot (dotted version vectors; Preguiça et al. 2010) |
 //! | [`Order::Timestamp`] | its timestamp is not less than the write's: last-writer-wins, where older ones never count |
 //! | [`Order::Integer`] | its version number is not less than the write's |
 //! | [`Order::RealTime`] | its value was not written by an operation that had ended before the write began |
 //!
-//! A clock is a list of [`Dot`]s, one for each actor, sorted by actor: it covers every dot of an actor up to
-//! the counter. Actors are numbered for each key apart, so that a dot names its key too.
+//! A clock is a list of [`Dot`]s, one per actor, sorted by actor. It covers every dot of an actor up to the counter. Actors
+//! are numbered separately for each key, so a dot also identifies its key.
 //!
-//! **What an answer lacks.** [`Book::lacks`] is the one question that the checks ask. It says *yes* only for
-//! certain, so that no check raises a false alarm:
+//! **Missing writes.** [`Book::lacks`] is true only if a response certainly misses a write, so it causes no false
+//! positives:
 //!
-//! - An answer that carries nothing comparable lacks nothing.
-//! - *Collected tombstones.* Once all replicas hold the same tombstone, a store may forget the key, clock and
-//!   all; it then answers as if there never had been one, and actors begin new epochs. So an answer that lacks
-//!   a dot is no proof if the key may have been forgotten in between: if a delete was invoked before the answer
-//!   came, and had not ended before the write of the dot began. But forgetting is complete: what is forgotten
-//!   is a whole state, and the state of a write's own answer is part of every later one. So if the answer still
-//!   knows any actor of the write's own clock, then nothing was forgotten, and the dot is missing.
-//! - *Real time* is used where an item's writes are linearizable, which the caller must know. A write that was
-//!   never answered may take effect at any later time, so it never counts as older. Where several operations
-//!   wrote the same value, it counts as older only if all of them are.
+//! - A response without comparable metadata lacks nothing.
+//! - *Collected tombstones.* Once all replicas hold the same tombstone, a store may forget the key and its clock. It then
+//!   responds as if the key had never existed, and actors start new epochs. So a missing dot proves nothing if a delete was
+//!   invoked before the response arrived and had not ended before the dot's write began. But a store forgets a whole state
+//!   at once, and every later state includes that of the write's own response. So if the response still has any actor of
+//!   the write's clock, nothing was forgotten and the dot is missing.
+//! - *Real time* is used only if the caller knows that an item's writes are linearizable. An indeterminate write may take
+//!   effect at any later time, so it never counts as older. A value that several operations wrote counts as older only if
+//!   all of them are.
 //!
-//! This module must never order two versions by their values or by their wall-clock times of recording.
+//! Example: a write returns the dot `n1:3` and the clock `{n1: 3}`. A read with the clock `{n1: 2}` lacks it. A read with
+//! an empty clock lacks it only if no delete can have intervened.
+//!
+//! This module must never order two versions by their values or by their recorded wall-clock times.
 
 mod action;
 mod clock;
@@ -59,13 +60,13 @@ pub(crate) use kinds::Kinds;
 use session::Sessions;
 pub(crate) use session::{Session, SessionId};
 
-/// How far along the line of versions an answer is that may include everything.
+/// The position, in a total order of versions, of a response that may include every write.
 const ANYTHING: u64 = u64::MAX;
 
-/// How far along the line of versions one must be to include what asks for nothing.
+/// The position that every response has reached.
 const NOTHING: u64 = 0;
 
-/// What a check is told of the store, since no history says it.
+/// Properties of the store that a history does not record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rules {
     /// Conflicts are resolved by the greatest timestamp.
@@ -80,7 +81,7 @@ impl Default for Rules {
     }
 }
 
-/// By what the versions of one key are compared.
+/// How the versions of one key are compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Order {
     /// By clocks and dots.
@@ -91,7 +92,7 @@ pub enum Order {
     Integer,
     /// By the order of events, through unique values.
     RealTime,
-    /// Nothing is known of it.
+    /// They cannot be compared.
     Nothing,
 }
 
@@ -109,47 +110,44 @@ impl Order {
     }
 }
 
-/// What is known of one operation. See [`Book`] for what its numbers mean.
+/// The version metadata of one operation. Its ids refer to the [`Book`].
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Entry<'h> {
     pub(crate) key: KeyId,
     pub(crate) session: SessionId,
-    /// How many operations of the session had been answered before it began.
+    /// How many of the session's earlier reads and writes were acknowledged.
     pub(crate) before: u32,
     /// When it was invoked.
     pub(crate) call: Moment,
     /// When it was completed; [`Moment::END`] where it may still take effect.
     pub(crate) end: Moment,
-    /// What it does.
     pub(crate) act: Act,
-    /// What is known of its outcome.
     pub(crate) outcome: Outcome,
-    /// Its number among the book's kinds.
+    /// Its index in the book's `kinds`.
     pub(crate) kind: u16,
-    /// Stretches of the book's dots.
+    /// Ranges in the book's `dots`.
     clock: Option<Span>,
     sent: Option<Span>,
     dots: Option<Span>,
-    /// None where it knows none.
+    /// The incarnation of the key that the response belongs to, if known.
     life: Option<LifeId>,
-    /// The store's timestamp of the version shown or made, where the answer carries one.
+    /// The store's timestamp of the version read or written, if the response has one.
     pub(crate) stamp: Option<Stamp<'h>>,
-    /// The version number, where the answer carries one.
+    /// The version number, if the response has one.
     pub(crate) number: Option<i64>,
-    /// Where the versions of the key stand in one line: how far along it this answer is for certain not behind.
+    /// Under a total order: the latest position that this response may have reached.
     has: u64,
-    /// And how far along it whoever includes this answer must be.
+    /// Under a total order: the position that a response must reach to include this one.
     needs: u64,
 }
 
 impl Entry<'_> {
-    /// Whether it was answered.
     pub(crate) fn is_ok(&self) -> bool {
         self.outcome == Outcome::Ok
     }
 }
 
-/// A history made ready for the checks of this module.
+/// The version index of a history.
 #[derive(Debug)]
 pub(crate) struct Book<'h> {
     /// In order of invocation.
@@ -162,24 +160,23 @@ pub(crate) struct Book<'h> {
     pub(crate) orders: IdVec<KeyId, Order>,
     /// The sessions, in the order of their first operations. Each is a sequence.
     pub(crate) sessions: IdVec<SessionId, Session>,
-    /// The kinds of operations.
     pub(crate) kinds: Kinds<'h>,
     actors: Actors<'h>,
     dots: Vec<Dot>,
-    /// Of each key, its deletes that did not fail.
+    /// Each key's deletes that did not fail.
     deletes: IdVec<KeyId, Deletes>,
-    /// Of each key, whether elements are added to it.
+    /// Whether each key has `add` operations.
     sets: IdVec<KeyId, bool>,
-    /// Of each actor, its answered writes by their counters. Of several that claim a dot it is the first one's.
+    /// Each actor's acknowledged writes, sorted by counter. If several claim a dot, the first counts.
     writers: Groups<ActorId, (u64, Place)>,
-    /// Of each actor, its life.
+    /// The incarnation of each actor.
     lives: IdVec<ActorId, LifeId>,
-    /// Of each life, the call of its last write.
+    /// The invocation of each incarnation's last write.
     last_writes: IdVec<LifeId, Moment>,
 }
 
 impl<'h> Book<'h> {
-    /// Reads the operations of a history. Linear, but for the deletes.
+    /// Indexes the operations of a history. Linear, except for the deletes.
     pub(crate) fn new(operations: &Arc<Vec<Operation<'h>>>, rules: Rules) -> Self {
         let mut book = Self {
             entries: Vec::with_capacity(operations.len()).into(),
@@ -245,17 +242,15 @@ impl<'h> Book<'h> {
         self.writers = Groups::new(self.actors().len(), &writers).sorted();
     }
 
-    /// The entry at a place.
     pub(crate) fn entry_at(&self, place: Place) -> &Entry<'h> {
         &self.entries[place]
     }
 
-    /// The operation at a place.
     pub(crate) fn operation(&self, place: Place) -> &Operation<'h> {
         &self.operations[place.index()]
     }
 
-    /// The clock that an answer carries: all that its state had taken in.
+    /// The clock of a response, which covers every write that its state includes.
     pub(crate) fn clock(&self, place: Place) -> Option<&[Dot]> {
         self.cut(self.entries[place].clock)
     }
@@ -265,12 +260,12 @@ impl<'h> Book<'h> {
         self.cut(self.entries[place].sent)
     }
 
-    /// The dots that an answer carries: of a read those of all versions there were, of a write its own.
+    /// The dots of a response: those of all siblings for a read, and its own for a write.
     pub(crate) fn dots(&self, place: Place) -> Option<&[Dot]> {
         self.cut(self.entries[place].dots)
     }
 
-    /// The dot that an answered write made.
+    /// The dot of an acknowledged write.
     pub(crate) fn own_dot(&self, place: Place) -> Option<Dot> {
         let entry = self.entry_at(place);
         match self.dots(place)? {
@@ -279,7 +274,7 @@ impl<'h> Book<'h> {
         }
     }
 
-    /// The answered write that made a dot, the first if several claim it.
+    /// The acknowledged write that created a dot; the first if several claim it.
     pub(crate) fn writer(&self, dot: Dot) -> Option<Place> {
         let of_actor = self.writers.of(dot.actor);
         let first = dot.counter.checked_sub(1).map_or(0, |before| upto(of_actor, before, |&(own, _)| own));
@@ -310,8 +305,8 @@ impl<'h> Book<'h> {
         stretch.map(|stretch| stretch.of(&self.dots))
     }
 
-    /// Whether the answer at `later` certainly lacks what the answer at `earlier` wrote or showed, both of one
-    /// key. An answer that shows nothing comparable lacks nothing, and so does one that may include anything.
+    /// Whether the response at `later` certainly lacks what the operation at `earlier`, on the same key, wrote or read.
+    /// False if the response has no comparable metadata or may include everything.
     pub(crate) fn lacks(&self, later: Place, earlier: Place) -> bool {
         if self.order(later) != Order::Clock {
             return self.has(later) < self.needs(earlier) && !self.may_have_restarted(later, earlier);
@@ -324,26 +319,25 @@ impl<'h> Book<'h> {
         self.own_dot(earlier).is_some_and(|dot| self.lacks_dot(later, dot))
     }
 
-    /// Whether the answer at `later` certainly lacks this dot of its key: its clock does not cover it, and the
-    /// key cannot have been forgotten since. Logarithmic in the deletes of the key.
+    /// Whether the response at `later` certainly lacks this dot of its key: its clock does not cover it, and the key cannot
+    /// have been forgotten since. Logarithmic in the deletes of the key.
     pub(crate) fn lacks_dot(&self, later: Place, dot: Dot) -> bool {
         let Some(clock) = self.clock(later) else { return false };
         !covers(clock, dot) && !self.may_be_forgotten(later, clock, dot)
     }
 
-    /// Where versions stand in one line (any order but [`Order::Clock`]): how far along it this answer is at
-    /// most. It certainly lacks whatever needs more, if the line did not begin anew ([`Book::may_have_restarted`]).
+    /// Under a total order (any but [`Order::Clock`]): the latest position that this response may have reached. It lacks
+    /// whatever needs a later one, unless the order restarted ([`Book::may_have_restarted`]).
     pub(crate) fn has(&self, place: Place) -> u64 {
         self.entry_at(place).has
     }
 
-    /// Where versions stand in one line: how far along it an answer must be that includes this one.
+    /// Under a total order: the position that a response must reach to include this one.
     pub(crate) fn needs(&self, place: Place) -> u64 {
         self.entry_at(place).needs
     }
 
-    /// Where versions stand in one line: whether it may have begun anew between two answers, so that to be
-    /// behind means nothing.
+    /// Under a total order: whether versions may have restarted between two responses, so that a lower one proves nothing.
     pub(crate) fn may_have_restarted(&self, later: Place, earlier: Place) -> bool {
         if self.order(later) == Order::RealTime {
             return false;
@@ -369,27 +363,27 @@ impl<'h> Book<'h> {
         self.may_be_deleted(later, writer.map_or(Moment::START, |writer| self.entry_at(writer).call))
     }
 
-    /// The number of lives of all keys.
+    /// The number of incarnations of all keys.
     pub(crate) fn lives(&self) -> usize {
         self.last_writes.len()
     }
 
-    /// The life that an answer knows; none where it knows nothing.
+    /// The incarnation that a response belongs to, if known.
     pub(crate) fn life(&self, place: Place) -> Option<LifeId> {
         self.entry_at(place).life
     }
 
-    /// The life that a dot is of.
+    /// The incarnation that a dot belongs to.
     pub(crate) fn life_of(&self, dot: Dot) -> LifeId {
         self.lives[dot.actor]
     }
 
-    /// The call of the last answered write of a life.
+    /// The invocation of an incarnation's last acknowledged write.
     pub(crate) fn last_write(&self, life: LifeId) -> Moment {
         self.last_writes[life]
     }
 
-    /// The latest end of the deletes of the key that were invoked before this answer came; the start without any.
+    /// The latest end among the key's deletes invoked before this response arrived; `START` if there are none.
     pub(crate) fn deleted_until(&self, place: Place) -> Moment {
         let entry = self.entry_at(place);
         self.deletes[entry.key].last_end(entry.end)
@@ -405,8 +399,7 @@ impl<'h> Book<'h> {
         !self.deletes[key].is_empty()
     }
 
-    /// Whether a delete of the key was invoked before the answer at `later` came, and had not ended by the
-    /// moment `since`.
+    /// Whether a delete of the key was invoked before the response at `later` arrived, and had not ended by `since`.
     pub(crate) fn may_be_deleted(&self, later: Place, since: Moment) -> bool {
         let entry = self.entry_at(later);
         self.deletes[entry.key].any(since, entry.end)

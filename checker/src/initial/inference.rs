@@ -1,8 +1,8 @@
-//! What a history shows of its beginning.
+//! Infers initial values from a history.
 //!
-//! Objects hold nothing at first, unless it is said ([`Begun`](super::Begun)). Of another tool's history nobody may have
-//! said it: its registers began with 0, and each read of that 0 looks like a value out of nowhere. [`held_at_first`] finds
-//! what was shown before anything had been written, so that who meets such findings can be told what to say.
+//! Objects start empty unless initial values are given ([`Begun`](super::Begun)). If another tool's registers start at 0,
+//! each read of that 0 looks like a value that was never written. [`held_at_first`] finds such values, so that growler can
+//! suggest them to the user: `read 0, write 5` yields 0, while `write 5, read 0` yields nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,25 +10,25 @@ use serde_json::{Map, Value};
 
 use crate::history::{Event, EventType, Process};
 
-/// What is known of one object.
+/// The state of the inference for one object.
 #[derive(Default)]
 struct Object {
-    /// What was shown first, where nobody can have written it.
+    /// The first observed value that no operation can have written.
     first: Option<Value>,
-    /// Texts of the values that somebody has tried to write.
+    /// The values of the writes invoked so far, as JSON text.
     tried: BTreeSet<String>,
-    /// A write was acknowledged: from here on nothing tells of the beginning.
+    /// A write was acknowledged, so later reads reveal nothing about the initial value.
     replaced: bool,
 }
 
-/// What an event says of an object.
-enum Told<'e> {
+/// A value that an event observes or writes.
+enum Access<'e> {
     Shown(&'e Value),
     Written(&'e Value),
 }
 
-/// What the objects of a history seem to have held before it: one value for all of them, or a JSON object that has it for
-/// each key. None where nothing is shown that was there before anybody wrote.
+/// The apparent initial values: one value for all objects, or a JSON object with a value per key. None if no value was
+/// observed before it could have been written.
 #[must_use]
 pub fn held_at_first(model: &str, events: &[Event]) -> Option<Value> {
     let mut objects: BTreeMap<String, Object> = BTreeMap::new();
@@ -39,11 +39,11 @@ pub fn held_at_first(model: &str, events: &[Event]) -> Option<Value> {
                 continue;
             }
             match (event.kind, told) {
-                (EventType::Invoke, Told::Written(value)) => {
+                (EventType::Invoke, Access::Written(value)) => {
                     object.tried.insert(value.to_string());
                 }
-                (EventType::Ok, Told::Written(_)) => object.replaced = true,
-                (EventType::Ok, Told::Shown(value)) if !object.tried.contains(&value.to_string()) => {
+                (EventType::Ok, Access::Written(_)) => object.replaced = true,
+                (EventType::Ok, Access::Shown(value)) if !object.tried.contains(&value.to_string()) => {
                     object.first = Some(value.clone());
                 }
                 _ => {}
@@ -60,14 +60,14 @@ pub fn held_at_first(model: &str, events: &[Event]) -> Option<Value> {
     Some(Value::Object(held.collect::<Map<_, _>>()))
 }
 
-/// What an event says, and of which object.
-fn told<'e>(model: &str, event: &'e Event) -> Vec<(String, Told<'e>)> {
+/// The event's accesses, each with the name of its object.
+fn told<'e>(model: &str, event: &'e Event) -> Vec<(String, Access<'e>)> {
     let name = || event.key.as_ref().map_or_else(String::new, ToString::to_string);
     match (model, event.f.as_str()) {
-        ("register" | "cas-register", "read") => vec![(name(), Told::Shown(&event.value))],
-        ("register" | "cas-register", "write") => vec![(name(), Told::Written(&event.value))],
+        ("register" | "cas-register", "read") => vec![(name(), Access::Shown(&event.value))],
+        ("register" | "cas-register", "write") => vec![(name(), Access::Written(&event.value))],
         ("cas-register", "cas") => match event.value.as_array().map(Vec::as_slice) {
-            Some([old, new]) => vec![(name(), Told::Shown(old)), (name(), Told::Written(new))],
+            Some([old, new]) => vec![(name(), Access::Shown(old)), (name(), Access::Written(new))],
             _ => Vec::new(),
         },
         ("multi-register", "txn") => {
@@ -75,7 +75,7 @@ fn told<'e>(model: &str, event: &'e Event) -> Vec<(String, Told<'e>)> {
             let told = steps.filter_map(|step| match step.as_slice() {
                 [f, register, value] => {
                     let name = register.as_str().map_or_else(|| register.to_string(), str::to_owned);
-                    let told = if f == "r" { Told::Shown(value) } else { Told::Written(value) };
+                    let told = if f == "r" { Access::Shown(value) } else { Access::Written(value) };
                     Some((name, told))
                 }
                 _ => None,

@@ -25,7 +25,7 @@ pub(super) fn swap_event(event: &mut Event, initial: &Value) {
     let is_ok = event.kind == EventType::Ok;
     for step in event.value.as_array_mut().into_iter().flatten() {
         let Some([function, key, value]) = step.as_array_mut().map(Vec::as_mut_slice) else { continue };
-        // In a read without a response, null is no value.
+        // In a read without a response, null is a placeholder.
         if is_ok || !value.is_null() || !matches!(function.as_str(), Some("r" | "read")) {
             swap(key, value, initial);
         }

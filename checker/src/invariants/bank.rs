@@ -1,25 +1,22 @@
-//! The bank: transfers neither make nor lose money.
+//! The bank check: transfers conserve money.
 //!
-//! Accounts start with known balances. A `transfer` {from, to, amount} moves money in one transaction, on
-//! the condition that `from` has enough; a `read` returns {account: balance} for all accounts. Money is
-//! conserved, so every moment between two transactions shows the same total. What a read promises depends on
-//! how it was asked (`via`):
+//! Accounts start with known balances. A `transfer` {from, to, amount} moves money in one transaction, on the condition
+//! that `from` has enough. A `read` returns {account: balance} for all accounts. Its guarantee depends on its `via`:
 //!
-//! - `txn`, or nothing said: one transaction, so one moment. Its balances add up to the total
-//!   (`wrong-total`; `torn-read` where it is off by exactly the amount of a transfer that was open during
-//!   the read, and right again later: one half of it was seen). Where the total is wrong for good, money was made
-//!   (`money-created`) or lost (`money-lost`), and that is told first.
-//! - Anything else (`query`, `scan`, `batch`, `gsi`, `get`), and every `eventual` read: each balance is of
-//!   some moment of its own, so the total may be anything. But each must be one that was in force at some
-//!   time.
+//! - A read with `txn` or no `via` is a snapshot, so its balances must sum to the initial total (`wrong-total`). If the
+//!   total is off by exactly the amount of a concurrent transfer and is correct again later, the read saw half of that
+//!   transfer (`torn-read`). A permanently wrong total is `money-created` or `money-lost`, and is reported first.
+//! - Any other read (`query`, `scan`, `batch`, `gsi`, `get`), and every `eventual` one, may observe each account at a
+//!   different time, so its total is not checked.
 //!
-//! Every read, however it was asked, shows each account (`nil-balance`: the account is missing, or has no
-//! whole number), no others (`unexpected-key`), and no balance below zero (`negative-value`), because
-//! transfers are conditional. Outcomes of transfers do not matter for any of this: an indeterminate one
-//! moves money too, or moves none.
+//! Every read must return an integer for each account (`nil-balance`), no other account (`unexpected-key`), and no balance
+//! below zero (`negative-value`), because transfers are conditional. None of this depends on the outcomes of transfers.
 //!
-//! This is Jepsen's bank check, with the weaker reads added. It does not look for an order of the
-//! transactions; it refutes only what no order can explain.
+//! Example: two accounts start with 10 each. During a transfer of 3, a snapshot returns 7 and 10, and a later one returns 7
+//! and 13. The first total is 3 short of 20, so that read is a `torn-read`.
+//!
+//! This is Jepsen's bank check, extended to weaker reads. It does not search for an order of the transactions, and reports
+//! only what no order can explain.
 
 mod concurrent_transfers;
 mod final_total;
@@ -27,7 +24,7 @@ mod sensitivity;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use concurrent_transfers::Open;
+use concurrent_transfers::TransferIndex;
 use final_total::Ending;
 use serde_json::Value;
 
@@ -56,39 +53,38 @@ impl Bank {
         Self { initial: Some(initial) }
     }
 
-    /// The check for a bank of which only the history is known. The first transactional read with nothing
-    /// but whole balances says which accounts there are and how much money; it cannot be refuted itself, so
-    /// who knows the first balances should use [`Bank::new`].
+    /// The check for a bank whose initial balances are unknown. The first snapshot with only integer balances defines the
+    /// accounts and the total. Its own total cannot be checked, so prefer [`Bank::new`].
     #[must_use]
     pub fn from_history() -> Self {
         Self { initial: None }
     }
 
-    /// What is known beforehand, and the read that it was taken from, if it was.
-    fn books<'h>(&self, operations: &[Operation<'h>]) -> (Books, Option<Operation<'h>>) {
+    /// The expected accounts and total, and the read that they were inferred from, if any.
+    fn books<'h>(&self, operations: &[Operation<'h>]) -> (Expected, Option<Operation<'h>>) {
         if let Some(initial) = &self.initial {
-            return (Books::of(initial), None);
+            return (Expected::of(initial), None);
         }
         let mut snapshots: Vec<&Operation<'h>> = reads(operations).filter(|read| is_snapshot(read)).collect();
         snapshots.sort_by_key(|read| read.ret);
         let first = snapshots.into_iter().find_map(|read| Some((read, whole(read)?)));
         let (mut books, source) = match first {
-            Some((read, balances)) => (Books::of(&balances), Some(*read)),
+            Some((read, balances)) => (Expected::of(&balances), Some(*read)),
             None => {
                 // Without a snapshot the total is unknown, but any read names the accounts.
                 let accounts = reads(operations).find_map(whole).unwrap_or_default().into_keys().collect();
-                (Books { accounts, total: None }, None)
+                (Expected { accounts, total: None }, None)
             }
         };
         books.accounts.extend(operations.iter().filter_map(Transfer::of).flat_map(|t| [t.from, t.to]));
         (books, source)
     }
 
-    /// All that is known of a bank's history before its reads are judged.
+    /// Collects what the reads are checked against.
     fn ledger<'h>(&self, operations: &[Operation<'h>]) -> Ledger<'h> {
         let (books, source) = self.books(operations);
         let transfers: Vec<Transfer<'_>> = operations.iter().filter_map(Transfer::of).collect();
-        let open = Open::of(&transfers);
+        let open = TransferIndex::of(&transfers);
         Ledger { books, source, transfers, open }
     }
 
@@ -98,15 +94,15 @@ impl Bank {
     }
 }
 
-/// The accounts that exist, and the money that there is.
+/// The expected accounts and total.
 #[derive(Debug, Default)]
-struct Books {
+struct Expected {
     accounts: BTreeSet<String>,
-    /// Unknown where no transactional read says.
+    /// `None` if no snapshot reveals it.
     total: Option<i128>,
 }
 
-impl Books {
+impl Expected {
     fn of(balances: &Balances) -> Self {
         let total = balances.values().map(|&balance| i128::from(balance)).sum();
         Self { accounts: balances.keys().cloned().collect(), total: Some(total) }
@@ -131,7 +127,7 @@ impl<'h> Transfer<'h> {
         Self::attempted(operation).filter(|_| operation.outcome() != Outcome::Fail)
     }
 
-    /// The same, whatever its outcome.
+    /// Parses a transfer, whatever its outcome.
     pub(crate) fn attempted(operation: &Operation<'h>) -> Option<Self> {
         let argument = Some(operation).filter(|operation| operation.f() == "transfer")?.argument();
         // In a read the same account is the key of an object, and so a string.
@@ -150,12 +146,12 @@ impl<'h> Transfer<'h> {
         })
     }
 
-    /// When it ended for certain; none where it may take effect for ever.
+    /// The position of its completion. `None` if it may take effect at any later time.
     pub(super) fn ended(&self) -> Option<usize> {
         self.operation.ret.filter(|_| !self.is_assumed && self.operation.outcome() != Outcome::Info)
     }
 
-    /// Whether it was open at some moment of the read.
+    /// Whether it is concurrent with the read.
     fn overlaps(&self, read: &Operation<'_>) -> bool {
         self.ended().is_none_or(|end| end > read.call)
             && read.ret.is_some_and(|end| self.operation.call < end)
@@ -172,17 +168,17 @@ pub(crate) fn malformed<'o, 'h>(operations: &'o [Operation<'h>]) -> Option<&'o O
     })
 }
 
-/// The reads that returned something.
+/// The successful reads.
 pub(crate) fn reads<'o, 'h>(operations: &'o [Operation<'h>]) -> impl Iterator<Item = &'o Operation<'h>> {
     operations.iter().filter(|operation| operation.f() == "read" && operation.outcome() == Outcome::Ok)
 }
 
-/// Whether a read is of a single moment.
+/// Whether a read observes all accounts at one point in time.
 pub(crate) fn is_snapshot(read: &Operation<'_>) -> bool {
     read.via().is_none_or(|via| via == "txn") && !read.is_eventual()
 }
 
-/// The balances of a read, if they are all whole numbers.
+/// The balances of a read, if they are all integers.
 pub(crate) fn whole(read: &Operation<'_>) -> Option<Balances> {
     let balances = read.result()?.as_object()?;
     balances.iter().map(|(account, balance)| Some((account.clone(), balance.as_i64()?))).collect()
@@ -280,11 +276,11 @@ impl WrongTotals {
 
 /// What reads are checked against.
 struct Ledger<'h> {
-    books: Books,
-    /// The read that the books were taken from.
+    books: Expected,
+    /// The read that `books` was inferred from.
     source: Option<Operation<'h>>,
     transfers: Vec<Transfer<'h>>,
-    open: Open,
+    open: TransferIndex,
 }
 
 impl<'h> Ledger<'h> {
@@ -315,7 +311,7 @@ impl<'h> Ledger<'h> {
     }
 }
 
-/// Checks one read after the other against the books.
+/// Checks reads one by one against the ledger.
 struct Audit<'l, 'h> {
     ledger: &'l Ledger<'h>,
     ending: Ending,
@@ -323,7 +319,7 @@ struct Audit<'l, 'h> {
     last_right: Option<(u64, usize)>,
     /// The latest wrong total, and the first snapshot since the last right one that had it.
     same_total: Option<(i128, u64)>,
-    /// For each account that is wrong now, the read since which it is.
+    /// For each account that is currently wrong, the first read that showed it.
     first_wrong: BTreeMap<String, u64>,
     wrong_totals: WrongTotals,
     findings: Findings,

@@ -1,21 +1,21 @@
 //! Every acknowledged transfer is applied once, and no failed one is.
 //!
-//! That money is conserved ([`bank`](super::bank)) says nothing of a transfer that is lost whole, nor of a read that shows
-//! the past: the total is right either way. But a strong read shows every transfer that was acknowledged before it began.
+//! Conservation of money ([`bank`](super::bank)) detects neither a lost transfer nor a stale snapshot, because the total
+//! stays correct. But a strong read must show every transfer that was acknowledged before it began.
 //!
 //! `bounds` checks each balance by itself. `search` decides exactly: the snapshots and the transfers need one order that
-//! follows real time wherever two of them share an account, and each account by itself must be linearizable. Where there is
-//! no order, `sweep` finds the cause and checks the rest given that cause:
+//! follows real time wherever two of them share an account, and each account by itself must be linearizable. If there is no
+//! order, `sweep` finds the cause and checks the rest given that cause:
 //!
 //! | name | cause |
 //! |---|---|
-//! | `stale-read` | the balances once existed, and a later read is right or only this one missed the transfer |
-//! | `lost-write` | a transfer is missing for good |
+//! | `stale-read` | the balances once existed, and a later read is correct or only this one missed the transfer |
+//! | `lost-write` | a transfer is permanently missing |
 //! | `double-apply` | a transfer was applied twice |
 //! | `aborted-read` | a failed transfer was applied |
 //! | `nonlinearizable` | none of these |
 //!
-//! Eventual reads and reads of an index guarantee none of this.
+//! Eventual reads and reads of a global index guarantee none of this.
 
 mod bounds;
 mod causes;
@@ -45,7 +45,7 @@ use crate::verdict::{Budget, Check, CheckResult, Report};
 /// Search steps for a history of any size, and for each of its operations.
 const STEPS: (u64, u64) = (20_000_000, 1_000);
 
-/// The single accounts together get this part of it.
+/// The per-account searches share the step budget divided by this.
 const ACCOUNTS_PART: u64 = 4;
 
 /// The check that each transfer had the effect that its response reported. Its name in verdicts is `transfers`.
@@ -69,7 +69,7 @@ impl Check for Transfers {
 }
 
 impl Transfers {
-    /// The check for a bank that started with these balances. What other accounts held at first follows from the reads.
+    /// The check for a bank with these initial balances. Those of other accounts are inferred from the reads.
     #[must_use]
     pub fn new(initial: Balances) -> Self {
         Self { initial }
@@ -225,7 +225,7 @@ fn note_indeterminate(late: usize, unseen: usize, findings: &mut Findings) {
     }
 }
 
-/// Reads that are no snapshots show each account at a moment of its own.
+/// Searches each account separately, because a read that is not a snapshot may observe each at a different time.
 fn sweep_each<'a, 'h>(
     accounts: &[&'a str],
     attempts: &[Transfer<'h>],

@@ -1,36 +1,34 @@
 //! The general engine: just-in-time linearization over sets of configurations, for any [`Model`].
 //!
 //! The algorithm is Lowe's ("Testing for linearizability", 2017, the just-in-time graph search that Knossos
-//! calls `linear`). Walk the history in real-time order and keep every *configuration* that can explain it so
-//! far: the object's state, and which of the open operations have taken effect. Nothing happens at an
-//! invocation; when an operation returns, each configuration in which it has not taken effect yet is
-//! extended by every sequence of open operations that ends with it. No configuration left: not
-//! linearizable. Memory is that of the live configurations, and where nothing is open they shrink to a set
-//! of states: the history is cut there.
+//! calls `linear`). It walks the history in real-time order and keeps every *configuration* that explains it so far: the
+//! object's state, and which open operations have taken effect. When an operation returns, each configuration that lacks
+//! it is extended by every sequence of open operations that ends with it. If no configuration remains, the history is not
+//! linearizable. Only live configurations use memory, and when no operation is open they are just a set of states.
+//!
+//! Example: write 1 and write 2 are both open, and then both return. Two configurations remain, with states 1 and 2. A
+//! later read of 1 keeps only the first; a later read of 3 keeps neither.
 //!
 //! Three reductions keep the set small for every model:
 //!
-//! 1. *Eager reads.* An open read that fits the state takes effect at once: it disables nothing.
-//! 2. *Dominance.* Of two configurations with the same state, the one that has more reads behind it, or has
-//!    spent fewer optional operations, can do all that the other can. Equal optional operations without an
-//!    end (indeterminate ones) are counted, not told apart.
-//! 3. *Likes in line.* Of equal operations that are open, the one that ends first takes effect first: in a
-//!    run that has them the other way round, they can change places.
+//! 1. *Eager reads.* An open read that matches the state takes effect at once, since it disables nothing.
+//! 2. *Dominance.* Of two configurations with the same state, the one that has applied more reads, or fewer optional
+//!    operations, dominates. Equal indeterminate operations are counted rather than distinguished.
+//! 3. *Symmetry.* Of equal open operations, the one that returns first takes effect first: in any other run they can be
+//!    swapped.
 //!
 //! The others need knowledge of the object, given as a [`Guide`]:
 //!
 //! 4. *Dead ends.* A state that cannot come back must not be left before its last observer.
-//! 5. *Free operations.* An operation that may as well be over (a write that nobody will see) is done with
-//!    as soon as that costs nothing.
-//! 6. *Plenty.* Where there are more equal optional operations than could ever be of use, they are not even
-//!    counted.
+//! 5. *Free operations.* An operation that is better applied than open (such as an unobserved write) is applied as soon
+//!    as that costs nothing.
+//! 6. *Plenty.* If there are more equal optional operations than any run can use, they are no longer counted.
 //!
-//! And the walk is narrow first (`beam`): it keeps the most promising configurations only, and goes back to
-//! where it left something out if they all die. A history that is linearizable is mostly seen to be so at
-//! once, however many ways there are to explain it.
+//! The walk starts as a beam search (`beam`): it keeps only the most promising configurations, and backtracks with a
+//! wider beam if they all die. Most linearizable histories are therefore accepted quickly.
 //!
-//! Without a guide the engine is exact for every model; with one it is exact if the guide keeps its word.
-//! The answer never depends on time or scheduling: work is counted in steps and in bytes.
+//! Without a guide the engine is exact for every model; with one it is exact if the guide's claims are true. The result
+//! never depends on time or scheduling: work is counted in steps and bytes.
 
 mod beam;
 mod configuration;
@@ -63,9 +61,9 @@ pub struct Limits {
 /// Why a search ended undecided.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Exhausted {
-    /// The steps are spent.
+    /// The step limit was reached.
     Steps,
-    /// The live configurations do not fit.
+    /// The memory limit was reached.
     Bytes,
 }
 
@@ -74,12 +72,12 @@ pub enum Exhausted {
 pub enum Answer {
     /// There is an order that explains everything.
     Linearizable,
-    /// There is none; the last configuration died at this moment.
+    /// There is no order: the last configuration died.
     Not {
         /// The moment.
         at: Moment,
     },
-    /// The limits came first.
+    /// A limit was reached.
     Unknown {
         /// The last moment before which everything was decided (nothing was open).
         from: Moment,
@@ -90,32 +88,31 @@ pub enum Answer {
     },
 }
 
-/// What came out of a search.
+/// The result of a search.
 #[derive(Debug)]
 pub struct Outcome<S> {
     /// The answer.
     pub answer: Answer,
     /// The steps that it took.
     pub steps: u64,
-    /// Where there is no order: the job that could not be placed, and the states (some of them, if there are
-    /// many) in which that was tried last. Clues for a proof, no proof.
+    /// If there is no order: the job that could not be placed, and some of the states in which it was last tried. These
+    /// are hints for a counterexample, not a proof.
     pub stuck: Option<(JobId, Vec<S>)>,
-    /// Where there is an order, one. Optional jobs that did not take effect are left out.
+    /// An order, if one was found. Optional jobs that did not take effect are left out.
     pub order: Option<Vec<JobId>>,
 }
 
 /// What is known of an object beyond its model.
 ///
-/// Every method has the answer that claims nothing; a claim must be true, or the verdict will not be.
+/// Each default method claims nothing. A false claim can make the verdict wrong.
 pub trait Guide<M: Model> {
-    /// Whether `by` may end the reign of `state` at the moment `now`. `false` claims that some job that has
-    /// to take effect can do so only in `state`, has not, and that the state never comes back.
+    /// Whether `by` may replace `state` at the moment `now`. `false` claims that a pending mandatory job can take effect
+    /// only in `state`, and that the state never recurs.
     fn may_leave(&self, _state: &M::State, _by: JobId, _now: Moment) -> bool {
         true
     }
 
-    /// Whether having `job` behind is at least as good as having it open, other things equal. Reads need no
-    /// such claim.
+    /// Whether having applied `job` is at least as good as having it open, other things equal. Reads need no such claim.
     fn is_free(&self, _job: JobId) -> bool {
         false
     }
@@ -153,7 +150,7 @@ pub fn search<M: Model, G: Guide<M>>(
     search_from(model, &[model.initial()], guide, jobs, limits)
 }
 
-/// The same for a run that begins in one of these states.
+/// Like `search`, for a run that begins in any of the `initial` states.
 pub fn search_from<M: Model, G: Guide<M>>(
     model: &M,
     initial: &[M::State],
@@ -161,7 +158,7 @@ pub fn search_from<M: Model, G: Guide<M>>(
     jobs: &[Job<M::Op>],
     limits: Limits,
 ) -> Outcome<M::State> {
-    // What would have to happen before it began never does, whatever else is going on.
+    // A mandatory job with an empty interval can never take effect.
     let late = numbered(jobs).filter(|(_, job)| job.must && job.ret < job.call);
     if let Some((at, job)) = late.min_by_key(|(_, job)| job.ret) {
         let (answer, stuck) = (Answer::Not { at: job.ret }, Some((at, initial.to_vec())));

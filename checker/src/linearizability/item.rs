@@ -1,28 +1,28 @@
-//! The item algorithm: one DynamoDB item, every written value unique, in O(n log n).
+//! The item algorithm: decides linearizability of one DynamoDB item in O(n log n), if every written value is unique.
 //!
-//! Deciding linearizability is NP-complete in general, and every public checker searches. But a test chooses
-//! what it writes. If no value is written twice, an answer names the write that it saw, and nearly all of the
-//! search falls away. This module decides any mix of puts (with and without the old image that they
-//! replaced), conditional puts, puts on absence, blind and conditional deletes, strong reads and refused
-//! conditions that say what they met, with any number of operations that were never answered.
+//! The general problem is NP-complete. With unique values, each response identifies the write that it observed, which
+//! removes nearly all of the search. This module handles puts (with or without an old image), conditional puts, puts on
+//! absence, blind and conditional deletes, strong reads, and failed conditions that report the value they observed. Any
+//! number of operations may be indeterminate.
 //!
-//! 1. [`facts`]: which optional jobs took effect, who replaced which value (Lemmas 1 and 2).
-//! 2. [`blocks`]: chains of conditional writes, which nothing can come between, each possible by itself.
-//! 3. [`zones`]: blocks against each other (Theorem 1, after Gibbons & Korach 1997 and Golab et al. 2011).
-//! 4. [`tasks`] and [`absence`]: absence is written many times and names nobody; a sweep spends deletes where
-//!    absence is needed.
-//! 5. [`opaque`]: refused conditions that did not say what they met. With them the question is NP-complete
-//!    again (facts: by reduction from 3-PARTITION), but an order that ignores them mostly satisfies them; where
-//!    it does not, [`repair`] orders a few jobs around them anew.
+//! 1. [`facts`]: which optional jobs took effect, and which job replaced each value (Lemmas 1 and 2).
+//! 2. [`blocks`]: chains of conditional writes, which are contiguous in any order. Each is checked in isolation.
+//! 3. [`zones`]: conflicts between blocks (Theorem 1, after Gibbons & Korach 1997 and Golab et al. 2011).
+//! 4. [`tasks`] and [`absence`]: absence has many writers, so a sweep assigns deletes to the jobs that need it.
+//! 5. [`opaque`]: failed conditions that do not report the value they observed (*opaque refusals*). They make the problem
+//!    NP-complete again (by reduction from 3-PARTITION), but an order that ignores them usually satisfies them. Where it
+//!    does not, [`repair`] reorders a few nearby jobs.
 //!
-//! [`window`] runs the same steps on a history that is still being made, and forgets what is certain.
+//! Example, as (call, return): write 1 (1, 2), write 2 (3, 4), read 1 (5, 6). Value 1 must be current from 2 to 5, and
+//! the write of 2 must take effect between 3 and 4, so step 3 reports a conflict.
 //!
-//! The answer is an order that anyone can replay, or a [`Conflict`]: a few jobs that are suspected to
-//! contradict each other. A conflict is not yet a certificate: [`super::counterexample::certificate`] makes it one.
+//! [`window`] runs steps 1 to 4 on a history that is still growing, and discards the prefix that is final.
 //!
-//! What it must never do: search the history. (A repair searches, but only short stretches, and it need not
-//! succeed.) What it cannot decide (a value with two writers, an opaque refusal that no repair satisfies,
-//! limits) it says so, and the [general](super::general) engine decides.
+//! The result is an order that can be replayed, or a [`Conflict`]: a few jobs that are suspected to contradict each
+//! other. [`super::counterexample::certificate`] turns a conflict into a certificate.
+//!
+//! This module must never search the whole history; a repair searches only short stretches, and may fail. When it cannot
+//! decide (a value with two writers, a failed repair, exhausted limits), the [general](super::general) engine takes over.
 
 mod absence;
 mod blocks;
@@ -35,7 +35,7 @@ pub(crate) mod window;
 mod zones;
 
 use absence::Swept;
-use facts::{Facts, Trouble};
+use facts::{Facts, ItemError};
 use tasks::Tasks;
 
 use super::general::Exhausted;
@@ -44,17 +44,17 @@ use crate::collections::ids::Id;
 use crate::history::Moment;
 use crate::model::register::{ABSENT, Need, RegisterOp, Symbol};
 
-/// What the algorithm finds.
+/// The result of the item algorithm.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
-    /// The jobs can be ordered so that all of them answer as they did.
+    /// The jobs have an order that explains all responses.
     Linearizable {
         /// The order. Optional jobs that did not take effect are left out.
         order: Vec<JobId>,
     },
-    /// They cannot.
+    /// The jobs have no such order.
     Not(Conflict),
-    /// This algorithm cannot tell.
+    /// This algorithm cannot decide.
     Unknown(Doubt),
 }
 
@@ -67,16 +67,16 @@ pub struct Conflict {
     pub at: Moment,
 }
 
-/// Why the algorithm cannot tell.
+/// Why the algorithm cannot decide.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Doubt {
     /// A value has two writers.
     RepeatedValues,
-    /// The order that was found does not satisfy a refusal that did not say what it met, and was not repaired.
+    /// The order that was found violates an opaque refusal, and the repair failed.
     Opaque,
-    /// The limits came first, at this moment.
+    /// A limit was reached.
     Exhausted {
-        /// The moment.
+        /// The moment that the sweep had reached.
         at: Moment,
         /// Which limit.
         why: Exhausted,
@@ -84,7 +84,6 @@ pub enum Doubt {
 }
 
 impl Conflict {
-    /// The conflict of these jobs.
     fn between(jobs: &[Job<RegisterOp>], suspects: &[JobId]) -> Self {
         let mut suspects = suspects.to_vec();
         suspects.sort_unstable();
@@ -101,8 +100,8 @@ impl Conflict {
 /// Whether the jobs, in order of their calls, are linearizable as one item that is absent at first. All
 /// values are below `values`.
 ///
-/// Takes O(n log n) steps and memory proportional to n, unless many conditional deletes were never answered
-/// at the same time; those count against the limits.
+/// Takes O(n log n) steps and O(n) memory, unless many indeterminate conditional deletes overlap; those count against the
+/// limits.
 ///
 /// ```
 /// use growler_checker::linearizability::item::{Answer, Job, JobId, Limits, linearize};
@@ -124,12 +123,12 @@ impl Conflict {
 pub fn linearize(jobs: &[Job<RegisterOp>], values: usize, limits: Limits) -> Answer {
     match decide(jobs, values, limits) {
         Ok(answer) => answer,
-        Err(Trouble::Conflict(conflict)) => Answer::Not(conflict),
-        Err(Trouble::Unsuited) => Answer::Unknown(Doubt::RepeatedValues),
+        Err(ItemError::Conflict(conflict)) => Answer::Not(conflict),
+        Err(ItemError::Unsuited) => Answer::Unknown(Doubt::RepeatedValues),
     }
 }
 
-fn decide(jobs: &[Job<RegisterOp>], values: usize, limits: Limits) -> Result<Answer, Trouble> {
+fn decide(jobs: &[Job<RegisterOp>], values: usize, limits: Limits) -> Result<Answer, ItemError> {
     let facts = Facts::new(jobs, values)?;
     let blocks = blocks::find(&facts)?;
     let zones = zones::order(&facts, &blocks)?;
@@ -171,7 +170,7 @@ impl Reads {
                 starts[value as usize] += 1;
             }
         }
-        // Sums up to and including each value; filling from the back turns them into starts.
+        // Inclusive prefix sums; filling from the back turns them into start offsets.
         let mut sum = 0;
         for start in &mut starts {
             sum += *start;

@@ -1,47 +1,46 @@
-//! What is known of each value of a register: who brings it, who needs it, and when it must not go.
+//! The [`Guide`] for registers: which jobs write and need each value, and when it may be overwritten.
 //!
-//! This is the engine's [`Guide`] for registers. Its claims, and why they are true:
+//! It makes three claims.
 //!
-//! *A dead end.* A value that a single job writes comes once. If it is left while a job that must take
-//! effect still needs it, that job never can. So it may be left only when all who need it have been invoked
-//! (the engine does reads at once, so they are done), and only by the conditional write among them, if there
-//! is one.
+//! *Dead ends.* A value with a single writer is current only once. If it is overwritten while a mandatory job still needs
+//! it, that job can never take effect. So it may be overwritten only after all such jobs are invoked (reads take effect
+//! eagerly, so they are done), and only by the conditional write among them, if there is one. For example, if 1 is
+//! written once and a read of 1 is called at 9, no write may replace 1 at moment 6.
 //!
-//! *Free.* Suppose two configurations hold the same value, and one has the writer of v behind it, the other
-//! not. Where v has a single writer, the first has left v for good, and with it the whole *block* of values
-//! chained to v by conditional writes, from the one that was written blindly (or on absence) to the last;
-//! the other has the whole block before it, up to a blind write that ends it. Take the block out there, and
-//! what is left is a way on for the first. Two things can spoil this: an operation that needs a value *not*
-//! to be in force (then nothing is free), and a block that ends in a delete, which does something for
-//! others: deletes are not free, so configurations that differ in one are not compared; nor is a writer
-//! whose value an optional delete may end.
+//! *Free writes.* Suppose two configurations hold the same value, and only the first has applied the single writer of v.
+//! The first has then left v for good, and with it the whole *block* of values chained to v by conditional writes,
+//! starting from the one written blindly or on absence. The second has the whole block ahead, up to a blind write that
+//! ends it. Removing the block from a continuation of the second gives a continuation of the first. There are two
+//! exceptions. If an operation needs a value *not* to be current, nothing is free. And a block that ends in a delete can
+//! help other jobs, so deletes are not free (configurations that differ in one are not compared), nor is a writer whose
+//! value an optional delete may end.
 //!
-//! *Closed.* A free blind write, all of whose observers are invoked and plain reads, makes a block that fits
-//! in just before any other blind write: nothing that comes after can see it.
+//! *Closed writes.* A free blind write whose observers are all invoked, and are all plain reads, forms a block that fits
+//! just before any other blind write: no later job can observe it.
 
 use super::general::{Guide, Job, JobId};
 use crate::collections::ids::{IdVec, numbered};
 use crate::history::Moment;
 use crate::model::register::{Need, Register, RegisterOp, Symbol};
 
-/// Who ends the reign of a value.
+/// Which job may replace a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Heir {
-    /// Anyone.
+    /// Any job.
     Any,
     /// The conditional write that must take effect on it.
     Only(JobId),
-    /// There are several such writes: at most one can have its way.
+    /// There are several such writes, and at most one can succeed.
     Rivals,
 }
 
 #[derive(Debug, Clone, Copy)]
 struct Lifetime {
-    /// How many jobs write it; being in force at the beginning counts as one.
+    /// How many jobs write it. Being an initial value counts as one.
     writers: u32,
-    /// The last call among those that must see it.
+    /// The last call among the mandatory jobs that need it.
     last_call: Moment,
-    /// Who must replace it.
+    /// The job that must replace it.
     heir: Heir,
     /// Whether an optional job needs it.
     coveted: bool,
@@ -64,8 +63,8 @@ pub(crate) struct Lifetimes {
 }
 
 impl Lifetimes {
-    /// What the jobs say of their values, one of the `initial` ones being in force at first. `junk` is the greatest symbol, that nobody needs; `avoids` says
-    /// that some job needs a value not to be in force.
+    /// Computes the lifetimes. The register starts with one of the `initial` values. `junk` is the greatest symbol, which
+    /// no job needs. `avoids` is true if some job needs a value not to be current.
     pub(crate) fn new(jobs: &[Job<RegisterOp>], initial: &[Symbol], junk: Symbol, avoids: bool) -> Self {
         let nothing = Lifetime { writers: 0, last_call: Moment::START, heir: Heir::Any, coveted: false };
         let mut values = vec![nothing; junk as usize + 1];

@@ -1,8 +1,8 @@
-//! From the findings of all objects to one answer of the check, whatever the objects are.
+//! Merges the results of all objects into one report, for any model.
 //!
-//! One object that is not linearizable makes the whole invalid; else one that could not be decided makes it
-//! unknown. Of each that could not be decided to the end, a sentence says which window was too hard. The order is that of the objects, so that the same
-//! history has the same answer. Nothing is judged here.
+//! The report is invalid if any object is not linearizable, and otherwise unknown if any object is undecided. Each
+//! undecided object gets a message that names the window that was too hard. Results keep the order of the objects, so the
+//! report is deterministic.
 
 use serde_json::Value;
 
@@ -16,30 +16,29 @@ use crate::verdict::{Facet, Facets, Reach, Report, Validity};
 /// The result for one object.
 #[derive(Debug)]
 pub(crate) struct ObjectReport {
-    /// What became of the history without all that the findings set aside.
+    /// The result for the history without the excluded observations.
     pub(crate) rest: Answer,
     pub(crate) findings: Vec<Finding>,
-    /// What had ended before this moment is the same with what the findings set aside and without. None where nobody
-    /// knows such a moment.
+    /// Exclusions do not affect operations that returned before this moment. `None` if no such moment is known.
     pub(crate) same_until: Option<Moment>,
-    /// What is known of each sort of observation, where they are told apart.
+    /// The results by kind of observation, if the model distinguishes them.
     pub(crate) apart: Option<Apart>,
-    /// What deciding it took.
+    /// The steps used to search for orders.
     pub(crate) steps: u64,
-    /// What finding its certificate took.
+    /// The steps used to search for certificates.
     pub(crate) certificate_steps: u64,
 }
 
-/// What is known of the sorts of observation of one object.
+/// One object's results by kind of observation.
 #[derive(Debug)]
 pub(crate) struct Apart {
-    /// Whether reads, conditions and images can each be explained by themselves.
+    /// Whether reads, conditions and images are each valid alone.
     pub(crate) alone: [Validity; 3],
-    /// The same; but where each can and all together cannot, those that contradict each other cannot.
+    /// Like `alone`, but if only a combination is invalid, the kinds that contradict each other are invalid.
     pub(crate) facets: [Validity; 3],
     /// What was observed.
     pub(crate) observed: Observed,
-    /// What is left of that beside the anomalies. Of the rest nobody knows whether it is right.
+    /// The observations that remain after exclusions. The excluded ones may or may not be correct.
     pub(crate) left: Observed,
     /// Observations that were excluded unchecked, because too many of them were wrong.
     pub(crate) unchecked: Option<Facet>,
@@ -51,7 +50,7 @@ pub(crate) struct Observed {
     reads: u64,
     /// Writes that were acknowledged.
     writes: u64,
-    /// Conditions that held, and that were refused.
+    /// Conditions that succeeded, and that failed.
     held: u64,
     refused: u64,
 }
@@ -76,7 +75,7 @@ impl Observed {
     }
 }
 
-/// When an operation that says something was open.
+/// The interval of an operation that constrains the order.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Span {
     /// The `index` of its invocation.
@@ -84,16 +83,16 @@ pub(crate) struct Span {
     pub(crate) call: Moment,
     /// [`super::END`] where it never ended.
     pub(crate) ret: Moment,
-    /// Whether nobody knows if it took effect.
+    /// Whether its outcome is unknown.
     pub(crate) indeterminate: bool,
 }
 
-/// An object that was judged.
+/// An object that was checked.
 pub(crate) trait Judged {
-    /// Whose it is; none where events carry no key.
+    /// Its key; `None` if events carry no key.
     fn key(&self) -> Option<&Key>;
 
-    /// Its operations that say something, in order of invocation.
+    /// Its operations that constrain the order, in order of invocation.
     fn spans(&self) -> Box<dyn DoubleEndedIterator<Item = Span> + '_>;
 }
 
@@ -103,7 +102,7 @@ pub(crate) fn merge<O: Judged>(objects: &[O], reports: Vec<ObjectReport>) -> Rep
     merge_all(&objects, reports)
 }
 
-/// The same for whatever objects, so that it is built once and not for each model.
+/// The non-generic body of `merge`, so that it is compiled once rather than for each model.
 fn merge_all(objects: &[&dyn Judged], reports: Vec<ObjectReport>) -> Report {
     let mut result = Report::valid();
     let (mut invalid, mut steps, mut certificate_steps) = (0_u64, 0_u64, 0_u64);
@@ -156,7 +155,7 @@ fn merge_all(objects: &[&dyn Judged], reports: Vec<ObjectReport>) -> Report {
     result
 }
 
-/// How far an order of a refuted object gets.
+/// How much of an invalid object's history can be ordered.
 fn reach(object: &dyn Judged, report: &ObjectReport) -> Option<Reach> {
     let spans: Vec<Span> = object.spans().collect();
     let end = |index: &u64| {

@@ -1,9 +1,8 @@
 //! The check `linearizable` for any sequential model: counters, sets, queues, and a user's own.
 //!
-//! Registers have a check of their own ([`super::Linearizable`]), which knows much about them. Everything
-//! else needs two things: a [`Model`], which says what the object does, and a [`Vocabulary`], which says what
-//! a history's operations mean to it. With both, [`Modelled`] is a check with all that belongs to one: each
-//! object by itself, a share of the budget for each, and for a violation the operations that prove it.
+//! Registers have a specialised check ([`super::Linearizable`]). Any other object needs a [`Model`], which defines its
+//! behaviour, and a [`Vocabulary`], which maps a history's operations to the model's. [`Modelled`] then checks each object
+//! separately, with a share of the budget, and reports a certificate for each violation.
 //!
 //! # What a certificate means
 //!
@@ -11,19 +10,16 @@
 //! non-linearizable when every operation outside the certificate is *weakened*, and becomes linearizable when
 //! any member is weakened too. What weakening leaves of an operation, the vocabulary says ([`Weak`]):
 //!
-//! - nothing of one that only looked;
-//! - of one that puts something in place that no other does (a write of a unique value, an element that is added
-//!   once), its effect, at any moment of the run or not at all;
-//! - of one whose effect is that of others (a removal, an addition to a counter, taking a lock or giving it back, a
-//!   write of a value that is written more than once), its effect within its own interval or not at all: were it free
-//!   to happen at any moment, one half of all operations would have to be named to show that the other half went
-//!   wrong.
+//! - of a read-only operation, nothing;
+//! - of one with a unique effect (a write of a unique value, an element added once), that effect, at any moment or never;
+//! - of one whose effect others share (a removal, an increment, an acquire or release, a write of a repeated value), that
+//!   effect, within its own interval or never. If it could happen at any moment, a certificate would have to name half of
+//!   all operations to show that the other half went wrong.
 //!
-//! Its answer is forgotten, where the model has a form of it without one: a weakened dequeue may take
-//! anything. Weakening only ever allows more, so greedy deletion is enough to make a certificate irreducible
-//! (`certificate`).
+//! The result is dropped if the model allows that: a weakened dequeue may take anything. Weakening only allows more orders,
+//! so greedy deletion makes a certificate irreducible (`certificate`).
 //!
-//! # A model of one's own
+//! # A custom model
 //!
 //! A stack that is pushed to, and popped from the top:
 //!
@@ -125,13 +121,13 @@ use crate::model::register::Symbol;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::{Budget, Check, CheckResult, Report};
 
-/// How a history speaks of a model's object.
+/// Maps the operations of a history to those of a model.
 pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
     /// The model's name.
     fn name(&self) -> &'static str;
 
-    /// What an operation says; nothing if it says nothing (it failed; it was a read and never returned).
-    /// Whether it *must* have happened is told from its outcome: all that is not indeterminate must.
+    /// Translates an operation. Returns none if it constrains nothing, such as a failed write or a read that never returned.
+    /// Every translated operation *must* have happened unless it is indeterminate.
     ///
     /// # Errors
     ///
@@ -142,13 +138,12 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
         names: &mut Names<'h>,
     ) -> Result<Option<Said<Self::Op>>, VocabularyError>;
 
-    /// Splits the operations of one key into objects that have nothing to do with each other.
+    /// Splits the operations of one key into independent objects.
     fn split<'h>(&self, operations: Vec<Operation<'h>>) -> Vec<Vec<Operation<'h>>> {
         vec![operations]
     }
 
-    /// Which of these calls, all that may have happened and do more than look, have an effect that others have as
-    /// well.
+    /// For each call, whether another has the same effect. `calls` are all that may have happened and are not read-only.
     fn repeated(&self, calls: &[&Self::Op]) -> Vec<bool> {
         let mut times: FxHashMap<&Self::Op, u32> = HashMap::default();
         calls.iter().for_each(|&call| *times.entry(call).or_default() += 1);
@@ -158,44 +153,41 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
     /// Changes what weakening leaves of an object's operations, where that depends on all of them.
     fn refine(&self, _said: &mut [&mut Said<Self::Op>]) {}
 
-    /// What the answer of a call says something of, where that is more than one thing: the elements of a list, the
-    /// registers that were read. An answer that is wrong about one of them is believed in the rest. `all` are the calls of
-    /// the object.
+    /// The parts that a call's result reports on, such as a list's elements or the registers read. A result that is wrong
+    /// about one part is still trusted for the rest. `all` are the object's calls.
     fn parts(&self, _call: &Self::Op, _all: &[&Self::Op]) -> Vec<Symbol> {
         Vec::new()
     }
 
-    /// The same call without what its answer says of these parts.
+    /// The same call without its result for these parts.
     fn without(&self, call: &Self::Op, _parts: &[Symbol]) -> Self::Op {
         call.clone()
     }
 
-    /// A job that must happen and has no place in any order, if that can be seen without a search: mostly because it shows
-    /// what no other can have brought in time.
+    /// A required job that fits in no order, if that is evident without a search. Usually it observes a value that no other
+    /// job can have written in time.
     fn unexplained(&self, _jobs: &[Job<Self::Op>]) -> Option<Unexplained> {
         None
     }
 
-    /// The answer for jobs of which none is [unexplained](Self::unexplained), if an algorithm for this model has it, and
-    /// the steps that the attempt took. Without an answer, the general search follows.
+    /// Tries a model-specific algorithm on jobs of which none is [unexplained](Self::unexplained). Returns its result and
+    /// the steps used. Without a result, the general search follows.
     fn decide(&self, _jobs: &[Job<Self::Op>], _limits: Limits) -> (Option<Answer>, u64) {
         (None, 0)
     }
 
-    /// Makes a problem in which nothing is [unexplained](Self::unexplained) smaller before it is searched, without
-    /// changing its answer: intervals may shrink, an optional job may become one that must happen, and one with
-    /// `ret < call` that must not is left out. What is known to have an order has no jobs left.
+    /// Simplifies a problem in which nothing is [unexplained](Self::unexplained) before the search, without changing its
+    /// result. Intervals may shrink, an optional job may become required, and an optional job with `ret < call` is omitted.
+    /// A problem that is known to be linearizable may lose all its jobs.
     fn tighten(&self, _jobs: &mut Vec<Job<Self::Op>>) {}
 
-    /// The model that these jobs are searched with: one with fewer states, if there is one that gives the
-    /// same answer for them. States that no job tells apart may be one, and a state from which not all jobs
-    /// that must happen still can may be missing.
+    /// The model to search these jobs with, which may have fewer states but gives the same result. It may merge states that
+    /// no job distinguishes, and omit states from which the required jobs cannot all happen.
     fn narrowed<'a>(&'a self, _jobs: &[Job<Self::Op>]) -> impl Model<Op = Self::Op> + 'a {
         self
     }
 
-    /// What a store could have done wrong in an object's history, one thing at a time: what
-    /// [`Check::sensitivity`] tries.
+    /// The single faults that [`Check::sensitivity`] can inject into an object's history.
     fn faults(&self, _operations: &[Operation<'_>]) -> Vec<SingleFault> {
         Vec::new()
     }
@@ -223,7 +215,7 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
     }
 }
 
-/// Why a history cannot be judged as that of a model. Every message names the event by its `index`.
+/// Why a history does not fit a model. Messages identify the event by its `index`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum VocabularyError {
     /// A function that the model does not have.
@@ -235,7 +227,7 @@ pub enum VocabularyError {
         index: u64,
         /// Its function.
         f: String,
-        /// The model that was asked for.
+        /// The requested model.
         model: &'static str,
     },
     /// A value of the wrong shape.
@@ -245,11 +237,11 @@ pub enum VocabularyError {
         index: u64,
         /// Its function.
         f: String,
-        /// The model that was asked for.
+        /// The requested model.
         model: &'static str,
-        /// What the model has there.
+        /// The shape that the model expects.
         expected: &'static str,
-        /// What was there.
+        /// The actual value.
         found: String,
     },
     /// The history is longer than the checker can number.
@@ -263,10 +255,10 @@ pub struct Modelled<V> {
     vocabulary: V,
 }
 
-/// An operation that says something.
+/// An operation that constrains the order.
 #[derive(Debug, Clone)]
 struct Entry<O> {
-    /// Its place in [`Object::ops`].
+    /// An index into [`Object::ops`].
     op: usize,
     call: Moment,
     /// When it was completed; [`END`] where it is indeterminate.
@@ -291,8 +283,8 @@ impl<V: Vocabulary> Modelled<V> {
         Self { vocabulary }
     }
 
-    /// Whether the events are a history of this model. [`Check::check`] answers *unknown* for others; ask
-    /// here first where that should be an error.
+    /// Checks that the events are a history of this model. [`Check::check`] returns *unknown* for other histories, so call
+    /// this first to get an error instead.
     ///
     /// # Errors
     ///
@@ -335,8 +327,7 @@ impl<V: Vocabulary> Modelled<V> {
         Ok(Object { key, ops, entries, parts: names.into_parts() })
     }
 
-    /// Whether there is an order for the object when only these entries (all, where none are named) count in
-    /// full, and the rest is weakened.
+    /// Searches for an order with all entries but the `strong` ones weakened. With `None`, nothing is weakened.
     fn solve(&self, object: &Object<'_, V::Op>, strong: Option<&[usize]>, limits: Limits) -> (Answer, u64) {
         let mut jobs: Vec<Job<V::Op>> = match strong {
             None => object.jobs(),
@@ -422,7 +413,7 @@ impl<O: Clone> Entry<O> {
         Job { op: self.said.op.clone(), call: self.call, ret: self.ret, must: self.must }
     }
 
-    /// What is left of it when it is weakened.
+    /// The weakened job, if anything is left of it.
     fn weak_job(&self) -> Option<Job<O>> {
         let (op, call, ret) = match self.said.weak.clone() {
             Weak::Nothing => return None,

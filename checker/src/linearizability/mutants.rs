@@ -1,7 +1,7 @@
-//! Faults in copies of some objects' history, each judged by itself.
+//! Measures sensitivity by checking mutated copies of a few objects' histories.
 //!
-//! What a check refutes in the history of a few objects it refutes in the whole, so there is no need to judge that again for each
-//! fault. Who knows the objects says where a fault can be, and how it changes the answers.
+//! A violation in the history of a few objects is a violation in the whole, so only the copy is checked for each
+//! mutation. The caller supplies the possible mutations and applies them.
 
 use std::collections::BTreeMap;
 
@@ -12,11 +12,11 @@ use crate::sensitivity::{
 };
 use crate::verdict::{Budget, Check, Validity};
 
-/// How much judging a copy may take. There are many, and of a few it must be found out in any case: with the budget of a whole history one
-/// fault that hides behind hundreds of unknown writes would take minutes.
+/// The step budget of a copy, per event. There are many copies, and with the budget of a whole history one mutation
+/// hidden behind hundreds of indeterminate writes would take minutes.
 const STEPS_AN_EVENT: u64 = 1_000;
 
-/// Places for single faults, by the kind of fault.
+/// Candidate mutations, by kind.
 #[derive(Debug)]
 pub(crate) struct Places<F>(BTreeMap<String, Vec<F>>);
 
@@ -29,13 +29,13 @@ impl<F: Clone + Send + Sync> Places<F> {
         self.0.is_empty()
     }
 
-    /// One more. `amid_writes`: see [`AMID_WRITES`].
+    /// Adds a candidate. For `amid_writes`, see [`AMID_WRITES`].
     pub(crate) fn add(&mut self, kind: &str, amid_writes: bool, fault: F) {
         let kind = if amid_writes { format!("{kind}{AMID_WRITES}") } else { kind.to_owned() };
         self.0.entry(kind).or_default().push(fault);
     }
 
-    /// Tries as many of them as the plan asks for. `copy` is the history of the objects that a fault concerns, with the fault in it.
+    /// Checks as many candidates as the plan requests. `copy` returns the mutated history of the affected objects.
     pub(crate) fn measure(
         self,
         check: &impl Check,
@@ -65,7 +65,7 @@ impl<F: Clone + Send + Sync> Places<F> {
     }
 }
 
-/// Why a fault may have gone unseen in a copy.
+/// The likely reason why a mutation was not detected.
 fn why(events: &[Event]) -> &'static Reason {
     let count = |kind| events.iter().filter(|event| event.kind == kind).count();
     if events.iter().all(|event| event.kind == EventType::Invoke || event.value.is_null()) {
@@ -77,7 +77,7 @@ fn why(events: &[Event]) -> &'static Reason {
     }
 }
 
-/// The events of these operations in their order, each completion as `change` leaves it.
+/// The events of these operations in history order, with `change` applied to each completion.
 pub(crate) fn copied<'o, 'h: 'o>(
     operations: impl IntoIterator<Item = &'o Operation<'h>>,
     change: impl Fn(&Operation<'h>, &mut Event),
@@ -105,7 +105,7 @@ mod tests {
     use crate::history::{History, HistoryBuilder};
     use crate::verdict::CheckResult;
 
-    /// Finds every fault that it gets, if that may take no longer than a copy is worth.
+    /// Reports a violation if and only if its budget is at most that of a copy.
     struct Frugal;
 
     impl Check for Frugal {

@@ -1,14 +1,12 @@
-//! The online check: events in, an alarm out at the completion that makes a violation certain.
+//! The online check: raises an alarm at the completion that makes a violation certain.
 //!
-//! A [`Monitor`] is fed the events of a run as they happen. For every key it holds a
-//! [window](super::item::window) of the operations that may still matter, so its memory follows the number
-//! of open operations and not the length of the run. After every completion that says something the window
-//! is judged again, which takes microseconds.
+//! A [`Monitor`] receives the events of a run as they happen. For each key it holds a [window](super::item::window) of
+//! the operations that may still matter, so its memory depends on the number of open operations, not the length of the
+//! run. The window is checked again after each `ok` or `fail` completion, which takes microseconds.
 //!
-//! An alarm is always right: the history up to there cannot be ordered, whatever comes. It is no verdict and
-//! carries no certificate: the whole history is checked when the run has ended. And silence proves nothing.
-//! Keys on which a value was written twice are given up; opaque refusals are not judged; and see
-//! [`super::item::window`] for what else is let pass.
+//! An alarm is never false: no later event can make the history linearizable. It is not a verdict and has no certificate;
+//! the whole history is checked after the run. The absence of an alarm proves nothing: keys on which a value is written
+//! twice are abandoned, opaque refusals are not checked, and [`super::item::window`] lists further gaps.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -24,17 +22,17 @@ use crate::model::register::{ABSENT, Need, RegisterOp, Symbol, symbol};
 /// A violation that has become certain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Alarm {
-    /// Whose history cannot be ordered.
+    /// The key whose history is not linearizable.
     pub key: Option<Key>,
     /// The completion that made it certain: how many events came before it.
     pub position: u64,
 }
 
-/// Watches a history of registers while it is made.
+/// Checks a history of registers as it is recorded.
 #[derive(Debug, Default)]
 pub struct Monitor {
     items: HashMap<Option<Key>, Item>,
-    /// What every process has open: the invocation, and its moment.
+    /// Each process's open invocation, and its moment.
     open: HashMap<u64, (Event, Moment)>,
     events: u64,
 }
@@ -46,16 +44,16 @@ struct Item {
     symbols: HashMap<Value, Symbol>,
     /// The calls of its open operations.
     open: BTreeSet<Moment>,
-    /// At this length of the window something is forgotten.
+    /// The window length that triggers the next compaction.
     enough: usize,
-    /// Nothing more can be said: there was an alarm, or a value was written twice.
+    /// The key is no longer checked: there was an alarm, or a value was written twice.
     is_settled: bool,
 }
 
-/// What one look at a window may cost.
+/// The limits of one check of a window.
 const LIMITS: Limits = Limits { steps: 1_000_000, bytes: 1 << 26 };
 
-/// The least length at which something is forgotten.
+/// The minimum window length for a compaction.
 const SHORT: usize = 32;
 
 impl Monitor {
@@ -65,8 +63,8 @@ impl Monitor {
         Self::default()
     }
 
-    /// Takes the next event; an alarm if it makes certain that the history of its key cannot be ordered. There
-    /// is one alarm a key at most. Events that cannot belong to a history are ignored.
+    /// Processes the next event, and returns an alarm if it proves that its key's history is not linearizable. Each key
+    /// raises at most one alarm. Events that cannot belong to a history are ignored.
     pub fn observe(&mut self, event: &Event) -> Option<Alarm> {
         let position = self.events;
         self.events += 1;
@@ -118,13 +116,13 @@ impl Item {
         }
         self.open.remove(&call);
         if completion.kind == EventType::Info {
-            // It may take effect from now on as before.
+            // An indeterminate operation stays an optional job without a return.
             return false;
         }
         let job = self.job(invocation, call, Some(completion), moment);
         let Some(place) = self.window.called_at(call) else { return false };
         *place = job.unwrap_or(Job { op: SILENT, call, ret: END, must: false });
-        // A write that certainly failed says something as well: its value may have been seen.
+        // Check after a failed write too: its value may have been observed.
         match self.window.conflict(self.symbols.len(), LIMITS) {
             Ok(None) => {}
             Ok(Some(_)) => {
@@ -139,7 +137,7 @@ impl Item {
         false
     }
 
-    /// What an operation says, as far as it is known; nothing if that is nothing.
+    /// The job of an operation, given what is known so far; `None` if it constrains nothing or is an opaque refusal.
     fn job(
         &mut self,
         invocation: &Event,
@@ -170,7 +168,7 @@ impl Item {
         self.open.clear();
     }
 
-    /// Forgets what is certain, and the values that only that spoke of.
+    /// Discards the final prefix of the window, and the values that only it used.
     fn forget(&mut self, moment: Moment) {
         let open = self.open.first().copied().unwrap_or(moment);
         self.window.forget(self.symbols.len(), open, LIMITS);

@@ -1,12 +1,11 @@
-//! What no order explains, found before anything is searched: above all, what no operation can have brought in time.
+//! A linear-time check, run before any search, for observed values that no operation can have written in time.
 //!
-//! A search finds out that a value was never written by trying every order of everything else. One look is enough: of
-//! each value, the first moment at which an operation that brings it may take effect. What shows it must not have ended
-//! before. That is linear in the number of jobs, and exact as far as it goes: a job that it names has no place in any
-//! order.
+//! For each value, find the earliest call of an operation that writes it. A job that observes the value must not return
+//! before that call. The check is sound: a job that it reports fits in no order. For example, a read of 7 that returns at
+//! 4 is unexplained if the only write of 7 is called at 5.
 //!
-//! The proof is that job, and the jobs that bring its value too late: were one of these free to happen at any time, it
-//! might have come in time.
+//! The counterexample is that job and the late writes of its value, since any of them could explain it if it were free to
+//! happen earlier.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -19,41 +18,41 @@ use crate::history::Moment;
 /// A job that nothing explains.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unexplained {
-    /// Its place.
+    /// Its index in the list of jobs.
     pub job: usize,
-    /// The places of the jobs that prove it together with this one: those that bring too late what it shows.
+    /// The indices of the other jobs of the counterexample: those that write the observed value too late.
     pub others: Vec<usize>,
-    /// What is wrong, where it is something else than that nobody brought what the job shows.
+    /// The anomaly, if it is something other than a value without a timely write.
     pub fault: Option<Fault>,
 }
 
-/// What a refutation says of the object.
+/// The description of an anomaly.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fault {
     /// The name of the anomaly.
     pub kind: &'static str,
-    /// What happened, as the beginning of a sentence that goes on with the operations.
+    /// What happened, as the start of a sentence that continues with the operations.
     pub why: &'static str,
-    /// The place of the job that is not believed.
+    /// The index of the job whose response is considered wrong.
     pub denied: usize,
 }
 
 impl Unexplained {
-    /// The jobs that prove it.
+    /// The jobs of the counterexample.
     pub(crate) fn suspects(&self) -> Vec<usize> {
         std::iter::once(self.job).chain(self.others.iter().copied()).collect()
     }
 }
 
-/// The first job to end that must take effect and shows something that nobody can have brought by then. `brings` and
-/// `shows` name what a call brings and shows.
+/// Finds the first mandatory job to return that observes a value which no job can have written by then. `brings` lists
+/// the values that an operation writes, and `shows` those that it observes.
 pub fn find<O, T: Copy + Eq + Hash>(
     jobs: &[Job<O>],
     brings: impl Fn(&O, &mut dyn FnMut(T)),
     shows: impl Fn(&O, &mut dyn FnMut(T)),
 ) -> Option<Unexplained> {
     let mut first: FxHashMap<T, Moment> = HashMap::default();
-    // What must not happen has an interval that is none.
+    // A job that must not take effect has an empty interval.
     for job in jobs.iter().filter(|job| job.call <= job.ret) {
         brings(&job.op, &mut |thing| {
             let call = first.entry(thing).or_insert(job.call);

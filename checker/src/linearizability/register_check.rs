@@ -1,21 +1,21 @@
-//! One item, judged to the end.
+//! Checks one item, and continues after each anomaly.
 //!
-//! A history that is refuted may hold more than one fault, and who knows of one (`--allow`) must not miss the next. So
-//! after each finding the observation that it denies is [set aside](super::register::exclusion), and what is left is judged again,
-//! until it can be explained. Each finding is a refutation in its own right.
+//! A history may contain several anomalies, and allowing one (`--allow`) must not hide the next. So after each anomaly
+//! the observation that it contradicts is [excluded](super::register::exclusion) and the rest is checked again, until it
+//! is linearizable. Each anomaly is a violation on its own.
 //!
-//! Which observation is it that is wrong, where two contradict each other? First each sort is judged by itself: what
-//! was read, how conditions came out, and the images, each together with the writes that were acknowledged. A sort that
-//! can be explained by itself is believed before one that cannot; of equals, reads before conditions before images. So
-//! the item is judged in three stages, with one sort more in each, and what is found in a stage denies an observation
-//! of the sort that came with it: without that, all could be explained. Where each sort by itself is right and only
-//! together they are not, this key does not tell which is wrong. Others may ([`judge_all`]).
+//! To decide which of two contradictory observations to blame, each kind (reads, condition outcomes, old images) is first
+//! checked alone, together with the acknowledged writes. A kind that is valid alone is trusted over one that is not; on a
+//! tie, reads are trusted over conditions, and conditions over images. The item is then checked in three stages, each
+//! adding one kind, and an anomaly is blamed on the kind that its stage added. For example, if only the conditions are
+//! invalid alone, the stages add reads, images, conditions. If each kind is valid alone, this key does not show which is
+//! wrong, but other keys may ([`judge_all`]).
 //!
-//! Unless other keys point at conditions or images, reads come last if [stale reads](super::register::stale_reads) explain everything, since
-//! that is the mildest cause.
+//! Unless other keys implicate conditions or images, reads come last if [stale reads](super::register::stale_reads)
+//! explain everything, since that is the mildest cause.
 //!
-//! A server may be wrong in every answer of a sort. Then [`Remainder`] excludes many at once. What comes after the first
-//! finding has a small budget of its own ([`GOING_ON`]).
+//! If every response of one kind is wrong, [`Remainder`] excludes many at once. The work after the first anomaly has its
+//! own small budget ([`GOING_ON`]).
 
 use super::counterexample::certificate;
 use super::counterexample::classify::{self, Classified, Denied};
@@ -32,32 +32,32 @@ use crate::collections::parallel::in_parallel;
 use crate::history::{Moment, Operation};
 use crate::verdict::{Facet, Validity};
 
-/// Steps for each operation of an item that all searches after the first one may take together. Where that is not
-/// enough, what is left beside the findings is undecided; but nobody waits for a violation that was found.
+/// The steps per operation that all searches after the first may take together. If they run out, the rest of the item is
+/// undecided, so that the report of a known violation is not delayed.
 const GOING_ON: u64 = 1_000;
 
-/// So many steps they may take in any case.
+/// The minimum step budget of those searches.
 const LEAST: u64 = 100_000;
 
-/// To judge one sort of observation by itself may cost such a part of what is left of the budget.
+/// Checking one kind of observation alone may use the remaining budget divided by this.
 const SORT_SHARE: u64 = 8;
 
-/// And no more steps than this, or than so many for each operation: it only tells which sort is wrong, and a million operations are
-/// judged in less than a second.
+/// The step cap of that check, unless `SORT_EACH` steps per operation are more. It only assigns blame, and a million
+/// operations take less than a second.
 const SORT_MOST: u64 = 2_000_000;
 /// See [`SORT_MOST`].
 const SORT_EACH: u64 = 2;
 
-/// Of so many members of a certificate it is asked whether it is their observation that is wrong.
+/// How many members of a certificate are tested as the source of the wrong observation.
 const SUSPECTS: usize = 8;
 
-/// The sorts of observation by which a history is judged apart, those first that are believed first.
+/// The kinds of observation that are checked separately, most trusted first.
 const FACETS: [Facet; 3] = [Facet::Reads, Facet::Conditions, Facet::Images];
 
-/// Judges all items of a history, each within its limits.
+/// Checks all items of a history, each within its limits.
 ///
-/// Where only sorts of observation together are refuted on a key, nothing there says which of them is wrong. If but one
-/// sort is refuted by itself on other keys, that one is suspected, and such keys are judged once more.
+/// If a key is invalid only with several kinds of observation combined, it does not show which kind is wrong. If exactly
+/// one kind is invalid alone on other keys, that kind is suspected and such keys are checked again.
 pub(crate) fn judge_all(
     objects: &[Object<'_>],
     engine: Engine,
@@ -81,7 +81,7 @@ pub(crate) fn judge_all(
     findings
 }
 
-/// Judges one item. One sort of observation may be suspected.
+/// Checks one item. `suspected` is the kind of observation that other keys implicate.
 fn judge(object: &Object<'_>, engine: Engine, limits: Limits, suspected: Option<Facet>) -> ObjectReport {
     let mut course = Course::new(limits, object.entries.len());
     let mut remainder = Remainder::new(object);
@@ -102,14 +102,14 @@ fn judge(object: &Object<'_>, engine: Engine, limits: Limits, suspected: Option<
         });
         order.sort_unstable();
         sorts = order.map(|(.., at)| FACETS[at]);
-        // Of the first stage it is known whether there is anything to find.
+        // Skip the first stage if its kind is already known to be valid alone.
         let (_, is_refuted, ..) = order[0];
         stages = usize::from(!is_refuted)..FACETS.len();
     }
     'stages: for stage in stages {
         let untold = &sorts[stage + 1..];
         loop {
-            // So it is of the last one, before anything was set aside.
+            // The last stage can reuse the result for the whole history, if nothing has been excluded yet.
             let known = whole.take_if(|_| untold.is_empty() && remainder.is_whole());
             let solution = known.unwrap_or_else(|| course.solve(&remainder.left, untold, engine));
             rest = solution.answer;
@@ -120,7 +120,7 @@ fn judge(object: &Object<'_>, engine: Engine, limits: Limits, suspected: Option<
                 break 'stages;
             };
             for &Denied { op, facet } in &found.excluded {
-                // An operation that is still open has observed nothing; but only a condition says what it does.
+                // An observation matters only from the operation's return, but a condition also determines its effect.
                 let Operation { call, ret, .. } = object.ops[op];
                 course.same_until(if facet == Facet::Conditions { Some(call) } else { ret });
             }
@@ -144,8 +144,7 @@ fn judge(object: &Object<'_>, engine: Engine, limits: Limits, suspected: Option<
     ObjectReport { rest, findings, same_until, apart: Some(apart), steps, certificate_steps }
 }
 
-/// Of the sorts of observation that are wrong, the one that is suspected, if it is among them: other keys show that it is,
-/// and nothing that the others are.
+/// Blames only the suspected kind, if it is among the wrong ones: other keys implicate it and no other kind.
 fn blamed(wrong: [Validity; 3], suspected: Option<Facet>) -> [Validity; 3] {
     match suspected.and_then(|suspected| FACETS.iter().position(|&sort| sort == suspected)) {
         Some(at) if is_refuted(wrong[at]) => {
@@ -157,7 +156,7 @@ fn blamed(wrong: [Validity; 3], suspected: Option<Facet>) -> [Validity; 3] {
     }
 }
 
-/// What judging an object has cost, and denied.
+/// The budget and progress of one object's check.
 pub(crate) struct Course {
     /// What the first search for an order may cost, and the first for a certificate.
     limits: Limits,
@@ -169,16 +168,16 @@ pub(crate) struct Course {
     pub(crate) steps: u64,
     /// The steps of the searches for certificates.
     pub(crate) certificate_steps: u64,
-    /// What each finding denied.
+    /// The kind of observation that each anomaly blamed.
     denied: Vec<Facet>,
     /// Whether stale reads explain everything.
     lags: bool,
-    /// What had ended before this moment is as it was, whatever was denied.
+    /// Exclusions do not affect operations that returned before this moment.
     pub(crate) same_until: Option<Moment>,
 }
 
 impl Course {
-    /// For an object of so many operations.
+    /// Starts the check of an object with this many operations.
     pub(crate) fn new(limits: Limits, operations: usize) -> Self {
         let later = limits.steps.min((GOING_ON * operations as u64).max(LEAST));
         Self {
@@ -219,13 +218,14 @@ impl Course {
         self.certificate_steps += steps;
     }
 
-    /// Whether a finding can be made of a certificate. The first one is in any case; a later one whose budget ended early
-    /// may have all operations as members, which nobody could read, or even put into words in time.
+    /// Whether to report a certificate. The first is always reported. A later one must be irreducible: if its budget ran
+    /// out, it may contain every operation, and be too large to read or to describe in time.
     pub(crate) fn is_worth_telling(&self, certificate: &Core) -> bool {
         certificate.irreducible || self.denied.is_empty()
     }
 
-    /// Notes that a finding denied an observation of this sort. Whether all that are left of it are to be set aside.
+    /// Records that an anomaly blamed this kind of observation. Returns whether to exclude all remaining ones of the
+    /// kind.
     pub(crate) fn denies(&mut self, facet: Facet) -> bool {
         self.denied.push(facet);
         let is_enough = self.denied.iter().filter(|&&denied| denied == facet).count() == MOST;
@@ -233,13 +233,12 @@ impl Course {
         is_enough
     }
 
-    /// Notes that what is set aside changes nothing for what had ended before the event at this position. None: it may
-    /// change anything.
+    /// Records that an exclusion does not affect operations that returned before `position`. `None`: it may affect any.
     pub(crate) fn same_until(&mut self, position: Option<usize>) {
         self.same_until = self.same_until.zip(position).map(|(before, now)| before.min(Moment::of(now)));
     }
 
-    /// Looks for an order, with these sorts of observation untold.
+    /// Searches for an order, ignoring the kinds of observation in `untold`.
     fn solve(&mut self, object: &Object<'_>, untold: &[Facet], engine: Engine) -> Solution {
         let (problem, places) = Problem::without(object, untold);
         let mut solution = problem.solve(engine, self.to_order());
@@ -248,7 +247,7 @@ impl Course {
         solution
     }
 
-    /// What a search may cost that only tells which sort is wrong.
+    /// The limits of a search that only assigns blame.
     fn to_blame(&self, object: &Object<'_>) -> Limits {
         let most = (SORT_EACH * object.entries.len() as u64).max(SORT_MOST);
         Limits { steps: (self.to_order / SORT_SHARE).min(most), ..self.limits }
@@ -264,8 +263,8 @@ impl Course {
             });
     }
 
-    /// Judges the history three times: for each sort of observation without those that `is_untold` beside it. To know which sort is
-    /// wrong is worth a part of what is left of the budget.
+    /// Checks the history once for each kind of observation, ignoring every `other` for which `is_untold(kind, other)`
+    /// holds. Each check may use a fraction of the remaining budget.
     fn judge_each(
         &mut self,
         object: &Object<'_>,
@@ -286,8 +285,8 @@ impl Course {
         [0, 1, 2].map(|at| judged[at].0)
     }
 
-    /// The proof that there is no order, which was found out `at` this moment, and what it denies: an observation of
-    /// this sort, if it proves nothing without one.
+    /// Builds the counterexample for a violation detected `at` this moment, and picks the observation to blame: one of
+    /// kind `sort`, if the counterexample depends on one.
     fn finding(
         &mut self,
         (recorded, object): (&Object<'_>, &Object<'_>),
@@ -314,8 +313,8 @@ impl Course {
         Some(classify::finding(recorded, &history, &certificate, &cures, sort, self.lags))
     }
 
-    /// Which sorts of observation are wrong: those that are refuted `alone`; where there is none, those that two
-    /// together are.
+    /// The kinds of observation to blame: those that are invalid `alone`; otherwise those in an invalid pair; otherwise
+    /// all.
     fn facets(&mut self, object: &Object<'_>, alone: [Validity; 3], engine: Engine) -> [Validity; 3] {
         if alone.into_iter().any(is_refuted) {
             return alone;
@@ -331,7 +330,7 @@ impl Course {
     }
 }
 
-/// The answer where the budget ended with a violation in sight that cannot be told.
+/// The result when a violation was detected but the budget ran out before it could be described.
 pub(crate) fn undecided(at: Moment) -> Answer {
     Answer::Unknown { from: Moment::START, to: at, why: Exhausted::Steps }
 }

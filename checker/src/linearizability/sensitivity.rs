@@ -1,25 +1,23 @@
-//! How many single faults would the check have found in this history of registers?
+//! Measures how many injected single faults the check detects in a history of registers.
 //!
-//! A fault is put in where it would have happened: in the store. The witness (the order that makes the
-//! history valid) is taken for what the store did. It is replayed up to a place, the store slips once, and
-//! from there every operation is answered as a store in that state answers it, until the difference is gone.
-//! A copy of the history with these answers is what an otherwise honest store would have led to ([`mutations`]).
+//! Faults are injected into a simulated store. It replays the witness (the order that makes the history valid) up to some
+//! position, makes one mistake, and then responds correctly for its state until that converges with the recorded one
+//! ([`mutations`]). For example, losing the write in write 1, read 1 makes the read return null, which is detected. Losing
+//! the first write in write 1, write 2 changes no response.
 //!
-//! | kind | the slip |
+//! | kind | fault |
 //! |---|---|
-//! | `stale-read` | a read, or a refusal that says what it met, is answered from a replica that is some versions behind (mostly one): with a value that was no longer in force when it was called |
-//! | `lost-write` | an acknowledged write of a value is answered as it was, and not applied |
-//! | `lost-update` | a write that says what it replaced, or a refused condition, is evaluated against the state before the write that precedes it, and applied over the newer one |
-//! | `delete-undone` | the item that an acknowledged delete removed is back at some moment before the next write |
+//! | `stale-read` | a read, or a rejection with an old image, returns a value that was overwritten before its call (usually one version back) |
+//! | `lost-write` | a write of a value is acknowledged but not applied |
+//! | `lost-update` | a write with an old image, or a rejected condition, is evaluated against the state before the preceding write, and overwrites that write |
+//! | `delete-undone` | an item reappears between an acknowledged delete and the next write |
 //!
-//! Each is two kinds: where no other write of the item was open then, and where one was
+//! Each is counted separately for operations that overlap another write of the item
 //! ([`AMID_WRITES`](crate::sensitivity::AMID_WRITES)).
 //!
-//! Linearizability is local, so only the key of the fault is judged again, in O(n log n). [`verdict`] says
-//! what the check answers, and if it did not notice, why. Places are chosen evenly over the whole history:
-//! as many strata as faults, and one place at random in each.
-//!
-//! Keys without a witness (an anomaly that is allowed, or a check that could not decide) are left out.
+//! Linearizability is local, so only the affected key is checked again, in O(n log n). [`verdict`] gives the result, and the
+//! reason for a miss. Positions are sampled from the whole history, one at random in each of as many strata as faults. Keys
+//! without a witness (an allowed anomaly, or an undecided check) are skipped.
 
 mod mutations;
 mod verdict;
@@ -29,7 +27,7 @@ mod witness;
 mod tests;
 
 use mutations::{FaultKind, Images};
-use witness::{Turn, Witness};
+use witness::{Position, Witness};
 
 use super::register::object::Object;
 use super::register::problem::Problem;
@@ -39,31 +37,31 @@ use crate::collections::ids::Id;
 use crate::sensitivity::{self as sampling, Dice, Reason, Sensitivity, SensitivityPlan, tallies};
 use crate::verdict::Budget;
 
-/// One key: its history, what its store did, and where it could have slipped.
+/// One key: its history, its witness, and the positions where faults can be injected.
 struct Subject<'o, 'h> {
     object: &'o Object<'h>,
     whole: Problem,
     engine: Engine,
     witness: Witness,
-    /// Places in the witness, by kind.
-    places: [Vec<Turn>; FaultKind::COUNT],
+    /// Positions in the witness, by kind of fault.
+    places: [Vec<Position>; FaultKind::COUNT],
 }
 
-/// A fault that is to be put in.
+/// A fault selected for injection.
 #[derive(Debug, Clone, Copy)]
 struct Pick {
     subject: usize,
     kind: FaultKind,
-    /// Where in the witness.
-    place: Turn,
-    /// The place's number among all of its kind: it names the stream of its random choices.
+    /// Its position in the witness.
+    place: Position,
+    /// Its index among all candidates of its kind, which selects its random stream.
     number: u64,
 }
 
-/// What became of a fault: refuted, or not for a reason.
+/// `Ok` if the fault was detected, or else the reason why not.
 type Outcome = Result<(), &'static Reason>;
 
-/// Measures. `objects` are those of one history.
+/// Measures sensitivity over the objects of one history.
 pub(crate) fn measure(objects: &[Object<'_>], engine: Engine, plan: &SensitivityPlan<'_>) -> Sensitivity {
     let images = Images::of(objects);
     let budget = Budget::default();
@@ -81,7 +79,7 @@ pub(crate) fn measure(objects: &[Object<'_>], engine: Engine, plan: &Sensitivity
     Sensitivity { kinds: tallies(kinds.into(), plan, outcome) }
 }
 
-/// As many faults as the plan asks for, or as it affords.
+/// As many faults as the plan requests, or fewer if its budget requires.
 fn affordable(subjects: &[Subject<'_, '_>], plan: &SensitivityPlan<'_>) -> Vec<Pick> {
     let wanted = picks(subjects, plan.injections, plan.seed);
     let cost: u64 = wanted.iter().map(|pick| subjects[pick.subject].whole.jobs.len() as u64).sum();

@@ -1,29 +1,29 @@
-//! A counter, 0 at first: additions, which may say what they found, and reads of the sum.
+//! A counter that starts at 0, with reads and increments. An increment may return the previous value.
 
 use std::sync::Arc;
 
 use super::Model;
 
-/// A call on a counter with its answer.
+/// A call on a counter with its response.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum CounterOp {
-    /// It added `delta`; the server may have said what the sum was before.
+    /// It added `delta`.
     Add {
-        /// What it added.
+        /// The increment.
         delta: i128,
-        /// The sum just before, where the server said.
+        /// The previous value, if the server reported it.
         observed: Option<i128>,
     },
-    /// It added one of these sums; nobody knows which.
+    /// It added one of these sums, nondeterministically.
     AddOneOf(Arc<Sums>),
     /// It returned this sum.
     Read(i128),
 }
 
-/// What many additions that nobody looked at can have come to, and where that must have led.
+/// The possible totals of a group of unobserved increments, and bounds on the resulting value.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Sums {
-    /// The sums that they can come to, the least first.
+    /// The possible totals, ascending.
     pub sums: Vec<i128>,
     /// The counter is not below this afterwards.
     pub low: i128,
@@ -36,7 +36,7 @@ pub struct Sums {
 pub struct Counter;
 
 impl Model for Counter {
-    // As wide as no history of 64-bit deltas can overflow.
+    // Wide enough that no history of 64-bit deltas overflows it.
     type State = i128;
     type Op = CounterOp;
 

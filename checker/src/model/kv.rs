@@ -1,8 +1,8 @@
-//! One key of a store of strings, as Porcupine's: empty at first, `put` replaces, `append` adds at the end.
+//! One key of a string store, as in Porcupine. It starts empty, `put` replaces it and `append` extends it.
 
 use super::Model;
 
-/// A call on a string with its answer.
+/// A call on a string with its response.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum KvOp {
     /// It returned this string.

@@ -1,4 +1,4 @@
-//! Several registers behind one object: a transaction reads and writes some of them at one moment.
+//! Several registers in one object. A transaction reads and writes some of them atomically.
 
 use super::Model;
 use super::register::{ABSENT, Symbol};
@@ -12,7 +12,7 @@ pub enum TxnStep {
     Write(Symbol, Symbol),
 }
 
-/// A transaction with its answers: its steps happen one after another, and nothing in between.
+/// A transaction with its results. Its steps run in order, atomically.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Txn(pub Vec<TxnStep>);
 
@@ -21,7 +21,7 @@ pub struct Txn(pub Vec<TxnStep>);
 pub struct MultiRegister;
 
 impl Model for MultiRegister {
-    /// The value of each register; those at the end that are absent are left out.
+    /// The value of each register, without trailing absent ones.
     type State = Vec<Symbol>;
     type Op = Txn;
 

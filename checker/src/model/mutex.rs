@@ -1,8 +1,7 @@
-//! A lock, free at first. Who holds it may have a *fencing token*, a name for this one holding.
+//! A lock, initially free. Each acquisition may have a *fencing token*.
 //!
-//! A token that is a number must be greater than all before it: that is what lets a resource behind the lock
-//! refuse those who held it earlier. Other tokens are names only. Where nobody gave a token, anyone may
-//! release what is held, as in Knossos' model.
+//! A numeric token must exceed all earlier ones, which lets the protected resource reject former holders. Other tokens are
+//! only identifiers. A release without a token frees the lock whoever holds it, as in Knossos' model.
 
 use super::Model;
 use super::register::Symbol;
@@ -12,20 +11,20 @@ use super::register::Symbol;
 pub struct Token {
     /// Equal tokens have equal names.
     pub name: Symbol,
-    /// Its place among the tokens, if it is a number.
+    /// Its value, if it is numeric.
     pub number: Option<i128>,
 }
 
-/// A call on a lock with its answer.
+/// A call on a lock with its response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum MutexOp {
-    /// It took the lock, and got this token, if it is known.
+    /// It acquired the lock, with this token if known.
     Acquire(Option<Token>),
-    /// It gave the lock back, showing this token, if any.
+    /// It released the lock, with this token if any.
     Release(Option<Token>),
 }
 
-/// What a lock is, and what it was.
+/// The state of a lock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct Lock {
     /// Whether it is held; under which token, if that is known.

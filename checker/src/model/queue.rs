@@ -1,18 +1,18 @@
-//! A queue, empty at first: what went in first comes out first.
+//! A FIFO queue, initially empty.
 
 use super::Model;
 use super::register::Symbol;
 
-/// A call on a queue with its answer.
+/// A call on a queue with its response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum QueueOp {
     /// It put this element at the end.
     Enqueue(Symbol),
     /// It took this element from the front.
     Dequeue(Symbol),
-    /// It took whatever was at the front; nobody knows what.
+    /// It removed the front element, if any. The result is unknown.
     DequeueAny,
-    /// It found nothing.
+    /// It found the queue empty.
     Empty,
 }
 

@@ -1,16 +1,15 @@
 //! One item: a register with reads, writes, deletes and conditional writes.
 //!
-//! Every answer that a store can give about one item is a *need* (what must have been in force) and an
-//! *effect* (what is in force afterwards):
+//! Every operation on an item has a *need* (a precondition on the current value) and an *effect* (the new value):
 //!
-//! | call and answer | need | effect |
+//! | call and response | need | effect |
 //! |---|---|---|
 //! | `read` → v | is v | none |
-//! | `write` v, nothing said of what it replaced | anything | v |
+//! | `write` v, old value not reported | anything | v |
 //! | `write` v, replaced e | is e | v |
 //! | `cas` [e, v] applied | is e | v |
-//! | `cas` [e, v] refused, met o | is o, and o ≠ e | none |
-//! | `cas` [e, v] refused, nothing said | is not e | none |
+//! | `cas` [e, v] rejected, observed o | is o, and o ≠ e | none |
+//! | `cas` [e, v] rejected, value not reported | is not e | none |
 //!
 //! A delete is a write of [`ABSENT`]. Values are interned ([`Symbol`]), so a state is one number.
 
@@ -19,7 +18,7 @@ use super::Model;
 /// An interned value of one object.
 pub type Symbol = u32;
 
-/// The symbol of a value that so many others have symbols before.
+/// The symbol of a new value, given the number of values interned before it.
 pub(crate) fn symbol(others: usize) -> Symbol {
     crate::collections::ids::number(others).get() - 1
 }
@@ -27,25 +26,25 @@ pub(crate) fn symbol(others: usize) -> Symbol {
 /// No item: JSON null, and the state before the first write.
 pub const ABSENT: Symbol = 0;
 
-/// What must be in force at the moment of an operation.
+/// An operation's precondition on the current value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Need {
-    /// Anything will do.
+    /// Any value.
     Any,
     /// Exactly this value.
     Is(Symbol),
     /// Any value but this.
     Not(Symbol),
-    /// The answer contradicts itself: it can happen in no state.
+    /// The response contradicts itself, so no state satisfies it.
     Never,
 }
 
-/// A call on a register with its answer: what it needs, and what it leaves.
+/// A call on a register with its response, as a precondition and an effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RegisterOp {
-    /// What must be in force.
+    /// The precondition.
     pub need: Need,
-    /// What is in force afterwards; none where nothing changes.
+    /// The new value; none if it is unchanged.
     pub set: Option<Symbol>,
 }
 

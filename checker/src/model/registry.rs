@@ -1,4 +1,4 @@
-//! The models of `docs/contract.md#functions-and-values`, and how to tell from a history which one it is.
+//! The models of `docs/contract.md#functions-and-values`, and how to infer the model of a history.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ pub struct Info {
     pub name: &'static str,
     /// The object and its functions, in one line.
     pub about: &'static str,
-    /// The functions in its histories, `replica-read` aside.
+    /// The functions in its histories, except `replica-read`.
     pub functions: &'static [&'static str],
     /// Whether this version has a check for it.
     pub checked: bool,
@@ -133,13 +133,13 @@ pub fn find(name: &str) -> Option<&'static Info> {
     CATALOGUE.iter().find(|model| model.name == name)
 }
 
-/// Why the model cannot be told from a history.
+/// Why the model cannot be inferred from a history.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InferError {
     /// There is no operation.
     #[error("the history has no client operations, so its model cannot be inferred; name it with --model")]
     Empty,
-    /// Reads return lists, as of no register.
+    /// The functions fit a register, but a read returned a list and no list was written.
     #[error(
         "its functions are those of a register, but a `read` returned {read}, and no list was written; if \
          the object is a set, call its writes `add`; if not, name its model with --model"
@@ -167,7 +167,7 @@ pub enum InferError {
     },
 }
 
-/// The model of a history, told from its functions (and, for transactions, from what they consist of).
+/// Infers the model of a history from its functions and, for transactions, their steps.
 ///
 /// # Errors
 ///
@@ -191,21 +191,21 @@ pub fn infer_model(events: &[Event]) -> Result<&'static str, InferError> {
         transactional(calls())
     } else {
         let fits = |known: &[&str]| functions.iter().all(|f| known.contains(f));
-        // Who means a cart, which has the functions of a set, says so.
+        // A cart has the functions of a set, so it must be named explicitly.
         let told = CATALOGUE.iter().filter(|model| model.name != "cart" && fits(model.functions));
         told.map(|model| model.name).collect()
     };
     for (model, mark) in [("stream", POLL), ("global-table", "final-read"), ("restore", "restore")] {
         fitting.retain(|&name| name != model || functions.contains(mark));
     }
-    // Where a register will do, a cas-register says the same.
+    // If both fit, prefer the register: a cas-register gives the same result.
     if fitting.starts_with(&["register", "cas-register"]) && functions.contains("write") {
         fitting.truncate(1);
     }
-    // Who puts in and takes out has a queue with an order, unless it is drained.
+    // A queue is taken to be FIFO unless the history drains it.
     let other_queue = if functions.contains("drain") { "queue" } else { "unordered-queue" };
     fitting.retain(|&name| name != other_queue);
-    // Sums are no lists of elements, and who adds the same number again means a sum.
+    // A counter's reads return numbers and a set's return lists. Failing that, adding a number twice suggests a counter.
     if fitting.starts_with(&["counter", "set"]) {
         let is_read = |event: &&Event| event.kind == EventType::Ok && event.f == "read";
         let mut sums = events.iter().filter(is_read).map(|event| &*event.value);
@@ -220,7 +220,7 @@ pub fn infer_model(events: &[Event]) -> Result<&'static str, InferError> {
             _ => {}
         }
     }
-    // Reads alone: only a bank's are objects.
+    // With only reads, the shape of the result decides.
     if functions.iter().eq(["read"].iter()) && !calls().all(is_txn) {
         let is_read = |event: &&Event| event.kind == EventType::Ok && event.process != Process::Nemesis;
         let mut read = events.iter().filter(is_read).map(|event| &*event.value);
@@ -243,7 +243,7 @@ pub fn infer_model(events: &[Event]) -> Result<&'static str, InferError> {
     }
 }
 
-/// The first list that a read returned, where nobody wrote one.
+/// The first list that a read returned, if no operation wrote a list.
 fn unwritten_list(events: &[Event]) -> Option<&Value> {
     let of_clients = || events.iter().filter(|event| event.process != Process::Nemesis);
     let is_written = |event: &Event| match event.f.as_str() {
@@ -260,7 +260,7 @@ fn quoted<'n>(names: impl Iterator<Item = &'n str>) -> String {
     names.map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
 }
 
-/// Appends tell list-append, writes tell rw-register; reads alone have to do for registers.
+/// Appends mean list-append. Writes, or only reads, mean rw-register.
 fn transactional<'e>(calls: impl Iterator<Item = &'e Event>) -> Vec<&'static str> {
     let mut steps = BTreeSet::new();
     for event in calls {

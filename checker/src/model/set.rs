@@ -1,6 +1,6 @@
-//! A set, empty at first: elements are added and removed, and read all together.
+//! A set, initially empty. Elements are added and removed individually, and a read returns all of them.
 //!
-//! Elements are numbered ([`Symbol`]), and a set is a string of bits: a read compares words.
+//! Elements are interned ([`Symbol`]) and a set is a bitset, so a read compares machine words.
 
 use super::Model;
 use super::register::Symbol;
@@ -16,7 +16,7 @@ impl Elements {
         self.0.get(element as usize / 64).is_some_and(|word| word >> (element % 64) & 1 == 1)
     }
 
-    /// Puts the element in. Says whether it was new.
+    /// Inserts the element and returns whether it was new.
     pub fn insert(&mut self, element: Symbol) -> bool {
         let (word, bit) = (element as usize / 64, 1 << (element % 64));
         if self.0.len() <= word {
@@ -38,13 +38,13 @@ impl Elements {
         }
     }
 
-    /// The bytes behind it.
+    /// Its heap size in bytes.
     #[must_use]
     pub fn bytes_owned(&self) -> usize {
         self.0.capacity() * size_of::<u64>()
     }
 
-    /// Whether both sets are the same, but for what is in any of `others`.
+    /// Whether the two sets are equal, ignoring the elements of `others`.
     #[must_use]
     pub fn is_but_for(&self, others: &[&Self], set: &Self) -> bool {
         let word = |elements: &Self, at: usize| elements.0.get(at).copied().unwrap_or(0);
@@ -64,24 +64,24 @@ impl Elements {
     }
 }
 
-/// A call on a set with its answer.
+/// A call on a set with its response.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum SetOp {
     /// It put this element in, whether it was there or not.
     Add(Symbol),
-    /// It put one more element in that is like this one in all that anybody saw. Only where a check has
-    /// found such: the model by itself takes it for the element.
+    /// It added one of a group of elements that no observation distinguishes, represented by this one. Only a check that
+    /// found such groups uses it; this model treats it as `Add`.
     AddLike(Symbol),
     /// It took this element out, whether it was there or not.
     Remove(Symbol),
     /// It returned elements.
     Read {
-        /// These.
+        /// The returned elements.
         shown: Elements,
-        /// Of these it is not known whether it did.
+        /// Elements for which it is unknown whether they were returned.
         open: Elements,
     },
-    /// It returned what no set is: an element twice.
+    /// It returned an element twice, which no state allows.
     Never,
 }
 

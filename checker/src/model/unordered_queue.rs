@@ -1,4 +1,4 @@
-//! A queue without an order, empty at first: whatever is in it may come out next.
+//! An unordered queue, initially empty. A dequeue may return any element.
 //!
 //! It is a multiset: an element that was put in twice can be taken twice.
 
@@ -7,19 +7,19 @@ use std::sync::Arc;
 use super::Model;
 use super::register::Symbol;
 
-/// A call on an unordered queue with its answer.
+/// A call on an unordered queue with its response.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum UnorderedQueueOp {
     /// It put this element in.
     Enqueue(Symbol),
-    /// It took elements, one after the other: a dequeue takes one, a drain all that there are.
+    /// It removed elements in turn: one for a dequeue, all for a drain.
     Take {
-        /// These.
+        /// The removed elements.
         taken: Arc<[Symbol]>,
-        /// Whether it found nothing in the end.
+        /// Whether it finally found the queue empty.
         emptied: bool,
     },
-    /// It took what was there, if anything; nobody knows what.
+    /// It removed elements, if there were any. The result is unknown.
     TakeAny {
         /// Whether it may have taken several elements.
         several: bool,
@@ -33,13 +33,13 @@ impl UnorderedQueueOp {
         Self::Take { taken: [element].into(), emptied: false }
     }
 
-    /// It found nothing.
+    /// It found the queue empty.
     #[must_use]
     pub fn empty() -> Self {
         Self::Take { taken: [].into(), emptied: true }
     }
 
-    /// The dequeues that it consists of: nobody promises that nothing comes between them.
+    /// Splits it into single dequeues, since a drain need not be atomic.
     #[must_use]
     pub fn dequeues(&self) -> Vec<Self> {
         match self {
@@ -57,7 +57,7 @@ impl UnorderedQueueOp {
 pub struct UnorderedQueue;
 
 impl Model for UnorderedQueue {
-    /// The elements, in order of their numbers.
+    /// The elements, sorted.
     type State = Vec<Symbol>;
     type Op = UnorderedQueueOp;
 
@@ -104,7 +104,7 @@ impl Model for UnorderedQueue {
     }
 }
 
-/// What may be left when one element is taken; nothing where there is none.
+/// The distinct states after removing one element. Empty if the queue is.
 fn one_less(state: &[Symbol]) -> Vec<Vec<Symbol>> {
     let is_first = |&at: &usize| at == 0 || state[at - 1] != state[at];
     (0..state.len()).filter(is_first).map(|at| [&state[..at], &state[at + 1..]].concat()).collect()

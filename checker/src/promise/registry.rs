@@ -1,9 +1,9 @@
-//! How the histories of each model are judged: one entry a model.
+//! The checks of each model, one entry per model.
 //!
-//! To add a model: its specification and its entry in [`crate::model`] (the docs of [`Modelled`] have a whole example), how a
-//! history speaks of it (`linearizability/modelled/`), and an entry here. Tests then ask for where its values come from
-//! (`provenance/semantics.rs`, and `initial.rs` for what was there before). Its violations are unconfirmed until the evidence has
-//! a reading of its own (`evidence/certificate/reading/`, `evidence/provenance.rs`).
+//! To add a model, write its specification and entry in [`crate::model`] (the docs of [`Modelled`] have a full example),
+//! its mapping from history events (`linearizability/modelled/`), and an entry here. Tests then require its provenance
+//! rules (`provenance/semantics.rs`) and initial values (`initial.rs`). Its violations stay unconfirmed until the verifier
+//! has its own semantics for it (`evidence/certificate/semantics/`, `evidence/provenance.rs`).
 
 use super::EVENTUAL;
 use crate::dynamodb::global_table::GlobalTable;
@@ -25,27 +25,26 @@ use crate::model::unordered_queue::UnorderedQueue;
 use crate::transactions::{self, Isolation, LEVELS, Objects};
 use crate::verdict::Check;
 
-/// How a model is judged.
-pub(super) struct Judged {
-    /// Its name.
+/// The promises and checks of one model.
+pub(super) struct ModelChecks {
     pub(super) model: &'static str,
-    /// What it can be held to.
+    /// The promises that it can be checked against.
     pub(super) promises: &'static [&'static str],
-    /// What it is held to when nobody says.
+    /// The promise used if none is given.
     pub(super) default: &'static str,
-    /// The checks of its own: for what is none of [`EVENTUAL`], and of transactions and counters for everything.
+    /// Its checks for a promise. Used for the [`EVENTUAL`] promises only by transactions and counters.
     pub(super) checks: fn(&str) -> Vec<Box<dyn Check>>,
-    /// Whether a history is one of this model.
+    /// Validates that a history fits this model.
     pub(super) validate: fn(&History<'_>) -> Result<(), HistoryError>,
 }
 
-impl Judged {
+impl ModelChecks {
     /// Whether its operations concern several objects at once.
     pub(super) fn is_transactional(&self) -> bool {
         self.promises == ISOLATION
     }
 
-    /// A model that nothing is known of but its name.
+    /// An entry without checks or validation.
     const fn new(model: &'static str, promises: &'static [&'static str], default: &'static str) -> Self {
         Self { model, promises, default, checks: |_| Vec::new(), validate: |_| Ok(()) }
     }
@@ -54,7 +53,7 @@ impl Judged {
 const LINEARIZABLE: &[&str] = &["linearizable"];
 const REGISTER: &[&str] = &["linearizable", "dynamodb-region", "eventual", "sessions", "causal"];
 
-/// What transactions can be held to: every level of isolation, weaker ones first.
+/// The promises for transactions: every isolation level, weakest first.
 const ISOLATION: &[&str] = &{
     let mut names = [""; LEVELS.len()];
     let mut at = 0;
@@ -66,65 +65,70 @@ const ISOLATION: &[&str] = &{
 };
 
 /// Every model, in the order of the catalogue.
-pub(super) const MODELS: &[Judged] = &[
-    Judged {
+pub(super) const MODELS: &[ModelChecks] = &[
+    ModelChecks {
         checks: |_| one(Linearizable::register()),
         validate: |history| Linearizable::register().validate(history),
-        ..Judged::new("register", REGISTER, "linearizable")
+        ..ModelChecks::new("register", REGISTER, "linearizable")
     },
-    Judged {
+    ModelChecks {
         checks: |_| one(Linearizable::cas_register()),
         validate: |history| Linearizable::cas_register().validate(history),
-        ..Judged::new("cas-register", REGISTER, "linearizable")
+        ..ModelChecks::new("cas-register", REGISTER, "linearizable")
     },
     modelled::<MultiRegister>("multi-register", LINEARIZABLE),
-    Judged {
+    ModelChecks {
         checks: counter,
         ..modelled::<Counter>("counter", &["linearizable", "dynamodb-region", "bounded", "eventual"])
     },
     modelled::<Set>("set", &["linearizable", "eventual", "sessions", "causal"]),
-    Judged::new("cart", EVENTUAL, "eventual"),
+    ModelChecks::new("cart", EVENTUAL, "eventual"),
     modelled::<DrainedQueue>("queue", LINEARIZABLE),
     modelled::<UnorderedQueue>("unordered-queue", LINEARIZABLE),
     modelled::<Kv>("kv", LINEARIZABLE),
-    Judged {
+    ModelChecks {
         checks: bank,
         validate: validate_bank,
-        ..Judged::new("bank", &["conservation", "dynamodb-region"], "dynamodb-region")
+        ..ModelChecks::new("bank", &["conservation", "dynamodb-region"], "dynamodb-region")
     },
     modelled::<TryLock>("mutex", &["linearizable", "dynamodb-region"]),
-    Judged {
+    ModelChecks {
         checks: |level| isolation(Objects::Lists, level),
         validate: |history| Isolation::validate(Objects::Lists, history),
-        ..Judged::new("list-append", ISOLATION, "dynamodb-region")
+        ..ModelChecks::new("list-append", ISOLATION, "dynamodb-region")
     },
-    Judged {
+    ModelChecks {
         checks: |level| isolation(Objects::Registers, level),
         validate: |history| Isolation::validate(Objects::Registers, history),
-        ..Judged::new("rw-register", ISOLATION, "dynamodb-region")
+        ..ModelChecks::new("rw-register", ISOLATION, "dynamodb-region")
     },
-    Judged { checks: |_| one(Stream), ..Judged::new("stream", &["dynamodb-region"], "dynamodb-region") },
-    Judged {
+    ModelChecks {
+        checks: |_| one(Stream),
+        ..ModelChecks::new("stream", &["dynamodb-region"], "dynamodb-region")
+    },
+    ModelChecks {
         checks: |_| one(GlobalTable),
-        ..Judged::new("global-table", &["dynamodb-global"], "dynamodb-global")
+        ..ModelChecks::new("global-table", &["dynamodb-global"], "dynamodb-global")
     },
-    Judged { checks: |_| one(Restores), ..Judged::new("restore", &["dynamodb-region"], "dynamodb-region") },
+    ModelChecks {
+        checks: |_| one(Restores),
+        ..ModelChecks::new("restore", &["dynamodb-region"], "dynamodb-region")
+    },
 ];
 
-/// A model whose objects are held against its specification.
+/// The entry of a model whose objects are checked against its sequential specification.
 const fn modelled<V: Vocabulary + Default + 'static>(
     model: &'static str,
     promises: &'static [&'static str],
-) -> Judged {
-    Judged {
+) -> ModelChecks {
+    ModelChecks {
         checks: |_| one(Modelled::new(V::default())),
         validate: |history| Modelled::new(V::default()).validate(history),
-        ..Judged::new(model, promises, "linearizable")
+        ..ModelChecks::new(model, promises, "linearizable")
     }
 }
 
-/// The entry of this model.
-pub(super) fn find(model: &str) -> Option<&'static Judged> {
+pub(super) fn find(model: &str) -> Option<&'static ModelChecks> {
     MODELS.iter().find(|judged| judged.model == model)
 }
 
@@ -145,7 +149,7 @@ fn isolation(objects: Objects, level: &str) -> Vec<Box<dyn Check>> {
     transactions::find(level).map_or_else(Vec::new, |level| one(Isolation::new(objects, level)))
 }
 
-/// In a region, strong reads also see every transfer that had ended.
+/// Under `dynamodb-region`, strong reads must also include every completed transfer.
 fn bank(promise: &str) -> Vec<Box<dyn Check>> {
     let mut checks = one(Bank::from_history());
     if promise == "dynamodb-region" {

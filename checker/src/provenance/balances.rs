@@ -1,11 +1,11 @@
-//! What an account can hold.
+//! Checks that each account balance is possible.
 //!
-//! Transfers neither make nor lose money, and are conditional, so that no account goes below zero: no account ever
-//! holds more than all of them together. How much that is, the first balances say, or the first transactional read of
-//! whole balances, which is then part of the proof. Where the first balances are known, an account holds these and what
-//! the transfers can have brought and taken that were invoked before the answer came ([`Sums`]).
+//! Transfers conserve money and never overdraw, so no account exceeds the total. The total comes from the initial balances,
+//! or else from the first snapshot read, which is then part of the proof. If the initial balances are known, a balance must
+//! also be reachable by the transfers invoked before the response ([`Sums`]): from 10, with one incoming transfer of 5, only
+//! 10 and 15 are.
 //!
-//! That holds of every read, however weak. Whether a read adds up is for [`crate::invariants::bank`] to say.
+//! This holds for every read, however weak. [`crate::invariants::bank`] checks whether a read has the right total.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashMap};
@@ -86,7 +86,7 @@ pub(super) fn examine(operations: &[Operation<'_>], initial: Option<&Balances>) 
     findings.report()
 }
 
-/// If the transfers invoked before `end` cannot lead from the first balance to this one: its name, and their range.
+/// The anomaly name and the possible range, if the transfers invoked before `end` cannot lead from `first` to `balance`.
 fn unreachable(
     first: i128,
     moved: Option<&(Sums, Sums)>,
@@ -109,7 +109,7 @@ fn unreachable(
     Some((name, (low + first, high + first)))
 }
 
-/// What transfers moved into each account and out of it: those that did not certainly fail, and those that did.
+/// Each account's credits and debits: those that did not definitely fail, and those that did.
 fn transfers(operations: &[Operation<'_>]) -> HashMap<String, (Sums, Sums)> {
     let mut moved: HashMap<String, (Sums, Sums)> = HashMap::new();
     for Transfer { operation, from, to, amount, .. } in operations.iter().filter_map(Transfer::attempted) {

@@ -5,7 +5,7 @@
 //! what to exclude so that the rest can be checked. The checks of linearizability and of provenance share these scans, so
 //! one defect has one name in both.
 //!
-//! Operations are cited by their places in the slice that was scanned.
+//! Operations are cited by their positions in the slice that was scanned.
 
 pub(crate) mod counter;
 mod missed_writes;
@@ -29,7 +29,7 @@ pub(crate) struct Cause<'h> {
     pub(crate) name: &'static str,
     pub(crate) also_fits: Vec<&'static str>,
     pub(crate) facts: Facts,
-    /// The operation at fault. Where no write is, the first wrong response.
+    /// The operation at fault, or the first wrong response if no write is at fault.
     pub(crate) culprit: usize,
     /// The wrong responses. The facts are about the first.
     pub(crate) responses: Vec<usize>,
@@ -40,18 +40,18 @@ pub(crate) struct Cause<'h> {
     pub(crate) hides_rest: bool,
 }
 
-/// What is no longer believed once a cause is known.
+/// What later checks must ignore once a cause is known.
 #[derive(Debug, Clone)]
 pub(crate) enum Exclusion<'h> {
     /// The operation is weakened.
     Whole(usize),
     /// What the response says about one element or register.
     Part(usize, &'h Value),
-    /// That the operation failed. It is indeterminate instead.
+    /// The operation's failure. It becomes indeterminate.
     Failure(usize),
-    /// That the response repeats elements, all of which are excluded. It gets this completion.
+    /// The duplicates in a response, all of which are excluded. The operation gets this completion.
     Repetitions(usize, Box<Event>),
-    /// That the operation was applied only once.
+    /// The assumption that the operation was applied only once.
     Once(usize),
 }
 

@@ -14,10 +14,10 @@ use crate::provenance::causes::{Cause, Causes, Exclusion};
 use crate::verdict;
 use crate::verdict::collector::Findings;
 
-/// A value that an answer shows.
+/// A value that a response observed.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Shown<'h> {
-    /// The place of the operation.
+    /// The position of the operation.
     pub(super) place: Place,
     pub(super) facet: Facet,
     /// The part of the object, where it has parts.
@@ -25,8 +25,7 @@ pub(super) struct Shown<'h> {
     pub(super) value: &'h Value,
 }
 
-/// What a value is called that nothing explains: whether it would have been explained by operations that certainly
-/// failed, or by such as were invoked later.
+/// The anomaly name for an unexplained value, given whether a failed write or a later write would explain it.
 pub(super) fn name(attempted: bool, later: bool) -> &'static str {
     match (attempted, later) {
         (true, _) => anomaly::ABORTED_READ,
@@ -35,12 +34,12 @@ pub(super) fn name(attempted: bool, later: bool) -> &'static str {
     }
 }
 
-/// The report of the check in the making.
+/// Accumulates the check's report.
 pub(super) struct Report<'o, 'h> {
     pub(super) operations: &'o [Operation<'h>],
     kind: ObjectKind,
     causes: Causes<'h>,
-    /// The first operation that showed each value that nobody wrote.
+    /// The first operation that returned each phantom value.
     phantoms: FxHashMap<(Option<&'h Key>, Option<&'h Value>, &'h Value), usize>,
     findings: Findings,
     judged: u64,
@@ -52,7 +51,7 @@ impl<'o, 'h> Report<'o, 'h> {
         Self { operations, kind, causes, phantoms, findings: Findings::new(), judged: 0 }
     }
 
-    /// One value, or list, more that an answer shows.
+    /// Counts one checked value or list.
     pub(super) fn count(&mut self) {
         self.judged += 1;
     }
@@ -86,7 +85,7 @@ impl<'o, 'h> Report<'o, 'h> {
             .undecided(format!("event {index}: a `{f}` here must return a list of elements, not {found}"));
     }
 
-    /// A value that only a `failed` write had, or a `later` one, or none.
+    /// Reports a value that only a `failed` write wrote, or a `later` one, or none.
     pub(super) fn unwritten(&mut self, shown: Shown<'h>, failed: Option<Place>, later: Option<Place>) {
         let (place, operation) = (shown.place.index(), &self.operations[shown.place.index()]);
         let role = match (shown.facet, self.kind) {
@@ -132,7 +131,7 @@ impl<'o, 'h> Report<'o, 'h> {
         self.add(Cause { exclusions: vec![Exclusion::Whole(place)], hides_rest: place != first, ..cause });
     }
 
-    /// A string that needs these writes, which all failed or all came too late. The last one is new in it.
+    /// Reports a string that needs these writes, which all failed or all came too late. The last one is the culprit.
     pub(super) fn string_of(&mut self, place: usize, writes: Vec<usize>) {
         let Some(&last) = writes.last() else { return };
         let has_failed = self.operations[last].outcome() == Outcome::Fail;
@@ -158,7 +157,7 @@ impl<'o, 'h> Report<'o, 'h> {
         });
     }
 
-    /// A value beside a version that is not its own.
+    /// Reports a value that was returned with the wrong version.
     pub(super) fn wrong_version(&mut self, Wrong { claim, against }: Wrong<'h>) {
         let versioned = |place: Place| {
             let read = &self.operations[place.index()];

@@ -1,4 +1,4 @@
-//! What each model's operations bring into an object, and what their answers show of it.
+//! The values that each model's operations write (*bring*), and those that their responses observe (*show*).
 //!
 //! | model | brings | shows |
 //! |---|---|---|
@@ -6,23 +6,23 @@
 //! | `set`, `cart` | `add` e: e | each element of `read`, `replica-read` and `observed` |
 //! | `queue`, `unordered-queue` | `enqueue` e: e | `dequeue`; each element of `drain` and `replica-read` |
 //! | `multi-register` | `txn`: what its `w` steps write | what its `r` steps found |
-//! | `mutex` | `acquire`: its token, unknown where it was not answered | the token under which a `release` found the lock held |
+//! | `mutex` | `acquire`: its token, unknown if it is indeterminate | the token under which a `release` found the lock held |
 //!
-//! Only what was answered shows anything; what a failed condition met was shown too. Null is absence, which
-//! needs no writer; as an element it is one like any other.
+//! Only responses observe values, including those of failed conditions. Null means absence and needs no writer, except as an
+//! element of a list, where it is an ordinary value.
 
 use serde_json::Value;
 
 use crate::history::{Operation, Outcome, REPLICA_READ};
 
-/// The sorts of objects, as far as it matters where their values come from.
+/// The kinds of objects that provenance distinguishes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ObjectKind {
-    /// One value at a time, perhaps with versions beside it.
+    /// One value at a time, optionally with versions.
     Register,
-    /// Elements.
+    /// A set or a cart.
     Elements,
-    /// Elements that come and go.
+    /// A queue, ordered or not.
     Queue,
     /// Several registers behind one object.
     Registers,
@@ -32,12 +32,12 @@ pub(super) enum ObjectKind {
     Counter,
     /// A string that grows.
     Text,
-    /// Sums that transfers leave.
+    /// Account balances.
     Bank,
 }
 
 impl ObjectKind {
-    /// The sort of a model's objects.
+    /// The kind of a model's objects.
     pub(super) fn of(model: &str) -> Option<Self> {
         Some(match model {
             "register" | "cas-register" => Self::Register,
@@ -53,23 +53,23 @@ impl ObjectKind {
     }
 }
 
-/// What part of an answer shows a value.
+/// The part of a response that observes a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Facet {
     /// The result.
     Read,
-    /// What was in force before.
+    /// The old image.
     Image,
-    /// What the condition was held against, and held.
+    /// The value that a successful condition required.
     Condition,
 }
 
-/// A value that an operation brings or shows: of which part of the object (none where it has none), and which.
-pub(super) type Said<'h> = (Option<&'h Value>, &'h Value);
+/// The part of the object (none if it has no parts), and a value written to it or observed in it.
+pub(super) type PartValue<'h> = (Option<&'h Value>, &'h Value);
 
-/// What an operation brings, or would have brought had it not failed. A lock's token is not known before the answer:
-/// null stands for one that nobody told.
-pub(super) fn brought<'h>(kind: ObjectKind, operation: &Operation<'h>, mut each: impl FnMut(Said<'h>)) {
+/// Visits the values that an operation writes, or would have written had it not failed. Null stands for the unknown token of
+/// an acquire that is indeterminate or returned none. A failed acquire writes nothing.
+pub(super) fn brought<'h>(kind: ObjectKind, operation: &Operation<'h>, mut each: impl FnMut(PartValue<'h>)) {
     match (kind, operation.f()) {
         (ObjectKind::Register, _) => {
             let written = written(operation).filter(|value| !value.is_null());
@@ -89,9 +89,13 @@ pub(super) fn brought<'h>(kind: ObjectKind, operation: &Operation<'h>, mut each:
     }
 }
 
-/// What an operation's answer shows, but for what [`listed`] has. Whether there was anything is said only of
-/// registers, since absence may carry a version too.
-pub(super) fn shown<'h>(kind: ObjectKind, operation: &Operation<'h>, mut each: impl FnMut(Facet, Said<'h>)) {
+/// Visits the values that a response observes, except those in [`listed`]. Absence is reported only for register reads,
+/// where it may carry a version.
+pub(super) fn shown<'h>(
+    kind: ObjectKind,
+    operation: &Operation<'h>,
+    mut each: impl FnMut(Facet, PartValue<'h>),
+) {
     let outcome = operation.outcome();
     if outcome == Outcome::Info {
         return;
@@ -126,8 +130,7 @@ pub(super) fn shown<'h>(kind: ObjectKind, operation: &Operation<'h>, mut each: i
     }
 }
 
-/// The list that a read returned, every element of which it shows; null is an empty one. The value itself where it
-/// should be a list and is none.
+/// The list that a read returned; null is an empty list. The error holds a result that should be a list and is not.
 pub(super) fn listed<'h>(
     kind: ObjectKind,
     operation: &Operation<'h>,
@@ -154,7 +157,7 @@ pub(super) fn written<'h>(operation: &Operation<'h>) -> Option<&'h Value> {
     }
 }
 
-/// The steps of a transaction: `r` or `w`, the register, the value. What is none is passed over.
+/// The steps of a transaction: `r` or `w`, the register, the value. Malformed steps are skipped.
 fn steps(value: &Value) -> impl Iterator<Item = (&str, &Value, &Value)> {
     value.as_array().into_iter().flatten().filter_map(parts)
 }

@@ -1,9 +1,7 @@
-//! Who may have brought a value: what of that can be looked up at once.
+//! An index from each value to its first write.
 //!
-//! A table of a million values costs what it takes to fetch it from memory, piece by piece. But most histories number
-//! their values: then each number is brought into one object only, and the next operations bring the next numbers. So
-//! a number is first looked for in a list, at the place that is the number itself, where its neighbours are at hand;
-//! only what is not found there is hashed.
+//! A hash table of a million values is dominated by cache misses. Most histories write consecutive integers, each to one
+//! object only. So an integer is first looked up in a vector that it indexes, and only other values are hashed.
 
 use std::collections::HashMap;
 
@@ -18,7 +16,7 @@ ids! {
     pub(super) ObjectId;
 }
 
-/// A value in an object, small enough to be copied. Whole numbers, which nearly all values are, are kept themselves.
+/// A value in an object, cheap to copy. Non-negative integers, which nearly all values are, are stored inline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Item<'h> {
     Number(ObjectId, u64),
@@ -40,25 +38,25 @@ impl<'h> Item<'h> {
     }
 }
 
-/// The first operations that bring each value, by their places.
+/// The position of the first operation that writes each value.
 #[derive(Debug)]
 pub(super) struct Sources<'h> {
-    /// Of each small number, the first object that it was brought into, and who did that.
+    /// For each small integer, the first object that it was written to, and the write.
     numbers: Vec<Option<(ObjectId, Place)>>,
-    /// Everything else that was brought by operations that did not certainly fail.
+    /// All other values of writes that did not definitely fail.
     others: FxHashMap<Item<'h>, Place>,
-    /// What those would have brought that did.
+    /// The values of writes that definitely failed.
     failed: FxHashMap<Item<'h>, Place>,
 }
 
 impl<'h> Sources<'h> {
-    /// The sources of the values of so many operations.
+    /// An empty index, sized for this many operations.
     pub(super) fn new(operations: usize) -> Self {
         let numbers = vec![None; operations];
         Self { numbers, others: HashMap::default(), failed: HashMap::default() }
     }
 
-    /// Takes in an operation that brings a value. They come in the order of their invocations.
+    /// Records a write. Writes must be added in invocation order.
     pub(super) fn add(&mut self, item: Item<'h>, place: Place, has_failed: bool) {
         if has_failed {
             self.failed.entry(item).or_insert(place);
@@ -73,7 +71,7 @@ impl<'h> Sources<'h> {
         self.others.entry(item).or_insert(place);
     }
 
-    /// The first operation that brings a value, and did not certainly fail.
+    /// The first write of a value that did not definitely fail.
     pub(super) fn of(&self, item: Item<'h>) -> Option<Place> {
         if let Item::Number(object, number) = item
             && let Some(first) = slot(number).and_then(|slot| self.numbers.get(slot))
@@ -87,13 +85,13 @@ impl<'h> Sources<'h> {
         self.others.get(&item).copied()
     }
 
-    /// The first operation that would have brought a value, and certainly failed.
+    /// The first write of a value that definitely failed.
     pub(super) fn failed(&self, item: Item<'h>) -> Option<Place> {
         self.failed.get(&item).copied()
     }
 }
 
-/// Where a number is looked for first: at the place that it is itself.
+/// An integer's index in `numbers`.
 fn slot(number: u64) -> Option<usize> {
     usize::try_from(number).ok()
 }

@@ -1,8 +1,7 @@
-//! Values that are as somebody wrote them: registers, elements, tokens.
+//! Provenance of values that are read exactly as written: registers, elements and tokens.
 //!
-//! To fetch the events of a large history from memory takes longer than anything that is done with them here. So they
-//! are gone through once, and what matters of them is noted in short. When all is known that was brought, what the
-//! answers show is looked up.
+//! In a large history, fetching the events from memory costs more than processing them. So one pass records the writes and
+//! the observations compactly, and the remaining observations are looked up afterwards.
 
 use std::collections::HashMap;
 
@@ -11,25 +10,24 @@ use serde_json::Value;
 
 use super::answered;
 use super::report::{Report, Shown};
-use super::semantics::{Facet, ObjectKind, Said, brought, listed, shown};
+use super::semantics::{Facet, ObjectKind, PartValue, brought, listed, shown};
 use super::sources::{Item, ObjectId, Sources};
 use super::versions::Versions;
 use crate::collections::ids::{Id, IdVec, numbered};
 use crate::history::{KeyId, Moment, Objects, Operation, Outcome, Place};
 
-/// What an answer shows.
+/// An observation that remains to be checked.
 #[derive(Clone, Copy)]
 enum Claim<'h> {
     Value(Item<'h>, Shown<'h>),
-    /// All elements of a list, of this object, by the operation at this place.
+    /// All elements of a list, with its object and the position of the read.
     List(KeyId, Place, &'h [Value]),
 }
 
-/// Of so many operations the answers and keys are read at once, before anything else is done with them: then the processor
-/// fetches many at a time from memory, and need not wait for each.
+/// Responses and keys are loaded in batches of this size, so that the CPU can overlap the cache misses.
 const BLOCK: usize = 64;
 
-/// Judges all that the answers show.
+/// Checks every observed value.
 pub(super) fn judge(kind: ObjectKind, report: &mut Report<'_, '_>) {
     let operations = report.operations;
     let mut notes = Notes::new(kind, operations.len());
@@ -66,12 +64,12 @@ pub(super) fn judge(kind: ObjectKind, report: &mut Report<'_, '_>) {
     }
 }
 
-/// The object that a whole key is. Where keys have parts, these are the objects, and no key is one.
+/// The object id of a whole key. If keys have parts, only the parts are objects.
 fn whole(key: KeyId) -> ObjectId {
     ObjectId::new(key.index())
 }
 
-/// What matters of the operations.
+/// The writes and observations collected in the first pass.
 struct Notes<'h> {
     kind: ObjectKind,
     sources: Sources<'h>,
@@ -87,10 +85,10 @@ impl<'h> Notes<'h> {
         Self { kind, sources, parts: HashMap::default(), claims, versions: Versions::new(operations) }
     }
 
-    /// Takes in the next operation, of the object with this number.
+    /// Records the next operation.
     fn take(&mut self, report: &mut Report<'_, 'h>, key: KeyId, operation: &Operation<'h>, place: Place) {
         let Self { kind, sources, parts, claims, versions } = self;
-        let mut item = |(part, value): Said<'h>| {
+        let mut item = |(part, value): PartValue<'h>| {
             let next = ObjectId::new(parts.len());
             let object = part.map_or(whole(key), |part| *parts.entry((key, part)).or_insert(next));
             Item::new(object, value)
@@ -115,15 +113,15 @@ impl<'h> Notes<'h> {
         }
     }
 
-    /// Looks at a value that an answer shows, and tells whether somebody can have brought it.
+    /// Checks one observed value, and returns whether a write explains it.
     fn look(&mut self, report: &mut Report<'_, 'h>, item: Item<'h>, shown: Shown<'h>) -> bool {
         let operations = report.operations;
         let end = || answered(&operations[shown.place.index()]);
-        // Who came before the reader came before the answer: then there is no need to look where either was.
+        // A write invoked before the read precedes the response, so its moment need not be loaded.
         let in_time =
             |source: Place| source < shown.place || Moment::of(operations[source.index()].call) < end();
         let source = self.sources.of(item);
-        // A register's absence was there from the start, and a token that nobody told may be any.
+        // A register is initially absent, and an unknown token may be any token.
         let is_explained = source.is_some_and(in_time)
             || match self.kind {
                 ObjectKind::Register => item.is_null(),
@@ -141,7 +139,7 @@ impl<'h> Notes<'h> {
         is_explained
     }
 
-    /// Looks at the elements of a list. Those with which a list began that was explained before need not be looked at.
+    /// Checks the elements of a list, skipping the prefix that it shares with the last explained list.
     fn look_at_all(
         &mut self,
         report: &mut Report<'_, 'h>,
@@ -169,7 +167,7 @@ impl<'h> Notes<'h> {
     }
 }
 
-/// A list that was seen before, all elements of which were explained, and when its answer came.
+/// The last list whose elements were all explained, and the moment of its response.
 #[derive(Default)]
 struct List<'h> {
     items: Vec<Item<'h>>,

@@ -1,23 +1,23 @@
-//! Does the version beside a value belong to a write of it?
+//! Checks that the version returned with a value belongs to a write of that value.
 //!
-//! An answer shows marks of versions: dots (`n1/3:5|n2/1:2`, one for each sibling), a version number, or, where it has
-//! neither, the store's timestamp. An acknowledged write that carries a single mark made the version of that name; of
-//! every other write the version is not known. So a value is right beside marks if, of the writes that may have
-//! brought it,
+//! A response carries version ids (*marks*): dots (`n1/3:5|n2/1:2`, one per sibling), a version number, or else the store's
+//! timestamp. An acknowledged write with a single mark created that version; any other write's version is unknown. A value
+//! fits its marks if, among the writes that may have written it,
 //!
-//! - one made a version that is among them, or
-//! - the version of one is not known, and one of the marks is not that of any acknowledged write.
+//! - one created one of these versions, or
+//! - one has an unknown version, and one of the marks belongs to no acknowledged write.
 //!
-//! Absence is wrong only if every mark beside it is that of an acknowledged write of a value: a tombstone's version is
-//! right, and so is one of which nothing is known.
+//! Example: the only writes are a, acknowledged as version 1, and b, as version 2. A read of a with version 2 is wrong.
 //!
-//! *Once it is seen.* A version has one value and a write one version. So where a mark of no acknowledged write stands
-//! alone beside a value, the first answer that shows it says which: another value beside it alone is wrong, and so is
-//! the same value, if only one write brings it, without the mark.
+//! Absence is wrong only if every mark belongs to an acknowledged write of a value. Tombstones and unknown versions are
+//! valid.
 //!
-//! *What is sound.* Names of dots are never used twice. Version numbers may begin anew once an item was deleted: then a
-//! number says nothing of another write's. Two writes may have one timestamp: it says nothing of another write's either.
-//! What a server calls a version and is none of these says nothing.
+//! A version has one value, and a write has one version. So the first response that returns a value with a single mark of no
+//! acknowledged write binds the two. Another value with only that mark is then wrong, and so is the same value without the
+//! mark, if it has only one write.
+//!
+//! *Soundness.* Dots are never reused. Version numbers may restart after a delete, and two writes may share a timestamp, so
+//! in these cases a mark implies nothing about other writes. Versions in any other format are ignored.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use smol_str::SmolStr;
@@ -27,18 +27,18 @@ use super::sources::{Item, ObjectId};
 use crate::collections::ids::{Id, IdVec};
 use crate::history::{EventType, Moment, Name, Operation, Outcome, Place, Timestamp, Version};
 
-/// The name of a version.
+/// A *mark*: the identifier of a version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-enum Mark<'h> {
+enum VersionId<'h> {
     Dot(&'h str),
     Number(i64),
     Stamp(i64, &'h str),
 }
 
-/// So many sorts of marks there are.
+/// The number of kinds of marks.
 const SORTS: usize = 3;
 
-impl Mark<'_> {
+impl VersionId<'_> {
     fn sort(self) -> usize {
         match self {
             Self::Dot(_) => 0,
@@ -48,10 +48,9 @@ impl Mark<'_> {
     }
 }
 
-/// What an answer tells of versions, as it stands there. Of a short text, which nearly all are, a copy: to go back to
-/// the answer for it would cost more than all that is done with it here.
+/// A response's version field, unparsed. Short strings, the usual case, are copied to avoid a cache miss.
 #[derive(Debug, Clone, PartialEq)]
-enum Told<'h> {
+enum ReportedVersion<'h> {
     Nothing,
     Short(SmolStr),
     Long(&'h str),
@@ -59,7 +58,7 @@ enum Told<'h> {
     Stamp(i64, &'h Name),
 }
 
-impl<'h> Told<'h> {
+impl<'h> ReportedVersion<'h> {
     fn by(operation: &Operation<'h>) -> Self {
         let answer = operation.completion.filter(|answer| answer.kind == EventType::Ok);
         let Some(extra) = answer.and_then(|answer| answer.extra.as_deref()) else { return Self::Nothing };
@@ -75,11 +74,11 @@ impl<'h> Told<'h> {
         }
     }
 
-    /// The marks; none where this says nothing of versions. An empty list says that there are none.
-    fn marks(&self) -> Option<Vec<Mark<'_>>> {
+    /// The marks; none if there is no version information. An empty list means that there are no versions.
+    fn marks(&self) -> Option<Vec<VersionId<'_>>> {
         match self.text() {
             Some("") => Some(Vec::new()),
-            Some(text) => text.split('|').map(|dot| is_dot(dot).then_some(Mark::Dot(dot))).collect(),
+            Some(text) => text.split('|').map(|dot| is_dot(dot).then_some(VersionId::Dot(dot))).collect(),
             None => self.mark().map(|mark| vec![mark]),
         }
     }
@@ -93,18 +92,18 @@ impl<'h> Told<'h> {
     }
 
     /// The mark, if it is a single one.
-    fn mark(&self) -> Option<Mark<'_>> {
-        self.name().filter(|mark| !matches!(mark, Mark::Dot(text) if !is_dot(text)))
+    fn mark(&self) -> Option<VersionId<'_>> {
+        self.name().filter(|mark| !matches!(mark, VersionId::Dot(text) if !is_dot(text)))
     }
 
-    /// The mark, if this is a single one: that a text is one is not looked into. Enough to look for it among marks.
-    fn name(&self) -> Option<Mark<'_>> {
+    /// Like `mark`, but does not validate that a string is a single dot. That suffices for a lookup among valid marks.
+    fn name(&self) -> Option<VersionId<'_>> {
         match *self {
             Self::Nothing => None,
-            Self::Short(ref text) => Some(Mark::Dot(text.as_str())),
-            Self::Long(text) => Some(Mark::Dot(text)),
-            Self::Number(number) => Some(Mark::Number(number)),
-            Self::Stamp(ns, node) => Some(Mark::Stamp(ns, node)),
+            Self::Short(ref text) => Some(VersionId::Dot(text.as_str())),
+            Self::Long(text) => Some(VersionId::Dot(text)),
+            Self::Number(number) => Some(VersionId::Number(number)),
+            Self::Stamp(ns, node) => Some(VersionId::Stamp(ns, node)),
         }
     }
 }
@@ -115,46 +114,46 @@ fn is_dot(text: &str) -> bool {
     parts.is_some_and(|(actor, counter)| !actor.contains('|') && counter.parse::<u64>().is_ok())
 }
 
-/// A value that a register's answer shows, with marks beside it that remain to be judged.
+/// A register read whose marks remain to be checked.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Beside<'h> {
-    /// The place of the operation.
+pub(super) struct VersionedRead<'h> {
+    /// The position of the operation.
     pub(super) place: Place,
-    /// What it shows.
+    /// The value that it returned.
     pub(super) item: Item<'h>,
 }
 
-/// A value that stands beside the wrong version.
+/// A value that was returned with the wrong version.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Wrong<'h> {
-    pub(super) claim: Beside<'h>,
-    /// Where another answer shows it: that one.
+    pub(super) claim: VersionedRead<'h>,
+    /// The response that it contradicts, if any.
     pub(super) against: Option<Place>,
 }
 
 /// What the operations of a history say of versions.
 pub(super) struct Versions<'h> {
-    /// What each answer tells.
-    told: IdVec<Place, Told<'h>>,
+    /// The version in each response.
+    told: IdVec<Place, ReportedVersion<'h>>,
     /// What was written, or may have been, and by whom.
     writes: Vec<(Item<'h>, Place)>,
-    /// What remains to be judged.
-    claims: Vec<Beside<'h>>,
+    /// The reads that remain to be checked.
+    claims: Vec<VersionedRead<'h>>,
 }
 
 impl<'h> Versions<'h> {
-    /// Those of so many operations.
+    /// An empty collection, sized for this many operations.
     pub(super) fn new(operations: usize) -> Self {
         let (told, writes) = (Vec::with_capacity(operations), Vec::with_capacity(operations));
         Self { told: told.into(), writes, claims: Vec::new() }
     }
 
-    /// Takes in what the answers of the next operations tell.
+    /// Records the versions in the responses of the next operations.
     pub(super) fn take_answers(&mut self, operations: &[Operation<'h>]) {
-        operations.iter().for_each(|operation| _ = self.told.push(Told::by(operation)));
+        operations.iter().for_each(|operation| _ = self.told.push(ReportedVersion::by(operation)));
     }
 
-    /// Takes in what an operation writes into a register.
+    /// Records a write to a register, unless it failed.
     pub(super) fn take_write(&mut self, register: ObjectId, operation: &Operation<'h>, place: Place) {
         if operation.outcome() != Outcome::Fail
             && let Some(value) = written(operation)
@@ -163,26 +162,25 @@ impl<'h> Versions<'h> {
         }
     }
 
-    /// Looks at what stands beside a value that was read. Nearly always the first who brought it was answered the same,
-    /// or one of the same dots: then there is nothing to judge.
+    /// Queues a read for checking, unless it has no version or, like nearly all reads, that of the value's first write.
     pub(super) fn look(&mut self, item: Item<'h>, place: Place, source: Option<Place>) {
         let beside = &self.told[place];
-        let own = source.map_or(&Told::Nothing, |source| &self.told[source]);
+        let own = source.map_or(&ReportedVersion::Nothing, |source| &self.told[source]);
         let among = |own: &str| beside.text().is_some_and(|text| text.split('|').any(|dot| dot == own));
         let is_own = beside == own || own.text().is_some_and(among);
-        if *beside != Told::Nothing && !is_own {
-            self.claims.push(Beside { place, item });
+        if *beside != ReportedVersion::Nothing && !is_own {
+            self.claims.push(VersionedRead { place, item });
         }
     }
 
-    /// Judges what remains. Linear in that and in the operations, but for sorting the former.
+    /// Checks the queued reads. Takes linear time, apart from sorting them.
     pub(super) fn judge(self, operations: &[Operation<'h>]) -> Vec<Wrong<'h>> {
         let Self { told, writes, mut claims } = self;
         if claims.is_empty() {
             return Vec::new();
         }
         let known = Known::new(&told, &writes, &claims, operations);
-        let end = |claim: &Beside<'h>| Moment::or_end(operations[claim.place.index()].ret);
+        let end = |claim: &VersionedRead<'h>| Moment::or_end(operations[claim.place.index()].ret);
         claims.sort_by_key(end);
         let mut seen = Seen::default();
         let judged = claims.into_iter().filter_map(|claim| {
@@ -196,7 +194,7 @@ impl<'h> Versions<'h> {
     }
 }
 
-/// Who made a version, as far as the history says.
+/// Whether a write of a value, a delete, or both created a version.
 #[derive(Debug, Clone, Copy, Default)]
 struct Owner {
     value: bool,
@@ -206,18 +204,18 @@ struct Owner {
 /// What is known of the writes of one value of one register.
 #[derive(Debug, Clone, Copy)]
 struct Writers {
-    /// Of each sort of marks, the first call of those whose version is not known.
+    /// For each kind of mark, the first call among the writes whose version is unknown.
     nameless: [Moment; SORTS],
     /// How many there are that did not certainly fail.
     count: u32,
 }
 
-/// What the writes of a history say of the versions beside some values.
+/// An index of the writes, restricted to the values and marks of the queued reads.
 #[derive(Default)]
 struct Known<'h> {
-    owners: FxHashMap<(ObjectId, Mark<'h>), Owner>,
+    owners: FxHashMap<(ObjectId, VersionId<'h>), Owner>,
     /// The first call of the writes that made a version with this value.
-    named: FxHashMap<(Item<'h>, Mark<'h>), Moment>,
+    named: FxHashMap<(Item<'h>, VersionId<'h>), Moment>,
     writers: FxHashMap<Item<'h>, Writers>,
     /// The registers that may have been deleted.
     deleted: FxHashSet<ObjectId>,
@@ -225,13 +223,13 @@ struct Known<'h> {
 
 impl<'h> Known<'h> {
     fn new(
-        told: &'h IdVec<Place, Told<'h>>,
+        told: &'h IdVec<Place, ReportedVersion<'h>>,
         writes: &[(Item<'h>, Place)],
-        claims: &[Beside<'h>],
+        claims: &[VersionedRead<'h>],
         operations: &[Operation<'h>],
     ) -> Self {
         let mut known = Self::default();
-        for &Beside { place, item } in claims {
+        for &VersionedRead { place, item } in claims {
             let nobody = Writers { nameless: [Moment::END; SORTS], count: 0 };
             known.writers.insert(item, nobody);
             let marks = told[place].marks().into_iter().flatten();
@@ -243,7 +241,7 @@ impl<'h> Known<'h> {
         known
     }
 
-    fn write(&mut self, item: Item<'h>, told: &'h Told<'h>, operation: &Operation<'h>) {
+    fn write(&mut self, item: Item<'h>, told: &'h ReportedVersion<'h>, operation: &Operation<'h>) {
         if item.is_null() {
             self.deleted.insert(item.object());
         }
@@ -255,7 +253,7 @@ impl<'h> Known<'h> {
         let (own, call) = (told.mark(), Moment::of(operation.call));
         writers.count += 1;
         for (sort, first) in writers.nameless.iter_mut().enumerate() {
-            if own.map(Mark::sort) != Some(sort) {
+            if own.map(VersionId::sort) != Some(sort) {
                 *first = call.min(*first);
             }
         }
@@ -265,31 +263,31 @@ impl<'h> Known<'h> {
         }
     }
 
-    fn owner(&self, object: ObjectId, mark: Mark<'h>) -> Owner {
+    fn owner(&self, object: ObjectId, mark: VersionId<'h>) -> Owner {
         self.owners.get(&(object, mark)).copied().unwrap_or_default()
     }
 
     /// Whether a mark names one version of this register and no other.
-    fn is_unique(&self, object: ObjectId, mark: Mark<'_>) -> bool {
+    fn is_unique(&self, object: ObjectId, mark: VersionId<'_>) -> bool {
         match mark {
-            Mark::Dot(_) => true,
-            Mark::Number(_) => !self.deleted.contains(&object),
-            Mark::Stamp(..) => false,
+            VersionId::Dot(_) => true,
+            VersionId::Number(_) => !self.deleted.contains(&object),
+            VersionId::Stamp(..) => false,
         }
     }
 
     /// Whether an acknowledged write is known to have made this version.
-    fn is_owned(&self, object: ObjectId, mark: Mark<'h>) -> bool {
+    fn is_owned(&self, object: ObjectId, mark: VersionId<'h>) -> bool {
         let owner = self.owner(object, mark);
         self.is_unique(object, mark) && (owner.value || owner.delete)
     }
 
-    /// Whether a value, or absence, can stand beside these marks.
-    fn fits(&self, claim: &Beside<'h>, marks: &[Mark<'h>], end: Moment) -> bool {
-        let &Beside { item, .. } = claim;
+    /// Whether a value, or absence, is consistent with these marks.
+    fn fits(&self, claim: &VersionedRead<'h>, marks: &[VersionId<'h>], end: Moment) -> bool {
+        let &VersionedRead { item, .. } = claim;
         let object = item.object();
         if item.is_null() {
-            let is_values = |&mark: &Mark<'h>| {
+            let is_values = |&mark: &VersionId<'h>| {
                 let owner = self.owner(object, mark);
                 self.is_unique(object, mark) && owner.value && !owner.delete
             };
@@ -306,19 +304,24 @@ impl<'h> Known<'h> {
     }
 }
 
-/// What the answers so far said of versions that no acknowledged write made.
+/// The bindings from earlier responses, for versions that no acknowledged write created.
 #[derive(Default)]
 struct Seen<'h> {
-    /// The value beside a mark that stood alone, and where.
-    values: FxHashMap<(ObjectId, Mark<'h>), (Item<'h>, Place)>,
-    /// The mark that stood alone beside the value of a single write, and where.
-    marks: FxHashMap<Item<'h>, (Mark<'h>, Place)>,
+    /// The value first returned with each single mark, and that response.
+    values: FxHashMap<(ObjectId, VersionId<'h>), (Item<'h>, Place)>,
+    /// The single mark first returned with each value that has only one write, and that response.
+    marks: FxHashMap<Item<'h>, (VersionId<'h>, Place)>,
 }
 
 impl<'h> Seen<'h> {
-    /// The earlier answer that this one contradicts; else it is kept.
-    fn contradicts(&mut self, known: &Known<'h>, claim: &Beside<'h>, marks: &[Mark<'h>]) -> Option<Place> {
-        let &Beside { item, place } = claim;
+    /// The earlier response that this one contradicts. If there is none, its binding is recorded.
+    fn contradicts(
+        &mut self,
+        known: &Known<'h>,
+        claim: &VersionedRead<'h>,
+        marks: &[VersionId<'h>],
+    ) -> Option<Place> {
+        let &VersionedRead { item, place } = claim;
         let object = item.object();
         let single = match marks {
             &[mark] if known.is_unique(object, mark) && !known.is_owned(object, mark) => Some(mark),
@@ -332,7 +335,9 @@ impl<'h> Seen<'h> {
         }
         let of_one = known.writers.get(&item).is_some_and(|writers| {
             let sort = marks.first().map_or(0, |mark| mark.sort());
-            writers.count == 1 && writers.nameless[sort] != Moment::END && sort != Mark::Stamp(0, "").sort()
+            writers.count == 1
+                && writers.nameless[sort] != Moment::END
+                && sort != VersionId::Stamp(0, "").sort()
         });
         if item.is_null() || !of_one {
             return None;

@@ -1,7 +1,7 @@
-//! Random choices that follow from a seed: `SplitMix64` (Steele, Lea & Flood 2014).
+//! A seeded random number generator: `SplitMix64` (Steele, Lea & Flood 2014).
 //!
-//! A measure draws a few thousand numbers, and only needs them well spread and the same everywhere and for
-//! ever. That is ten lines, and no library's next version can change what a seed gives.
+//! A measurement needs a few thousand well-distributed numbers that are the same on every platform and in every release.
+//! With a library, an upgrade could change what a seed produces.
 
 /// A stream of random numbers.
 #[derive(Debug, Clone)]
@@ -10,7 +10,7 @@ pub(crate) struct Dice {
 }
 
 impl Dice {
-    /// The stream of a seed and a name: streams of different names have nothing to do with each other.
+    /// The stream for a seed and a name. Streams with different names are independent.
     pub(crate) fn new(seed: u64, name: u64) -> Self {
         let mut dice = Self { state: seed };
         let offset = dice.roll();
@@ -18,7 +18,6 @@ impl Dice {
         dice
     }
 
-    /// The next number.
     fn roll(&mut self) -> u64 {
         self.state = self.state.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let mut z = self.state;
@@ -27,27 +26,27 @@ impl Dice {
         z ^ (z >> 31)
     }
 
-    /// A number below `limit`, which must not be 0. Uneven by less than limit / 2^64.
+    /// A number below `limit`, which must not be 0. The bias is less than limit / 2^64.
     pub(crate) fn below(&mut self, limit: u64) -> u64 {
         debug_assert!(limit > 0, "there is no number below 0");
         ((u128::from(self.roll()) * u128::from(limit)) >> 64) as u64
     }
 
-    /// A place in a list of this length, which must not be 0.
+    /// An index into a list of this length, which must not be 0.
     #[expect(clippy::cast_possible_truncation, reason = "what is below a usize is one")]
     pub(crate) fn place(&mut self, length: usize) -> usize {
         self.below(length as u64) as usize
     }
 
-    /// Puts items into random order: Fisher and Yates' shuffle.
+    /// The Fisher-Yates shuffle.
     pub(crate) fn shuffle<T>(&mut self, items: &mut [T]) {
         for last in (1..items.len()).rev() {
             items.swap(last, self.place(last + 1));
         }
     }
 
-    /// `count` different numbers below `total` in ascending order, or all where there are not as many: one at
-    /// random in each of as many strata.
+    /// A stratified sample, in ascending order: one number from each of `count` near-equal ranges below `total`. Returns
+    /// all numbers below `total` if there are fewer than `count`.
     #[expect(clippy::cast_possible_truncation, reason = "what is no more than a u64 is one")]
     pub(crate) fn one_of_each_stratum(&mut self, total: u64, count: u64) -> impl Iterator<Item = u64> {
         let count = count.min(total);

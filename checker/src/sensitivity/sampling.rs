@@ -1,9 +1,8 @@
-//! Trying faults in an order in which the measure can end at any time.
+//! Tries faults in an order that allows stopping at any time.
 //!
-//! A fault costs as much as judging a key again, or the whole history, and there is no knowing beforehand how
-//! long that takes on this machine. So whoever asks can end the measure ([`SensitivityPlan::stop`]). Of each kind
-//! the faults are tried in random order, the kinds in turn, so that those which were tried by then are a fair
-//! sample of each kind, and [`LEAST`] of each are tried in any case.
+//! Each fault costs a recheck of one key or of the whole history, which takes an unpredictable time, so the caller may stop
+//! early ([`SensitivityPlan::stop`]). The faults of each kind are shuffled and the kinds take turns, so those tried by then
+//! are a fair sample of each kind. [`LEAST`] of each are always tried.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -11,7 +10,7 @@ use std::sync::atomic::Ordering;
 use super::{Dice, LEAST, Reason, SensitivityPlan, Tally};
 use crate::collections::parallel::in_parallel;
 
-/// One kind of fault: how many places there are for it, and those that were picked to be tried.
+/// One kind of fault: its number of sites, and the sites sampled.
 pub(crate) struct Sampled<T> {
     pub(crate) name: String,
     pub(crate) places: u64,
@@ -19,7 +18,7 @@ pub(crate) struct Sampled<T> {
 }
 
 impl<'p, T> Sampled<&'p T> {
-    /// Picks as many of these places as the plan asks for, evenly spread.
+    /// Samples as many sites as the plan requests, evenly spread.
     pub(crate) fn of(name: &str, places: &'p [T], plan: &SensitivityPlan<'_>) -> Self {
         let (mut dice, count) = (Dice::new(plan.seed, 0), places.len() as u64);
         let picks = dice.one_of_each_stratum(count, plan.injections);
@@ -28,7 +27,7 @@ impl<'p, T> Sampled<&'p T> {
     }
 }
 
-/// Tries the faults that were picked, until the plan says stop. Kinds without a place have no tally.
+/// Tries the sampled faults until the plan says to stop. Kinds without a site get no tally.
 pub(crate) fn tallies<T: Send + Sync>(
     mut kinds: Vec<Sampled<T>>,
     plan: &SensitivityPlan<'_>,
@@ -44,7 +43,7 @@ pub(crate) fn tallies<T: Send + Sync>(
     take_turns(tallies, turns, plan, &|turn, number| outcome(&kinds[number].picked[turn]))
 }
 
-/// Counts each turn in the tally of its kind. It knows nothing of the faults, so that it is built once and not for each check.
+/// Counts each turn in the tally of its kind. It is not generic, so that it is compiled only once.
 fn take_turns(
     mut tallies: Vec<(String, Tally)>,
     mut turns: Vec<(usize, usize)>,
@@ -63,7 +62,7 @@ fn take_turns(
     tallies.into_iter().filter(|(_, tally)| tally.places > 0).collect()
 }
 
-/// The streams of the shuffles, beyond those that pick places.
+/// The first random stream for shuffles. Lower streams sample sites.
 const SHUFFLES: u64 = 1 << 32;
 
 #[cfg(test)]

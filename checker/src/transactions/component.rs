@@ -1,8 +1,7 @@
-//! Transactions that all came before each other: at least one circle is among them.
+//! A strongly connected component of the dependency graph. It contains at least one cycle.
 //!
-//! A component is judged by itself, for every phenomenon within every order. What was read and written is known from the
-//! whole history; the orders of sessions, of items and of real time are made anew among the members, since a circle never
-//! leaves its component.
+//! Each component is searched separately, for every phenomenon under every order. Data dependencies come from the whole
+//! history. Session, per-item and real-time edges are rebuilt among the members, since a cycle never leaves its component.
 
 use std::collections::BTreeMap;
 
@@ -16,15 +15,15 @@ use super::phenomena::{Phenomenon, Strength, Within};
 use super::subhistory::Subhistory;
 use super::versions::Versions;
 
-/// So many pairs of a read and a write are looked at to tell who saw whom.
+/// The most read-write pairs that are examined to determine visibility.
 const PAIRS: usize = 20_000_000;
 
-/// The cycles of one kind. Their steps are between transactions: places among the operations.
+/// The cycles of one kind. Their steps identify transactions by index among the operations.
 #[derive(Debug, Clone)]
 pub(crate) struct Kind {
     /// The weakest level that they violate.
     pub(crate) strength: Strength,
-    /// A short one first. Of a kind that is allowed, only that.
+    /// A short one comes first. If the kind is allowed, it is the only one.
     pub(crate) cycles: Vec<Vec<Step>>,
     /// Whether no cycle of this kind is left without their culprits.
     is_complete: bool,
@@ -40,13 +39,13 @@ pub(crate) struct Searched {
     pub(crate) may_hide: bool,
 }
 
-/// What is known of one component.
+/// One component and its data dependencies.
 pub(crate) struct Component<'c, 'a, 'h> {
     reading: &'c Reading<'a, 'h>,
     versions: &'c Versions,
     /// The transactions.
     members: Vec<u32>,
-    /// What was read and written, among members (by their places here) and joints behind them.
+    /// The data dependencies. Nodes are indexes into `members`, followed by joints.
     data: Edges,
 }
 
@@ -66,7 +65,7 @@ impl<'c, 'a, 'h> Component<'c, 'a, 'h> {
         Self { reading, versions, members: nodes[..transactions].to_vec(), data }
     }
 
-    /// The transactions: places among the operations.
+    /// The transactions, as indexes into the operations.
     pub(crate) fn members(&self) -> &[u32] {
         &self.members
     }
@@ -142,7 +141,7 @@ impl<'c, 'a, 'h> Component<'c, 'a, 'h> {
                     missed_appends(&history, within == Within::Sessions, if finds_all { steps } else { 0 })?;
                 Ok((!cycles.is_empty()).then_some(Kind { strength, cycles, is_complete }))
             }
-            // Only these two levels ask for what was seen.
+            // These two phenomena are searched only under the orders matched above.
             (Phenomenon::FracturedRead | Phenomenon::MissedCause, _) => Ok(None),
             _ => search(graph.clone(), self.data.nodes),
         }
@@ -168,14 +167,14 @@ impl<'c, 'a, 'h> Component<'c, 'a, 'h> {
         graph
     }
 
-    /// The data's graph with the order that is asked for.
+    /// The graph of the data dependencies and the requested order.
     pub(crate) fn graph(&self, within: Within) -> Graph {
         let mut edges = Edges { all: self.data.all.clone(), nodes: self.data.nodes };
         order(self.reading, &self.members, within, &mut edges);
         Graph::new(&edges)
     }
 
-    /// Who saw a write, and who certainly did not, whatever came between.
+    /// The visibility graph: which transactions saw each write, and which definitely missed it.
     fn sight(&self, within: Within) -> Result<Graph, Exhausted> {
         let mut edges = Edges::new(self.members.len() as u32);
         let mut writes: BTreeMap<u32, Vec<(u32, u32)>> = BTreeMap::new();

@@ -11,30 +11,30 @@ use super::phenomena::Phenomenon;
 use crate::anomaly;
 use crate::dynamodb::pagination::is_paged;
 
-/// What oddities with one cause have in common: their kind, and a transaction or a key with a value.
+/// What anomalies with one cause have in common: their kind, and a transaction or a key with a value.
 /// The flag marks an item that pages repeat, since that name is not true of other reads of the same value.
 pub(crate) type Cause = (Discriminant<Oddity>, u32, Atom, bool);
 
-/// Something wrong. Numbers are places among the reads and writes of a [`Reading`].
+/// An anomaly that needs no cycle. Numbers are indexes into the reads and writes of a [`Reading`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Oddity {
-    /// A transaction did not see what it had written itself: a place in [`Reading::odd`].
+    /// A transaction missed its own write. `at` is an index into [`Reading::odd`].
     Internal { at: u32 },
-    /// The element at a place of what was read, or the value, was written by nobody.
+    /// A read returned a value, or an element at `place`, that was never written.
     Phantom { read: u32, place: u32 },
-    /// The element at a place of a list is also at the place `first`, as an earlier read or the same one shows.
+    /// The element at `place` is also at position `first`, according to an earlier read or the same one.
     Duplicate { write: u32, read: u32, place: u32, earlier: u32, first: u32 },
-    /// What was read was written by a transaction that certainly failed.
+    /// A read returned a write of a transaction that definitely failed.
     Aborted { read: u32, write: u32 },
-    /// What was read was replaced, or followed, by another write of the same transaction.
+    /// A read returned a write that the same writer then overwrote or appended to.
     Intermediate { read: u32, write: u32, next: u32 },
     /// A transaction read what it wrote only later.
     Future { read: u32, write: u32 },
     /// Two reads of a list have different elements at a place.
     Incompatible { read: u32, longest: u32, place: u32 },
-    /// A transaction's own appends stand in another order.
+    /// A transaction's appends appear out of order.
     Reordered { write: u32, read: u32 },
-    /// Two transactions read the same, and both replaced it.
+    /// Two transactions read the same version, and both overwrote it.
     LostUpdate { one: u32, other: u32 },
 }
 
@@ -53,8 +53,8 @@ impl Oddity {
         }
     }
 
-    /// The weakest levels forbid it that forbid this. That a transaction sees its own writes, and no other than what was
-    /// written, belongs to every history (Adya, §3.1.1).
+    /// The phenomenon that is forbidden by the same levels as this anomaly. Every level requires that a transaction sees
+    /// its own writes, and only values that were written (Adya, §3.1.1).
     pub(crate) fn phenomenon(self) -> Phenomenon {
         match self {
             Self::Aborted { .. } | Self::Intermediate { .. } => Phenomenon::CircularInformation,
@@ -63,7 +63,7 @@ impl Oddity {
         }
     }
 
-    /// The transactions that show it: places among the operations.
+    /// The transactions involved, as indexes into the operations.
     pub(crate) fn transactions(self, reading: &Reading<'_, '_>) -> Vec<u32> {
         let (reader, writer) =
             (|read: u32| reading.reads[read as usize].by, |write: u32| reading.writes[write as usize].by);
@@ -167,8 +167,7 @@ pub(crate) fn wrong_responses(reading: &Reading<'_, '_>, oddities: &[Oddity]) ->
     counts
 }
 
-/// Keys to which a transaction wrote that failed and took place all the same, and to which somebody else wrote the same value:
-/// nobody knows whose was read.
+/// The keys where a failed but applied transaction and another one wrote the same value. Reads of that value are ambiguous.
 pub(crate) fn written_again(reading: &Reading<'_, '_>, odd: &[Oddity]) -> impl Iterator<Item = u32> {
     let took_place = odd.iter().filter_map(|oddity| match oddity {
         Oddity::Aborted { write, .. } => Some(reading.writes[*write as usize].by),

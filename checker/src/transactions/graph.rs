@@ -1,31 +1,31 @@
-//! Who came before whom: a compact graph, and its strongly connected components.
+//! The dependency graph, and its strongly connected components.
 //!
-//! A history has as many nodes as transactions, and a few times as many edges, so they lie in two arrays. Beside the
-//! transactions there are *joints*: nodes that only pass on ([`Relation::On`]), so that a thousand readers can come before
-//! a thousand writers with two thousand edges, not a million. An edge into a joint says what the whole passage is.
+//! There is a node per transaction and a few times as many edges, stored in two arrays. *Joints* are auxiliary nodes that
+//! only forward ([`Relation::On`]), so 1,000 readers can precede 1,000 writers with 2,000 edges instead of a million. The
+//! edge into a joint labels the whole path through it.
 //!
-//! Nothing here recurses: every session is a chain, and chains are as long as histories.
+//! Nothing here recurses, because a session forms a chain that can be as long as the history.
 
-/// Why one transaction came before another. The first three are Adya's dependencies ("Weak Consistency", 1999, §4.4.2).
+/// Why one transaction precedes another. The first three are Adya's dependencies ("Weak Consistency", 1999, §4.4.2).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u32)]
 pub(crate) enum Relation {
     /// It wrote a version, and the other a later one (ww).
     Write,
-    /// The other was shown what it wrote (wr).
+    /// The other read its write (wr).
     Read,
-    /// It was not shown what the other wrote (rw).
+    /// It missed the other's write (rw).
     Anti,
-    /// It was not shown what the other wrote, and wrote there itself. Who may not write over what it has not seen wrote
-    /// first then: that is a `ww` for snapshot isolation and above, and nothing for weaker levels.
+    /// It missed the other's write to a key that it also wrote. Snapshot isolation and above forbid overwriting an unseen
+    /// version, so there this is a `ww` edge. Weaker levels ignore it.
     Update,
-    /// The same client issued the one after the other.
+    /// One client issued both, in this order.
     Session,
-    /// It had ended before the other began, and both concern one item.
+    /// It completed before the other began, and they share an item.
     Item,
-    /// It had ended before the other began.
+    /// It completed before the other began.
     RealTime,
-    /// From a joint to what comes behind it.
+    /// From a joint to its successor.
     On,
 }
 
@@ -41,7 +41,7 @@ impl Relation {
         Self::On,
     ];
 
-    /// A bit of its own.
+    /// Its bit in a set of relations.
     pub(crate) const fn bit(self) -> u32 {
         1 << self as u32
     }
@@ -54,7 +54,7 @@ pub(crate) struct Label(u32);
 impl Label {
     const KEYS: u32 = 3;
 
-    /// Keys above 2²⁹ are not told apart, which only matters to who explains an edge.
+    /// Keys are truncated to 29 bits, which affects only the explanation of an edge.
     pub(crate) fn new(relation: Relation, key: u32) -> Self {
         Self(key << Self::KEYS | relation as u32)
     }
@@ -68,7 +68,7 @@ impl Label {
     }
 }
 
-/// One came before another.
+/// `from` precedes `to`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Edge {
     pub(crate) from: u32,
@@ -76,7 +76,7 @@ pub(crate) struct Edge {
     pub(crate) label: Label,
 }
 
-/// Edges in the making, and how many nodes there are.
+/// The edge list and node count of a graph under construction.
 #[derive(Debug, Default)]
 pub(crate) struct Edges {
     pub(crate) all: Vec<Edge>,
@@ -88,26 +88,25 @@ impl Edges {
         Self::with_room(nodes, 0)
     }
 
-    /// With room for so many edges: to move them while there are more and more takes as much memory again.
+    /// Preallocates the edges, because growing the vector would temporarily double its memory.
     pub(crate) fn with_room(nodes: u32, edges: usize) -> Self {
         Self { all: Vec::with_capacity(edges), nodes }
     }
 
-    /// Adds an edge, unless it leads back to where it came from.
+    /// Adds an edge, unless it is a self-loop.
     pub(crate) fn add(&mut self, from: u32, to: u32, relation: Relation, key: u32) {
         if from != to {
             self.all.push(Edge { from, to, label: Label::new(relation, key) });
         }
     }
 
-    /// A new joint.
     pub(crate) fn joint(&mut self) -> u32 {
         self.nodes += 1;
         self.nodes - 1
     }
 }
 
-/// The edges by where they begin.
+/// Adjacency lists in compressed sparse row form.
 #[derive(Debug, Clone)]
 pub(crate) struct Graph {
     starts: Vec<u32>,
@@ -152,20 +151,20 @@ impl Graph {
     }
 }
 
-/// Where a search stands: its node, the next edge to look at, and whether nothing older was reached so far.
+/// A frame of the depth-first search: its node, its next edge, and whether no earlier node has been reached from it.
 struct Frame {
     node: u32,
     next: u32,
     is_root: bool,
 }
 
-/// The number of each node's strongly connected component. `next` gives the neighbour behind the edge at a cursor, moves
-/// the cursor on, and has none at the end. The numbers never decrease along an edge.
+/// The number of each node's strongly connected component. The numbers never decrease along an edge. `next` returns the
+/// neighbour at a cursor and advances the cursor, or returns `None` after the last edge.
 ///
-/// Tarjan's algorithm with one number a node (Pearce, "A Space-Efficient Algorithm for Finding Strongly Connected
-/// Components", 2016). Linear.
+/// Tarjan's algorithm with one number per node (Pearce, "A Space-Efficient Algorithm for Finding Strongly Connected
+/// Components", 2016). Linear time.
 pub(crate) fn components(nodes: usize, next: impl Fn(u32, &mut u32) -> Option<u32>) -> Vec<u32> {
-    // 0: not seen; small numbers: open; great ones: the component, counted down.
+    // 0: unvisited. Small numbers: on the stack. Large numbers: the component, counting down.
     let mut number = vec![0_u32; nodes];
     let (mut index, mut component) = (1_u32, nodes as u32);
     let (mut open, mut path) = (Vec::<u32>::new(), Vec::<Frame>::new());

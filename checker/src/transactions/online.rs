@@ -1,17 +1,17 @@
-//! The judgement over a stream: a [`Monitor`] is fed the events of a run as they happen, and finds what is certainly wrong.
+//! Online checking: a [`Monitor`] receives a run's events as they happen, and reports definite violations.
 //!
-//! Of a long run only the last transactions can still be part of a circle. Whoever begins after a transaction has ended, and
-//! has an item in common with it, must come after it: if that item shows something else, these two are a circle by
-//! themselves. So the monitor holds the last two *generations* of events, and of older ones only the transactions that wrote
-//! or read the last versions of an item which is still read. When a generation is full, all of them are judged, as a whole history would be, and
-//! the older one is forgotten. Memory does not grow with the run, and every transaction is judged twice.
+//! In a long run, only recent transactions can still join a cycle. Transactions that share an item must follow real-time
+//! order, so if the item contradicts that order, the two form a cycle on their own. The monitor therefore keeps the last
+//! two *generations* of events, plus older transactions that wrote or read the latest versions of an item that is still
+//! being read. When a generation is full, it checks all of these as one history and drops the older generation. Memory does
+//! not grow with the run, and every transaction is checked twice.
 //!
-//! **What it finds is certain**: each transaction that is left says what it said before, so a circle among them is one of
-//! the whole history. Only what nobody seems to have written may have been written by somebody forgotten ([`Past`]).
-//! **Silence proves nothing**: it misses circles longer than a generation, which real time does not shorten, and of
-//! registers what had been replaced long before. The check of the whole history misses nothing.
+//! **It is sound**: the retained transactions are unchanged, so a cycle among them is a cycle of the whole history. Only a
+//! value with no known writer may come from a dropped transaction ([`Past`]). **It is not complete**: it misses cycles that
+//! span more than a generation and that real time does not shorten, and reads of register values overwritten long ago. The
+//! check of the whole history finds those.
 //!
-//! Every value must be written to an object once. The monitor cannot know that a forgotten one is written again.
+//! Each value must be written to an object only once. The monitor cannot detect that a dropped value is written again.
 
 use super::diagnosis::examine_so_far;
 use super::observations::step::Objects;
@@ -21,21 +21,21 @@ use super::{Isolation, Phenomenon, Within};
 use crate::history::{Event, History, Outcome, Process};
 use crate::verdict::{Budget, CheckResult};
 
-/// Events of a generation: some tens of megabytes.
+/// The number of events per generation, which take some tens of megabytes.
 pub const GENERATION: usize = 1 << 16;
 
-/// Of an item that is still read, so many of the last versions are remembered.
+/// The number of latest versions kept for an item that is still being read.
 const VERSIONS: usize = 64;
 
-/// What one look may cost.
+/// The budget of one check.
 const BUDGET: Budget = Budget { steps: 10_000_000, bytes: 256 << 20 };
 
-/// Watches transactions while they are made.
+/// Checks transactions during a run.
 #[derive(Debug)]
 pub struct Monitor {
     check: Isolation,
     generation: usize,
-    /// What may still matter, in its order.
+    /// The retained events, in history order.
     events: Vec<Event>,
     /// Where the younger generation begins.
     young: usize,
@@ -43,17 +43,17 @@ pub struct Monitor {
 }
 
 impl Monitor {
-    /// A monitor of a history that begins now, which forgets in steps of so many events ([`GENERATION`]).
+    /// A monitor for a new history, with `generation` events per generation ([`GENERATION`]).
     #[must_use]
     pub fn new(check: Isolation, generation: usize) -> Self {
-        // Who may see what is written later may as well see what nobody has written yet.
+        // If the level allows reading a later write, a value with no known writer may yet be written.
         let is_timed = check.level.is_refuted_by(Phenomenon::CircularInformation, Within::Items);
         let past =
             Past { goes_on: true, open: !is_timed, until: (!is_timed).then_some(0), ..Past::default() };
         Self { check, generation, events: Vec::new(), young: 0, past }
     }
 
-    /// Takes the next event. An answer whenever a generation is full: what it finds is wrong whatever comes later.
+    /// Takes the next event, and returns a result whenever a generation is full. No later event can undo its anomalies.
     pub fn observe(&mut self, event: Event) -> Option<CheckResult> {
         if event.process == Process::Nemesis {
             return None;
@@ -62,7 +62,7 @@ impl Monitor {
         (self.events.len() - self.young >= self.generation).then(|| self.judge(true))
     }
 
-    /// Judges what there is now.
+    /// Checks the retained events now, without dropping any.
     pub fn look(&mut self) -> CheckResult {
         self.judge(false)
     }
@@ -82,7 +82,7 @@ impl Monitor {
         });
         let (answer, sorted) = match judged {
             Ok(judged) => judged,
-            // These are no transactions: anything may have happened.
+            // The events are not valid transactions, so assume nothing about the past.
             Err(why) => {
                 let writes = self.past.writes + self.events.len();
                 let past = Past { until: Some(0), writes, open: true, emptied: true, ..self.past };
@@ -98,7 +98,7 @@ impl Monitor {
         answer
     }
 
-    /// Which events may still matter, and what is known of all others.
+    /// Which events to retain, and a summary of the dropped ones.
     fn sort_out(&self, reading: &Reading<'_, '_>, versions: &Versions) -> (Vec<bool>, Past) {
         let is_young = |by: u32| reading.operation(by).ret.is_none_or(|ret| ret >= self.young);
         let mut is_read = vec![false; reading.keys.len()];

@@ -1,30 +1,29 @@
-//! What isolation levels forbid: phenomena, and the order that they must respect beside what was read and written.
+//! Isolation levels, defined by the phenomena that they forbid and the order that they respect.
 //!
-//! A circle of "came before" proves that no order of the transactions explains what they were told. How bad that is
-//! depends on what the circle is made of. Adya's thesis ("Weak Consistency", 1999) and Elle (Kingsbury and Alvaro, VLDB
-//! 2020) sort them by their anti-dependencies; each phenomenon here is a case of all that follow it. The same circle may
-//! need the order of sessions or of real time to close, which only the stronger levels promise to keep. So a level is a
-//! pair: the worst that may not happen, and within which order.
+//! A dependency cycle proves that no serial order explains the results. Adya ("Weak Consistency", 1999) and Elle (Kingsbury
+//! and Alvaro, VLDB 2020) classify cycles by their anti-dependencies; each phenomenon here is a special case of all that
+//! follow it. A cycle may also need session or real-time edges, which only stronger levels respect. So a level is a pair:
+//! the mildest phenomenon that it forbids, and an order.
 
 use super::graph::Relation;
 use crate::anomaly;
 
-/// What a circle is made of, the worst first.
+/// A class of dependency cycles, the most severe first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Phenomenon {
-    /// Writes alone (G0).
+    /// Only write-write dependencies (G0).
     DirtyWrite,
-    /// Writes and what was read of them (G1c).
+    /// Write-write and write-read dependencies (G1c).
     CircularInformation,
-    /// Two transactions, of which the one saw a part of the other and missed another part.
+    /// One transaction observed only some of another's writes.
     FracturedRead,
-    /// What was seen, the order of sessions, and one thing that was missed.
+    /// Write-read dependencies, session order and one anti-dependency.
     MissedCause,
     /// One anti-dependency (G-single).
     Single,
-    /// Several, no two in a row (G-nonadjacent).
+    /// Several anti-dependencies, none of them adjacent (G-nonadjacent).
     Nonadjacent,
-    /// Any (G2-item).
+    /// Any dependencies (G2-item).
     Any,
 }
 
@@ -41,12 +40,12 @@ impl Phenomenon {
     ];
 }
 
-/// Which order transactions must keep beside what they read and wrote.
+/// The order that transactions must respect in addition to their data dependencies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Within {
     /// None.
     Nothing,
-    /// That of each client's own.
+    /// Each client's session order.
     Sessions,
     /// Real time, for transactions that have an item in common.
     Items,
@@ -58,7 +57,7 @@ impl Within {
     /// All, weaker ones before those that include them.
     pub(crate) const ALL: [Self; 4] = [Self::Nothing, Self::Sessions, Self::Items, Self::RealTime];
 
-    /// Whether who keeps `self` keeps `other`.
+    /// Whether respecting `self` implies respecting `other`.
     pub(crate) fn includes(self, other: Self) -> bool {
         other == Self::Nothing || self == other || self == Self::RealTime
     }
@@ -79,14 +78,14 @@ impl Within {
 pub struct Level {
     /// Its name after `--promise`.
     pub name: &'static str,
-    /// The least of the phenomena that may not happen; all worse ones may not either.
+    /// The mildest phenomenon that it forbids. It also forbids all more severe ones.
     pub forbids: Phenomenon,
-    /// Within which order.
+    /// The order that it respects.
     pub within: Within,
 }
 
 impl Level {
-    /// Whether a phenomenon within an order refutes this level.
+    /// Whether a phenomenon under an order violates this level.
     pub(crate) fn is_refuted_by(&self, phenomenon: Phenomenon, within: Within) -> bool {
         self.strength().includes(Strength(phenomenon, within))
     }

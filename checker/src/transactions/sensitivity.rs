@@ -1,15 +1,14 @@
-//! How many single faults would the check have found in this history of transactions? Those of [`registers`] have their own page;
-//! over lists these are tried:
+//! The sensitivity of the isolation check. [`registers`] has the mutations for registers. Those for lists are:
 //!
-//! | kind | the fault | a place |
+//! | kind | mutation | sites |
 //! |---|---|---|
-//! | `lost-write` | an append was acknowledged, and no read that begins after that has it | each acknowledged append |
-//! | `duplicate-element` | an append took place twice, as if its token had not been known | each acknowledged append |
-//! | `incompatible-order` | a read shows the last two elements the other way round | each read of two elements or more |
-//! | `check-ignored` | a transaction took place though a list that it only checks had grown | each acknowledged check |
-//! | `fractured-read` | a read shows what a transaction appended to one list, and not what it appended to another | each read of two lists that end with what one transaction appended |
+//! | `lost-write` | no read invoked after an acknowledged append returns it | each acknowledged append |
+//! | `duplicate-element` | an append is applied twice, as if its token were ignored | each acknowledged append |
+//! | `incompatible-order` | a read swaps the last two elements | each read of two or more elements |
+//! | `check-ignored` | a transaction commits although a list that it only checks has grown | each acknowledged check |
+//! | `fractured-read` | a read shows only one of a transaction's appends | each read of two lists with one last writer |
 //!
-//! Each is judged in the history of the lists that it concerns, with nothing else in it: a circle there is one in the whole.
+//! Each mutant contains only the affected lists. A cycle there is also a cycle in the whole history.
 
 mod registers;
 
@@ -28,16 +27,16 @@ use crate::verdict::{Budget, Check, Validity};
 #[derive(Debug, Clone, Copy)]
 struct Fault<'h> {
     kind: &'static str,
-    /// The transaction that went wrong.
+    /// The index of the faulty transaction.
     at: usize,
     /// The list in which it shows.
     list: &'h Value,
     element: &'h Value,
-    /// Another one of the same transaction.
+    /// Another list of the same transaction, or `list` again.
     other: &'h Value,
 }
 
-/// Measures. None where the history does not pass.
+/// Measures the sensitivity. `None` unless the history is valid.
 pub(crate) fn measure(
     check: &Isolation,
     history: &History<'_>,
@@ -105,12 +104,12 @@ fn is_read(act: &str) -> bool {
     matches!(act, "r" | "read")
 }
 
-/// Whether a write may have been open when another transaction began.
+/// Whether a write may still have been in progress when another transaction began.
 fn is_amid(write: &Operation<'_>, other: &Operation<'_>) -> bool {
     write.outcome() != Outcome::Ok || write.ret.is_none_or(|ret| ret > other.call)
 }
 
-/// The steps of a transaction, as its answer has them.
+/// The steps of a transaction: from its response if it has one, or else from its invocation.
 fn steps<'h>(operation: &Operation<'h>) -> impl Iterator<Item = (&'h str, &'h Value, &'h Value)> {
     let answer = operation.result().filter(|answer| operation.outcome() == Outcome::Ok && !answer.is_null());
     let steps = elements(answer.unwrap_or_else(|| operation.argument()));
@@ -120,7 +119,7 @@ fn steps<'h>(operation: &Operation<'h>) -> impl Iterator<Item = (&'h str, &'h Va
     })
 }
 
-/// A list of a read that ends with what a transaction appended whose other element ends another list of the same read.
+/// Two lists of a read whose last elements have the same writer: one list, its last element, and the other list.
 fn torn<'h>(
     read: &Operation<'h>,
     appended: &FxHashMap<(&Value, &Value), usize>,
@@ -135,7 +134,7 @@ fn torn<'h>(
     Some((list, element, other))
 }
 
-/// The history of the lists that a fault concerns, with the fault in it.
+/// The history of the affected lists, with the fault injected.
 fn copy(
     operations: &[Operation<'_>],
     of_list: &FxHashMap<&Value, Vec<usize>>,
@@ -154,7 +153,7 @@ fn copy(
         };
         let asked = elements(&operation.invocation.value);
         let steps = completion.value.as_array_mut().into_iter().flatten().enumerate();
-        // What was a condition is no answer, unless nobody looked at it.
+        // Only `check-ignored` mutates conditions. The other kinds mutate plain reads.
         let is_answer = |at: usize| asked.get(at).is_none_or(|asked| asked[2].is_null());
         let steps = steps.filter(|(at, _)| is_answer(*at) != (fault.kind == CHECK_IGNORED));
         for (_, step) in steps.filter(|(_, step)| is_wrong && step[0] == "r" && step[1] == *fault.list) {
@@ -165,7 +164,7 @@ fn copy(
     events
 }
 
-/// Keeps the steps on some objects. Of the transaction that went wrong only the answer says what it met.
+/// Keeps only the steps on some objects, and clears the conditions in the faulty transaction's invocation.
 fn keep(events: &mut [Event], wrong: u64, is_kept: impl Fn(&Value) -> bool) {
     for event in events {
         let Some(steps) = event.value.as_array_mut() else { continue };
@@ -177,9 +176,9 @@ fn keep(events: &mut [Event], wrong: u64, is_kept: impl Fn(&Value) -> bool) {
     }
 }
 
-/// Takes an element out of a list that has it, puts it there once more, or before the one that it follows.
+/// Removes the fault's element from a list, duplicates it, or swaps it with its predecessor.
 fn break_list(seen: &mut Value, fault: &Fault<'_>) {
-    // An element that stands before the end that is shown counts all the same.
+    // An abbreviated list changes its length even if the element is among those omitted.
     if let Some(length) = seen.get(LENGTH).and_then(Value::as_u64) {
         seen[LENGTH] = match fault.kind {
             INCOMPATIBLE_ORDER => length,

@@ -21,7 +21,6 @@ pub(crate) struct Version {
     pub(crate) writer: u32,
 }
 
-/// A read.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Observation {
     pub(crate) reader: u32,

@@ -1,4 +1,4 @@
-//! The order of the versions of all objects, whatever these are.
+//! The version order of each object, for both lists and registers.
 
 pub(crate) mod group_edges;
 pub(crate) mod lists;
@@ -19,7 +19,7 @@ pub(crate) enum Versions {
 }
 
 impl Versions {
-    /// Finds the versions, and tells what contradicts them.
+    /// Infers the version order, and adds the anomalies that contradict it to `odd`.
     pub(crate) fn new(reading: &Reading<'_, '_>, odd: &mut Vec<Oddity>) -> Self {
         odd.extend((0..reading.odd.len() as u32).map(|at| Oddity::Internal { at }));
         match reading.objects {
@@ -28,7 +28,7 @@ impl Versions {
         }
     }
 
-    /// The transactions that took place: those that were acknowledged, and those of which somebody read an effect.
+    /// Which transactions committed: those that were acknowledged, and those with a write that was read.
     pub(crate) fn happened(&self, reading: &Reading<'_, '_>) -> Vec<bool> {
         let mut happened: Vec<bool> =
             reading.operations.iter().map(|operation| operation.outcome() == Outcome::Ok).collect();
@@ -48,7 +48,7 @@ impl Versions {
         }
     }
 
-    /// Adds who came before whom, as far as what was read and written tells it.
+    /// Adds the dependencies that the reads and writes imply.
     pub(crate) fn relate(&self, reading: &Reading<'_, '_>, happened: &[bool], edges: &mut Edges) {
         match self {
             Self::Lists(lists) => lists.relate(reading, happened, edges),
@@ -56,7 +56,7 @@ impl Versions {
         }
     }
 
-    /// The transactions that know most of these keys: who wrote the last `count` versions, and who read them.
+    /// The transactions that wrote or read the last `count` versions of the wanted keys.
     pub(crate) fn newest(&self, reading: &Reading<'_, '_>, is_wanted: &[bool], count: usize) -> Vec<u32> {
         match self {
             Self::Lists(lists) => lists.newest(reading, is_wanted, count),
@@ -64,8 +64,7 @@ impl Versions {
         }
     }
 
-    /// Whether a read shows a write of its key: true if that is in it, false if it certainly came later. None where nobody
-    /// knows.
+    /// Whether a read includes a write to its key: false if the write is definitely later, and `None` if that is unknown.
     pub(crate) fn shows(&self, reading: &Reading<'_, '_>, read: &Read, write: u32) -> Option<bool> {
         match self {
             Self::Lists(lists) if !lists.is_clear(read.key) || lists.may_be_unseen(read.key, write) => None,

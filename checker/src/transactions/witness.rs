@@ -1,10 +1,13 @@
-//! An order that explains every answer, if a simple way finds one.
+//! A greedy search for a serial order that explains every read.
 //!
-//! A read of null is ambiguous once a transaction writes null, so [`inference`](super::inference) leaves it out. An order of the
-//! transactions that gives every read what it showed proves such a history valid. It is made as a store would: a write waits until nobody has to read what
-//! it replaces, and of those that could take place now the most urgent does. Urgent is who had ended first, or comes before somebody who
-//! had: of a write that was never answered only its readers say when it took place. That finds an order for what a serializable store
-//! does, in time linear but for the queue. Where it does not, there may still be one: nobody knows.
+//! A read of null is ambiguous once a transaction writes null, so [`inference`](super::inference) omits it. A serial order
+//! that gives every read its result proves such a history valid. The search simulates a store: a write waits until all
+//! reads of the current value have run, and the ready transaction with the earliest deadline runs next. A deadline is the
+//! earliest completion of a transaction or its successors, so the readers of an indeterminate write determine when it runs.
+//!
+//! Example: T1 writes 1 to x and completes before T2, which read null. T1 waits for that read, so the order is T2, T1.
+//!
+//! This finds an order for a serializable store, in linear time apart from the priority queue. Failure proves nothing.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -14,31 +17,31 @@ use super::observations::atom::Atom;
 use super::observations::{NONE, Reading};
 use crate::history::Outcome;
 
-/// The state of one register while transactions take place.
+/// The state of one register during the simulation.
 #[derive(Debug, Clone, Default)]
 struct Register {
-    /// The write in force; none at first.
+    /// The current write. `None` initially.
     current: Option<u32>,
-    /// Transactions that must still read that.
+    /// The number of transactions that have yet to read it.
     readers: u32,
     /// Transactions that wait to replace it.
     waiting: Vec<u32>,
 }
 
-/// Transactions that take place one after the other.
+/// A serial execution under construction.
 struct Schedule<'s, 'a, 'h> {
     reading: &'s Reading<'a, 'h>,
     members: &'s [u32],
     registers: Vec<Register>,
-    /// Of each write: how many transactions read it.
+    /// For each write, the number of transactions that read it.
     readers: Vec<u32>,
-    /// Of each transaction the moment before which it took place, as far as its own end and those of all that come after it tell.
+    /// For each node, the earliest completion among it and its descendants.
     deadlines: Vec<u32>,
-    /// Those that nothing but a reader can hold up, the most urgent first.
+    /// The transactions whose predecessors have all run, earliest deadline first.
     ready: BinaryHeap<Reverse<(u32, u32)>>,
 }
 
-/// Whether an order is found that keeps what the graph says, whose first nodes are these transactions.
+/// Whether the search finds a serial order that respects the graph, whose first nodes are `members`.
 pub(crate) fn explained(reading: &Reading<'_, '_>, graph: &Graph, members: &[u32]) -> bool {
     let mut before = vec![0_u32; graph.nodes()];
     for node in 0..graph.nodes() as u32 {
@@ -114,12 +117,12 @@ impl<'s, 'a, 'h> Schedule<'s, 'a, 'h> {
         Self { reading, members, registers, readers, deadlines, ready: BinaryHeap::new() }
     }
 
-    /// A transaction before which nothing else must take place any more.
+    /// Queues a transaction whose predecessors have all run.
     fn offer(&mut self, node: u32) {
         self.ready.push(Reverse((self.deadlines[node as usize], node)));
     }
 
-    /// The next transaction takes place. None if there is none; none of the other kind if what it read is gone.
+    /// Runs the next transaction. `None` if none can run, and `Some(None)` if a value that it read is not the current one.
     fn next(&mut self) -> Option<Option<u32>> {
         while let Some(Reverse((_, node))) = self.ready.pop() {
             let transaction = self.members[node as usize];
@@ -130,7 +133,7 @@ impl<'s, 'a, 'h> Schedule<'s, 'a, 'h> {
             let reads = reading.reads_of(transaction);
             let is_gone = |read: &super::observations::Read| {
                 let current = self.registers[read.key as usize].current;
-                // Nothing is also what a null leaves.
+                // A write of null reads like the initial state.
                 let current = current.filter(|&write| !reading.writes[write as usize].value.is_null());
                 current != shows(read.key, read.seen)
             };

@@ -32,7 +32,7 @@ impl CheckResult {
         })
     }
 
-    /// What users should know, and is no violation.
+    /// Warnings for the user. They are not violations.
     pub fn warnings(&self) -> impl Iterator<Item = &str> {
         self.stats.get(WARNINGS).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str)
     }

@@ -1,6 +1,6 @@
-//! What a history of an item says, by the sort of saying ([`Facet`](super::Facet)).
+//! The validity of an item's history for each kind of observation ([`Facet`](super::Facet)).
 //!
-//! A server whose images are wrong may be right in all the rest, and that is what its owner needs to know first.
+//! A server with wrong old images may be correct in everything else, and that is what its developer needs to know first.
 
 use serde::{Deserialize, Serialize};
 
@@ -32,7 +32,7 @@ pub struct Share {
 }
 
 impl Share {
-    /// Nothing is wrong so far.
+    /// Valid on every key so far.
     const RIGHT: Self = Self { valid: Validity::Valid, keys: 0 };
 
     fn add(&mut self, valid: Validity) {
@@ -42,10 +42,10 @@ impl Share {
 }
 
 impl Facets {
-    /// Nothing is wrong so far.
+    /// All facets are valid: the state before any key is added.
     pub const RIGHT: Self = Self { reads: Share::RIGHT, conditions: Share::RIGHT, images: Share::RIGHT };
 
-    /// Adds the answers for one more key: of reads, conditions and images.
+    /// Adds one key's results for reads, conditions and images.
     pub(crate) fn add(&mut self, [reads, conditions, images]: [Validity; 3]) {
         self.reads.add(reads);
         self.conditions.add(conditions);

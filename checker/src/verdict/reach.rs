@@ -1,8 +1,8 @@
-//! How far into a refuted history an order gets.
+//! How much of an invalid history can be linearized.
 //!
-//! Who knows other checkers asks for the longest order that they found. Here nothing is searched for it. The findings of an
-//! object set aside what they deny, and the rest has an order; so whatever had ended before the first observation that was
-//! denied has one as well. And no order goes past the end of the first certificate.
+//! Other checkers report the longest linearization that they found. Here it needs no search. An object's history is
+//! linearizable without the observations that its anomalies exclude, so the operations that completed before the first
+//! excluded observation are too. No linearization extends past the end of the first certificate.
 
 use serde::{Deserialize, Serialize};
 
@@ -25,7 +25,7 @@ pub struct Reach {
 }
 
 impl Reach {
-    /// The same as the end of a sentence about the object.
+    /// A clause that describes this, to end a sentence about the object.
     #[must_use]
     pub fn words(&self) -> String {
         let Self { operations, ordered, ends_at, .. } = self;

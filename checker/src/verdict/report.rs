@@ -21,7 +21,7 @@ pub struct Report {
     pub undiagnosed: BTreeMap<String, u64>,
     /// What could not be decided, and why.
     pub unknown: Vec<String>,
-    /// What users should know, and is no violation.
+    /// Notes for the user. They are not violations.
     pub notes: Vec<Note>,
     /// Why the check could not have failed on this history.
     pub unchecked: Option<String>,

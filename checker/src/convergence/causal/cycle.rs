@@ -1,11 +1,15 @@
-//! Circles of session order, writes-into and version order.
+//! Finds cycles of session order, writes-into and version order.
 //!
-//! Version order is kept as few steps as give it all: of versions in a line, from each to the next; of clocks,
-//! from each write of an actor to its next, and from the greatest known write of each actor that a write's clock
-//! covers. What has nothing before it cannot be on a circle, nor can what has nothing after it: both are peeled
-//! off until nothing more is; in a history without circles that is all, in O(n).
-//! What is left is taken apart into strongly connected components, and for each the shortest circle is sought
-//! through a limited number of its steps of version order.
+//! Version order is stored as a small set of edges that implies it. Totally ordered versions have an edge to their
+//! successor. With clocks, there is an edge from each write of an actor to its next, and to each write from the greatest
+//! known write of each actor that its clock covers.
+//!
+//! An operation without predecessors or without successors cannot be on a cycle. Such operations are pruned repeatedly,
+//! which removes all of an acyclic history in O(n). The rest is split into strongly connected components. Each is searched
+//! for the shortest cycle through a limited number of its version edges.
+//!
+//! Example: A writes x=1, then y=1. B writes y=2, then x=2. If x=2 precedes x=1 and y=1 precedes y=2 in version order, the
+//! four writes form a cycle.
 
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::{DiGraph, NodeIndex};
@@ -14,21 +18,21 @@ use super::path::{Hop, Pasts};
 use crate::collections::counter_search::upto;
 use crate::collections::groups::Groups;
 use crate::collections::ids::IdVec;
-use crate::convergence::session_view::observed_writes::Shown;
+use crate::convergence::session_view::observed_writes::ObservedWrites;
 use crate::history::version_index::{Act, Book, Entry, KeyId, Order, Place};
 
-/// Of each component, the circle is sought through so many of its steps of version order, the earliest.
+/// The number of version edges per component, earliest first, through which a cycle is sought.
 const TRIES: usize = 32;
 
-/// Of each write, those that it comes after by a step of version order.
+/// For each write, its direct predecessors in version order.
 type Superseded = Groups<Place, Place>;
 
-/// Of each operation, how many others hold it.
+/// For each operation, the number of edges that keep it from being pruned.
 type Holders = IdVec<Place, u32>;
 
-/// The shortest circles that were found, one for each component: each hop from the one before it, the first
-/// from the last by a step of version order.
-pub(super) fn find(book: &Book<'_>, shown: &Shown<'_>, pasts: &Pasts<'_, '_>) -> Vec<Vec<Hop>> {
+/// The shortest cycle found in each component. Each hop follows the previous one, and a version edge leads from the last
+/// hop to the first.
+pub(super) fn find(book: &Book<'_>, shown: &ObservedWrites<'_>, pasts: &Pasts<'_, '_>) -> Vec<Vec<Hop>> {
     let superseded = version_order(book, shown);
     if superseded.is_empty() {
         return Vec::new();
@@ -42,8 +46,8 @@ pub(super) fn find(book: &Book<'_>, shown: &Shown<'_>, pasts: &Pasts<'_, '_>) ->
     circles
 }
 
-/// The steps of version order.
-fn version_order(book: &Book<'_>, shown: &Shown<'_>) -> Superseded {
+/// The edges of version order.
+fn version_order(book: &Book<'_>, shown: &ObservedWrites<'_>) -> Superseded {
     let mut steps = Vec::new();
     let mut lines: Vec<(KeyId, u64, Place)> = Vec::new();
     for (place, entry) in book.entries.pairs() {
@@ -65,7 +69,7 @@ fn version_order(book: &Book<'_>, shown: &Shown<'_>) -> Superseded {
         }
     }
     lines.sort_unstable();
-    // Versions that claim one place in the line are not ordered, neither among themselves nor with others.
+    // Versions that claim the same position are not ordered, neither among themselves nor with others.
     let alone =
         lines.chunk_by(|one, next| (one.0, one.1) == (next.0, next.1)).filter(|group| group.len() == 1);
     let alone: Vec<_> = alone.map(|group| group[0]).collect();
@@ -74,8 +78,8 @@ fn version_order(book: &Book<'_>, shown: &Shown<'_>) -> Superseded {
     Superseded::new(book.entries.len(), &steps)
 }
 
-/// The greatest known write of each actor that a write's clock covers.
-fn covered(book: &Book<'_>, shown: &Shown<'_>, write: Place, steps: &mut Vec<(Place, Place)>) {
+/// Adds an edge to `write` from the greatest known write of each actor that its clock covers.
+fn covered(book: &Book<'_>, shown: &ObservedWrites<'_>, write: Place, steps: &mut Vec<(Place, Place)>) {
     for &dot in book.clock(write).unwrap_or_default() {
         let minted = shown.of_actor(dot.actor);
         let covered = upto(minted, dot.counter, |earlier| earlier.stand);
@@ -84,8 +88,7 @@ fn covered(book: &Book<'_>, shown: &Shown<'_>, write: Place, steps: &mut Vec<(Pl
     }
 }
 
-/// The operations that may be on a circle: not those before which there is nothing, nor those after which there is
-/// nothing, again and again.
+/// The operations that may be on a cycle: what remains after repeatedly pruning those without predecessors or successors.
 fn peel(pasts: &Pasts<'_, '_>, superseded: &Superseded) -> Vec<Place> {
     let operations = pasts.book.entries.len();
     let mut steps: Vec<(Place, Place)> = Vec::with_capacity(2 * operations);
@@ -112,8 +115,8 @@ fn peel(pasts: &Pasts<'_, '_>, superseded: &Superseded) -> Vec<Place> {
     left.into_iter().filter(|&place| after[place] > 0).collect()
 }
 
-/// Takes away the operations that nothing holds, and then those that only they held. `holders` counts of each what
-/// holds it, `held` gives what one holds.
+/// Repeatedly removes the operations whose count in `holders` is 0. Removing one decrements the count of each operation
+/// that `held` returns for it.
 fn strip<I: IntoIterator<Item = Place>>(
     among: impl Iterator<Item = Place>,
     holders: &mut Holders,
@@ -135,7 +138,7 @@ fn nodes<'p>(pasts: &'p Pasts<'_, '_>) -> impl Iterator<Item = Place> + use<'p> 
     pasts.book.entries.ids().filter(|&place| pasts.book.entry_at(place).act != Act::Other)
 }
 
-/// What is directly before an operation.
+/// The direct predecessors of an operation.
 fn direct<'p>(
     pasts: &'p Pasts<'_, '_>,
     superseded: &'p Superseded,
@@ -152,7 +155,7 @@ fn components(pasts: &Pasts<'_, '_>, superseded: &Superseded, left: &[Place]) ->
     for &place in left {
         graph.add_node(place);
     }
-    // In order, as their nodes are.
+    // `left` is sorted, and an operation's index in it is its node index.
     let node_of = |place: Place| left.binary_search(&place).ok().map(NodeIndex::new);
     for (node, &place) in left.iter().enumerate() {
         for earlier in direct(pasts, superseded, place).filter_map(node_of) {

@@ -1,8 +1,8 @@
-//! The shortest way from a cause to its effect.
+//! Finds the shortest path from a cause to its effect.
 //!
-//! A search in breadth, backwards from the effect. One step of session order leads to any earlier operation of
-//! the session, so a way names only the operations that matter. Each operation is looked at once: of each
-//! session it is known up to where its operations have been reached. O(n) for a search.
+//! The search is breadth-first, backwards from the effect. One session edge leads to any earlier operation of the session,
+//! so a path names only the operations that matter: from a session's 1st operation to its 9th is one edge. Each operation
+//! is visited once, because the search records how far it has reached in each session. A search takes O(n).
 
 use std::collections::{HashMap, VecDeque};
 
@@ -12,25 +12,25 @@ use super::Causes;
 use crate::collections::ids::IdVec;
 use crate::history::version_index::{Book, Entry, Place, SessionId};
 
-/// How one operation leads to the next.
+/// The kind of dependency between two operations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Step {
-    /// The same session went on.
+    /// The second operation came later in the same session.
     Session,
-    /// The value that was written was read.
+    /// The second operation read the value that the first wrote.
     Read,
-    /// The version that was written was superseded.
+    /// The second operation's version superseded that of the first.
     Version,
 }
 
-/// An operation of a way, and how the one before it led to it.
+/// An operation on a path, with the edge that leads to it.
 pub(super) type Hop = (Step, Place);
 
-/// What is before what.
+/// The causal order: session order and writes-into.
 pub(super) struct Pasts<'b, 'h> {
     pub(super) book: &'b Book<'h>,
     pub(super) causes: &'b Causes,
-    /// Of each session, its answered operations.
+    /// The successful operations of each session.
     pub(super) lines: IdVec<SessionId, Vec<Place>>,
 }
 
@@ -40,15 +40,15 @@ impl<'b, 'h> Pasts<'b, 'h> {
         self.causes[read].filter(|&cause| self.book.entry_at(cause).call < self.book.entry_at(read).end)
     }
 
-    /// The shortest way to `effect` from an operation that is wanted, both included; `superseded` gives the
-    /// writes that a write comes after in version order. The first hop's step says nothing.
+    /// The shortest path to `effect` from a `wanted` operation, including both. `superseded` returns a write's predecessors
+    /// in version order. The edge of the first hop is meaningless.
     pub(super) fn way<I: IntoIterator<Item = Place>>(
         &self,
         effect: Place,
         superseded: impl Fn(Place) -> I,
         wanted: impl Fn(Place) -> bool,
     ) -> Option<Vec<Hop>> {
-        // Of each operation that was reached: the one that it leads to, and how.
+        // For each operation reached, the next hop towards `effect`.
         let mut reached: FxHashMap<Place, Hop> = HashMap::default();
         let mut lines: FxHashMap<SessionId, u32> = HashMap::default();
         let (mut queue, mut found) = (VecDeque::from([effect]), Vec::new());

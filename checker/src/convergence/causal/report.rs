@@ -1,4 +1,4 @@
-//! The findings about causes. Where a session guarantee or the check of provenance has a name for one, it gets that name.
+//! Reports causality violations. If a session guarantee or the provenance check has a name for one, that name is used.
 
 use rustc_hash::FxHashMap;
 use serde_json::Value;
@@ -21,7 +21,7 @@ pub(super) struct Lack {
     pub(super) missed: Place,
 }
 
-/// Reports reads of what nobody had written by then, each with its write if that came too late.
+/// Reports reads of values that had not been written, each with its write if that was invoked too late.
 pub(super) fn unwritten(book: &Book<'_>, reads: &[(Place, Option<Place>)], findings: &mut Findings) {
     findings.stat("baseless_reads", reads.len());
     if reads.is_empty() {
@@ -53,7 +53,6 @@ pub(super) fn unwritten(book: &Book<'_>, reads: &[(Place, Option<Place>)], findi
     }
 }
 
-/// Reports operations that lack something of their past.
 pub(super) fn lacking(pasts: &Pasts<'_, '_>, lacking: &[Lack], rates: &[Rate], findings: &mut Findings) {
     let book = pasts.book;
     let by_kind = rates.iter().enumerate().filter(|(_, rate)| rate.judged > 0);
@@ -91,7 +90,6 @@ impl Lack {
     }
 }
 
-/// Reports cycles with version order.
 pub(super) fn cycles(book: &Book<'_>, cycles: &[Vec<Hop>], findings: &mut Findings) {
     findings.stat("circles", cycles.len());
     for way in cycles {
@@ -100,7 +98,7 @@ pub(super) fn cycles(book: &Book<'_>, cycles: &[Vec<Hop>], findings: &mut Findin
     }
 }
 
-/// The finding whose proof is a way from cause to effect.
+/// The finding whose proof is a path from cause to effect.
 fn along(book: &Book<'_>, way: &[Hop], facts: fn(Vec<CausalStep>) -> EventualFacts) -> Finding {
     let step = |(at, &(step, place)): (usize, &Hop)| {
         let link = match step {

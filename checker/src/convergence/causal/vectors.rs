@@ -1,4 +1,4 @@
-//! Of each session, how much of every other one is in its past.
+//! Vector clocks: for each session, how many operations of every session are in its causal past.
 
 use super::Causes;
 use crate::collections::ids::{Id, IdVec, ids};
@@ -13,15 +13,15 @@ ids! {
 #[derive(Debug)]
 pub(super) struct Vectors {
     sessions: usize,
-    /// Of each session a row of all sessions: how many of their operations are in its past.
+    /// A matrix with one vector clock per session.
     rows: Vec<u32>,
-    /// Of each write, that of its row in [`Vectors::carried`], if another session reads it.
+    /// For each write that another session reads, its row in [`Vectors::carried`].
     carriers: IdVec<Place, Option<CarrierId>>,
     carried: Vec<u32>,
 }
 
 impl Vectors {
-    /// Room for the vectors of a history, if it fits.
+    /// Allocates the vectors of a history. Fails if they need more than `bytes`.
     pub(super) fn new(book: &Book<'_>, causes: &Causes, bytes: u64) -> Result<Self, String> {
         let sessions = book.sessions.len();
         let mut carriers = IdVec::from(vec![None; book.entries.len()]);
@@ -49,12 +49,12 @@ impl Vectors {
         self.rows[session.index() * self.sessions + other.index()]
     }
 
-    /// A session has one answered operation more.
+    /// Counts one more successful operation of a session.
     pub(super) fn advance(&mut self, session: SessionId) {
         self.rows[session.index() * self.sessions + session.index()] += 1;
     }
 
-    /// A write of a session begins: it carries what the session knows, if another session reads it.
+    /// Stores the session's vector with a write at its invocation, if another session reads the write.
     pub(super) fn keep(&mut self, session: SessionId, write: Place) {
         if let Some(carrier) = self.carriers[write] {
             let row = &self.rows[session.index() * self.sessions..][..self.sessions];
@@ -62,8 +62,8 @@ impl Vectors {
         }
     }
 
-    /// A session reads a write of another: what it carries, and the write itself if it was answered, as the
-    /// last of so many operations of its session.
+    /// Joins the vector of another session's write into that of its reader. If the write was acknowledged, `answered`
+    /// counts the writer's operations up to and including it, and these enter the reader's past too.
     pub(super) fn learn(
         &mut self,
         session: SessionId,

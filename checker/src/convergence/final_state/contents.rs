@@ -1,5 +1,4 @@
-//! What an answer shows that somebody holds, and whether two of them agree. The rules are those of
-//! [`crate::convergence::replicas`].
+//! The contents of read responses, and whether they agree. [`crate::convergence::replicas`] states the rules.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -10,15 +9,15 @@ use super::responses::End;
 use crate::history::version_index::{Act, Book, Dot, Moment, Place};
 use crate::history::{Operation, Outcome};
 
-/// Whether this is an answer that shows what somebody holds.
+/// Whether the operation is a successful read or replica read.
 pub(in crate::convergence) fn shows(book: &Book<'_>, place: Place) -> bool {
     let is_read = book.entry_at(place).act == Act::Read || book.operation(place).is_replica_read();
     is_read && book.entry_at(place).is_ok()
 }
 
-/// What an answer shows.
+/// The value and versions in a response.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::convergence) struct Holding<'b> {
+pub(in crate::convergence) struct Contents<'b> {
     pub(in crate::convergence) value: &'b Value,
     pub(in crate::convergence) dots: Option<&'b [Dot]>,
     number: Option<i64>,
@@ -26,18 +25,18 @@ pub(in crate::convergence) struct Holding<'b> {
     is_set: bool,
 }
 
-/// Whether the answers of the end agree.
+/// Whether the final responses agree.
 #[derive(Debug)]
 pub(in crate::convergence) enum Agreement {
-    /// They do, with this one, which holds something if any of them does.
+    /// All agree with this response, which is empty only if all are.
     Same(Place),
-    /// These two do not.
+    /// These two responses disagree.
     Differ(Place, Place),
-    /// They may have been right, each in its time.
+    /// They differ, but an open write may have been applied between them.
     Undecided,
 }
 
-impl<'b> Holding<'b> {
+impl<'b> Contents<'b> {
     pub(in crate::convergence) fn of(book: &'b Book<'_>, place: Place) -> Self {
         Self {
             value: book.operation(place).result().unwrap_or(&Value::Null),
@@ -93,8 +92,7 @@ impl<'b> Holding<'b> {
     }
 }
 
-/// Whether the answers of the end agree. Linear in them where they do; where they do not and writes are open,
-/// also in the operations of the key.
+/// Whether the final responses agree. Linear in their number if they do, and otherwise also in the operations of the key.
 pub(in crate::convergence) fn agreement(
     book: &Book<'_>,
     places: &[Place],
@@ -105,7 +103,7 @@ pub(in crate::convergence) fn agreement(
         Ok(same) => return Agreement::Same(same),
         Err((one, other)) => Agreement::Differ(one, other),
     };
-    let unsure = Unsure::new(book, places, end, lww);
+    let unsure = OpenWrites::new(book, places, end, lww);
     if unsure.open.is_empty() {
         return whole;
     }
@@ -122,11 +120,11 @@ pub(in crate::convergence) fn agreement(
     proven.map_or(Agreement::Undecided, |(one, other)| Agreement::Differ(one, other))
 }
 
-/// One that all agree with, or two that do not agree. (Of none, any will do.) An answer that does not say its versions
-/// agrees with others that differ, so it is one that does say them that all are held against, if there is any: an
-/// answer has dots, or a number, or neither.
+/// Returns a response that all agree with (arbitrary if there are none), or two that disagree. A response without versions
+/// can agree with two others that differ, so the reference is one with versions, if there is any. A response has dots, a
+/// number, or neither.
 fn differing(book: &Book<'_>, answers: &[Place]) -> Result<Place, (Place, Place)> {
-    let holding = |place: Place| Holding::of(book, place);
+    let holding = |place: Place| Contents::of(book, place);
     let holds = |place: Place| !holding(place).is_empty();
     let first = |is: &dyn Fn(Place) -> bool| answers.iter().copied().find(|&place| is(place));
     let with_dots = first(&|place| holds(place) && holding(place).dots.is_some());
@@ -143,19 +141,19 @@ fn differing(book: &Book<'_>, answers: &[Place]) -> Result<Place, (Place, Place)
     Ok(reference)
 }
 
-/// What is not sure in the end because of writes that may have taken effect during it.
-struct Unsure<'b, 'h> {
+/// The writes that may have been applied during the final reads, and what is certain despite them.
+struct OpenWrites<'b, 'h> {
     book: &'b Book<'h>,
     end: &'b End,
     open: Vec<Place>,
     seen: Seen<'b>,
-    /// Nothing is ever removed from the lists of the key, and no list wins over another one.
+    /// Whether no element is ever removed from the key's lists, and no list overwrites another.
     only_grow: bool,
-    /// The values and elements that more than one write may have brought.
+    /// The values and elements that more than one write may have written.
     repeated: FxHashSet<&'b Value>,
 }
 
-/// What answers that came before the end showed.
+/// What was observed by reads that completed before the final reads began.
 #[derive(Default)]
 struct Seen<'b> {
     dots: FxHashSet<Dot>,
@@ -168,7 +166,7 @@ impl<'b> Seen<'b> {
         let mut seen = Self::default();
         for &place in places {
             if shows(book, place) && book.entry_at(place).end < end.since {
-                let holding = Holding::of(book, place);
+                let holding = Contents::of(book, place);
                 seen.dots.extend(holding.dots.unwrap_or_default());
                 seen.values.insert(holding.value);
                 seen.elements.extend(elements(holding.value));
@@ -178,7 +176,7 @@ impl<'b> Seen<'b> {
     }
 }
 
-impl<'b, 'h> Unsure<'b, 'h> {
+impl<'b, 'h> OpenWrites<'b, 'h> {
     fn new(book: &'b Book<'h>, places: &[Place], end: &'b End, lww: bool) -> Self {
         let is_open = |&place: &Place| {
             let entry = book.entry_at(place);
@@ -192,15 +190,15 @@ impl<'b, 'h> Unsure<'b, 'h> {
         Self { book, end, open, seen, only_grow, repeated }
     }
 
-    fn holding(&self, place: Place) -> Holding<'b> {
-        Holding::of(self.book, place)
+    fn holding(&self, place: Place) -> Contents<'b> {
+        Contents::of(self.book, place)
     }
 
-    /// Two answers with the same versions and different values.
+    /// Two responses with the same versions and different values.
     fn torn(&self) -> Option<(Place, Place)> {
         let mut known: BTreeMap<&[Dot], (Place, &Value)> = BTreeMap::new();
         for &place in &self.end.answers {
-            let Holding { value, dots: Some(dots), .. } = self.holding(place) else { continue };
+            let Contents { value, dots: Some(dots), .. } = self.holding(place) else { continue };
             let &mut (other, held) = known.entry(dots).or_insert((place, value));
             if !self.holding(place).has_value(held) {
                 return Some((other, place));
@@ -218,10 +216,9 @@ impl<'b, 'h> Unsure<'b, 'h> {
         }) && self.end.answers.iter().any(|&place| self.holding(place).value.is_array())
     }
 
-    /// Two lists that differ in an element of which it is sure that it was there before the end, or never will
-    /// be: nothing that is open adds it, or somebody had seen it before. That is so where lists only grow.
-    /// Elsewhere an open `add` may write a list back that lacks others, or has what was removed: then all of
-    /// them must have taken effect.
+    /// Two lists that differ in a settled element: one that no open write adds, or that was observed before the final
+    /// reads. That suffices if lists only grow. Otherwise an open `add` may write back a list that lacks other elements or
+    /// has removed ones, so all open adds must already have been applied.
     fn differing_lists(&self) -> Option<(Place, Place)> {
         let is_sure = self.is_sure_element()?;
         let sure = |place: Place| -> FxHashSet<&Value> {
@@ -232,8 +229,8 @@ impl<'b, 'h> Unsure<'b, 'h> {
         others.iter().find(|&&other| sure(other) != reference).map(|&other| (first, other))
     }
 
-    /// Of which elements of lists it is sure that no open operation brought them; none where these may have changed
-    /// lists in other ways.
+    /// A predicate for the elements that no open write can have added during the final reads. `None` if open writes may
+    /// have changed the lists in other ways.
     fn is_sure_element(&self) -> Option<impl Fn(&Value) -> bool> {
         let open = || self.open.iter().map(|&place| self.book.operation(place));
         let has_come = |element: &Value| {
@@ -302,8 +299,8 @@ pub(in crate::convergence) fn first_seen(book: &Book<'_>, places: &[Place], valu
     places.iter().filter(has_it).map(|&place| book.entry_at(place).end).min()
 }
 
-/// The values, and elements of lists, that more than one write of these, failed ones aside, may have left: they tell
-/// nothing of who wrote them.
+/// The values and list elements that more than one of these writes may have written, ignoring failed writes. They do not
+/// identify their writer.
 pub(in crate::convergence) fn written_twice<'h>(book: &Book<'h>, places: &[Place]) -> FxHashSet<&'h Value> {
     let mut once: FxHashSet<&Value> = HashSet::default();
     let may_be = places.iter().filter(|&&place| book.entry_at(place).outcome != Outcome::Fail);

@@ -1,22 +1,23 @@
-//! What a write replaced: the versions that are rightly gone because of it.
+//! Bounds on the versions that a write replaced.
 //!
-//! A store with dotted version vectors drops a version when a write covers its dot with the context that the
-//! write was sent with, or, where it was sent without one, when it was among what the write's coordinator held.
-//! The clock of the write's answer covers all of that, but it may cover more: siblings at the coordinator that
-//! the context did not cover are still there after the write. Hence two bounds, so that every check can err to
-//! the side where it raises no false alarm:
+//! A store with dotted version vectors drops a version when the context of a write covers its dot. A write without a
+//! context drops the versions that its coordinator held. The clock in the write's response covers all of these, but may
+//! cover more: siblings at the coordinator that the context did not cover survive the write. There are two bounds, so that
+//! each check can use the one that raises no false alarm:
 //!
 //! | | [`at_most`] | [`at_least`] |
 //! |---|---|---|
 //! | sent with a context (`context` of the invocation, or `sent` of the completion) | the context | the context |
-//! | a `write` or `cas` without one, answered, leaving one version (no `siblings` in the answer) | the answer's clock | the answer's clock |
-//! | any other that was answered | the answer's clock | nothing |
-//! | any other that was not | anything ([`Causes::Anything`]) | nothing |
+//! | an acknowledged `write` or `cas` without one that left no `siblings` | the returned clock | the returned clock |
+//! | any other acknowledged write | the returned clock | nothing |
+//! | any other indeterminate write | anything ([`Causes::Anything`]) | nothing |
 //!
-//! (An `add` or `remove` may read the cart itself before it writes, with a context that the history need not
-//! have.) Covering is transitive: a context is the clock of a whole state, and covers whatever was replaced
-//! before by what it covers. So the join of the bounds of all versions of a state tells what that state's whole
-//! past replaced.
+//! An `add` or `remove` may read the cart before it writes, with a context that the history does not record. Covering is
+//! transitive: a context is the clock of a whole state, so it also covers what the versions of that state replaced. The
+//! join of the bounds of a state's versions therefore bounds everything replaced in that state's past.
+//!
+//! Example: a replica holds a:1 and b:1. A write with context {a:1} creates a:2 and returns the clock {a:2, b:1}. Both
+//! bounds are {a:1}, and b:1 must survive as a sibling.
 
 use crate::collections::groups::Groups;
 use crate::history::Outcome;
@@ -27,7 +28,7 @@ use crate::history::version_index::{Act, Book, Dot, KeyId, Place, add, covers};
 pub(in crate::convergence) enum Causes {
     /// What this clock covers.
     Covered(Vec<Dot>),
-    /// It cannot be told: it may be anything.
+    /// Unknown: any version may have been replaced.
     Anything,
 }
 
@@ -36,7 +37,7 @@ impl Causes {
         Self::Covered(Vec::new())
     }
 
-    /// What is covered; none where it may be anything.
+    /// The covering clock, or `None` if anything may have been replaced.
     pub(in crate::convergence) fn clock(&self) -> Option<&[Dot]> {
         match self {
             Self::Covered(clock) => Some(clock),
@@ -73,7 +74,7 @@ pub(in crate::convergence) fn is_sent_with_context(book: &Book<'_>, place: Place
     with_context && entry.act.writes() && entry.outcome != Outcome::Fail
 }
 
-/// The dots that a write can have replaced; none where that may be anything.
+/// An upper bound on the dots that a write replaced, or `None` if there is no bound.
 pub(in crate::convergence) fn at_most<'b>(book: &'b Book<'_>, place: Place) -> Option<&'b [Dot]> {
     book.sent(place).or_else(|| book.clock(place))
 }
@@ -94,8 +95,8 @@ pub(in crate::convergence) fn replaced(book: &Book<'_>, place: Place, dot: Dot) 
     book.own_dot(place) != Some(dot) && at_least(book, place).is_some_and(|clock| covers(clock, dot))
 }
 
-/// What the deletes among these operations can have replaced. Their tombstones may have been collected since,
-/// so that nothing else tells of it.
+/// What the deletes among these operations can have replaced. Their tombstones may have been collected, leaving no other
+/// record.
 pub(in crate::convergence) fn of_deletes(book: &Book<'_>, places: &[Place]) -> Causes {
     let mut causes = Causes::nothing();
     for &place in places {

@@ -1,36 +1,35 @@
-//! What there is in the end: the answers by which checks judge what the replicas came to hold.
+//! Selects the responses that show the final state of a key.
 //!
-//! Eventual consistency speaks of the time after the faults are healed and the writes have stopped. For each
-//! key that time is seen through
+//! Eventual consistency constrains the state after all faults are healed and writes have stopped. For each key, that state
+//! is observed through:
 //!
-//! - the last `replica-read` of every node, where there are any: what each replica holds. A node whose last one
-//!   was not answered, or that was left out of the last round (another node was asked twice since), leaves the
-//!   key *uncovered*: it may hold what the others lack. An error `not-a-replica` says that the node has no part
-//!   in the key.
-//! - elsewhere the [final reads](crate::convergence::final_reads). Which replicas stand behind these is not known.
+//! - the last `replica-read` of every node, if there are any. The key is *uncovered* if a node's last one did not succeed,
+//!   or if the node was left out of the last round (another node was read twice since), because that node may hold what the
+//!   others lack. The error `not-a-replica` means that the node does not store the key.
+//! - otherwise, the [final reads](crate::convergence::final_reads). It is unknown which replicas served them.
 //!
-//! While a fault that keeps nodes from answering is in force, nothing of it counts as the end.
+//! Responses are not final while a fault that keeps nodes from responding is active.
 
 pub(in crate::convergence) use crate::convergence::final_reads::Quiet;
 use crate::convergence::final_reads::{Timing, superseded};
 use crate::history::version_index::{Book, Moment, Place};
 use crate::history::{Operation, Outcome};
 
-/// Where the answers come from.
+/// The origin of the final responses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::convergence) enum Source {
-    /// From every replica by itself.
+    /// A local read of each replica.
     Replicas,
-    /// From ordinary reads.
+    /// Ordinary reads.
     Reads,
 }
 
-/// The answers that show the end of one key.
+/// The final responses of one key.
 #[derive(Debug)]
 pub(in crate::convergence) struct End {
     /// In order of invocation, never empty.
     pub(in crate::convergence) answers: Vec<Place>,
-    /// The final reads whose nodes were read again. They must agree with the answers, but do not show what is left.
+    /// The final reads whose nodes were read again. They must agree with `answers`, but do not show what survived.
     pub(in crate::convergence) superseded: Vec<Place>,
     /// When the first of all these was invoked.
     pub(in crate::convergence) since: Moment,
@@ -40,7 +39,7 @@ pub(in crate::convergence) struct End {
 }
 
 impl End {
-    /// The same end with other answers, and no superseded ones.
+    /// A copy with other responses, and no superseded ones.
     pub(in crate::convergence) fn with_answers(&self, answers: Vec<Place>) -> Self {
         Self { answers, superseded: Vec::new(), ..*self }
     }
@@ -52,7 +51,6 @@ impl End {
         all
     }
 
-    /// The last of the final reads.
     pub(in crate::convergence) fn last(&self) -> Place {
         self.answers.last().copied().unwrap_or_default()
     }
@@ -63,17 +61,17 @@ impl End {
     }
 }
 
-/// What can be said of the end of one key.
+/// The final responses of one key, or the reason why there are none.
 #[derive(Debug)]
 pub(in crate::convergence) enum Ending {
     Seen(End),
-    /// Nobody wrote it.
+    /// The key was never written.
     Unwritten,
-    /// Nobody read it after the writes.
+    /// The key has no final read.
     Unread,
-    /// The node asked by this operation was not covered.
+    /// The node that this operation read is not covered.
     Uncovered(Place),
-    /// The fault of the event with this index was still in force.
+    /// The fault that began at the event with this index was still active.
     Unhealed(u64),
 }
 
@@ -87,7 +85,7 @@ impl Ending {
 }
 
 impl Quiet<'_> {
-    /// The end of the key with these operations.
+    /// The final responses of the key with these operations.
     pub(in crate::convergence) fn ending(&self, book: &Book<'_>, places: &[Place]) -> Ending {
         let Some(written_ns) = last_write_ns(book, places) else { return Ending::Unwritten };
         let (answers, source) = match last_round(book, places) {
@@ -128,8 +126,8 @@ fn last_write_ns(book: &Book<'_>, places: &[Place]) -> Option<u64> {
     places.iter().filter(is_write).map(|&place| end(book.operation(place))).max()
 }
 
-/// Of one node, the last `replica-read`, and where the one before it was invoked.
-struct Asked<'b> {
+/// A node's last `replica-read`, and the invocation of its previous one.
+struct NodeReads<'b> {
     node: &'b str,
     last: Place,
     before: Option<Moment>,
@@ -138,17 +136,17 @@ struct Asked<'b> {
 /// The last `replica-read` of every node, or one that shows that a node is not covered. None where there are
 /// no such reads.
 fn last_round(book: &Book<'_>, places: &[Place]) -> Option<Result<Vec<Place>, Place>> {
-    let mut nodes: Vec<Asked<'_>> = Vec::new();
+    let mut nodes: Vec<NodeReads<'_>> = Vec::new();
     for &place in places.iter().filter(|&&place| book.operation(place).is_replica_read()) {
         let node = book.operation(place).node().unwrap_or_default();
         match nodes.iter_mut().find(|asked| asked.node == node) {
             Some(asked) => {
                 (asked.before, asked.last) = (Some(book.entry_at(asked.last).call), place);
             }
-            None => nodes.push(Asked { node, last: place, before: None }),
+            None => nodes.push(NodeReads { node, last: place, before: None }),
         }
     }
-    let is_replica = |asked: &Asked<'_>| {
+    let is_replica = |asked: &NodeReads<'_>| {
         let answer = book.operation(asked.last);
         !(answer.outcome() == Outcome::Fail && answer.error().is_some_and(|error| *error == "not-a-replica"))
     };

@@ -1,9 +1,11 @@
-//! Which timestamps may be gone although none that is there in the end is greater.
+//! Under last-writer-wins, finds the timestamps that may be gone although the final state has no greater one.
 //!
-//! A write that was sent with a context replaces what this covers, even where its coordinator had seen neither that nor
-//! its timestamp, and has taken a lesser one. So a write may lose to one with a greater timestamp, by the rule, and
-//! that one be replaced by one with a lesser. What a context covers and no answer claims was written by somebody whose
-//! answer does not name it, or who got none, if there is such a write: then its timestamp may be any.
+//! A write replaces what its context covers, even if its coordinator had not seen those versions and chose a lower
+//! timestamp. Example: a write with timestamp 20 loses to one with 30, which a write with 10 then replaces through its
+//! context. The final timestamp is 10, and nothing was wrongly lost.
+//!
+//! If a context covers a dot that no response claims, and the key has a write whose dot is unknown, that write may have
+//! created it, with any timestamp.
 
 use std::collections::HashMap;
 
@@ -17,7 +19,7 @@ use crate::history::version_index::{ActorId, Book, Dot, Place, Stamp};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::convergence) enum Newest<'h> {
     Of(Stamp<'h>),
-    /// It may be any.
+    /// Any timestamp may have won.
     Unknown,
 }
 
@@ -35,7 +37,7 @@ impl<'h> Newest<'h> {
     }
 }
 
-/// A counter of an actor that an answered write claims.
+/// A counter of an actor that an acknowledged write claims.
 #[derive(Debug, Clone, Copy)]
 struct Known<'h> {
     counter: u64,
@@ -45,15 +47,15 @@ struct Known<'h> {
     newest: Newest<'h>,
 }
 
-/// The timestamps of one key's versions, by what covers them.
+/// The timestamps of one key's versions, indexed to find the greatest that a clock covers.
 #[derive(Debug)]
-pub(in crate::convergence) struct Outdone<'h> {
+pub(in crate::convergence) struct CoveredStamps<'h> {
     lines: FxHashMap<ActorId, Vec<Known<'h>>>,
-    /// Whether there is a write of the key that no answer gives a dot.
+    /// Whether the key has a write, not failed, whose dot is unknown.
     nameless: bool,
 }
 
-impl<'h> Outdone<'h> {
+impl<'h> CoveredStamps<'h> {
     pub(in crate::convergence) fn new(book: &Book<'h>, places: &[Place]) -> Self {
         let mut outdone = Self { lines: HashMap::default(), nameless: false };
         for &place in places {
@@ -76,7 +78,7 @@ impl<'h> Outdone<'h> {
         outdone
     }
 
-    /// The greatest timestamp among what a clock covers; none where that is nothing.
+    /// The greatest timestamp that a clock covers, or `None` if it covers no write.
     pub(in crate::convergence) fn newest(&self, clock: &[Dot]) -> Option<Newest<'h>> {
         clock.iter().filter(|dot| dot.counter > 0).filter_map(|&dot| self.newest_of(dot)).max()
     }

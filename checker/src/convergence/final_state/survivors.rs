@@ -1,30 +1,30 @@
-//! What is left of a key in the end, and what may excuse that a write is no part of it. The rules are those of
-//! [`crate::convergence::replicas`].
+//! The final state of a key, and what can explain a write's absence from it. [`crate::convergence::replicas`] states the
+//! rules.
 
 use serde_json::Value;
 
 use super::contents::{first_seen, written};
 use super::replaced::{self, Causes};
 use super::responses::End;
-use super::superseded::{Newest, Outdone};
+use super::superseded::{CoveredStamps, Newest};
 use crate::history::Outcome;
 use crate::history::version_index::{Act, Book, Dot, Moment, Place, Rules};
 
-/// What is left of a key in the end.
-pub(in crate::convergence) enum Remains<'h> {
+/// What the final responses prove about the surviving writes of a key.
+pub(in crate::convergence) enum Survivors<'h> {
     /// These versions, all that they and the deletes can have replaced, and the greatest timestamp that may have won.
     Versions { versions: Vec<Dot>, replaced: Causes, newest: Option<Newest<'h>> },
-    /// An item with this version number at most. Nobody can have deleted it.
+    /// An item with at most this version number. It was never deleted.
     Number(i64),
-    /// What was there at this moment at the latest. Writes of the item are ordered, so that who began later has
+    /// A state written no later than this moment. The item's writes are ordered, so any write invoked later must have
     /// replaced it.
     Before(Moment),
-    /// No item. Nobody can have deleted it.
+    /// No item, although it was never deleted.
     Absent { emptied: bool },
 }
 
-impl<'h> Remains<'h> {
-    /// What the answers of the end tell of it; none where they do not tell enough.
+impl<'h> Survivors<'h> {
+    /// Derives the state from the final responses. `None` if they carry too little information.
     pub(in crate::convergence) fn new(
         book: &Book<'h>,
         places: &[Place],
@@ -45,7 +45,7 @@ impl<'h> Remains<'h> {
                 let sent = sent(book, places);
                 newest = newest_of(book, places, &end.answers).max(match &sent {
                     Causes::Covered(clock) if clock.is_empty() => None,
-                    Causes::Covered(clock) => Outdone::new(book, places).newest(clock),
+                    Causes::Covered(clock) => CoveredStamps::new(book, places).newest(clock),
                     Causes::Anything => Some(Newest::Unknown),
                 });
                 replaced.join(sent.clock());
@@ -71,7 +71,7 @@ impl<'h> Remains<'h> {
         end.answers.iter().all(is_absent).then_some(Self::Absent { emptied })
     }
 
-    /// Whether an acknowledged write is no part of it, and nothing can have replaced it.
+    /// Whether an acknowledged write is absent from the state, although nothing can have replaced it.
     pub(in crate::convergence) fn lack(&self, book: &Book<'h>, place: Place) -> bool {
         let entry = book.entry_at(place);
         match self {
@@ -92,9 +92,9 @@ impl<'h> Remains<'h> {
     }
 }
 
-/// When the last of the writes had ended that an answer of the end shows: of a value its only
-/// writer, of an absent item any delete. None where the answers say more of versions, where that cannot be told,
-/// or where the item is absent without a delete.
+/// The latest completion of the writes that the final responses show: a value's only writer, or any delete for an absent
+/// item. `None` if the responses carry versions, if the writer is not identifiable, or if the item is absent without a
+/// delete.
 fn shown_last<'h>(book: &Book<'h>, places: &[Place], end: &End) -> Option<Moment> {
     let ends = |value: &'h Value, is_failed: bool| {
         let writers = places.iter().filter(move |&&place| written(book.operation(place)) == Some(value));
@@ -106,7 +106,7 @@ fn shown_last<'h>(book: &Book<'h>, places: &[Place], end: &End) -> Option<Moment
         let entry = book.entry_at(answer);
         let value = book.operation(answer).result().unwrap_or(&Value::Null);
         let mut writers = ends(value, false);
-        // A failed write that took effect replaces no later write either, and nor does a value that nobody wrote.
+        // Neither an applied failed write nor a value without a writer can replace a later write.
         let unwritten = || {
             (!value.is_null()).then(|| ends(value, true).max().or_else(|| first_seen(book, places, value)))?
         };
@@ -119,7 +119,7 @@ fn shown_last<'h>(book: &Book<'h>, places: &[Place], end: &End) -> Option<Moment
     Some(latest)
 }
 
-/// The dots of all answers, sorted, if all of them have dots.
+/// The dots of all responses, sorted, if all of them have dots.
 pub(in crate::convergence) fn versions_of(book: &Book<'_>, answers: &[Place]) -> Option<Vec<Dot>> {
     let mut versions = Vec::new();
     for &answer in answers {
@@ -130,7 +130,7 @@ pub(in crate::convergence) fn versions_of(book: &Book<'_>, answers: &[Place]) ->
     Some(versions)
 }
 
-/// The greatest timestamp of the answers and the deletes; none where there are none of either.
+/// The greatest timestamp of the responses and the deletes, or `None` if there are neither.
 fn newest_of<'h>(book: &Book<'h>, places: &[Place], answers: &[Place]) -> Option<Newest<'h>> {
     let held = answers.iter().filter(|&&answer| book.dots(answer).is_some_and(|dots| !dots.is_empty()));
     let deletes = places.iter().filter(|&&place| {
@@ -140,8 +140,8 @@ fn newest_of<'h>(book: &Book<'h>, places: &[Place], answers: &[Place]) -> Option
     held.chain(deletes).map(|&place| Newest::of(book.entry_at(place).stamp)).max()
 }
 
-/// What the contexts covered that writes were sent with. Where the greatest timestamp wins, such a write may have
-/// replaced one with a greater timestamp than its own, and then have lost to a third.
+/// The join of all contexts that writes were sent with. Under last-writer-wins, such a write may have replaced one with a
+/// greater timestamp than its own, and then lost to a third.
 fn sent(book: &Book<'_>, places: &[Place]) -> Causes {
     let mut sent = Causes::nothing();
     for &place in places.iter().filter(|&&place| replaced::is_sent_with_context(book, place)) {

@@ -1,8 +1,11 @@
-//! Which acknowledged writes of one key nobody ever replaced knowingly. The words are those of [`super`].
+//! Finds the acknowledged writes of one key that were never knowingly replaced. [`super`] defines the terms.
 //!
-//! For each actor, the writes in the order of their counters, each with the join of all clocks up to it: so the
-//! first write of an actor that covers a dot is found by bisection, even in the history of a store whose clocks
-//! go back. O(n · actors · log n) for n writes, save where timestamps of one actor go back too.
+//! Each actor's writes are sorted by counter, each with the join of all clocks up to it. Binary search then finds an
+//! actor's first write that covers a dot, even if the store's clocks regress. This takes O(n · actors · log n) for n
+//! writes, unless one actor's timestamps regress too.
+//!
+//! Example: a:1 (timestamp 10) and b:1 (timestamp 20) are concurrent, and only a:2 covers a:1. If a:2 also covers b:1, then
+//! a:1 had already lost to b:1. Otherwise a:2 replaced it knowingly.
 
 use std::collections::HashMap;
 
@@ -13,13 +16,13 @@ use crate::collections::span::Span;
 use crate::convergence::final_state::replaced::{at_most, join};
 use crate::history::version_index::{ActorId, Book, Dot, Moment, Place, Stamp};
 
-/// One acknowledged write (or delete) that says its dot, its clock and its timestamp.
+/// An acknowledged write or delete with a known dot, clock and timestamp.
 #[derive(Clone, Copy)]
 struct Write<'h> {
     place: Place,
     dot: Dot,
     stamp: Stamp<'h>,
-    /// What it and those before it of its actor can have replaced: a stretch of [`Losses::clocks`].
+    /// What this write and its actor's earlier writes can have replaced, as a span of [`Losses::clocks`].
     seen: Span,
     /// The greatest timestamp of its actor up to it.
     newest: Stamp<'h>,
@@ -28,9 +31,9 @@ struct Write<'h> {
 /// The writes of one actor, by their counters.
 type Line<'h> = Vec<Write<'h>>;
 
-/// Where a write is: its line, and its place there.
+/// The index of a write's line, and its index in that line.
 #[derive(Clone, Copy)]
-pub(super) struct Spot(usize, usize);
+pub(super) struct WritePosition(usize, usize);
 
 /// The writes of one key.
 pub(super) struct Losses<'b, 'h> {
@@ -41,7 +44,7 @@ pub(super) struct Losses<'b, 'h> {
     clocks: Vec<Dot>,
     /// The lines that cover anything of each actor.
     coverers: FxHashMap<ActorId, Vec<usize>>,
-    /// When each had ended, in order, with the greatest timestamp up to it.
+    /// The completion of each write, in order, with the greatest timestamp up to it.
     ended: Vec<(Moment, Stamp<'h>)>,
 }
 
@@ -76,7 +79,7 @@ impl<'b, 'h> Losses<'b, 'h> {
         losses
     }
 
-    /// Sorts a line, and sums up what its writes had seen.
+    /// Sorts a line, and computes the cumulative clock and greatest timestamp of each write.
     fn arrange(&mut self, mut line: Line<'h>) -> Line<'h> {
         line.sort_by_key(|write| write.dot);
         let (mut seen, mut newest) = (Vec::new(), None);
@@ -92,18 +95,18 @@ impl<'b, 'h> Losses<'b, 'h> {
         line
     }
 
-    /// The writes, deletes aside, in no order that matters.
-    pub(super) fn writes(&self) -> impl Iterator<Item = (Spot, Place, Dot, Stamp<'h>)> {
+    /// The writes, excluding deletes, in arbitrary order.
+    pub(super) fn writes(&self) -> impl Iterator<Item = (WritePosition, Place, Dot, Stamp<'h>)> {
         let all = self.lines.iter().enumerate().flat_map(|(number, line)| {
-            line.iter().enumerate().map(move |(at, write)| (Spot(number, at), write))
+            line.iter().enumerate().map(move |(at, write)| (WritePosition(number, at), write))
         });
         let is_write = |write: &Write<'h>| self.book.entry_at(write.place).act == super::Act::Write;
         all.filter(move |(_, write)| is_write(write))
             .map(|(spot, write)| (spot, write.place, write.dot, write.stamp))
     }
 
-    /// Whether a write was lost, as far as those that cover it tell; none where there is none.
-    pub(super) fn of(&self, Spot(number, at): Spot) -> Option<bool> {
+    /// Whether a write was lost, according to the writes that cover it. `None` if no write covers it.
+    pub(super) fn of(&self, WritePosition(number, at): WritePosition) -> Option<bool> {
         let lost = &self.lines[number][at];
         let others =
             self.coverers.get(&lost.dot.actor).into_iter().flatten().filter(|&&other| other != number);
@@ -119,8 +122,8 @@ impl<'b, 'h> Losses<'b, 'h> {
         is_covered.then_some(true)
     }
 
-    /// Whether a write that covers another had seen a concurrent one with a greater timestamp, which is looked
-    /// for among those of each actor that come before its first that covers the lost one.
+    /// Whether `coverer` had seen a write concurrent with `lost` that has a greater timestamp. Searches each actor's writes
+    /// before its first that covers `lost`.
     fn had_seen_a_newer(&self, coverer: &Write<'h>, lost: &Write<'h>) -> bool {
         let known = at_most(self.book, lost.place).unwrap_or_default();
         saw(self.book, coverer).any(|seen| {
@@ -130,7 +133,7 @@ impl<'b, 'h> Losses<'b, 'h> {
             let Some(line) = line.filter(|_| seen.counter > after) else { return false };
             let (from, upto) = (upto(line, after), upto(line, seen.counter));
             let is_newer = |range: &[Write<'h>]| range.last().is_some_and(|last| last.newest > lost.stamp);
-            // To look for the first that covers costs more than to see that there is nothing to look for.
+            // This test is cheaper than the search for the first covering write.
             if !line.get(from..upto).is_some_and(is_newer) {
                 return false;
             }
@@ -142,14 +145,14 @@ impl<'b, 'h> Losses<'b, 'h> {
     }
 
     /// Whether a write began after another one had ended whose timestamp is greater.
-    pub(super) fn came_late(&self, Spot(number, at): Spot) -> bool {
+    pub(super) fn came_late(&self, WritePosition(number, at): WritePosition) -> bool {
         let write = &self.lines[number][at];
         let before = self.ended.partition_point(|&(end, _)| end < self.book.entry_at(write.place).call);
         before.checked_sub(1).is_some_and(|last| self.ended[last].1 > write.stamp)
     }
 
-    /// The first write of a line that covers a dot; the line's length if none does. Of the dot's own actor that is
-    /// mostly the next one.
+    /// The index of the first write in a line that covers a dot, or the line's length if none does. For the dot's own actor
+    /// it is usually the next write.
     fn first_to_cover(&self, line: &[Write<'_>], dot: Dot) -> usize {
         let covers = |write: &Write<'_>| counter_in(write.seen.of(&self.clocks), dot.actor) >= dot.counter;
         if !line.last().is_some_and(covers) {
@@ -177,7 +180,7 @@ fn upto(line: &[Write<'_>], counter: u64) -> usize {
     counter_search::upto(line, counter, |write| write.dot.counter)
 }
 
-/// The counter of an actor in a clock, by bisection: where a key was often forgotten, clocks are long.
+/// An actor's counter in a clock. Uses binary search, because clocks are long if a key's tombstones were often collected.
 fn counter_in(clock: &[Dot], actor: ActorId) -> u64 {
     clock.binary_search_by_key(&actor, |dot| dot.actor).map_or(0, |at| clock[at].counter)
 }

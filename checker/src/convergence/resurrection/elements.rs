@@ -1,7 +1,7 @@
 //! Elements that were removed from a set, and that every final read has again.
 //!
-//! That is a violation if every `add` of the element was acknowledged before an acknowledged `remove` began, and a later read lacked
-//! the element. Otherwise the element is counted and shown with its explanation. Carts merge by union and are not checked.
+//! That is a violation if every `add` of the element was acknowledged before an acknowledged `remove` began, and a later
+//! read lacked it. Otherwise the element is counted, with an explanation. Carts merge by union and are not checked.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ fn elements<'h>(read: &Operation<'h>) -> &'h [Value] {
     read.result().and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-/// `absent` is a read that had seen the element gone.
+/// `absent` is a read that lacked the element after the remove.
 fn resurrected(book: &Book<'_>, end: &End, [add, remove]: [Place; 2], absent: Option<Place>) -> Finding {
     let facts = EventualFacts::ElementResurrected {
         element: book.operation(add).argument().clone(),
@@ -51,7 +51,6 @@ impl<'b, 'h> Sets<'b, 'h> {
         Self { book, rules, is_skewed, removes: 0, explained: BTreeMap::new() }
     }
 
-    /// Checks one set.
     pub(super) fn check(&mut self, places: &[Place], end: &End, findings: &mut Findings) {
         let book = self.book;
         let may_write = |&place: &Place| {
@@ -80,7 +79,7 @@ impl<'b, 'h> Sets<'b, 'h> {
             let Some(&add) = adds.last() else { continue };
             let acknowledged = adds.iter().map(|&add| book.entry_at(add)).filter(|add| add.is_ok());
             let added = acknowledged.map(|add| add.call).max().unwrap_or(Moment::START);
-            // An element that was added again is rightly there.
+            // An element that was added again may be present.
             removes.retain(|&remove| {
                 book.entry_at(remove).end > added && book.entry_at(remove).call < end.since
             });
@@ -133,7 +132,7 @@ impl<'b, 'h> Sets<'b, 'h> {
                 && book.entry_at(other).call < removed.end
                 && book.entry_at(other).end > removed.call
         };
-        // Timestamps without version vectors are last-writer-wins, also where nobody said so.
+        // Timestamps without version vectors imply last-writer-wins, even if the rules do not say so.
         let is_by_timestamp = self.rules.lww || book.dots(remove).is_none();
         let may_be_newer = self.rules.lww && self.is_skewed;
         if adds().any(|add| !add.is_ok()) {

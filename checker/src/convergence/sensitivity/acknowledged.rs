@@ -1,22 +1,22 @@
-//! What the store owed: the acknowledged versions, and until when each was in force.
+//! The acknowledged versions, and until when the store had to keep each.
 //!
-//! Only what breaks a promise is a fault. To drop a version that was never acknowledged, or that an acknowledged
-//! write had replaced, breaks none, so neither is a place for one. What *may* have been replaced, by a write of which
-//! nobody knows what became, is a place all the same: there a fault might hide.
+//! A mutation must violate a guarantee. Dropping a version that was never acknowledged, or that an acknowledged write
+//! replaced, violates none, so neither is a mutation site. A version that an indeterminate write *may* have replaced is
+//! still a site, because a real error could hide there.
 
 use crate::collections::ids::IdVec;
 use crate::convergence::final_state::replaced;
 use crate::history::version_index::{ActorId, Book, Dot, Moment, Place, counter};
 
-/// What was acknowledged of each version, and by what it was replaced.
-pub(super) struct Promised<'b, 'h> {
+/// Which versions were acknowledged, and when they were replaced.
+pub(super) struct AcknowledgedVersions<'b, 'h> {
     book: &'b Book<'h>,
-    /// Of each actor of a key: up to which counter acknowledged writes had replaced its versions, and the call of
-    /// the first of those that replaced so much. Both rise.
+    /// For each actor: the counters up to which acknowledged writes replaced its versions, each with the invocation of the
+    /// first write that did. Both increase.
     replaced: IdVec<ActorId, Vec<(u64, Moment)>>,
 }
 
-impl<'b, 'h> Promised<'b, 'h> {
+impl<'b, 'h> AcknowledgedVersions<'b, 'h> {
     pub(super) fn new(book: &'b Book<'h>) -> Self {
         let mut replaced = IdVec::from(vec![Vec::new(); book.actors().len()]);
         // In order of their calls, so that an actor's line grows only where a write replaced more than those before.
@@ -37,18 +37,17 @@ impl<'b, 'h> Promised<'b, 'h> {
         Self { book, replaced }
     }
 
-    /// The versions that the answer at a place shows.
+    /// The versions in an operation's response.
     pub(super) fn shown(&self, place: Place) -> &[Dot] {
         self.book.dots(place).unwrap_or_default()
     }
 
-    /// The name of a version, as answers have it.
+    /// The name of a version, as it appears in responses.
     pub(super) fn name(&self, dot: Dot) -> String {
         self.book.show(dot)
     }
 
-    /// Whether it was acknowledged, and no acknowledged write that had been called before this position had replaced
-    /// it for certain.
+    /// Whether the version was acknowledged, and not certainly replaced by an acknowledged write invoked before `position`.
     pub(super) fn is_in_force(&self, dot: Dot, position: usize) -> bool {
         let line = &self.replaced[dot.actor];
         let first = line.partition_point(|&(upto, _)| upto < dot.counter);
@@ -56,8 +55,8 @@ impl<'b, 'h> Promised<'b, 'h> {
         !replaced && self.is_acknowledged(dot)
     }
 
-    /// Whether the newer of two answers knew of an acknowledged write that the older one did not. Of answers that do
-    /// not say what they know, it is taken for granted.
+    /// Whether the clock of `newer` covers an acknowledged write that the clock of `older` does not. True if either has no
+    /// clock.
     pub(super) fn knows_more(&self, newer: Place, older: Place) -> bool {
         let (Some(newer), Some(older)) = (self.book.clock(newer), self.book.clock(older)) else {
             return true;

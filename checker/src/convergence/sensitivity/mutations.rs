@@ -1,18 +1,18 @@
-//! What was seen of each key, and how it could have been seen otherwise: the places for faults.
+//! Enumerates the mutation sites of each key, and applies mutations to copies of the history.
 
 use std::collections::HashMap;
 use std::sync::OnceLock;
 
 use super::FaultKind;
-use super::acknowledged::Promised;
+use super::acknowledged::AcknowledgedVersions;
 use crate::collections::ids::numbered;
 use crate::history::version_index::{Place, Rules};
 use crate::history::{Event, History, Key, Operation, Outcome, Overlaps, Process, REPLICA_READ, Version};
 
-/// So many different answers back, a replica may be that is behind.
+/// The maximum number of distinct states by which a mutation sets a replica back.
 const LAG: usize = 3;
 
-/// A fault: these completions of a key get other answers; none where nobody could see it.
+/// A mutation: the completions of a key at the positions `at` get another response. `at` is empty if no read could show it.
 #[derive(Debug)]
 pub(super) struct Change {
     pub(super) key: usize,
@@ -21,7 +21,7 @@ pub(super) struct Change {
 }
 
 impl Change {
-    /// Whether nobody looked who could have seen the fault.
+    /// Whether no read could have observed the mutation.
     pub(super) fn is_unseen(&self) -> bool {
         self.at.is_empty()
     }
@@ -29,49 +29,48 @@ impl Change {
 
 #[derive(Debug)]
 enum Answer {
-    /// That of the completion at this position.
+    /// The response of the completion at this position.
     Older(usize),
-    /// The same without the version of this dot.
+    /// The same response without the version that has this dot.
     Without(String),
 }
 
-/// An answered read or replica read.
-struct Look {
-    /// The number of the operation.
+/// A successful read or replica read.
+struct KeyRead {
     place: Place,
     call: usize,
     ret: usize,
-    /// The replica that it is of, where it is of one.
+    /// The node, if this is a replica read.
     replica: Option<String>,
-    /// Whether its session had an answer of the key before.
+    /// Whether its session already had a response for the key.
     again: bool,
 }
 
-/// What is known of one key.
+/// The reads and writes of one key.
 #[derive(Default)]
 struct Seen {
     /// The positions of its events, and of those of the nemesis.
     events: Vec<usize>,
     /// In order of their completions.
-    looks: Vec<Look>,
+    looks: Vec<KeyRead>,
     /// The completions of acknowledged deletes, with their invocations.
     deletes: Vec<(usize, usize)>,
     /// Writes that were acknowledged.
     acknowledged: usize,
-    /// The sessions that had an answer, and when they had the first.
+    /// The position of each session's first successful response.
     sessions: HashMap<u64, usize>,
     /// When the last write of any outcome was invoked or ended.
     written: usize,
-    /// The answered writes.
+    /// The invocation and completion of each completed write.
     writes: Vec<(usize, usize)>,
 }
 
-/// A history into copies of which faults are put.
+/// A history whose copies are mutated.
 pub(super) struct Subject<'b, 'h> {
     history: &'b History<'h>,
     events: &'h [Event],
-    /// Read when it is asked for: most kinds of faults need none of it.
-    promised: OnceLock<Promised<'b, 'h>>,
+    /// Built lazily, because most kinds of mutation do not need it.
+    promised: OnceLock<AcknowledgedVersions<'b, 'h>>,
     keys: Vec<Seen>,
 }
 
@@ -98,11 +97,10 @@ impl<'b, 'h> Subject<'b, 'h> {
         Self { history, events, promised: OnceLock::new(), keys }
     }
 
-    fn promised(&self) -> &Promised<'b, 'h> {
-        self.promised.get_or_init(|| Promised::new(self.history.book(Rules::default())))
+    fn promised(&self) -> &AcknowledgedVersions<'b, 'h> {
+        self.promised.get_or_init(|| AcknowledgedVersions::new(self.history.book(Rules::default())))
     }
 
-    /// How many keys there are.
     pub(super) fn keys(&self) -> usize {
         self.keys.len()
     }
@@ -112,22 +110,22 @@ impl<'b, 'h> Subject<'b, 'h> {
         self.keys[key].end().is_empty()
     }
 
-    /// What it costs to judge it.
+    /// The cost of checking the history, in operations.
     pub(super) fn operations(&self) -> u64 {
         self.events.len() as u64 / 2 + 1
     }
 
-    /// What it costs to judge a key by itself.
+    /// The cost of checking one key, in operations.
     pub(super) fn operations_of(&self, key: usize) -> u64 {
         self.keys[key].events.len() as u64 / 2 + 1
     }
 
-    /// The part that concerns a key: its operations, and the nemesis.
+    /// The events of a key's operations, and those of the nemesis.
     pub(super) fn of(&self, key: usize) -> Vec<Event> {
         self.keys[key].events.iter().map(|&position| self.events[position].clone()).collect()
     }
 
-    /// The part that concerns the key of a fault, with the fault.
+    /// The events of the mutated key and of the nemesis, with the mutation applied.
     pub(super) fn of_key_with(&self, change: &Change) -> Vec<Event> {
         let positions = &self.keys[change.key].events;
         let mut copy = self.of(change.key);
@@ -136,7 +134,7 @@ impl<'b, 'h> Subject<'b, 'h> {
         copy
     }
 
-    /// All of it, with the fault.
+    /// The whole history with the mutation applied.
     pub(super) fn with(&self, change: &Change) -> Vec<Event> {
         let mut copy = self.events.to_vec();
         change.at.iter().for_each(|&at| self.apply(change, &mut copy[at]));
@@ -150,7 +148,7 @@ impl<'b, 'h> Subject<'b, 'h> {
         }
     }
 
-    /// Every place for a fault of this kind in a key.
+    /// All mutations of this kind for a key.
     pub(super) fn changes(&self, key: usize, kind: FaultKind, amid: bool) -> impl Iterator<Item = Change> {
         let seen = &self.keys[key];
         let changes = match kind {
@@ -165,25 +163,25 @@ impl<'b, 'h> Subject<'b, 'h> {
 
     fn replica_behind(&self, seen: &Seen) -> Vec<(Vec<usize>, Answer)> {
         let end = seen.end();
-        let is_last = |look: &&Look| {
+        let is_last = |look: &&KeyRead| {
             let later = end.iter().any(|other| other.ret > look.ret && other.replica == look.replica);
             look.replica.is_some() && !later
         };
-        let older = |look: &Look| self.older(seen, look.ret, seen.written, 0);
-        let change = |look: &Look| Some((vec![look.ret], Answer::Older(older(look)?)));
+        let older = |look: &KeyRead| self.older(seen, look.ret, seen.written, 0);
+        let change = |look: &KeyRead| Some((vec![look.ret], Answer::Older(older(look)?)));
         end.iter().copied().filter(is_last).filter_map(change).collect()
     }
 
     fn write_lost(&self, seen: &Seen) -> Vec<(Vec<usize>, Answer)> {
         let end = seen.end();
         let Some(first) = end.first() else {
-            // As many as there would be, had somebody looked.
+            // Count as many mutations as there would be if the key had final reads.
             return unseen(seen.acknowledged.min(LAG));
         };
         let at = || end.iter().map(|look| look.ret).collect::<Vec<_>>();
         let older = (0..LAG).filter_map(|lag| self.older_look(seen, first.ret, seen.written, lag));
-        let loses = |older: &&Look| {
-            let knows_more = |look: &&Look| self.promised().knows_more(look.place, older.place);
+        let loses = |older: &&KeyRead| {
+            let knows_more = |look: &&KeyRead| self.promised().knows_more(look.place, older.place);
             end.iter().any(knows_more)
         };
         let older = older.filter(loses);
@@ -207,7 +205,7 @@ impl<'b, 'h> Subject<'b, 'h> {
 
     fn stale_read(&self, seen: &Seen, amid: bool) -> Vec<(Vec<usize>, Answer)> {
         let change =
-            |look: &Look| Some((vec![look.ret], Answer::Older(self.older(seen, look.ret, look.call, 0)?)));
+            |look: &KeyRead| Some((vec![look.ret], Answer::Older(self.older(seen, look.ret, look.call, 0)?)));
         seen.reads(amid).filter(|look| look.again).filter_map(change).collect()
     }
 
@@ -224,13 +222,13 @@ impl<'b, 'h> Subject<'b, 'h> {
         changes
     }
 
-    /// The newest answer before `bound` that differs from the one at `ret`, or, `lag` different ones further
-    /// back, an older one.
+    /// The newest response before `bound` that differs from the one at `ret`, after skipping `lag` further changes of
+    /// state.
     fn older(&self, seen: &Seen, ret: usize, bound: usize, lag: usize) -> Option<usize> {
         self.older_look(seen, ret, bound, lag).map(|look| look.ret)
     }
 
-    fn older_look<'s>(&self, seen: &'s Seen, ret: usize, bound: usize, lag: usize) -> Option<&'s Look> {
+    fn older_look<'s>(&self, seen: &'s Seen, ret: usize, bound: usize, lag: usize) -> Option<&'s KeyRead> {
         let mut different = ret;
         let mut left = lag + 1;
         for look in seen.before(bound) {
@@ -264,7 +262,7 @@ impl Seen {
                 let first = operation.session().and_then(|session| self.sessions.get(&session));
                 let again = first.is_some_and(|&first| first < operation.call);
                 let replica = replica.map(str::to_owned);
-                self.looks.push(Look { place, call: operation.call, ret, replica, again });
+                self.looks.push(KeyRead { place, call: operation.call, ret, replica, again });
             }
             ("read" | REPLICA_READ, _) => {}
             (f, ret) => {
@@ -278,41 +276,41 @@ impl Seen {
         }
     }
 
-    /// The reads of clients: those during which an answered write was open, or the others.
-    fn reads(&self, amid: bool) -> impl Iterator<Item = &Look> {
+    /// The client reads that overlap a completed write if `amid`, and otherwise those that do not.
+    fn reads(&self, amid: bool) -> impl Iterator<Item = &KeyRead> {
         let writes = Overlaps::new(self.writes.iter().copied());
-        let is_amid = move |look: &Look| writes.meeting(look.call, look.ret) > 0;
+        let is_amid = move |look: &KeyRead| writes.meeting(look.call, look.ret) > 0;
         self.looks.iter().filter(move |look| look.replica.is_none() && is_amid(look) == amid)
     }
 
-    /// The looks that were answered before a moment, the newest first.
-    fn before(&self, bound: usize) -> impl Iterator<Item = &Look> {
+    /// The reads that completed before `bound`, newest first.
+    fn before(&self, bound: usize) -> impl Iterator<Item = &KeyRead> {
         self.looks[..self.looks.partition_point(|look| look.ret < bound)].iter().rev()
     }
 
-    /// The looks that were asked for after the last write had ended.
-    fn end(&self) -> Vec<&Look> {
+    /// The reads that were invoked after the last write completed.
+    fn end(&self) -> Vec<&KeyRead> {
         self.looks.iter().filter(|look| look.call > self.written).collect()
     }
 }
 
-/// So many faults that nobody could have seen.
+/// `count` mutations that no read could have observed.
 fn unseen(count: usize) -> Vec<(Vec<usize>, Answer)> {
     (0..count).map(|_| (Vec::new(), Answer::Older(0))).collect()
 }
 
-/// The dots of the versions that an answer shows.
+/// The dots of the versions in a response.
 fn dots(event: &Event) -> impl Iterator<Item = &str> {
     event.extra().version.as_ref().and_then(Version::as_str).into_iter().flat_map(|text| text.split('|'))
 }
 
-/// Whether two answers show the same.
+/// Whether two responses have the same value and version.
 fn same(one: &Event, other: &Event) -> bool {
     let version = |event: &Event| event.extra().version.clone();
     one.value == other.value && version(one) == version(other)
 }
 
-/// Gives a completion the answer of another one.
+/// Copies the response of `from` into a completion.
 fn replace(event: &mut Event, from: &Event) {
     event.value = from.value.clone();
     event.observed = from.observed.clone();
@@ -323,7 +321,7 @@ fn replace(event: &mut Event, from: &Event) {
     (extra.version, extra.context, extra.timestamp, extra.siblings) = (version, context, timestamp, siblings);
 }
 
-/// Takes one of several versions out of an answer.
+/// Removes one of several versions from a response.
 fn drop_dot(event: &mut Event, dropped: &str) {
     let left: Vec<&str> = dots(event).filter(|&dot| dot != dropped).collect();
     let (version, count) = (left.join("|"), left.len() as u64);

@@ -1,33 +1,31 @@
-//! The lives of a key: what it held from one time that it was forgotten to the next.
+//! The incarnations ("lives") of a key: the periods between the times that the store forgot it.
 //!
-//! A store that collects tombstones forgets a key, and begins anew with actors that nobody knew before. So the
-//! actors of a key fall into lives: those that ever met in one clock are of one life. An answer knows one life
-//! (none, if its clock is empty). What it lacks of another is excused for all of that life at once if a delete
-//! that may have been what was collected had not ended before the last write of that life began: this is the
-//! rule of `order` for each of its dots, since clocks of different lives never meet. Only the lives that are not
-//! excused so have to be looked at, one by one: in a store that is right there are none, however often a key
+//! A store that collects tombstones forgets a key, and restarts it with new actors. Actors that ever appear in one clock
+//! belong to one incarnation, so a response belongs to one incarnation (none, if its clock is empty). A response may lack
+//! all of another incarnation if a delete that may have been collected had not completed before that incarnation's last
+//! write began. This applies the rule of `version_index` to all its dots at once, since clocks of different incarnations
+//! share no actors. Only incarnations that this does not excuse are examined. A correct store has none, however often a key
 //! was forgotten.
 //!
-//! Where versions stand in a line, a key has one life.
+//! A key with totally ordered versions has one incarnation.
 
 use crate::collections::ids::IdVec;
 use crate::history::version_index::{Book, KeyId, LifeId, Moment, Order, Place};
 
-/// The lives that have been seen so far, by key.
+/// The incarnations seen so far, by key.
 #[derive(Debug)]
 pub(in crate::convergence) struct Lives {
     known: IdVec<LifeId, bool>,
-    /// Each life with the call of its last write, in the order of these.
+    /// Each incarnation with the invocation of its last write, sorted by that invocation.
     of_keys: IdVec<KeyId, Vec<(Moment, LifeId)>>,
 }
 
 impl Lives {
-    /// None seen so far.
     pub(in crate::convergence) fn new(book: &Book<'_>) -> Self {
         Self { known: vec![false; book.lives()].into(), of_keys: vec![Vec::new(); book.keys.len()].into() }
     }
 
-    /// An answer was given that knows a life.
+    /// Records that a response belongs to an incarnation.
     pub(in crate::convergence) fn seen(&mut self, book: &Book<'_>, place: Place, life: LifeId) {
         if !std::mem::replace(&mut self.known[life], true) {
             let of_key = &mut self.of_keys[book.entry_at(place).key];
@@ -37,7 +35,7 @@ impl Lives {
         }
     }
 
-    /// The lives of which an answer may lack something: its own, and those that cannot be excused as a whole.
+    /// The incarnations to check a response against: its own, and those whose absence no delete explains.
     pub(in crate::convergence) fn of<'l>(
         &'l self,
         book: &Book<'_>,

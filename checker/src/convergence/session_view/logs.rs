@@ -1,41 +1,43 @@
-//! What a session leaves behind on one key, as something that others must include.
+//! Logs of what sessions wrote and observed of a key, which later responses must include.
 //!
-//! A [`Trail`](Trails) is a list of operations in session order. After each of them it knows the least
-//! that includes all up to here: a clock, or a place in the line of versions. So the question "does this answer
-//! include all that this session did before its n-th operation?" takes one search by halves and one comparison,
-//! however long the session is.
+//! A [`Trail`](Trails) lists operations in session order. Each entry stores the least version that includes all operations
+//! up to it: a clock, or a position in a total order. So one binary search and one comparison decide whether a response
+//! includes everything that a session did before its n-th operation.
 //!
-//! Of several dots of one actor the greatest speaks for all, and of several places in the line the last one:
-//! only for these is it asked whether a forgotten key explains that they are missing.
+//! Example: after writes a:1, b:1 and a:2, a trail holds {a:1}, {a:1, b:1} and {a:2, b:1}. A response with clock {a:1, b:1}
+//! includes the first two writes and lacks the third.
+//!
+//! Only the greatest dot of each actor, or the last position in a total order, is tested for whether a collected tombstone
+//! explains its absence.
 
 use crate::collections::ids::Id;
 use crate::collections::rows::Rows;
 use crate::collections::span::Span;
 use crate::history::version_index::{Book, Dot, LifeId, Order, Place, add, counter, includes};
 
-/// What an answer lacks.
+/// An operation that a response lacks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::convergence) struct Missing {
-    /// The operation of the trail that had it first.
+    /// The first operation of the trail with the missing version.
     pub(in crate::convergence) place: Place,
     /// The dot, where versions compare by clocks.
     pub(in crate::convergence) dot: Option<Dot>,
 }
 
-/// The least that includes all operations up to one of them.
+/// The least version that includes all operations of a trail up to this one.
 #[derive(Debug, Clone, Copy, Default)]
 struct Step {
-    /// Which operation of its session this was.
+    /// The operation's sequence number in its session.
     number: u32,
     place: Place,
-    /// Who needs most, and how much.
+    /// The operation with the greatest position in the total order so far. `needs` is that position.
     top: Place,
     needs: u64,
-    /// A stretch of [`Trails::clocks`].
+    /// A span of [`Trails::clocks`].
     clock: Span,
 }
 
-/// Many trails, numbered as the caller likes.
+/// A set of trails, indexed by ids that the caller chooses.
 #[derive(Debug)]
 pub(in crate::convergence) struct Trails<I> {
     lists: Rows<I, Step>,
@@ -44,12 +46,13 @@ pub(in crate::convergence) struct Trails<I> {
 }
 
 impl<I: Id> Trails<I> {
-    /// Empty ones, so many; and of each operation that will be added, to which one.
+    /// Creates `count` empty trails. `pushes` yields the trail of each operation that will be added.
     pub(in crate::convergence) fn new(count: usize, pushes: impl Iterator<Item = I>) -> Self {
         Self { lists: Rows::new(count, pushes), clocks: Vec::new(), scratch: Vec::new() }
     }
 
-    /// Adds an operation: what includes it covers these dots, or has what it needs. Numbers must increase.
+    /// Appends an operation. A response includes it if it covers `dots` or reaches position `needs`. `number` must
+    /// increase.
     pub(in crate::convergence) fn push(
         &mut self,
         trail: I,
@@ -70,7 +73,7 @@ impl<I: Id> Trails<I> {
         self.lists.push(trail, step);
     }
 
-    /// What the answer at `later` lacks of the operations of a trail that have numbers below `before`.
+    /// What the response of `later` lacks of a trail's operations with numbers below `before`.
     pub(in crate::convergence) fn missing(
         &self,
         book: &Book<'_>,
@@ -95,13 +98,12 @@ impl<I: Id> Trails<I> {
         behind.then_some(Missing { place: step.top, dot: None })
     }
 
-    /// Whether nothing was added to a trail yet.
     pub(in crate::convergence) fn is_empty(&self, trail: I) -> bool {
         self.lists.is_empty(trail)
     }
 }
 
-/// The least clock that covers all that another one does, and these dots: the same, or a new one behind the others.
+/// The join of the clock `last` and `dots`. Appends a new clock to `clocks` only if the join differs from `last`.
 fn grown(clocks: &mut Vec<Dot>, scratch: &mut Vec<Dot>, last: Span, dots: &[Dot]) -> Span {
     if includes(last.of(clocks), dots) {
         return last;
@@ -114,7 +116,7 @@ fn grown(clocks: &mut Vec<Dot>, scratch: &mut Vec<Dot>, last: Span, dots: &[Dot]
     Span::since(before, clocks)
 }
 
-/// How many steps have numbers below `before`: by doubling from the end, since it is mostly close to there.
+/// The number of entries with numbers below `before`. Gallops from the end, because the boundary is usually near it.
 fn steps_below(list: &[Step], before: u32) -> usize {
     let (mut from, mut until, mut width) = (list.len(), list.len(), 1);
     while from > 0 && list[from - 1].number >= before {
@@ -124,40 +126,39 @@ fn steps_below(list: &[Step], before: u32) -> usize {
     from + list[from..until].partition_point(|step| step.number < before)
 }
 
-/// One answer more, and the least that includes all of them up to here.
+/// A response, and the least version that includes all responses up to it.
 #[derive(Debug, Clone, Copy, Default)]
-struct Stage<O> {
-    /// Who gave it, as the caller has it.
+struct LogEntry<O> {
+    /// The caller's id for the source of the response.
     own: O,
     needs: u64,
-    /// A stretch of [`Logs::clocks`].
+    /// A span of [`Logs::clocks`].
     clock: Span,
 }
 
-/// Of each life of a key, what whoever told of it in the order of the answers. Who includes the whole of it lacks
-/// nothing of anybody; and who does not lacks nothing but of the last ones.
+/// For each incarnation of a key, the responses of all sessions in order. A response that includes an entry includes all
+/// earlier ones, so only the entries after it need checking.
 #[derive(Debug)]
 pub(in crate::convergence) struct Logs<O> {
-    lists: Rows<LifeId, Stage<O>>,
+    lists: Rows<LifeId, LogEntry<O>>,
     clocks: Vec<Dot>,
     scratch: Vec<Dot>,
 }
 
 impl<O: Copy + Default> Logs<O> {
-    /// Empty ones, so many; and of each answer that will be added, to which one.
+    /// Creates `lives` empty logs. `pushes` yields the incarnation of each response that will be added.
     pub(in crate::convergence) fn new(lives: usize, pushes: impl Iterator<Item = LifeId>) -> Self {
         Self { lists: Rows::new(lives, pushes), clocks: Vec::new(), scratch: Vec::new() }
     }
 
-    /// Adds an answer: what includes it covers these dots, or has what it needs.
+    /// Appends a response. Another includes it if it covers `dots` or reaches position `needs`.
     pub(in crate::convergence) fn push(&mut self, life: LifeId, own: O, dots: &[Dot], needs: u64) {
         let last = self.lists.of(life).last().copied().unwrap_or_default();
         let clock = grown(&mut self.clocks, &mut self.scratch, last.clock, dots);
-        self.lists.push(life, Stage { own, needs: needs.max(last.needs), clock });
+        self.lists.push(life, LogEntry { own, needs: needs.max(last.needs), clock });
     }
 
-    /// Those of whose answers one may lack something, the last first: each as often as it told something since
-    /// what is included for certain.
+    /// The sources of the entries that `later` may lack, newest first. A source appears once for each such entry.
     pub(in crate::convergence) fn recent<'l>(
         &'l self,
         book: &'l Book<'_>,
@@ -166,14 +167,14 @@ impl<O: Copy + Default> Logs<O> {
     ) -> impl Iterator<Item = O> + use<'l, O> {
         let clock = if book.order(later) == Order::Clock { book.clock(later) } else { None };
         let has = book.has(later);
-        let lacking = move |stage: &&Stage<O>| match clock {
+        let lacking = move |stage: &&LogEntry<O>| match clock {
             Some(clock) => !includes(clock, stage.clock.of(&self.clocks)),
             None => has < stage.needs,
         };
         self.lists.of(life).iter().rev().take_while(lacking).map(|stage| stage.own)
     }
 
-    /// Whether an answer includes all of it.
+    /// Whether the response of `later` includes the incarnation's whole log.
     pub(in crate::convergence) fn is_in(&self, book: &Book<'_>, life: LifeId, later: Place) -> bool {
         self.recent(book, life, later).next().is_none()
     }

@@ -1,11 +1,9 @@
-//! Whose write does an answer show, and which writes has it taken in?
+//! Determines which write a response shows, and which writes it includes.
 //!
-//! A read shows the write whose dot it carries, if it carries one; else the only write of its value. What a
-//! clock covers, the answer has taken in as well, shown or not; where versions are numbered, and the item was
-//! never deleted, so is every write with a lesser number.
+//! A read shows the write whose dot it carries, or else the only write of its value. It also includes every write that its
+//! clock covers. If versions are numbered and the item was never deleted, it includes every write with a lower number.
 //!
-//! A write that was never answered told nobody its dot. If a read that carries a single dot shows its value,
-//! then that is its dot.
+//! The dot of an indeterminate write is unknown until a read with a single dot returns its value.
 
 use std::collections::HashMap;
 
@@ -17,39 +15,38 @@ use crate::collections::ids::IdVec;
 use crate::history::Outcome;
 use crate::history::version_index::{Act, ActorId, Book, Dot, KeyId, Moment, Order, Place, SessionId};
 
-/// A write that stands in a line of versions.
+/// A write with its position in a sequence of versions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::convergence) struct Made {
+pub(in crate::convergence) struct VersionedWrite {
     /// Its counter among those of its actor, or its version number.
     pub(in crate::convergence) stand: u64,
     pub(in crate::convergence) place: Place,
     pub(in crate::convergence) session: SessionId,
     pub(in crate::convergence) call: Moment,
-    /// How many operations of its session had been answered before it began.
+    /// The number of its session's operations that had succeeded before its invocation.
     pub(in crate::convergence) before: u32,
 }
 
-impl Made {
+impl VersionedWrite {
     pub(in crate::convergence) fn new(book: &Book<'_>, stand: u64, place: Place) -> Self {
         let entry = book.entry_at(place);
         Self { stand, place, session: entry.session, call: entry.call, before: entry.before }
     }
 }
 
-/// The writes of a history, to be found by what reads show.
+/// An index from what reads return to the writes of a history.
 #[derive(Debug)]
-pub(in crate::convergence) struct Shown<'h> {
-    /// Of each value of a key that an answered read returned without naming a known dot: who wrote it.
+pub(in crate::convergence) struct ObservedWrites<'h> {
+    /// The writers of each value that a successful read returned without a known dot, by key.
     by_value: FxHashMap<(KeyId, &'h Value), Writers>,
-    /// The dots of writes that were never answered.
+    /// The inferred dots of indeterminate writes.
     unanswered: FxHashMap<Dot, Place>,
-    /// Of each actor, the known writes in the order of their counters.
-    by_actor: Groups<ActorId, Made>,
-    /// Of each key whose versions are numbered and that was never deleted, the writes in that order.
-    by_number: Groups<KeyId, Made>,
+    /// Each actor's known writes, sorted by counter.
+    by_actor: Groups<ActorId, VersionedWrite>,
+    /// The writes of each key that has numbered versions and was never deleted, sorted by number.
+    by_number: Groups<KeyId, VersionedWrite>,
 }
 
-/// Who wrote a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Writers {
     Nobody,
@@ -67,7 +64,7 @@ pub(in crate::convergence) fn written<'h>(book: &Book<'h>, place: Place) -> Opti
     }
 }
 
-/// The values whose writers will be asked for.
+/// The values whose writers must be looked up.
 fn sought<'h>(book: &Book<'h>) -> FxHashMap<(KeyId, &'h Value), Writers> {
     let mut sought = HashMap::default();
     for (place, entry) in book.entries.pairs() {
@@ -80,8 +77,8 @@ fn sought<'h>(book: &Book<'h>) -> FxHashMap<(KeyId, &'h Value), Writers> {
     sought
 }
 
-impl<'h> Shown<'h> {
-    /// Looks through a history. Linear, but for sorting.
+impl<'h> ObservedWrites<'h> {
+    /// Indexes a history in linear time, apart from sorting.
     pub(in crate::convergence) fn new(book: &Book<'h>) -> Self {
         let writes = book.entries.iter().filter(|entry| entry.act.writes()).count();
         let mut shown = Self {
@@ -102,12 +99,12 @@ impl<'h> Shown<'h> {
             if let Some(writers) = asked {
                 *writers = if *writers == Writers::Nobody { Writers::One(place) } else { Writers::Several };
             }
-            // Of several that claim a dot it is the first one's.
+            // If several writes claim a dot, it belongs to the first.
             if let Some(dot) = book.own_dot(place).filter(|&dot| book.writer(dot) == Some(place)) {
-                by_actor.push((dot.actor, Made::new(book, dot.counter, place)));
+                by_actor.push((dot.actor, VersionedWrite::new(book, dot.counter, place)));
             }
             if entry.number.is_some() && book.order(place) == Order::Integer {
-                by_number.push((entry.key, Made::new(book, book.needs(place), place)));
+                by_number.push((entry.key, VersionedWrite::new(book, book.needs(place), place)));
             }
         }
         shown.find_unanswered(book, &mut by_actor);
@@ -117,7 +114,7 @@ impl<'h> Shown<'h> {
         shown
     }
 
-    fn find_unanswered(&mut self, book: &Book<'h>, by_actor: &mut Vec<(ActorId, Made)>) {
+    fn find_unanswered(&mut self, book: &Book<'h>, by_actor: &mut Vec<(ActorId, VersionedWrite)>) {
         for (place, entry) in book.entries.pairs() {
             let Some(&[dot]) = book.dots(place) else { continue };
             if entry.act != Act::Read || book.writer(dot).is_some() || self.unanswered.contains_key(&dot) {
@@ -126,7 +123,7 @@ impl<'h> Shown<'h> {
             let Some(write) = self.by_its_value(book, place) else { continue };
             if book.entry_at(write).outcome == Outcome::Info {
                 self.unanswered.insert(dot, write);
-                by_actor.push((dot.actor, Made::new(book, dot.counter, write)));
+                by_actor.push((dot.actor, VersionedWrite::new(book, dot.counter, write)));
             }
         }
     }
@@ -140,7 +137,7 @@ impl<'h> Shown<'h> {
         }
     }
 
-    /// Whether somebody wrote the value that a read returned, which shows no write by its dot ([`Shown::write_of`]).
+    /// Whether a read's value has a writer. Only for reads whose dot identifies none ([`ObservedWrites::write_of`]).
     pub(in crate::convergence) fn is_written(&self, book: &Book<'h>, read: Place) -> bool {
         let value = book.operation(read).result().map(|value| (book.entry_at(read).key, value));
         value.and_then(|value| self.by_value.get(&value)).is_some_and(|&writers| writers != Writers::Nobody)
@@ -161,12 +158,12 @@ impl<'h> Shown<'h> {
     }
 
     /// The known writes of an actor, in the order of their counters.
-    pub(in crate::convergence) fn of_actor(&self, actor: ActorId) -> &[Made] {
+    pub(in crate::convergence) fn of_actor(&self, actor: ActorId) -> &[VersionedWrite] {
         self.by_actor.of(actor)
     }
 
     /// The writes of a key in the order of their numbers, if its versions are numbered and it was never deleted.
-    pub(in crate::convergence) fn numbered(&self, key: KeyId) -> &[Made] {
+    pub(in crate::convergence) fn numbered(&self, key: KeyId) -> &[VersionedWrite] {
         self.by_number.of(key)
     }
 }

@@ -1,7 +1,7 @@
-//! What each session does in each life of a key, numbered.
+//! Numbers the parts of a history. A part is the operations of one session in one incarnation of a key.
 //!
-//! A check keeps something for every such part of a history, and asks for it at every operation. The parts of one life
-//! have numbers next to each other, so what is kept for them lies together.
+//! Checks keep state for each part and look it up at every operation. The parts of one incarnation have consecutive
+//! numbers, so their state is adjacent in memory.
 
 use crate::collections::groups::Groups;
 use crate::collections::ids::{Id, IdVec, ids, numbered};
@@ -12,20 +12,19 @@ ids! {
     pub(in crate::convergence) PartId;
 }
 
-/// The parts of a history.
 #[derive(Debug)]
 pub(in crate::convergence) struct Parts {
-    /// Of each operation, its part, if it has one.
+    /// The part of each operation, if it has one.
     pub(in crate::convergence) of: IdVec<Place, Option<PartId>>,
-    /// Of each part, its session and its life: in the order of the lives, and in each in that of the sessions.
+    /// The session and incarnation of each part, sorted by incarnation and then by session.
     pub(in crate::convergence) owners: IdVec<PartId, (SessionId, LifeId)>,
-    /// Of each life, its first part; and behind them all, the next there would be.
+    /// The first part of each incarnation, followed by an end sentinel.
     first: Vec<PartId>,
 }
 
 impl Parts {
-    /// Numbers the parts in which anything was answered; `life` says of which life an answer tells. Linear, but for
-    /// sorting the sessions of each life.
+    /// Numbers the parts that have a successful operation. `life` returns an operation's incarnation. Linear, apart from
+    /// sorting the sessions of each incarnation.
     pub(in crate::convergence) fn new(book: &Book<'_>, life: impl Fn(Place) -> Option<LifeId>) -> Self {
         let answers = book.entries.pairs().filter(|(_, entry)| entry.is_ok() && entry.act != Act::Other);
         let answers: Vec<_> =
@@ -46,22 +45,21 @@ impl Parts {
         parts
     }
 
-    /// The part that is next.
     fn next(&self) -> PartId {
         PartId::new(self.owners.len())
     }
 
-    /// Of each operation that has a part: the operation, and its part.
+    /// Each operation that has a part, with that part.
     pub(in crate::convergence) fn iter(&self) -> impl Iterator<Item = (Place, PartId)> {
         self.of.pairs().filter_map(|(place, &part)| Some((place, part?)))
     }
 
-    /// Of each operation that has a part: the life that it tells of.
+    /// The incarnation of each operation that has a part.
     pub(in crate::convergence) fn lives(&self) -> impl Iterator<Item = LifeId> {
         self.iter().map(|(_, part)| self.owners[part].1)
     }
 
-    /// The part of a session in a life. Logarithmic in the sessions of the life.
+    /// The part of a session in an incarnation. Logarithmic in the incarnation's sessions.
     pub(in crate::convergence) fn find(&self, session: SessionId, life: LifeId) -> Option<PartId> {
         let (first, next) = (self.first[life.index()].index(), self.first[life.index() + 1].index());
         let at =

@@ -1,8 +1,7 @@
-//! Which operations of other sessions a session must include, since it has seen what these wrote later.
+//! Tracks which operations of other sessions a session must include, because it has seen their later writes.
 //!
-//! A write carries the whole past of its session: the number of operations that were answered before it was
-//! invoked. For each session, and each other of which it has seen a write, the greatest such number is kept,
-//! with the write and the read that showed it.
+//! A write depends on all operations of its session that succeeded before it was invoked, and carries their count. For each
+//! reader and writer session, the greatest count is kept, with the write and the read that observed it.
 
 use std::collections::HashMap;
 
@@ -10,7 +9,7 @@ use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
 use crate::collections::ids::{Id, IdVec, ids};
-use crate::convergence::session_view::observed_writes::{Made, Shown};
+use crate::convergence::session_view::observed_writes::{ObservedWrites, VersionedWrite};
 use crate::convergence::session_view::segments::PartId;
 use crate::history::version_index::{ActorId, Book, Dot, Order, Place, SessionId};
 
@@ -25,28 +24,28 @@ pub(super) struct Sighting {
 }
 
 ids! {
-    /// The place of a write in a line of versions.
-    Stand;
+    /// The index of a write in a sequence of versions.
+    WriteOffset;
 }
 
-/// A line of versions, an actor's or (none) that of the whole key, and the first of its writes that a session has not
-/// looked at.
-type Taken = (Option<ActorId>, Stand);
+/// A cursor: an actor's sequence of versions (`None` for the whole key's), and the first write in it that a session has not
+/// processed.
+type Cursor = (Option<ActorId>, WriteOffset);
 
 /// All sightings so far.
-pub(super) struct Sights<'b, 'h> {
+pub(super) struct Dependencies<'b, 'h> {
     book: &'b Book<'h>,
-    shown: &'b Shown<'h>,
+    shown: &'b ObservedWrites<'h>,
     seen: Seen,
-    /// By what a session did in a life of a key.
-    taken: IdVec<PartId, SmallVec<[Taken; 4]>>,
+    /// The cursors of each session in each incarnation of a key.
+    taken: IdVec<PartId, SmallVec<[Cursor; 4]>>,
     steps: u64,
     /// The read at which the budget was spent.
     pub(super) exhausted: Option<Place>,
 }
 
-impl<'b, 'h> Sights<'b, 'h> {
-    pub(super) fn new(book: &'b Book<'h>, shown: &'b Shown<'h>, steps: u64) -> Self {
+impl<'b, 'h> Dependencies<'b, 'h> {
+    pub(super) fn new(book: &'b Book<'h>, shown: &'b ObservedWrites<'h>, steps: u64) -> Self {
         Self {
             book,
             shown,
@@ -57,7 +56,7 @@ impl<'b, 'h> Sights<'b, 'h> {
         }
     }
 
-    /// Takes so many steps off the budget, if there are any left.
+    /// Deducts `steps` from the budget. Returns false once the budget is exhausted.
     pub(super) fn spend(&mut self, steps: u64, place: Place) -> bool {
         if self.exhausted.is_none() {
             match self.steps.checked_sub(steps) {
@@ -73,16 +72,15 @@ impl<'b, 'h> Sights<'b, 'h> {
         self.seen.of(session, other)
     }
 
-    /// A read, in what its session did in a life of the key, if it knows one: what has it taken in that the
-    /// session had not seen before?
+    /// Records the writes that a read includes and its session had not seen. `own` is the read's part, if it has one.
     pub(super) fn look(&mut self, read: Place, own: Option<PartId>) {
         let seen = own.is_some_and(|own| self.take(read, own));
         if !seen && let Some(write) = self.shown.write_of(self.book, read) {
-            self.see(read, &[Made::new(self.book, 0, write)]);
+            self.see(read, &[VersionedWrite::new(self.book, 0, write)]);
         }
     }
 
-    /// Notes what a read has taken in. Gives whether the write that it shows is among that for certain.
+    /// Records the writes that a read includes. Returns whether the write that it shows is certainly among them.
     fn take(&mut self, read: Place, own: PartId) -> bool {
         let (book, shown) = (self.book, self.shown);
         let entry = book.entry_at(read);
@@ -99,31 +97,31 @@ impl<'b, 'h> Sights<'b, 'h> {
         seen
     }
 
-    /// Notes the writes of a line, up to where they stand that a read has taken in, which its session had not
-    /// looked at before. Gives where the newest stands that it has looked at.
+    /// Advances a cursor over `writes` up to position `until`, and records them. Returns the position of the newest write
+    /// processed.
     fn follow(
         &mut self,
         read: Place,
         own: PartId,
         line: Option<ActorId>,
-        writes: &[Made],
+        writes: &[VersionedWrite],
         until: u64,
     ) -> Option<u64> {
         let taken = self.taken.reach(own);
         let at = taken.iter().position(|&(known, _)| known == line).unwrap_or_else(|| {
-            taken.push((line, Stand::default()));
+            taken.push((line, WriteOffset::default()));
             taken.len() - 1
         });
         let from = taken[at].1.index();
         let news = writes[from..].iter().take_while(|write| write.stand <= until).count();
         let looked_at = self.see(read, &writes[from..from + news]);
-        self.taken[own][at].1 = Stand::new(from + looked_at);
+        self.taken[own][at].1 = WriteOffset::new(from + looked_at);
         (from + looked_at).checked_sub(1).map(|newest| writes[newest].stand)
     }
 
-    /// Notes writes that a read has taken in. Gives how many of them need not be looked at again: those before
-    /// the first that was only begun after the read, whose answer claims what was there before it.
-    fn see(&mut self, read: Place, writes: &[Made]) -> usize {
+    /// Records writes that a read includes. Returns how many need not be processed again: those before the first that was
+    /// invoked after the read completed, and whose response therefore claims a version that already existed.
+    fn see(&mut self, read: Place, writes: &[VersionedWrite]) -> usize {
         if !self.spend(writes.len() as u64, read) {
             return writes.len();
         }
@@ -141,10 +139,10 @@ impl<'b, 'h> Sights<'b, 'h> {
     }
 }
 
-/// With more sessions than this, most pairs will never meet.
+/// With more sessions than this, most pairs never see each other, so the table is sparse.
 const DENSE: usize = 1_024;
 
-/// Of each session, the last write that it has seen of each other.
+/// For each session, the last write that it has seen of each other session.
 enum Seen {
     /// A row for each session, of all sessions.
     Dense {

@@ -12,7 +12,7 @@ use crate::finding::facts::eventual::EventualFacts;
 use crate::history::version_index::{Book, Place};
 use crate::verdict::collector::Findings;
 
-/// A response that lacks an earlier operation: of its own session, or of another that it has sighted.
+/// A response that lacks an earlier operation of its own session, or of a session whose later write it has seen.
 #[derive(Clone, Copy)]
 struct Violation {
     guarantee: Guarantee,
@@ -23,7 +23,7 @@ struct Violation {
 
 pub(super) struct Violations<'b, 'h> {
     book: &'b Book<'h>,
-    /// Of each kind of operation, of each guarantee.
+    /// Indexed by kind of operation, then by guarantee.
     rates: Vec<[Rate; 4]>,
     /// By the operation that was missed.
     tally: Tally<(Guarantee, Place), Violation>,
@@ -34,7 +34,6 @@ impl<'b, 'h> Violations<'b, 'h> {
         Self { book, rates: vec![[Rate::default(); 4]], tally: Tally::new() }
     }
 
-    /// The number of an operation's kind.
     pub(super) fn kind(&mut self, place: Place) -> usize {
         let kind = usize::from(self.book.entry_at(place).kind);
         if self.rates.len() <= kind {
@@ -43,8 +42,8 @@ impl<'b, 'h> Violations<'b, 'h> {
         kind
     }
 
-    /// Counts an operation of a kind that had something to include, and what it lacks; through whom, where it is
-    /// another session's.
+    /// Counts an operation that was checked against a guarantee. `missing` is what it lacks, with the sighting that
+    /// requires it if it belongs to another session.
     pub(super) fn judged(
         &mut self,
         guarantee: Guarantee,
@@ -58,7 +57,6 @@ impl<'b, 'h> Violations<'b, 'h> {
             .add((guarantee, missing.place), Violation { guarantee, response: place, missing, sighting });
     }
 
-    /// Over all kinds.
     fn rate(&self, guarantee: Guarantee) -> Rate {
         self.rates.iter().map(|rates| rates[guarantee as usize]).fold(Rate::default(), |all, one| Rate {
             judged: all.judged + one.judged,

@@ -1,4 +1,4 @@
-//! Elements that an ordinary read still merged from somewhere, and that no replica holds in the end.
+//! Finds elements that no replica finally holds, although an ordinary read may still have returned them.
 
 use std::collections::HashMap;
 
@@ -12,8 +12,8 @@ use crate::history::version_index::{Moment, Place, Rules};
 use crate::history::{History, Key};
 
 impl Audit {
-    /// Of elements that no replica was seen to hold in the end, finds those of which that is certain: the last round of
-    /// `replica-read`s is the end of the set, the element had been acknowledged before it, and each of them asked for it.
+    /// Reports the `missing` elements that are certainly lost: the last round of `replica-read`s is final, the element was
+    /// acknowledged before it, and every read in it queried the element.
     pub(super) fn missing(&mut self, history: &History<'_>, missing: Vec<Missing<'_>>) {
         if missing.is_empty() {
             return;
@@ -30,7 +30,7 @@ impl Audit {
         }
         for Missing { key, value, acknowledged, add } in missing {
             let Some(Some(end)) = endings.get(&key) else { continue };
-            // Who asks for some elements only names them.
+            // A read of only some elements lists them in its argument.
             let asks = |&place: &Place| {
                 book.operation(place).argument().as_array().is_none_or(|asked| asked.contains(value))
             };

@@ -1,4 +1,4 @@
-//! From the fates of a set's elements to findings and counts.
+//! Turns the outcomes of a set's elements into findings and stats.
 
 use serde_json::Value;
 
@@ -20,7 +20,7 @@ pub(super) struct WrongElement<'h> {
     pub(super) read: &'h Operation<'h>,
 }
 
-/// An acknowledged element that no replica was seen to hold when it was last asked.
+/// An acknowledged element that is in no replica's last read.
 pub(super) struct Missing<'h> {
     pub(super) key: Option<&'h Key>,
     pub(super) value: &'h Value,
@@ -145,7 +145,7 @@ impl Audit {
                 let facts = EventualFacts::LostElement { element: element(), add: cited, last_seen, read };
                 finding(LOST_ELEMENT, facts).caused_by(add.index)
             }),
-            // One read is behind, however many elements it lacks.
+            // Report a lagging read once, however many elements it lacks.
             Some(_) if self.diverged.replace(read.index) == Some(read.index) => {}
             Some(holder) => {
                 let last_seen = operation(holder).into();

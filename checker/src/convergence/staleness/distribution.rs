@@ -1,4 +1,4 @@
-//! How far reads were behind, summed up: percentiles, and the curve over the time since the last write.
+//! Summarises staleness: percentiles, and stale reads by the time since the last write.
 
 use serde_json::{Value, json};
 
@@ -8,7 +8,7 @@ const BUCKETS: usize = 36;
 /// Reads of one kind.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Distribution {
-    /// Of the stale reads.
+    /// The number of versions by which each stale read lags.
     versions: Vec<u64>,
     times_ns: Vec<u64>,
     reads: u64,
@@ -17,8 +17,8 @@ pub(super) struct Distribution {
 }
 
 impl Distribution {
-    /// Adds a read: how far it is behind, and how long ago the last write of its key was answered, with whether
-    /// it lacks that one.
+    /// Adds a read and its lag. `since` is the time since its key's last acknowledged write, and whether the read lacks
+    /// that write.
     pub(super) fn push(&mut self, versions: u64, time_ns: u64, since: Option<(u64, bool)>) {
         self.reads += 1;
         if versions > 0 {
@@ -35,7 +35,6 @@ impl Distribution {
         }
     }
 
-    /// How many were added.
     pub(super) fn reads(&self) -> u64 {
         self.reads
     }
@@ -64,7 +63,7 @@ fn bucket(age_ns: u64) -> usize {
     (bits as usize).min(BUCKETS - 1)
 }
 
-/// Percentiles by nearest rank of so many reads, of which these are not 0, sorted.
+/// Nearest-rank percentiles over `reads` values. `behind` holds the nonzero values, sorted.
 fn percentiles(behind: &[u64], reads: u64) -> Value {
     let fresh = reads - behind.len() as u64;
     let rank = |per_mille: u64| {

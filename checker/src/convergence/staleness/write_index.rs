@@ -1,7 +1,8 @@
-//! Answered writes of one line of versions: how many are beyond a place, and which was answered first?
+//! Indexes the acknowledged writes of one sequence of versions, to count those beyond a position and find the earliest.
 //!
-//! Two trees of prefix sums (Fenwick 1994), turned round so that they sum what is beyond: one counts, the other
-//! keeps the first that was put in. Writes come in the order of their answers.
+//! Two Fenwick trees (Fenwick 1994) are reversed to aggregate suffixes. One counts writes, and the other keeps the first
+//! inserted. Writes are inserted in order of completion. Example: after inserting positions 1, 3 and 2, `beyond(1)` returns
+//! a count of 2 and the write at position 3.
 
 use crate::collections::ids::{Id, IdVec, ids};
 use crate::history::version_index::{Book, LifeId, Order, Place};
@@ -9,22 +10,22 @@ use crate::history::version_index::{Book, LifeId, Order, Place};
 ids! {
     /// The number of a column: first one for each actor, then one for each key.
     pub(super) ColumnId;
-    /// Which answered write of its column one is.
+    /// The index of a write in its column's order of completion.
     Arrival;
 }
 
-/// One line of versions.
+/// One sequence of versions.
 #[derive(Debug, Default)]
 pub(super) struct Column {
-    /// Where all its writes stand, sorted: those that are to come too.
+    /// The sorted positions of all its writes, including those not yet inserted.
     stands: Vec<u64>,
     counts: Vec<u32>,
     firsts: Vec<Option<Arrival>>,
-    /// What has been put in, with where it stands.
+    /// The inserted writes, with their positions.
     pushed: IdVec<Arrival, (u64, Place)>,
 }
 
-/// The column of a write, and where it stands in it; none where its answer does not say.
+/// A write's column and its position in it, or `None` if its response has no version.
 pub(super) fn of(book: &Book<'_>, write: Place) -> Option<(ColumnId, u64)> {
     if book.order(write) == Order::Clock {
         return book.own_dot(write).map(|dot| (ColumnId::new(dot.actor.index()), dot.counter));
@@ -33,7 +34,7 @@ pub(super) fn of(book: &Book<'_>, write: Place) -> Option<(ColumnId, u64)> {
     (needs > 0).then(|| (ColumnId::new(book.actors().len() + book.entry_at(write).key.index()), needs))
 }
 
-/// The columns of all answered writes, empty; `owns` is told the life of each.
+/// Creates empty columns for all acknowledged writes. Calls `owns` with the incarnation of each column that has writes.
 pub(super) fn all(book: &Book<'_>, mut owns: impl FnMut(LifeId, ColumnId)) -> IdVec<ColumnId, Column> {
     let count = book.actors().len() + book.keys.len();
     let mut columns: IdVec<ColumnId, Column> = (0..count).map(|_| Column::default()).collect();
@@ -57,7 +58,7 @@ pub(super) fn all(book: &Book<'_>, mut owns: impl FnMut(LifeId, ColumnId)) -> Id
 }
 
 impl Column {
-    /// A write was answered.
+    /// Inserts an acknowledged write.
     pub(super) fn push(&mut self, stand: u64, write: Place) {
         let arrival = self.pushed.push((stand, write));
         let size = self.stands.len();
@@ -69,7 +70,7 @@ impl Column {
         }
     }
 
-    /// How many answered writes stand beyond a place, and the one that was answered first.
+    /// The number of inserted writes beyond a position, and the first of them to complete.
     pub(super) fn beyond(&self, stand: u64) -> (u64, Option<Place>) {
         let mut at = self.stands.len() - self.stands.partition_point(|&one| one <= stand);
         let (mut count, mut first) = (0_u64, None);
@@ -81,7 +82,7 @@ impl Column {
         (count, first.map(|first| self.pushed[first].1))
     }
 
-    /// Those that stand beyond a place, in the order of their answers.
+    /// The inserted writes beyond a position, in order of completion.
     pub(super) fn all_beyond(&self, stand: u64) -> impl Iterator<Item = Place> {
         self.pushed.iter().filter(move |&&(one, _)| one > stand).map(|&(_, write)| write)
     }

@@ -1,8 +1,8 @@
-//! Can the members be ordered, with everything else weakened? For every model but registers, a file that says what matters.
+//! Decides whether the members can be ordered when all other operations are weakened, for every model except registers.
 //!
-//! [`model`] tries every order of any model's operations. That is soon too much where thousands of weak operations surround
-//! the members. So each model leaves out first what can make no difference to them; a [`counter`] and a [`queue`] are not
-//! gone through state by state at all. Each file says in its first lines why no order is lost.
+//! [`model`] tries every order for any model, which is too slow with thousands of weak operations. So each model first drops
+//! those that cannot affect the members, and [`counter`] and [`queue`] do not enumerate states at all. Each module's header
+//! explains why no order is lost.
 
 pub(super) mod counter;
 mod equivalent;

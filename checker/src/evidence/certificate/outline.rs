@@ -1,29 +1,26 @@
-//! What is left of a history around the members of a certificate: small, and nothing lost.
+//! Reduces a register's history to a small graph around the members of a certificate, without losing an order.
 //!
-//! Every operation that is no member is weakened, so only its write is left, and a write without a moment
-//! (unless it is a delete, or several operations may have written its value: such writes are *timed*). An outline
-//! names what such writes can do for the members, and no more:
+//! Every non-member is weakened, so only its write remains. That write may apply at any moment, unless it is a delete or
+//! several operations may have written its value: such writes are *timed*. The outline keeps only what can affect the
+//! members:
 //!
-//! - The values that a member names, and [`ABSENT`], are *kept*. So is any value that several operations
-//!   write.
-//! - Every other value is *plain*: one write brings it, nobody but writes conditional on it cares for it.
-//!   Follow from a plain value the conditions backwards (v was written on the condition that u, u on the
-//!   condition that t, …) as long as values are plain: that leads to a *root*, which is written blindly or
-//!   on the condition of a kept value, its *foot*. The plain values with one root are a [`Place::Tree`]:
-//!   they come into force by the root's write, which happens once, and go down the tree, so that at most one
-//!   way down is ever taken. Where in its tree the object is can be left open until it leaves: whatever is
-//!   in force, it is no value that a member names, and every value of the tree can be reached from the root
-//!   by writes that have no moment. So a chain of conditional writes is two steps, however long it is. What
-//!   hangs on a circle, or on a value that nobody writes, never happens.
-//! - Trees that lead to no kept value but [`ABSENT`] are alike, if they have the same foot: they are put into
-//!   one [`Place::Pool`]. It can be entered as often as it has trees, and left by the deletes of its trees,
-//!   those of each tree once. Which tree it was that was entered is left open until then: there are as many
-//!   of them as entries, and their writes have no moment.
-//! - Equal writes without a moment are interchangeable, and counted.
-//! - Timed writes keep their intervals. Those of one value and with the same foot are a [`Family`].
+//! - The values that a member names, [`ABSENT`], and values with several writers are *kept*.
+//! - Every other value is *plain*: it has one write, and matters only to writes conditional on it. Following the conditions
+//!   backwards through plain values leads to a *root*, which is written blindly or conditional on a kept value, its *foot*.
+//!   The plain values with one root form a [`Place::Tree`]. The root is written once, so at most one path down the tree is
+//!   taken. The position in the tree can stay undecided until the register leaves it, because no member names these values
+//!   and untimed writes reach all of them. Values that depend on a cycle or on an unwritten value never occur.
+//! - Trees with the same foot that lead to no kept value except [`ABSENT`] are merged into one [`Place::Pool`]. It can be
+//!   entered once per tree, and left by one delete per tree. Which tree was entered can stay undecided until then, because
+//!   there are as many trees as entries and their writes are untimed.
+//! - Equal untimed writes are interchangeable, and are counted.
+//! - Timed writes keep their intervals. Those with the same value and foot form a [`Family`].
 //!
-//! So the outline of a history with unique values has some places for each member, whatever its length; only
-//! the lists of timed writes are long, and they are sorted, so that the few that can matter are found at once.
+//! Example: members name 1 and 9, and non-members perform `cas` 1→2, 2→3, …, 8→9. The values 2 to 8 are one tree with root 2
+//! and foot 1, so the chain becomes two edges: from 1 to the tree, and from the tree to 9.
+//!
+//! With unique values, an outline has a few places per member however long the history is. Only the lists of timed writes
+//! are long, and they are sorted for fast lookup.
 
 use std::collections::HashMap;
 
@@ -36,7 +33,7 @@ use crate::history::{Operation, Outcome};
 /// After every moment.
 pub(super) const END: usize = usize::MAX;
 
-/// What can be in force.
+/// A node of the graph: an abstract state of the register.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) enum Place {
     /// A kept value.
@@ -47,27 +44,27 @@ pub(super) enum Place {
     Pool(Option<Symbol>),
 }
 
-/// A way to bring a place into force at any moment.
+/// An untimed write that leads to a place.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Step {
-    /// What must be in force before; none where anything may be.
+pub(super) struct Edge {
+    /// The required previous place; none for a blind write.
     pub(super) from: Option<Place>,
-    /// Its number among all that can be used up.
+    /// Its id among the resources that a search can use up.
     pub(super) id: u32,
     /// How often it can be taken.
     pub(super) count: u32,
-    /// The member whose weak write it is: it can be taken if that one is weakened.
+    /// The member whose weak write this is. It can be taken only if that member is weakened.
     pub(super) member: Option<usize>,
 }
 
-/// Timed writes that can stand in for each other, but for their intervals.
+/// Timed writes that differ only in their intervals.
 #[derive(Debug)]
 pub(super) struct Family {
-    /// What must be in force before; none where anything may be.
+    /// The required previous place; none for blind writes.
     pub(super) from: Option<Place>,
     /// By the end of their intervals.
     pub(super) writes: Vec<Timed>,
-    /// The first call among the writes from each place on.
+    /// The earliest call in each suffix of `writes`.
     pub(super) first_call: Vec<usize>,
 }
 
@@ -103,14 +100,14 @@ pub(super) struct Member {
     pub(super) must: bool,
 }
 
-/// A history, outlined.
+/// The reduced history.
 #[derive(Debug)]
 pub(super) struct Outline {
-    /// The members; none for one that says nothing.
+    /// The members; none for one without an effect or an observation.
     pub(super) members: Vec<Option<Member>>,
-    /// The ways to bring each place into force at any moment.
-    pub(super) steps: FxHashMap<Place, Vec<Step>>,
-    /// The ways to each place that have a moment.
+    /// The untimed writes that lead to each place.
+    pub(super) steps: FxHashMap<Place, Vec<Edge>>,
+    /// The timed writes that lead to each place.
     pub(super) families: FxHashMap<Place, Vec<Family>>,
     /// All places, in a fixed order.
     pub(super) places: Vec<Place>,
@@ -171,11 +168,11 @@ impl Outline {
             kept[value as usize] = true;
         }
         let forest = Forest::grow(&writes, kept);
-        Draft::new(&writes, &forest, &timed).finish(strong)
+        OutlineBuilder::new(&writes, &forest, &timed).finish(strong)
     }
 }
 
-/// What a member needs, by numbers.
+/// Converts a precondition's value to a symbol.
 fn numbered<'h>(need: register_semantics::Need<'h>, symbols: &mut Symbols<'h>) -> Need {
     match need {
         register_semantics::Need::Any => Need::Any,
@@ -190,7 +187,7 @@ struct Forest {
     kept: Vec<bool>,
     /// What the one write of each plain value needs.
     parent: Vec<Option<Symbol>>,
-    /// The root of each plain value; [`Forest::NEVER`] for those that never come into force.
+    /// The root of each plain value; [`Forest::NEVER`] for those that can never be written.
     root: Vec<Symbol>,
     /// Which roots lead to a kept value other than [`ABSENT`].
     leads: Vec<bool>,
@@ -242,7 +239,7 @@ impl Forest {
                 break self.root[at as usize];
             }
             way.push(at);
-            // Whoever comes back here while the way is being walked has gone round in a circle.
+            // Reaching this value again during the walk means a cycle.
             self.root[at as usize] = Self::NEVER;
             match self.parent[at as usize] {
                 Some(parent) => at = parent,
@@ -254,13 +251,13 @@ impl Forest {
         }
     }
 
-    /// The tree of a plain value that can come into force.
+    /// The tree of a plain value that can be written.
     fn tree_of(&self, value: Symbol) -> Option<Place> {
         let root = self.root[value as usize];
         (!self.kept[value as usize] && root != Self::NEVER).then_some(Place::Tree(root))
     }
 
-    /// Where the object is while this value is in force; none if that cannot be.
+    /// The place that contains this value; none if the register can never have it.
     fn place(&self, value: Symbol) -> Option<Place> {
         if self.kept[value as usize] {
             return Some(Place::Value(value));
@@ -272,14 +269,14 @@ impl Forest {
     }
 }
 
-/// An outline in the making.
-struct Draft<'w> {
+/// Builds an outline.
+struct OutlineBuilder<'w> {
     forest: &'w Forest,
     /// The values whose writes keep their intervals.
     timed: &'w [bool],
-    steps: FxHashMap<Place, Vec<Step>>,
+    steps: FxHashMap<Place, Vec<Edge>>,
     places: Vec<Place>,
-    /// Where the step between two places is listed.
+    /// The position in `steps` of the edge between two places.
     listed: FxHashMap<(Option<Place>, Place), usize>,
     families: FxHashMap<Place, Vec<Family>>,
     family_of: FxHashMap<(Option<Place>, Place), usize>,
@@ -288,7 +285,7 @@ struct Draft<'w> {
     ids: u32,
 }
 
-impl<'w> Draft<'w> {
+impl<'w> OutlineBuilder<'w> {
     fn new(writes: &[Write], forest: &'w Forest, timed: &'w [bool]) -> Self {
         let mut draft = Self {
             forest,
@@ -334,7 +331,7 @@ impl<'w> Draft<'w> {
                 return;
             }
         }
-        steps.push(Step { from, id, count: 1, member });
+        steps.push(Edge { from, id, count: 1, member });
         self.ids += 1;
     }
 

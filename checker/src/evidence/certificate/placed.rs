@@ -1,8 +1,8 @@
-//! Which members have their place in an order, however many there are.
+//! The set of members that a partial linearization contains.
 
 use smallvec::SmallVec;
 
-/// Which of many operations, in order of their calls, have their place: all before one of them, and a few after it.
+/// A compact set of positions in call order: a complete prefix, and a few after it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub(super) struct Placed {
     first_open: usize,
@@ -10,7 +10,7 @@ pub(super) struct Placed {
 }
 
 impl Placed {
-    /// The same with one more.
+    /// A copy with `place` added.
     pub(super) fn and(&self, place: usize) -> Self {
         let mut all = self.clone();
         all.further.push(place);
@@ -22,7 +22,7 @@ impl Placed {
         all
     }
 
-    /// Those of so many that have none.
+    /// The positions below `all` that are not placed yet.
     pub(super) fn open(&self, all: usize) -> impl Iterator<Item = usize> {
         (self.first_open..all).filter(|place| !self.further.contains(place))
     }

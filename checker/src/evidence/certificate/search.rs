@@ -1,78 +1,73 @@
-//! Can the members be ordered, with everything else weakened? Every order is tried, as plainly as possible.
+//! Decides whether a register's members can be ordered when all other operations are weakened, by trying every order.
 //!
-//! Members are placed one after another. Before a member is placed, weak writes may bring into force what it
-//! needs. Only short ways matter:
+//! Members are placed one at a time. Before each, weak writes may establish the value that it needs.
 //!
-//! *Lemma.* Take an order with as few weak writes as possible. Each weak write is followed at once by one
-//! that needs its value, or by a member that needs some other value *not* to be in force. Otherwise it could
-//! be left out: what follows needs nothing of it. So the weak writes between two members are a way from what
-//! was in force to what the next member needs, in which each write needs what the one before it wrote (so
-//! only the first can be blind), and no value comes twice, since what is between could be left out.
+//! *Lemma.* In an order with as few weak writes as possible, each is directly followed by an operation that needs its value,
+//! or by a member that needs the register not to hold some other value; otherwise it could be dropped. So the weak writes
+//! between two members form a path (a *way*) on which each write needs the previous one's value, only the first can be
+//! blind, and no value repeats, since the writes between two occurrences could be dropped.
 //!
-//! So ways are built backwards from what is needed: who can bring it, what does that need, until that is in
-//! force, or nothing is needed. Before a member that minds only one value, any place may be brought in.
+//! Paths are therefore built backwards from the needed value, until they reach the current value or a blind write. If the
+//! register holds 1 and a member reads 3, the search finds a weak `cas` 2→3, and then a weak `write` 2. Before a member that
+//! only rules out one value, any other place may be the goal.
 //!
-//! What happens when: the moment of an order so far is the latest call in it, and everything that comes next
-//! must not have ended before. Only members and timed writes have moments.
+//! The moment of a partial linearization is its latest call, and the next operation must not have ended before it. Only
+//! members and timed writes have intervals. Three optimisations lose no order:
 //!
-//! Three things keep this small, and none of them loses an order:
-//!
-//! - A step that can be taken as often as there are members need not be counted, since a way takes it once at
-//!   most, and there are no more ways than members. If such steps alone make a way, no other is better.
-//! - Of two writes of a [`Family`] that end in this order, the second is not tried if the first can be taken
-//!   no later. If the first is not used later, it could be taken instead; if it is, the two can be swapped,
-//!   for the second lasts at least as long.
-//! - What was tried is remembered: the members placed, what is in force, the moment, and what was used up.
+//! - An edge that can be taken as often as there are members is not counted, since a path takes it at most once and there is
+//!   at most one path per member. A path of only such edges is as good as any other.
+//! - Of two writes of a [`Family`], the one that ends later is skipped if the other can be taken no later. If the other is
+//!   used afterwards, the two can be swapped.
+//! - Visited states are cached: the placed members, the current place, the moment, and the used writes.
 
 use std::collections::HashSet;
 use std::rc::Rc;
 
-use super::outline::{END, Family, Member, Need, Outline, Place, Step};
+use super::outline::{END, Edge, Family, Member, Need, Outline, Place};
 use super::placed::Placed;
 use super::symbols::{ABSENT, Symbol};
 
-/// The steps came to an end.
+/// The step budget is exhausted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Exhausted;
 
-/// Ways with more places than this are not followed.
+/// The search gives up on paths longer than this.
 const LONGEST_WAY: usize = 400;
 
-/// Whether there is an order of the members, but for one that may be `weakened` too, and the weak form of everything else.
-/// Counts its steps down.
+/// Whether the members can be ordered, with all other operations and the member `weakened` in weak form. Decrements `steps`.
 pub(super) fn linearizable(
     outline: &Outline,
     weakened: Option<usize>,
     steps: &mut u64,
 ) -> Result<bool, Exhausted> {
     let mut search = Search { outline, weakened, steps, tried: HashSet::new() };
-    // Who is weak needs no place.
+    // A weakened member need not be placed.
     let placed = weakened.map_or_else(Placed::default, |member| Placed::default().and(member));
     search.complete(State { placed, place: Place::Value(ABSENT), now: 0, used: Vec::new() })
 }
 
-/// An order so far, as far as it matters to the rest.
+/// A partial linearization, reduced to what affects its continuation.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct State {
     /// The members in it.
     placed: Placed,
-    /// What is in force.
+    /// The register's current state.
     place: Place,
     /// The latest call in it.
     now: usize,
-    /// What was used up, sorted, as often as it was.
+    /// The ids of the used writes, sorted, once per use.
     used: Vec<u32>,
 }
 
 impl State {
-    /// The same with something used up.
+    /// Records one use of `id`.
     fn using(mut self, id: u32) -> Self {
         let at = self.used.partition_point(|&used| used <= id);
         self.used.insert(at, id);
         self
     }
 
-    /// How often something was used up.
+    /// How often `id` was used.
     fn uses(&self, id: u32) -> usize {
         self.used.iter().filter(|&&used| used == id).count()
     }
@@ -86,7 +81,7 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Whether an order that begins like this can be completed. There may be thousands of members, so this is no recursion.
+    /// Whether this partial linearization can be completed. Iterative, because there may be thousands of members.
     fn complete(&mut self, begin: State) -> Result<bool, Exhausted> {
         let mut open = vec![Next::Here(begin)];
         while let Some(next) = open.pop() {
@@ -99,7 +94,7 @@ impl Search<'_> {
                     let Some(deadline) = musts.map(|(_, member)| member.ret).min() else { return Ok(true) };
                     if here.now <= deadline && self.tried.insert(here.clone()) {
                         let here = Rc::new(here);
-                        // Whoever comes next, no member that is still to come may have ended before.
+                        // The next member must be called before any pending required member ends.
                         let next = left.into_iter().rev().filter(|(_, member)| member.call <= deadline);
                         open.extend(next.map(|(at, _)| Next::Member(Rc::clone(&here), deadline, at)));
                     }
@@ -122,9 +117,9 @@ impl Search<'_> {
         Ok(false)
     }
 
-    /// The ways to what a member needs.
+    /// The states that satisfy a member's precondition and that weak writes can reach.
     fn ways_to_meet(&mut self, need: Need, here: &State, deadline: usize) -> Result<Vec<State>, Exhausted> {
-        let mut journey = Journey { here, deadline, through: Vec::new() };
+        let mut journey = PathSearch { here, deadline, through: Vec::new() };
         match need {
             Need::Any => Ok(vec![here.clone()]),
             Need::Is(value) => self.ways(Place::Value(value), &mut journey),
@@ -133,8 +128,8 @@ impl Search<'_> {
         }
     }
 
-    /// The ways to any place but this value.
-    fn ways_away(&mut self, value: Symbol, journey: &mut Journey<'_>) -> Result<Vec<State>, Exhausted> {
+    /// The reachable states with any place except this value.
+    fn ways_away(&mut self, value: Symbol, journey: &mut PathSearch<'_>) -> Result<Vec<State>, Exhausted> {
         let mut ways = Vec::new();
         if journey.here.place != Place::Value(value) {
             ways.push(journey.here.clone());
@@ -148,8 +143,8 @@ impl Search<'_> {
         Ok(ways)
     }
 
-    /// The ways to a place.
-    fn ways(&mut self, goal: Place, journey: &mut Journey<'_>) -> Result<Vec<State>, Exhausted> {
+    /// The reachable states with the place `goal`.
+    fn ways(&mut self, goal: Place, journey: &mut PathSearch<'_>) -> Result<Vec<State>, Exhausted> {
         if goal == journey.here.place || self.is_free(goal, journey.here.place)? {
             return Ok(vec![State { place: goal, ..journey.here.clone() }]);
         }
@@ -184,14 +179,18 @@ impl Search<'_> {
         Ok(ways)
     }
 
-    fn ways_from(&mut self, from: Option<Place>, journey: &mut Journey<'_>) -> Result<Vec<State>, Exhausted> {
+    fn ways_from(
+        &mut self,
+        from: Option<Place>,
+        journey: &mut PathSearch<'_>,
+    ) -> Result<Vec<State>, Exhausted> {
         match from {
             None => Ok(vec![journey.here.clone()]),
             Some(place) => self.ways(place, journey),
         }
     }
 
-    /// The timed writes of a family, which lead to this place, that are worth a try.
+    /// Adds a state to `ways` for each timed write of the family that is worth trying.
     fn timed(
         &mut self,
         family: &Family,
@@ -203,7 +202,7 @@ impl Search<'_> {
         let from = family.writes.partition_point(|write| write.ret < before.now);
         let mut soonest = END;
         for (write, &first_call) in family.writes[from..].iter().zip(&family.first_call[from..]) {
-            // None of those that are left can be taken before the best one so far, and they end later.
+            // No remaining write can be taken before the best one so far, and they all end later.
             let earliest = first_call.max(before.now);
             if earliest >= soonest || earliest > deadline {
                 break;
@@ -222,7 +221,7 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Whether steps that need not be counted lead to a place.
+    /// Whether uncounted edges alone lead to `goal`.
     fn is_free(&mut self, goal: Place, here: Place) -> Result<bool, Exhausted> {
         let mut seen = HashSet::from([goal]);
         let mut open = vec![goal];
@@ -243,12 +242,12 @@ impl Search<'_> {
         Ok(false)
     }
 
-    /// Whether a step can be taken as often as anybody could want to.
-    fn is_plentiful(&self, step: &Step) -> bool {
+    /// Whether an edge can be taken once per member, so that its uses need not be counted.
+    fn is_plentiful(&self, step: &Edge) -> bool {
         step.count as usize >= self.outline.members.len()
     }
 
-    /// Whether what this is the weak form of is weak; what is no member always is.
+    /// Whether a weak write is available: it belongs to a non-member or to the weakened member.
     fn is_weak(&self, member: Option<usize>) -> bool {
         member.is_none() || member == self.weakened
     }
@@ -261,18 +260,18 @@ impl Search<'_> {
 
 /// What is to be tried next.
 enum Next {
-    /// To go on from here.
+    /// Expand this state.
     Here(State),
-    /// To place this member after that, by this moment.
+    /// Place a member: the state, the deadline and the member's position.
     Member(Rc<State>, usize, usize),
 }
 
-/// A way in the making, backwards from what is needed.
-struct Journey<'a> {
+/// A path under construction, backwards from its goal.
+struct PathSearch<'a> {
     /// Where it begins.
     here: &'a State,
-    /// It must be over by this moment.
+    /// The path must be complete by this moment.
     deadline: usize,
-    /// The places that it is going to come through.
+    /// The later places on the path.
     through: Vec<Place>,
 }

@@ -1,5 +1,5 @@
-//! What `docs/contract.md#functions-and-values` says of every model but registers, and what weakening leaves of it
-//! (`docs/contract.md#certificates`): a table for each model, in a file of its own.
+//! The semantics of every model except registers (`docs/contract.md#functions-and-values`), and the weak form of each
+//! operation (`docs/contract.md#certificates`).
 //!
 //! | model | what is left | when |
 //! |---|---|---|
@@ -13,11 +13,10 @@
 //! | `mutex` | an `acquire` without its token; a `release` | in time |
 //! | `multi-register` | what was written; the same, if something was deleted | free; in time |
 //!
-//! *In time* is within its own interval, *free* at any moment of the run, and either may not have happened at all. What is
-//! free is held to its time where another operation that did not fail brings the same. What only looked leaves nothing.
+//! *In time* means within the operation's interval, and *free* at any moment of the run. Both are optional. A free write
+//! keeps its interval if another operation that did not fail writes the same value. Reads have no weak form.
 //!
-//! Like `table` for registers, this reads histories that have been validated: an operation that its model has not says
-//! nothing here.
+//! Like `register_semantics`, this expects a validated history, and ignores operations that the model does not define.
 
 pub(super) mod counter;
 pub(super) mod kv;
@@ -38,39 +37,39 @@ use crate::history::{Moment, Operation, Outcome};
 use crate::model::{END, Job};
 use crate::verdict::{Dropped, Facet};
 
-/// What an operation says.
-pub(super) struct Said<O> {
-    /// What it did, with its answer.
+/// An operation's full and weak forms.
+pub(super) struct Interpretation<O> {
+    /// Its effect and its response.
     pub(super) full: O,
-    /// What weakening leaves of it; none if it only looked.
+    /// Its weak form; none for a read.
     pub(super) weak: Option<Weak<O>>,
 }
 
 /// What weakening leaves of an operation.
 pub(super) struct Weak<O> {
     op: O,
-    /// Whether it may happen at any moment if nobody else brings what it does.
+    /// Whether it may apply at any moment, provided that no other operation writes the same value.
     is_free: bool,
-    /// What it brings, each once.
-    brings: Vec<Brought>,
+    /// The distinct values that it writes.
+    brings: Vec<WrittenValue>,
 }
 
-/// What an operation brings, and into which part of the object.
-pub(super) type Brought = (Symbol, Symbol);
+/// Identifies a written value, together with the part of the object or the kind of write.
+pub(super) type WrittenValue = (Symbol, Symbol);
 
-impl<O> Said<O> {
-    /// It only looked.
+impl<O> Interpretation<O> {
+    /// A read, which has no weak form.
     fn look(full: O) -> Self {
         Self { full, weak: None }
     }
 
-    /// It did something, which is held to its time when it is weakened.
+    /// An operation whose weak form keeps its interval.
     fn in_time(full: O, weak: O) -> Self {
         Self { full, weak: Some(Weak { op: weak, is_free: false, brings: Vec::new() }) }
     }
 
-    /// It brought this, and has no answer that could be forgotten.
-    fn free(op: O, brings: Brought) -> Self
+    /// A write whose response carries no observation, and whose weak form is free.
+    fn free(op: O, brings: WrittenValue) -> Self
     where
         O: Clone,
     {
@@ -78,8 +77,9 @@ impl<O> Said<O> {
     }
 }
 
-/// How a model's operations are read. The values are those of which an answer says something that is not believed.
-pub(super) type Reading<O> = for<'h> fn(&Operation<'h>, &[&'h Value], &mut Symbols<'h>) -> Option<Said<O>>;
+/// Interprets an operation of a model. The slice lists the values that are excluded from its response.
+pub(super) type Reading<O> =
+    for<'h> fn(&Operation<'h>, &[&'h Value], &mut Symbols<'h>) -> Option<Interpretation<O>>;
 
 /// What earlier findings excluded.
 #[derive(Default)]
@@ -89,13 +89,13 @@ pub(super) struct Excluded {
     pub(super) repeated: Vec<u64>,
 }
 
-/// The operations of an object that say something, and their indexes, without what earlier findings set aside.
+/// The operations of an object that have an effect or an observation, after exclusions, and their indexes.
 pub(super) fn strengths<'h, O: Clone + Eq>(
     object: &[Operation<'h>],
     excluded: &'h Excluded,
     read: Reading<O>,
 ) -> (Vec<Strength<O>>, Vec<u64>) {
-    let aside = Aside::of(&excluded.dropped);
+    let aside = ExclusionIndex::of(&excluded.dropped);
     let mut symbols = Symbols::with_room(object.len());
     let happened = |operation: &&Operation<'h>| match operation.outcome() {
         Outcome::Fail => operation.f() == "acquire" && operation.condition_failed(),
@@ -105,8 +105,9 @@ pub(super) fn strengths<'h, O: Clone + Eq>(
         let said = read(operation, aside.untold(operation.index), &mut symbols)?;
         Some((*operation, said))
     };
-    let said: Vec<(Operation<'h>, Said<O>)> = object.iter().filter(happened).filter_map(&mut said).collect();
-    let mut bringers: FxHashMap<Brought, u32> = HashMap::default();
+    let said: Vec<(Operation<'h>, Interpretation<O>)> =
+        object.iter().filter(happened).filter_map(&mut said).collect();
+    let mut bringers: FxHashMap<WrittenValue, u32> = HashMap::default();
     for &brought in said.iter().filter_map(|(_, said)| said.weak.as_ref()).flat_map(|weak| &weak.brings) {
         *bringers.entry(brought).or_default() += 1;
     }
@@ -122,7 +123,7 @@ pub(super) fn strengths<'h, O: Clone + Eq>(
         Some(Strength { full: job.clone(), weak: Some(job) })
     });
     let again: Vec<Strength<O>> = again.collect();
-    let left = |(operation, said): (Operation<'h>, Said<O>)| {
+    let left = |(operation, said): (Operation<'h>, Interpretation<O>)| {
         let facet = said.facet();
         let Strength { full, weak } = said.strength(&operation, |brought| bringers[brought] == 1);
         let full = if aside.has(operation.index, facet) { weak.clone()? } else { full };
@@ -133,15 +134,15 @@ pub(super) fn strengths<'h, O: Clone + Eq>(
     (strengths, indexes)
 }
 
-impl<O: Eq> Said<O> {
-    /// What of it is not believed where it is set aside: its answer, if it has one that could be forgotten.
+impl<O: Eq> Interpretation<O> {
+    /// The facet whose exclusion weakens this operation: its observation if it has one, else its acknowledgement.
     fn facet(&self) -> Facet {
         let has_answer = self.weak.as_ref().is_none_or(|weak| weak.op != self.full);
         if has_answer { Facet::Reads } else { Facet::Acknowledgements }
     }
 
-    /// The same with its moments.
-    fn strength(self, operation: &Operation<'_>, is_alone: impl Fn(&Brought) -> bool) -> Strength<O> {
+    /// Attaches intervals to both forms.
+    fn strength(self, operation: &Operation<'_>, is_alone: impl Fn(&WrittenValue) -> bool) -> Strength<O> {
         let must = operation.outcome() != Outcome::Info;
         let (call, ret) =
             (Moment::of(operation.call), operation.ret.filter(|_| must).map_or(END, Moment::of));
@@ -154,17 +155,17 @@ impl<O: Eq> Said<O> {
     }
 }
 
-/// What earlier findings set aside.
-struct Aside<'d> {
-    /// Whole answers.
+/// The exclusions of earlier findings, indexed for lookup.
+struct ExclusionIndex<'d> {
+    /// Operations whose whole response is excluded.
     answers: HashSet<u64>,
-    /// All answers of a sort.
+    /// Facets that are excluded from all responses.
     facets: Vec<Facet>,
-    /// What else an answer is not believed in.
+    /// Values that are excluded from single responses.
     parts: HashMap<u64, Vec<&'d Value>>,
 }
 
-impl<'d> Aside<'d> {
+impl<'d> ExclusionIndex<'d> {
     fn of(dropped: &'d [Dropped]) -> Self {
         let mut aside = Self { answers: HashSet::new(), facets: Vec::new(), parts: HashMap::new() };
         for Dropped { op, facet, about } in dropped {
@@ -181,18 +182,17 @@ impl<'d> Aside<'d> {
         self.answers.contains(&index) || self.facets.contains(&facet)
     }
 
-    /// What an answer that is believed in the rest is not believed in.
+    /// The values that are excluded from this operation's response.
     fn untold(&self, index: u64) -> &[&'d Value] {
         self.parts.get(&index).map_or(&[], Vec::as_slice)
     }
 }
 
-/// The result of an operation that was answered.
+/// The result of a successful operation.
 fn answer<'h>(operation: &Operation<'h>) -> Option<&'h Value> {
     operation.result().filter(|_| operation.outcome() == Outcome::Ok)
 }
 
-/// A whole number.
 fn whole(value: &Value) -> Option<i128> {
     value.as_i64().map(i128::from).or_else(|| value.as_u64().map(i128::from))
 }

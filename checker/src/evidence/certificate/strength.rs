@@ -1,10 +1,10 @@
-//! The definition of a certificate, for any object: how strong its operations are, and what has to follow.
+//! The definition of a certificate for any model, in terms of the full and weak forms of operations.
 
 use super::CertificateFault;
 use super::search::Exhausted;
 use crate::model::Job;
 
-/// So many searches of one certificate may take all their steps; most take next to none.
+/// A certificate's total budget, in budgets of one search. Most searches take very few steps.
 const LONG_SEARCHES: u64 = 4;
 
 /// An operation at full strength, and what weakening leaves of it.
@@ -12,15 +12,15 @@ const LONG_SEARCHES: u64 = 4;
 pub struct Strength<O> {
     /// The operation as it was recorded.
     pub full: Job<O>,
-    /// What is left of it, nothing for one that only looked. It is never a must.
+    /// Its weak form, which is always optional; none for a read.
     pub weak: Option<Job<O>>,
 }
 
-/// Whether there is an order of operations: some strong, and any of the weak ones between them. It counts its steps down.
+/// Decides whether the strong operations can be ordered, with any of the weak ones between them. Decrements the step budget.
 pub(super) type Decision<'d, O> = &'d dyn Fn(&[&Job<O>], &[&Job<O>], &mut u64) -> Result<bool, Exhausted>;
 
-/// Holds members, places in `operations`, against the definition; or against its first half alone, if it is not claimed that
-/// each of them is needed. A fault names operations by their places. One order may take so many steps to find.
+/// Checks that the members prove a violation and, with `all_needed`, that each is needed. `members` and the operations named
+/// in an error are positions in `operations`. `steps` is the budget of one search.
 pub(super) fn prove<O>(
     operations: &[Strength<O>],
     members: &[usize],

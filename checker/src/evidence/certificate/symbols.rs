@@ -1,4 +1,4 @@
-//! Values by number, so that they compare like numbers.
+//! Interns values as integers, for fast comparison.
 
 use std::collections::HashMap;
 
@@ -15,14 +15,13 @@ pub(super) struct Symbols<'h> {
 }
 
 impl<'h> Symbols<'h> {
-    /// None yet, and room for so many.
+    /// A table with capacity for this many values.
     pub(super) fn with_room(values: usize) -> Self {
         let mut named = HashMap::with_capacity_and_hasher(values, FxBuildHasher);
         named.insert(Err(&Value::Null), ABSENT);
         Self { named }
     }
 
-    /// The number of a value.
     pub(super) fn of(&mut self, value: &'h Value) -> Symbol {
         let fresh = Symbol::try_from(self.named.len()).unwrap_or(Symbol::MAX);
         *self.named.entry(value.as_i64().ok_or(value)).or_insert(fresh)

@@ -6,7 +6,7 @@
 use serde_json::Value;
 
 use super::constraints::{Before, Closure};
-use super::transactions::{Told, answers, part, precedes, reads, steps, writes};
+use super::transactions::{TransactionIndex, answers, part, precedes, reads, steps, writes};
 use crate::anomaly;
 use crate::evidence::error::CertificateFault;
 use crate::history::{Operation, Outcome};
@@ -36,7 +36,7 @@ fn level(kind: &str) -> Option<(Model, usize)> {
 
 /// Whether no execution of these transactions satisfies the level that the anomaly `kind` rules out.
 pub(super) fn is_violated<'h>(
-    told: &Told<'_, 'h>,
+    told: &TransactionIndex<'_, 'h>,
     kind: &str,
     members: &[&Operation<'h>],
 ) -> Result<bool, CertificateFault> {
@@ -92,7 +92,7 @@ pub(super) fn is_violated<'h>(
 
 /// Member `n` commits at event `n` and starts at event `start + n`.
 struct Execution<'t, 'a, 'h> {
-    told: &'t Told<'a, 'h>,
+    told: &'t TransactionIndex<'a, 'h>,
     members: &'t [&'t Operation<'h>],
     start: usize,
     order: Closure,
@@ -100,7 +100,7 @@ struct Execution<'t, 'a, 'h> {
 }
 
 impl Execution<'_, '_, '_> {
-    /// The order that the level respects, and that writers of one key do not overlap.
+    /// Adds the order that the level respects, and the constraint that writers of one key do not overlap.
     fn pair(&mut self, one: usize, other: usize, within: usize) {
         let (first, second) = (self.members[one], self.members[other]);
         let mut shared = steps(first);
@@ -150,7 +150,7 @@ impl Execution<'_, '_, '_> {
     }
 }
 
-fn is_unique(told: &Told<'_, '_>, key: &Value, value: &Value) -> bool {
+fn is_unique(told: &TransactionIndex<'_, '_>, key: &Value, value: &Value) -> bool {
     told.writers(key, value).iter().filter(|&&at| told.operations[at].outcome() != Outcome::Fail).count() == 1
 }
 

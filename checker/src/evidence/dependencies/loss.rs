@@ -2,11 +2,11 @@
 
 use serde_json::Value;
 
-use super::transactions::{Told, is_read, part, precedes, reads, steps, writes};
+use super::transactions::{TransactionIndex, is_read, part, precedes, reads, steps, writes};
 use crate::history::{Operation, Outcome};
 
 /// Whether one of these transactions lost a write, and the others show it.
-pub(super) fn is_shown<'h>(told: &Told<'_, 'h>, members: &[&Operation<'h>]) -> bool {
+pub(super) fn is_shown<'h>(told: &TransactionIndex<'_, 'h>, members: &[&Operation<'h>]) -> bool {
     let committed = || members.iter().copied().filter(|member| member.outcome() != Outcome::Fail);
     committed().any(|writer| {
         steps(writer).into_iter().filter(|(f, ..)| !is_read(f)).any(|(f, key, value)| {
@@ -17,7 +17,7 @@ pub(super) fn is_shown<'h>(told: &Told<'_, 'h>, members: &[&Operation<'h>]) -> b
 }
 
 struct Write<'w, 'a, 'h> {
-    told: &'w Told<'a, 'h>,
+    told: &'w TransactionIndex<'a, 'h>,
     members: &'w [&'w Operation<'h>],
     writer: &'w Operation<'h>,
     key: &'h Value,

@@ -1,4 +1,4 @@
-//! The verifier's own reading of transactions: their steps, who wrote each value, and which of them committed.
+//! The verifier's own interpretation of transactions: their steps, who wrote each value, and which of them committed.
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -8,24 +8,24 @@ use serde_json::Value;
 use crate::evidence::error::CertificateFault;
 use crate::history::{Operation, Outcome};
 
-/// See [`Told::took_place`].
+/// The longest chain of indeterminate readers that `took_place` follows.
 const LINKS: usize = 4;
 
-/// What a transaction did: a function, a key, a value.
-type Step<'h> = (&'h str, &'h Value, &'h Value);
+/// One step of a transaction: a function, a key and a value.
+type MicroOp<'h> = (&'h str, &'h Value, &'h Value);
 
-/// A history as the verifier reads it.
-pub(super) struct Told<'a, 'h> {
+/// A history of transactions, with lazily built indexes.
+pub(super) struct TransactionIndex<'a, 'h> {
     pub(super) operations: &'a [Operation<'h>],
-    /// Who wrote each value of each key; made when first asked for.
+    /// The writers of each value of each key.
     writers: OnceCell<HashMap<(&'h Value, &'h Value), Vec<usize>>>,
-    /// Where the elements stand in lists of which some read shows the end only; made when first asked for.
-    places: OnceCell<HashMap<&'h Value, Places<'h>>>,
+    /// The element positions of each list of which some read returns only the tail.
+    places: OnceCell<HashMap<&'h Value, ListPositions<'h>>>,
 }
 
-/// Where the elements of a list stand.
+/// The positions of a list's elements, collected from all reads.
 #[derive(Debug, Default)]
-struct Places<'h> {
+struct ListPositions<'h> {
     of: HashMap<&'h Value, usize>,
     /// The first element that a read shows at each position.
     known: BTreeMap<usize, &'h Value>,
@@ -38,7 +38,7 @@ struct Places<'h> {
     length: usize,
 }
 
-impl<'h> Places<'h> {
+impl<'h> ListPositions<'h> {
     fn add(&mut self, skipped: usize, shown: &'h [Value], completed: usize) {
         if let Some(first) = shown.first() {
             let returned = self.returned.entry((skipped, first)).or_insert(completed);
@@ -46,7 +46,7 @@ impl<'h> Places<'h> {
         }
         self.length = self.length.max(skipped + shown.len());
         for (element, place) in shown.iter().zip(skipped..) {
-            // Of an element that is there twice, the first counts.
+            // For a duplicate element, the first position counts.
             self.of.entry(element).and_modify(|first| *first = place.min(*first)).or_insert(place);
             if *self.known.entry(place).or_insert(element) != element {
                 self.disputed.insert(place);
@@ -86,8 +86,8 @@ impl<'h> Places<'h> {
     }
 }
 
-/// The steps of a transaction, with the answers to its reads where it has any.
-pub(super) fn steps<'h>(operation: &Operation<'h>) -> Vec<Step<'h>> {
+/// The steps of a transaction, with the results of its reads if it succeeded.
+pub(super) fn steps<'h>(operation: &Operation<'h>) -> Vec<MicroOp<'h>> {
     let answered = operation.result().filter(|value| operation.outcome() == Outcome::Ok && value.is_array());
     let steps = answered.unwrap_or(operation.argument()).as_array().into_iter().flatten();
     let step =
@@ -99,7 +99,7 @@ pub(super) fn is_read(f: &str) -> bool {
     matches!(f, "r" | "read")
 }
 
-/// What a read shows of a list, and how many elements stand before that. None if it shows no list.
+/// The number of elements that a read omits, and the tail that it returns. None if the value is not a list.
 pub(super) fn part(seen: &Value) -> Option<(usize, &[Value])> {
     let Value::Object(end) = seen else { return Some((0, seen.as_array()?)) };
     let last = end.get("last")?.as_array()?;
@@ -107,17 +107,18 @@ pub(super) fn part(seen: &Value) -> Option<(usize, &[Value])> {
     Some((length.checked_sub(last.len())?, last))
 }
 
-/// A key, what a read showed of it, and what the reader had written there before.
-type Answer<'h> = (&'h Value, &'h Value, Vec<&'h Value>);
+/// A key, the value read, and the reader's own earlier writes to that key.
+type ObservedRead<'h> = (&'h Value, &'h Value, Vec<&'h Value>);
 
-/// What a transaction read. One that was never answered says at most what it had asked to meet, which it did if it took place.
-pub(super) fn answers<'h>(operation: &Operation<'h>) -> Vec<Answer<'h>> {
+/// A transaction's reads. For an indeterminate one, these are the values that its conditions required, valid if it
+/// committed.
+pub(super) fn answers<'h>(operation: &Operation<'h>) -> Vec<ObservedRead<'h>> {
     let is_told = |seen: &Value| match operation.outcome() {
         Outcome::Ok => !operation.is_eventual(),
         Outcome::Info => !seen.is_null(),
         Outcome::Fail => false,
     };
-    let (mut written, mut answers): (Vec<(&Value, &Value)>, Vec<Answer<'_>>) = (Vec::new(), Vec::new());
+    let (mut written, mut answers): (Vec<(&Value, &Value)>, Vec<ObservedRead<'_>>) = (Vec::new(), Vec::new());
     for (f, key, value) in steps(operation) {
         if !is_read(f) {
             written.push((key, value));
@@ -138,12 +139,12 @@ pub(super) fn writes<'h>(operation: &Operation<'h>, key: &Value) -> Vec<&'h Valu
     writes.map(|(_, _, value)| value).collect()
 }
 
-/// Whether one had ended, for certain, before the other began.
+/// Whether `one` was acknowledged before `other` began.
 pub(super) fn precedes(one: &Operation<'_>, other: &Operation<'_>) -> bool {
     one.outcome() == Outcome::Ok && one.ret.is_some_and(|end| end < other.call)
 }
 
-impl<'a, 'h> Told<'a, 'h> {
+impl<'a, 'h> TransactionIndex<'a, 'h> {
     pub(super) fn new(operations: &'a [Operation<'h>]) -> Self {
         Self { operations, writers: OnceCell::new(), places: OnceCell::new() }
     }
@@ -169,10 +170,10 @@ impl<'a, 'h> Told<'a, 'h> {
         writers.get(&(key, value)).map_or(&[], Vec::as_slice)
     }
 
-    /// Where the elements of a list stand, if some read shows only its end.
-    fn places(&self, key: &Value) -> Option<&Places<'h>> {
+    /// The positions of a list's elements, if some read returns only its tail.
+    fn places(&self, key: &Value) -> Option<&ListPositions<'h>> {
         let places = self.places.get_or_init(|| {
-            let mut places: HashMap<&Value, Places<'_>> = HashMap::new();
+            let mut places: HashMap<&Value, ListPositions<'_>> = HashMap::new();
             for (key, seen, _) in self.operations.iter().flat_map(answers) {
                 if part(seen).is_some_and(|(skipped, _)| skipped > 0) {
                     places.entry(key).or_default();
@@ -192,7 +193,7 @@ impl<'a, 'h> Told<'a, 'h> {
                     let Some((places, (skipped, shown))) = places.get_mut(key).zip(part(seen)) else {
                         continue;
                     };
-                    // What it had appended itself stands where it did to nobody else. Who does not see it is wrong anyway.
+                    // The reader's own appends may commit at other positions. A read that misses them is wrong anyway.
                     let Some(others) = shown.len().checked_sub(own.len()).map(|start| shown.split_at(start))
                     else {
                         continue;
@@ -220,7 +221,7 @@ impl<'a, 'h> Told<'a, 'h> {
         places.may_have((skipped, shown), value, place, began).then_some(place)
     }
 
-    /// Whether a list has an element, or a register that value. None where nobody can tell.
+    /// Whether a list has an element, or a register that value. None if the reads do not determine it.
     pub(super) fn includes(&self, key: &Value, seen: &Value, value: &Value) -> Option<bool> {
         let Some((skipped, shown)) = part(seen) else { return Some(seen == value) };
         if shown.contains(value) || skipped == 0 {
@@ -241,14 +242,14 @@ impl<'a, 'h> Told<'a, 'h> {
         self.includes(key, seen, value) == Some(false)
     }
 
-    /// Where an element stands in a list that a read shows.
+    /// The position of an element in the list that a read returned.
     fn place(&self, key: &Value, seen: &Value, value: &Value) -> Option<usize> {
         let (skipped, shown) = part(seen)?;
         let here = shown.iter().position(|element| element == value).map(|at| at + skipped);
         here.into_iter().chain(self.elsewhere(key, skipped, shown, value)).min()
     }
 
-    /// Whether one element stands before another, which may be missing.
+    /// Whether `one` comes before `other` in the list. `other` may be missing.
     pub(super) fn stand_so(&self, key: &Value, seen: &Value, one: &Value, other: &Value) -> bool {
         let is_whole = part(seen).is_some_and(|(skipped, _)| skipped == 0);
         self.place(key, seen, one).is_some_and(|one| match self.place(key, seen, other) {
@@ -257,7 +258,7 @@ impl<'a, 'h> Told<'a, 'h> {
         })
     }
 
-    /// Whether one of the transactions read another's appends in another order than they were made in.
+    /// Whether a member read the writer's appends out of order.
     pub(super) fn is_reordered(
         &self,
         writer: &Operation<'_>,
@@ -274,10 +275,10 @@ impl<'a, 'h> Told<'a, 'h> {
         members.iter().flat_map(|member| reads(member, key)).any(is_so)
     }
 
-    /// Whether a reader saw something of a writer, and not what it wrote to the same key after that.
+    /// Whether a reader saw one write of a transaction, but not its next write to the same key.
     pub(super) fn is_half_done(&self, reader: &Operation<'_>, writer: &Operation<'_>, key: &Value) -> bool {
         let own = writes(writer, key);
-        // Who appended both put the second one behind the first.
+        // A transaction's second append comes after its first.
         let ends_with = |seen: &Value, mine: &[&Value], value: &Value| {
             let others = |(skipped, shown): (usize, &[Value])| {
                 skipped + shown.iter().filter(|element| !mine.contains(element)).count()
@@ -297,12 +298,12 @@ impl<'a, 'h> Told<'a, 'h> {
         steps(reader).into_iter().any(|(f, key, _)| is_read(f) && self.places(key).is_some())
     }
 
-    /// Whether a transaction certainly took place: it was acknowledged, or somebody read what it wrote.
+    /// Whether a transaction certainly committed: it was acknowledged, or one of its writes was read.
     pub(super) fn happened(&self, operation: &Operation<'h>) -> bool {
         self.took_place(operation, LINKS)
     }
 
-    /// The same, where so many of those that were never answered may each say that the next one took place.
+    /// Like `happened`, following a chain of at most `links` indeterminate readers.
     fn took_place(&self, operation: &Operation<'h>, links: usize) -> bool {
         let is_reader = |other: &Operation<'h>| {
             other.outcome() == Outcome::Ok
@@ -311,9 +312,9 @@ impl<'a, 'h> Told<'a, 'h> {
         operation.outcome() == Outcome::Ok || self.is_read_by(operation, &is_reader)
     }
 
-    /// Whether a reader of this sort was shown something that the transaction wrote.
+    /// Whether a transaction that satisfies `is_reader` read one of this transaction's writes.
     fn is_read_by(&self, operation: &Operation<'h>, is_reader: &dyn Fn(&Operation<'h>) -> bool) -> bool {
-        let was_read = |(f, key, value): Step<'h>| {
+        let was_read = |(f, key, value): MicroOp<'h>| {
             let shows = |seen: &Value| part(seen).map_or(seen == value, |(_, shown)| shown.contains(value));
             let has = |other: &&Operation<'h>| reads(other, key).into_iter().any(shows);
             !is_read(f) && self.operations.iter().filter(has).any(is_reader)

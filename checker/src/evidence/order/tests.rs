@@ -1,4 +1,4 @@
-//! Right orders pass; each way to be wrong is told by its name.
+//! Valid orders pass, and each kind of invalid order gets its own error.
 
 use serde_json::json;
 

@@ -1,22 +1,21 @@
 //! Causal contexts, kept small: a history may have one in each of its million events.
 //!
-//! A store tells which versions an answer has taken in as an object of counters, `{"n1/3": 5, "n2/1": 2}`:
-//! every event of an actor up to the counter. As JSON in memory that is a tree of over 600 bytes. Here it is a
-//! sorted list of shared names and numbers, 16 bytes for each actor. Anything else that a foreign store may
-//! call a context is kept as the JSON that it is, and says nothing.
+//! A store reports the versions that a response includes as an object of counters, `{"n1/3": 5, "n2/1": 2}`, which covers
+//! each actor's events up to its counter. As parsed JSON that takes over 600 bytes; as a sorted list of interned names and
+//! counters, 16 bytes per actor. A context of any other shape is kept as JSON and is not interpreted.
 
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
 use crate::history::{Name, Names};
 
-/// What a store calls the context of an answer or a request. As JSON it is what was read.
+/// The causal context of a request or response. Serialises to the JSON that it was read from.
 #[derive(Debug, Clone, PartialEq)]
 pub struct CausalContext(ContextForm);
 
 #[derive(Debug, Clone, PartialEq)]
 enum ContextForm {
-    /// In the order of the actors' names, each once.
+    /// Sorted by actor name, without duplicates.
     Clock(Box<[(Name, u64)]>),
     Other(Box<Value>),
 }
@@ -34,7 +33,7 @@ impl CausalContext {
 
     fn read(value: Value, mut name: impl FnMut(&str) -> Name) -> Self {
         let entries = value.as_object().and_then(|object| {
-            // Its entries are in the order of their names.
+            // The object's entries are already sorted by name.
             object.iter().map(|(actor, counter)| Some((name(actor), counter.as_u64()?))).collect()
         });
         Self(entries.map_or_else(|| ContextForm::Other(Box::new(value)), ContextForm::Clock))
@@ -48,7 +47,7 @@ impl From<Value> for CausalContext {
 }
 
 impl<N: Into<Name>> FromIterator<(N, u64)> for CausalContext {
-    /// Of several counters of one actor the greatest counts.
+    /// Keeps the greatest counter of each actor.
     fn from_iter<I: IntoIterator<Item = (N, u64)>>(entries: I) -> Self {
         let mut entries: Vec<(Name, u64)> =
             entries.into_iter().map(|(actor, counter)| (actor.into(), counter)).collect();
@@ -70,7 +69,7 @@ impl Serialize for CausalContext {
 }
 
 impl Names {
-    /// A context whose actors' names are shared.
+    /// Converts a context, interning its actor names.
     pub fn context(&mut self, value: Value) -> CausalContext {
         CausalContext::read(value, |actor| self.name(actor))
     }

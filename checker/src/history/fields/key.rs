@@ -64,7 +64,7 @@ impl<'de> Deserialize<'de> for Key {
     }
 }
 
-/// Reads a key, and shares its text.
+/// Reads a key and interns its text.
 pub(crate) struct Visitor<'n>(pub(crate) &'n mut Names);
 
 impl serde::de::Visitor<'_> for Visitor<'_> {

@@ -1,7 +1,7 @@
 //! A JSON value that may still be packed.
 //!
-//! What a transaction read and wrote stays packed ([`Steps`]) until somebody asks for the JSON value. The check of isolation
-//! never does. To everybody else a [`LazyValue`] is a [`Value`].
+//! A transaction's reads and writes stay packed ([`Steps`]) until the JSON value is needed. The isolation check never needs
+//! it. To other code a [`LazyValue`] behaves like a [`Value`].
 
 use std::fmt;
 use std::ops::{Deref, DerefMut};
@@ -13,26 +13,26 @@ use serde_json::Value;
 use super::steps::{StepPacker, Steps};
 use crate::history::{Observation, Room, is_transaction};
 
-/// So many bytes of steps fit into the value itself, as those of most invocations do.
+/// Bytes of packed steps that are stored inline. Enough for most invocations.
 const INLINE: usize = 15;
 
-/// A JSON value, parsed when it is first looked at. It behaves like the value, and is as large.
+/// A JSON value that is unpacked on first access. It has the same size as a `Value`.
 #[derive(Clone)]
 pub struct LazyValue(State);
 
 #[derive(Clone)]
 enum State {
     Parsed(Value),
-    /// Packed steps and their length, and their value once it was asked for.
+    /// Inline packed steps, their length, and the cached value.
     Short([u8; INLINE], u8, OnceBox<Value>),
-    /// The same for longer ones.
+    /// Packed steps on the heap, and the cached value.
     Long(Box<[u8]>, OnceBox<Value>),
     /// A value, and the API calls that it was derived from.
     Observed(Box<(LazyValue, Observation)>),
 }
 
 impl LazyValue {
-    /// The steps in the packer; none if it is empty, or there is no room for their JSON values.
+    /// The steps in the packer. None if it is empty or its values exceed the memory limit.
     #[must_use]
     pub fn packed(packer: &StepPacker, room: &mut Room) -> Option<Self> {
         let bytes = packer.bytes.as_slice();
@@ -102,7 +102,7 @@ impl LazyValue {
         }
     }
 
-    /// The value of one that is not simply a value. Apart, so that the usual case is inlined.
+    /// The slow path of `deref`, separate so that the fast path is inlined.
     #[inline(never)]
     fn unpacked(&self) -> &Value {
         match &self.0 {
@@ -177,7 +177,7 @@ impl Serialize for LazyValue {
     fn serialize<S: Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {
         match &self.0 {
             State::Parsed(value) => value.serialize(s),
-            // Whoever writes a history down should not hold it twice.
+            // Not cached, so that writing a history does not keep it in memory twice.
             State::Short(..) | State::Long(..) => self.to_value().serialize(s),
             State::Observed(observed) => observed.0.serialize(s),
         }

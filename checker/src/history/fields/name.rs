@@ -1,13 +1,10 @@
-//! Text that many events share: functions, keys, nodes, partitions, errors.
+//! Interned text: functions, keys, nodes, partitions and errors.
 //!
-//! A history of a million operations says "write", "k7" and "n1" a million times. A [`Name`] is such a text
-//! kept once: eight bytes in the event, cheap to clone, compared and ordered as the text that it is. A reader
-//! keeps a [`Names`] beside it, which gives out one `Name` for all equal texts that it meets; a [`Reason`]
-//! is the same for the JSON of an error. Two names of equal text are equal wherever they come from, so
-//! sharing saves memory and time and can never change an answer.
+//! A history repeats "write", "k7" and "n1" millions of times. A [`Name`] is an eight-byte handle to such a string, cheap
+//! to clone and compared by content. [`Names`] interns the strings, and also errors ([`Reason`]). Names with equal text are
+//! equal wherever they come from, so interning never changes a result.
 //!
-//! What is different in every event (an idempotency token, say) does not belong here: [`Names`] keeps what
-//! it has seen for as long as it lives.
+//! Do not intern what differs in every event, such as idempotency tokens: [`Names`] never evicts.
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;
@@ -22,7 +19,7 @@ use serde_json::Value;
 
 use crate::history::{Room, StepPacker};
 
-/// A short text that many events share. It behaves like the text, and as JSON it is a string.
+/// An interned string. Behaves like `str` and serialises as a string.
 #[derive(Clone)]
 pub struct Name(Arc<Text>);
 
@@ -38,8 +35,7 @@ impl Name {
 }
 
 impl Name {
-    /// Where the text is: equal addresses mean equal texts, as long as both names live. Different addresses
-    /// mean nothing.
+    /// The address of the text. While both names live, equal addresses imply equal texts, but not the reverse.
     pub(crate) fn address(&self) -> usize {
         Arc::as_ptr(&self.0).addr()
     }
@@ -197,14 +193,14 @@ impl<'de> Deserialize<'de> for Reason {
     }
 }
 
-/// Reasons that are kept to be shared. Most systems have a dozen; one that writes a time or an address into
-/// each has no use for sharing, and must not fill the memory with what will not come again.
+/// The limit on interned reasons. Most systems have a dozen, but errors that contain a time or an address never repeat and
+/// must not fill the memory.
 const REASONS_MAX: usize = 1 << 12;
 
-/// A text of up to fifteen bytes: the bytes from the lowest up, and the length on top.
+/// A string of up to 15 bytes packed into two words, little-endian, with the length in the top byte.
 pub(crate) type Letters = (u64, u64);
 
-/// The letters of a text, if it is short enough.
+/// Packs a string, if it is short enough.
 #[inline]
 pub(crate) fn letters(text: &str) -> Option<Letters> {
     let bytes = text.as_bytes();
@@ -217,22 +213,21 @@ pub(crate) fn letters(text: &str) -> Option<Letters> {
     Some((word(low), word(high) | (bytes.len() as u64) << 56))
 }
 
-/// Gives out one [`Name`] for all equal texts, and one [`Reason`] for all equal errors.
+/// Interns strings as [`Name`]s and errors as [`Reason`]s.
 #[derive(Debug, Default)]
 pub struct Names {
-    /// Short texts, which nearly all are, by their letters: to find one of ten thousand keys again, the
-    /// table is all that has to be looked at, and not the text behind a pointer.
+    /// Short strings, which are nearly all, keyed by their packed bytes so that a lookup follows no pointer.
     short: FxHashMap<Letters, Name>,
     long: FxHashSet<Name>,
     words: FxHashMap<Name, Reason>,
     reasons: FxHashSet<Reason>,
     pub(crate) packer: StepPacker,
-    /// What the values beside the names may take.
+    /// The memory limit for the values that are not interned.
     pub room: Room,
 }
 
 impl Names {
-    /// The name of this text.
+    /// Interns a string.
     #[inline]
     pub fn name(&mut self, text: &str) -> Name {
         match letters(text).and_then(|letters| self.short.get(&letters)) {
@@ -254,7 +249,7 @@ impl Names {
         name
     }
 
-    /// The reason that is this one word, the most frequent shape.
+    /// Interns an error that is a single string, the most common shape.
     pub(crate) fn word(&mut self, text: &str) -> Reason {
         if let Some(known) = self.words.get(text) {
             return known.clone();
@@ -266,7 +261,7 @@ impl Names {
         reason
     }
 
-    /// The reason that is this value.
+    /// Interns an error of any shape.
     pub(crate) fn reason(&mut self, value: Value) -> Reason {
         if let Value::String(text) = &value {
             return self.word(text);

@@ -1,4 +1,4 @@
-//! A number that an event may have or not, in the room of the number alone.
+//! An integer whose `Option` takes no extra space.
 
 use std::fmt;
 use std::num::NonZeroU64;
@@ -11,7 +11,7 @@ use serde::{Serialize, Serializer};
 pub struct Number(NonZeroU64);
 
 impl Number {
-    /// None for the greatest number of 64 bits.
+    /// None for `u64::MAX`.
     #[must_use]
     pub fn new(number: u64) -> Option<Self> {
         number.checked_add(1).and_then(NonZeroU64::new).map(Self)

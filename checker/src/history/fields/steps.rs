@@ -5,15 +5,15 @@
 //! null in them. Readers hand these to a [`StepPacker`], and leave everything else to their general parser.
 //!
 //! A step is a byte for its function, then its key, then its value. Each value starts with a varint whose low two bits give
-//! its type. An integer in a list is stored as the difference from the one before, which mostly takes one byte. Equal values
-//! have equal bytes.
+//! its type. An integer in a list is stored as the difference from the one before, which mostly takes one byte. Equal
+//! values have equal bytes. For example, `["r", 5, [1, 2]]` is 0 (`r`), 40 (5), 11 (a list of two bytes), 8 (+1), 8 (+1).
 
 use serde_json::Value;
 
-/// What the steps of a transaction are called.
+/// The function names of transaction steps.
 pub(crate) const ACTS: [&str; 5] = ["r", "w", "append", "read", "write"];
 
-/// Integers lie strictly between this and its negative, so that a difference of two fits beside the type.
+/// Exclusive bound on an integer's magnitude, so that a difference of two fits in 64 bits with the type tag.
 const BOUND: u64 = 1 << 60;
 
 const INTEGER: u64 = 0;
@@ -74,12 +74,12 @@ impl StepPacker {
         self.value(key)
     }
 
-    /// Ends a step whose value is no list.
+    /// Ends a step whose value is a scalar.
     pub fn value(&mut self, value: Scalar<'_>) -> Option<()> {
         put(&mut self.bytes, value, &mut 0)
     }
 
-    /// Adds an element to the step's list. Null is refused, since in an invocation it stands for any element.
+    /// Adds an element to the step's list. Rejects null, which in an invocation is a wildcard.
     #[inline]
     pub fn element(&mut self, element: Scalar<'_>) -> Option<()> {
         self.values += 1;
@@ -163,7 +163,7 @@ fn take<'t>(bytes: &mut &'t [u8], last: &mut i64) -> Option<Packed<'t>> {
     })
 }
 
-/// The elements of a list that are still to come.
+/// An iterator over a packed list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Elements<'t> {
     bytes: &'t [u8],
@@ -182,7 +182,7 @@ impl<'t> Iterator for Elements<'t> {
     }
 }
 
-/// One step.
+/// A micro-operation of a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Step<'t> {
     pub(crate) act: &'static str,
@@ -200,12 +200,12 @@ impl Step<'_> {
     }
 }
 
-/// The steps that are still to come.
+/// An iterator over packed steps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Steps<'t>(pub(crate) &'t [u8]);
 
 impl Steps<'_> {
-    /// Whether other steps cannot be what came of these: see [`contradicts`](crate::history::contradicts).
+    /// Whether `completed` cannot be the result of these steps: see [`contradicts`](crate::history::contradicts).
     pub(crate) fn contradict(mut self, mut completed: Self) -> bool {
         if self == completed {
             return false;

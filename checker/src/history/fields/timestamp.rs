@@ -1,15 +1,14 @@
 //! A store's own timestamps, kept small.
 //!
-//! Last-writer-wins stores give each version a time and, to break ties, the node that gave it: `[ns, "node"]`. As
-//! JSON in memory that is a list with a text in it, in each of a million events; here it is a number and a shared
-//! name. Anything else that a foreign store may call a timestamp is kept as the JSON that it is, and says nothing.
+//! Last-writer-wins stores stamp each version with a time and, to break ties, a node: `[ns, "node"]`. This is stored as an
+//! integer and an interned name. A timestamp of any other shape is kept as JSON and is not interpreted.
 
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
 use crate::history::{Name, Names};
 
-/// What a store calls the timestamp of a version. As JSON it is what was read.
+/// The store's timestamp of a version. Serialises to the JSON that it was read from.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Timestamp(TimestampForm);
 
@@ -63,7 +62,7 @@ impl Serialize for Timestamp {
 }
 
 impl Names {
-    /// A timestamp whose node's name is shared.
+    /// Converts a timestamp, interning its node name.
     pub fn timestamp(&mut self, value: Value) -> Timestamp {
         Timestamp::read(value, |node| self.name(node))
     }

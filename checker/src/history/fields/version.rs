@@ -1,9 +1,8 @@
-//! A store's own names for the versions of an object, kept small.
+//! A store's version identifiers, kept small.
 //!
-//! Quorum stores name a version by a dot (`n4/18:75`, and of siblings one each: `n1/3:5|n2/1:2`), others number them.
-//! Most answers carry one, and the checks compare each with that of a write; so a short text stands where the event
-//! has it, and not behind a pointer. Anything else that a foreign store may call a version is kept as the JSON that it
-//! is, and says nothing.
+//! Quorum stores identify a version by a dot (`n4/18:75`, or one per sibling: `n1/3:5|n2/1:2`); others use a number. Most
+//! responses carry a version and the checks compare each one, so short strings are stored inline. A version of any other
+//! shape is kept as JSON and is not interpreted.
 
 use std::fmt;
 
@@ -11,14 +10,14 @@ use serde::{Serialize, Serializer};
 use serde_json::Value;
 use smol_str::SmolStr;
 
-/// What a store calls the version of a value. As JSON it is what was read.
+/// The store's version of a value. Serialises to the JSON that it was read from.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Version {
     /// A number that grows with each write of the object.
     Number(i64),
-    /// The dots of the versions that are shown; an empty text says that there are none.
+    /// The dots of the returned versions. Empty if there are none.
     Text(SmolStr),
-    /// What is neither.
+    /// Any other JSON value.
     Other(Box<Value>),
 }
 
@@ -73,7 +72,7 @@ impl Serialize for Version {
     }
 }
 
-/// As JSON, so that a text cannot be taken for a number, nor break a line.
+/// Prints JSON, so that a string cannot be mistaken for a number or break a line.
 impl fmt::Display for Version {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&serde_json::to_string(self).map_err(|_| fmt::Error)?)

@@ -1,20 +1,19 @@
 //! Integers that 64 bits cannot hold.
 //!
-//! The JSON parser would take the nearest double for them, and two that differ for one. So they are put into
-//! quotes before the parser sees them, as `18446744073709551617N`: with the letter that Clojure prints behind
-//! such a number, so that none is taken for a text with the same digits. They can be compared, and that is all
-//! that most checks ask of a value.
+//! The JSON parser would round them to doubles, making distinct integers equal. So they are quoted before parsing, with
+//! Clojure's suffix: 18446744073709551617 becomes `"18446744073709551617N"`, which differs from the string of the same
+//! digits. Most checks only need to compare values.
 //!
 //! A string that already looks like that gets one more `N`, so no string equals an integer. [`as_given`] undoes both.
 //!
-//! Most lines have no such number, and to know that costs a look at one byte in twenty.
+//! Most lines have no such integer. The scan for long digit runs samples one byte in 19.
 
 use std::borrow::Cow;
 
-/// So many digits an integer of 64 bits may have and not fit.
+/// The fewest digits of an integer that may not fit in 64 bits.
 const DIGITS: usize = 19;
 
-/// The line with its great integers in quotes, and the strings that look like them marked; none where it has neither.
+/// Quotes the line's big integers and marks the strings that look like them. None if it has neither.
 pub(super) fn exact(line: &[u8]) -> Option<Vec<u8>> {
     if !has_long_digits(line) && !line.contains(&b'\\') {
         return None;
@@ -53,7 +52,7 @@ pub(super) fn exact(line: &[u8]) -> Option<Vec<u8>> {
     })
 }
 
-/// JSON text of values from a history, with its great integers and its strings as the file had them.
+/// Restores big integers and marked strings in JSON text to their form in the history file.
 #[must_use]
 pub fn as_given(json: &str) -> Cow<'_, str> {
     if !json.contains("N\"") {
@@ -74,20 +73,20 @@ pub fn as_given(json: &str) -> Cow<'_, str> {
     Cow::Owned(out + rest)
 }
 
-/// What a marked string stands for: a great integer's digits, or a string that ends in `N`.
+/// Removes the mark from a string, leaving a big integer's digits or a string that ends in `N`. None if it is unmarked.
 #[must_use]
 pub fn unmarked(text: &str) -> Option<&str> {
     text.strip_suffix('N').filter(|_| is_marked(text.as_bytes()))
 }
 
-/// Whether it is a great integer followed by one or more `N`.
+/// Whether the text is a big integer followed by one or more `N`.
 #[inline]
 pub(super) fn is_marked(text: &[u8]) -> bool {
     text.last() == Some(&b'N')
         && text.iter().rposition(|&byte| byte != b'N').is_some_and(|end| is_great(&text[..=end]))
 }
 
-/// The same of a string as JSON spells it.
+/// `is_marked` for a JSON string literal, with its quotes and escapes.
 fn is_marked_literal(literal: &[u8]) -> bool {
     if literal.contains(&b'\\') {
         return serde_json::from_slice::<String>(literal).is_ok_and(|text| is_marked(text.as_bytes()));
@@ -95,7 +94,7 @@ fn is_marked_literal(literal: &[u8]) -> bool {
     matches!(literal, [b'"', text @ .., b'"'] if is_marked(text))
 }
 
-/// Whether so many digits follow one another anywhere: of each row of them one stands at a multiple.
+/// Whether the line has `DIGITS` consecutive digits. Any such run includes one of every `DIGITS`-th byte.
 fn has_long_digits(line: &[u8]) -> bool {
     let digit = |at: &usize| line.get(*at).is_some_and(u8::is_ascii_digit);
     (DIGITS - 1..line.len()).step_by(DIGITS).filter(digit).any(|at| {
@@ -105,7 +104,7 @@ fn has_long_digits(line: &[u8]) -> bool {
     })
 }
 
-/// Behind the text that begins here.
+/// The offset just after the string literal that begins at `start`.
 fn end_of_text(line: &[u8], start: usize) -> usize {
     let mut at = start + 1;
     while at < line.len() {
@@ -123,7 +122,7 @@ fn end_of_number(line: &[u8], start: usize) -> usize {
     start + line[start..].iter().take_while(of_number).count()
 }
 
-/// Whether it is a whole number of JSON that needs more than 64 bits.
+/// Whether this is a JSON integer that needs more than 64 bits.
 fn is_great(number: &[u8]) -> bool {
     let digits = number.strip_prefix(b"-").unwrap_or(number);
     let whole = digits.len() >= DIGITS && digits[0] != b'0' && digits.iter().all(u8::is_ascii_digit);

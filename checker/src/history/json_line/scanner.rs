@@ -1,7 +1,7 @@
-//! The fast way through a line: the usual fields and values, in any order and with any white space.
+//! The fast path of the line parser: common fields and values, in any order and with any white space.
 //!
-//! Other fields and values go to `serde_json` one by one. The scanner words no error: it gives up, and the general parser
-//! reads the line again. Whatever it accepts, that parser reads as the same event.
+//! Other fields and values go to `serde_json` one by one. The scanner reports no errors: it gives up, and the general
+//! parser rereads the line. Any line that the scanner accepts yields the same event in both.
 
 use serde::Deserialize;
 use serde::de::value::StrDeserializer;
@@ -12,7 +12,7 @@ use serde_json::de::StrRead;
 use super::{Draft, Field, numbers};
 use crate::history::{Event, EventType, Key, LazyValue, Names, Number, Process, Scalar, StepPacker};
 
-/// Any number with so many digits fits into 64 bits.
+/// Any unsigned integer of this many digits fits in 64 bits.
 const DIGITS: usize = 19;
 
 /// The event of a line; none if the general parser must decide.
@@ -39,7 +39,7 @@ pub(super) fn event(line: &str, names: &mut Names) -> Option<Event> {
     if scanner.at == line.len() { draft.finish::<serde_json::Error>().ok() } else { None }
 }
 
-/// A place in a line.
+/// A cursor in a line.
 struct Scanner<'t> {
     line: &'t str,
     at: usize,
@@ -59,7 +59,7 @@ impl<'t> Scanner<'t> {
         }
     }
 
-    /// Takes this punctuation mark, and the white space around it.
+    /// Consumes this punctuation mark and the white space around it.
     #[inline(always)]
     fn mark(&mut self, mark: u8) -> Option<()> {
         if self.peek() != mark {
@@ -73,7 +73,7 @@ impl<'t> Scanner<'t> {
         Some(())
     }
 
-    /// Takes these bytes, if they come next.
+    /// Consumes these bytes, if they come next.
     #[inline(always)]
     fn word<const N: usize>(&mut self, word: &[u8; N]) -> bool {
         let found = self.line.as_bytes().get(self.at..).and_then(<[u8]>::first_chunk) == Some(word);
@@ -99,7 +99,7 @@ impl<'t> Scanner<'t> {
         })
     }
 
-    /// A string without escapes that does not look like a great integer.
+    /// A string without escapes that does not look like a big integer.
     #[inline(always)]
     fn text(&mut self) -> Option<&'t str> {
         if self.peek() != b'"' {
@@ -135,7 +135,7 @@ impl<'t> Scanner<'t> {
             b'"' => self.text().map(Scalar::Text),
             b'-' => {
                 self.at += 1;
-                // The general parser takes -0 for a float.
+                // The general parser reads -0 as a float.
                 let number = i64::try_from(self.unsigned()?).ok().filter(|&number| number != 0)?;
                 Some(Scalar::Integer(-number))
             }
@@ -143,7 +143,7 @@ impl<'t> Scanner<'t> {
         }
     }
 
-    /// Reads a field whose value is of the usual kind. Changes only the place if it is not.
+    /// Reads a field whose value has the common shape. Otherwise returns none and leaves the draft unchanged.
     #[inline(always)]
     fn field(&mut self, field: Field, draft: &mut Draft, names: &mut Names) -> Option<()> {
         match field {
@@ -200,7 +200,7 @@ impl<'t> Scanner<'t> {
         names.room.take(2).then(|| Value::Array(vec![first.into(), second.into()]).into())
     }
 
-    /// Packs the steps up to the closing bracket, and returns the place after it.
+    /// Packs the steps up to the closing bracket, and returns the offset after it.
     fn steps(mut self, packer: &mut StepPacker) -> Option<usize> {
         packer.clear();
         loop {
@@ -235,7 +235,7 @@ impl<'t> Scanner<'t> {
     }
 }
 
-/// Reads the value that a text begins with into a field, and returns its length.
+/// Reads the JSON value at the start of `text` into a field, and returns its length.
 #[inline(never)]
 fn one_value(text: &str, field: Field, draft: &mut Draft, names: &mut Names) -> Option<usize> {
     let mut json = serde_json::Deserializer::from_str(text);

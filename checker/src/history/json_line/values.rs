@@ -1,4 +1,4 @@
-//! The values inside a line: shared text, JSON without spare room, and null for what is not there.
+//! Deserializers for the values in a line: interned text, compact JSON and optional fields.
 
 use std::fmt;
 
@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 
 use crate::history::{Name, Names, Room};
 
-/// Reads null as nothing.
+/// Reads null as `None`.
 pub(super) struct Maybe<V>(pub(super) V);
 
 impl<'de, V: serde::de::Visitor<'de>> DeserializeSeed<'de> for Maybe<V> {
@@ -34,7 +34,7 @@ impl<'de, V: serde::de::Visitor<'de>> serde::de::Visitor<'de> for Maybe<V> {
     }
 }
 
-/// Reads shared text.
+/// Reads and interns a string.
 pub(super) struct Text<'n>(pub(super) &'n mut Names);
 
 impl<'de> DeserializeSeed<'de> for Text<'_> {
@@ -54,8 +54,8 @@ impl serde::de::Visitor<'_> for Text<'_> {
     }
 }
 
-/// Reads any JSON, as [`Value`] itself does, as long as there is room for it. It keeps no more for an array than
-/// that needs: the two values of a `cas` would otherwise take the room of four, a hundred thousand times.
+/// Reads any JSON like [`Value`] does, within the memory limit. Arrays of up to two elements get exact capacity: the pair
+/// of every `cas` would otherwise take the space of four.
 pub(super) struct Json<'r>(pub(super) &'r mut Room);
 
 impl<'de> DeserializeSeed<'de> for Json<'_> {

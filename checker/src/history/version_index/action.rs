@@ -1,4 +1,4 @@
-//! What an operation does to its key, whatever its model calls it.
+//! Classifies operations as reads, writes and deletes, independently of the model.
 
 use serde_json::Value;
 
@@ -7,11 +7,11 @@ use crate::history::Operation;
 /// What an operation does to its key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Act {
-    /// It looks: `read`.
+    /// `read`.
     Read,
-    /// It writes something: `write`, `cas`, `add`, `remove`.
+    /// `write` or `cas` of a non-null value, `add`, `remove`.
     Write,
-    /// It writes null: the item is gone.
+    /// `write` or `cas` of null.
     Delete,
     /// Anything else, `replica-read` among them.
     Other,
@@ -29,7 +29,7 @@ impl Act {
         if written.is_null() { Self::Delete } else { Self::Write }
     }
 
-    /// Whether it makes a version.
+    /// Whether it creates a version.
     pub(crate) fn writes(self) -> bool {
         matches!(self, Self::Write | Self::Delete)
     }

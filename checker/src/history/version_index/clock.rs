@@ -1,11 +1,11 @@
-//! Dots, clocks and timestamps: what stores name their versions by.
+//! Dots, clocks and timestamps, which identify a store's versions.
 //!
 //! A clock is a slice of dots sorted by actor, one for each: it covers every dot of an actor up to the counter.
 
 use super::ActorId;
 use crate::history::Timestamp;
 
-/// One event of an actor: the name of a version. In a clock: all of the actor's, up to the counter.
+/// One event of an actor, which identifies a version. In a clock, all of the actor's events up to the counter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Dot {
     /// [`Book::actor`](super::Book::actor) has its name. No two keys share an actor.
@@ -14,7 +14,7 @@ pub(crate) struct Dot {
     pub(crate) counter: u64,
 }
 
-/// The counter of an actor in a clock; 0 where the clock does not know it.
+/// An actor's counter in a clock; 0 if the actor is absent.
 pub(crate) fn counter(clock: &[Dot], actor: ActorId) -> u64 {
     clock.iter().find(|dot| dot.actor == actor).map_or(0, |dot| dot.counter)
 }
@@ -34,7 +34,7 @@ pub(crate) fn includes(clock: &[Dot], other: &[Dot]) -> bool {
     })
 }
 
-/// Whether two clocks know an actor in common.
+/// Whether two clocks share an actor.
 pub(crate) fn meet(clock: &[Dot], other: &[Dot]) -> bool {
     let (mut a, mut b) = (clock.iter().peekable(), other.iter().peekable());
     while let (Some(one), Some(two)) = (a.peek(), b.peek()) {
@@ -47,7 +47,7 @@ pub(crate) fn meet(clock: &[Dot], other: &[Dot]) -> bool {
     false
 }
 
-/// Makes a clock cover one dot more. Keeps it sorted.
+/// Adds a dot to a clock, keeping it sorted.
 pub(crate) fn add(clock: &mut Vec<Dot>, dot: Dot) {
     match clock.binary_search_by_key(&dot.actor, |own| own.actor) {
         Ok(at) => clock[at].counter = clock[at].counter.max(dot.counter),
@@ -60,12 +60,11 @@ pub(crate) fn add(clock: &mut Vec<Dot>, dot: Dot) {
 pub(crate) struct Stamp<'h> {
     /// Nanoseconds of whatever clock the store uses.
     pub(crate) ns: i64,
-    /// Who made it.
     pub(crate) node: &'h str,
 }
 
 impl<'h> Stamp<'h> {
-    /// Reads what an answer carries.
+    /// None unless the timestamp is `[ns, "node"]`.
     pub(crate) fn read(timestamp: &'h Timestamp) -> Option<Self> {
         timestamp.parts().map(|(ns, node)| Self { ns, node })
     }

@@ -1,11 +1,11 @@
-//! What an operation's events say, as numbers.
+//! Decodes the version metadata of an operation's events.
 
 use super::{ANYTHING, Act, Book, Dot, Entry, KeyId, Moment, NOTHING, SessionId, Stamp};
 use crate::collections::span::Span;
 use crate::history::{CausalContext, Event, Operation, Outcome, Version};
 
 impl<'h> Book<'h> {
-    /// The entry of an operation, but for what only the whole history tells.
+    /// Builds an operation's entry, except for the fields that depend on the whole history.
     pub(super) fn entry(&mut self, operation: &Operation<'h>, key: KeyId, session: SessionId) -> Entry<'h> {
         let (outcome, act) = (operation.outcome(), Act::of(operation));
 
@@ -39,7 +39,7 @@ impl<'h> Book<'h> {
         entry
     }
 
-    /// Reads `{"n1/3": 5, …}`; none where it is anything else.
+    /// Parses `{"n1/3": 5, …}`. None for any other shape.
     fn read_clock(&mut self, key: KeyId, context: &'h CausalContext) -> Option<Span> {
         let start = self.dots.len();
         for &(ref name, counter) in context.clock()? {
@@ -52,7 +52,7 @@ impl<'h> Book<'h> {
         Some(Span::since(start, &self.dots))
     }
 
-    /// Reads `n1/3:5|n2/1:2`, or nothing in it; none where it is anything else.
+    /// Parses `n1/3:5|n2/1:2` or the empty string. None for any other shape.
     fn read_dots(&mut self, key: KeyId, version: &'h Version) -> Option<Span> {
         let text = version.as_str()?;
         let start = self.dots.len();

@@ -1,17 +1,18 @@
-//! Which actors are of one life of their key: those that ever met in one answer.
+//! Groups a key's actors into incarnations ("lives"). A key that is forgotten and written again starts a new one.
 //!
-//! Disjoint sets, with the shortening of paths as they are walked (Tarjan & van Leeuwen 1984).
+//! Actors that appear in one response belong to one incarnation: the clocks `{a, b}`, `{b, c}` and `{d}` give the
+//! incarnations `{a, b, c}` and `{d}`. Uses union-find with path halving (Tarjan & van Leeuwen 1984).
 
 use super::{ActorId, Book, Moment, Order};
 use crate::collections::ids::{Id, IdVec, ids};
 
 ids! {
-    /// The number of a life of a key.
+    /// The id of an incarnation of a key.
     pub(crate) LifeId;
 }
 
-/// Finds the life of each actor, and each life's last write. Behind those of the actors comes one for each key,
-/// for versions that stand in a line.
+/// Finds each actor's incarnation and each incarnation's last write. After those comes one more incarnation per key, for
+/// keys that are not ordered by clocks.
 pub(super) fn tell_apart(book: &mut Book<'_>) {
     let mut leaders: IdVec<ActorId, ActorId> = book.actors.names.ids().collect();
     for place in book.entries.ids() {
@@ -26,7 +27,7 @@ pub(super) fn tell_apart(book: &mut Book<'_>) {
     let mut lives = 0;
     for actor in leaders.ids() {
         let leader = leader(&mut leaders, actor);
-        // A leader is the first of its set, so its life has a number already.
+        // A root is the lowest actor of its set, so the other members find its incarnation already assigned.
         let life = if leader == actor { LifeId::new(lives) } else { book.lives[leader] };
         lives += usize::from(leader == actor);
         book.lives.push(life);

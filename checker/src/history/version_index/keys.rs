@@ -1,4 +1,4 @@
-//! What a book knows of a key beside its operations: the numbers of its actors, and when it was deleted.
+//! Per-key data of the version index: actor ids and deletes.
 
 use rustc_hash::FxHashMap;
 
@@ -7,42 +7,41 @@ use crate::history::fields::name::{Letters, letters};
 use crate::history::{KeyId, Moment, Name};
 
 ids! {
-    /// The number of an actor of a key. Those of one name that write different keys are different actors.
+    /// The id of an actor of a key. The same name on different keys gives different actors.
     pub(crate) ActorId;
 }
 
 /// The actors of all keys, numbered.
 #[derive(Debug, Default)]
 pub(super) struct Actors<'h> {
-    /// By key, and the letters of a short name, as nearly all are: nothing has to be looked up to compare them.
+    /// Short names, which are nearly all, keyed by their packed bytes so that a lookup follows no pointer.
     short: FxHashMap<(KeyId, Letters), ActorId>,
     long: FxHashMap<(KeyId, &'h str), ActorId>,
     pub(super) names: IdVec<ActorId, &'h str>,
-    /// Of each key, those that were met last: the next answer nearly always names the same ones.
+    /// A cache of each key's recent actors. The next response nearly always names the same ones.
     recent: IdVec<KeyId, Recent>,
 }
 
-/// So many actors of a key are at hand, as many as most keys have replicas.
+/// Actors cached per key: the usual number of replicas.
 const RECENT: u8 = 3;
 
-/// Some actors of one key.
+/// The cached actors of one key, replaced round-robin.
 #[derive(Debug, Clone, Copy, Default)]
 struct Recent {
-    known: [Option<Met>; RECENT as usize],
+    known: [Option<CachedActor>; RECENT as usize],
     next: u8,
 }
 
-/// An actor that was met.
 #[derive(Debug, Clone, Copy)]
-struct Met {
+struct CachedActor {
     number: ActorId,
     letters: Letters,
-    /// Where its name was kept, if it was a [`Name`]: to find it there again, no text has to be looked at.
+    /// The address of its name, if that was a [`Name`]. A match avoids comparing text.
     address: Option<usize>,
 }
 
 impl<'h> Actors<'h> {
-    /// The number of the actor of a key with this name.
+    /// The id of the key's actor with this name.
     pub(super) fn named(&mut self, key: KeyId, name: &'h Name) -> ActorId {
         let address = name.address();
         let recent = self.recent.reach(key).known;
@@ -50,7 +49,7 @@ impl<'h> Actors<'h> {
         met.map_or_else(|| self.number(key, name, Some(address)), |met| met.number)
     }
 
-    /// The number of the actor of a key with this name, which may be kept somewhere as a [`Name`].
+    /// The id of the key's actor with this name. `address` is that of its [`Name`], if it has one.
     pub(super) fn number(&mut self, key: KeyId, name: &'h str, address: Option<usize>) -> ActorId {
         let next = ActorId::new(self.names.len());
         let number = match letters(name) {
@@ -70,13 +69,13 @@ impl<'h> Actors<'h> {
             return met.number;
         }
         let number = *self.short.entry((key, letters)).or_insert(ActorId::new(self.names.len()));
-        known[usize::from(*next)] = Some(Met { number, letters, address });
+        known[usize::from(*next)] = Some(CachedActor { number, letters, address });
         *next = (*next + 1) % RECENT;
         number
     }
 }
 
-/// The deletes of one key, in order of invocation, each with the latest end of those up to it.
+/// The deletes of one key in invocation order, as (invocation, latest end so far).
 #[derive(Debug, Default)]
 pub(super) struct Deletes(Vec<(Moment, Moment)>);
 
@@ -86,7 +85,6 @@ impl Deletes {
         self.0.push((call, end.max(latest)));
     }
 
-    /// Whether there are none.
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

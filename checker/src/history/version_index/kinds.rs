@@ -1,21 +1,20 @@
-//! Of what kind an operation is, for the rates that checks report.
+//! Operation kinds, by which checks break down the rates that they report.
 
 use super::Act;
 use crate::history::Operation;
 
-/// How operations were asked, for rates: `write`, and of reads what they promise and the way they took:
-/// `eventual`, `strong`, `eventual query`, ….
+/// The kinds seen: `write`, and reads by consistency and access path (`eventual`, `strong`, `eventual query`, …).
 #[derive(Debug, Default)]
 pub(crate) struct Kinds<'h> {
-    /// Whether it promises no more than eventual consistency, and the way. In the order of their first reads.
+    /// For each kind of read, whether it is eventually consistent and its access path. In order of first use.
     known: Vec<(bool, Option<&'h str>)>,
 }
 
 impl<'h> Kinds<'h> {
-    /// The number of writes.
+    /// The index of the `write` kind.
     const WRITE: u16 = 0;
 
-    /// The number of an operation's kind, from 0. There are few, so they are looked through.
+    /// The index of an operation's kind. There are few, so a linear search is enough.
     pub(super) fn of(&mut self, operation: &Operation<'h>, act: Act) -> u16 {
         if act != Act::Read {
             return Self::WRITE;
@@ -28,7 +27,6 @@ impl<'h> Kinds<'h> {
         u16::try_from(at + 1).unwrap_or(u16::MAX)
     }
 
-    /// The name of a number.
     pub(crate) fn name(&self, kind: usize) -> String {
         let Some(&(eventual, via)) = kind.checked_sub(1).and_then(|at| self.known.get(at)) else {
             return "write".to_owned();

@@ -1,4 +1,4 @@
-//! Which operations are one session: those of one client, if it did one after the other.
+//! Groups operations into sessions: one per client, if its operations are sequential.
 
 use std::collections::{HashMap, HashSet};
 
@@ -8,17 +8,16 @@ use crate::collections::ids::{IdVec, ids};
 use crate::history::{Operation, Process};
 
 ids! {
-    /// The number of a session, in the order of their first operations.
+    /// The id of a session, in order of first use.
     pub(crate) SessionId;
 }
 
-/// One client's operations, one after the other. A client survives an operation of unknown outcome, and goes on
-/// under a new process number.
+/// A client's sequence of operations. After an indeterminate operation, the client continues under a new process number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Session {
     /// The client's number.
     pub(crate) client: u64,
-    /// Of a client that had several operations open at once, each process is a session of its own.
+    /// Set if the client had concurrent operations. Each of its processes is then a separate session.
     process: Option<u64>,
 }
 
@@ -26,7 +25,7 @@ pub(crate) struct Session {
 pub(super) struct Sessions {
     pub(super) all: IdVec<SessionId, Session>,
     crowded: FxHashSet<u64>,
-    /// Of each session its number, and how many of its operations were answered so far.
+    /// Each session's id, and its count of acknowledged operations so far.
     known: FxHashMap<Session, (SessionId, u32)>,
 }
 
@@ -35,7 +34,7 @@ impl Sessions {
         Self { all: IdVec::default(), crowded: crowded(operations), known: HashMap::default() }
     }
 
-    /// The number of an operation's session, and how many operations of it the caller has counted as answered.
+    /// The id of an operation's session, and its count of acknowledged operations, which the caller maintains.
     pub(super) fn number(&mut self, operation: &Operation<'_>) -> (SessionId, &mut u32) {
         let session = Session::of(operation, &self.crowded);
         let (number, answered) = self.known.entry(session).or_insert_with(|| (self.all.push(session), 0));

@@ -1,11 +1,11 @@
-//! What answers include and lack, one order after the other.
+//! Which writes a response includes or lacks, under each order.
 
 use serde_json::{Value, json};
 
 use super::*;
 use crate::history::{Event, HistoryBuilder, pair};
 
-/// The last answer carries a version, a clock and a timestamp.
+/// Gives the last response a version, a clock and a timestamp.
 fn told(history: HistoryBuilder, version: &str, clock: Value, stamp: Option<(i64, &str)>) -> HistoryBuilder {
     history.edit(|event| {
         let extra = event.extra_mut();
@@ -23,7 +23,6 @@ fn at(place: usize) -> Place {
     Place::new(place)
 }
 
-/// Whether one operation lacks an earlier one, both by their places.
 fn lacks(book: &Book<'_>, later: usize, earlier: usize) -> bool {
     book.lacks(at(later), at(earlier))
 }

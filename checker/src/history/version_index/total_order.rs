@@ -1,16 +1,17 @@
-//! Versions that stand in one line: timestamps, version numbers, and the order of real time.
+//! Totally ordered versions: timestamps, version numbers and real time.
 //!
-//! Of each answer two numbers are found: how far along the line of its key it is (`has`), and how far another
-//! must be to include it (`needs`). An answer lacks another if it has less than that needs.
+//! Each response gets two positions in its key's order: the latest that it may have reached (`has`), and the one that
+//! another response must reach to include it (`needs`). Response A lacks B if A's `has` is below B's `needs`.
 //!
 //! | order | has | needs |
 //! |---|---|---|
-//! | timestamp | the rank of the timestamp among those of the key; nothing for an item that never was | the same |
-//! | integer | the version number; nothing for an absent item without one | the same |
-//! | real time | of a read, the last end of the operations that may have written its value | of a write, its call; of a read, the first call of the operations that may have written its value |
+//! | timestamp | the timestamp's rank within the key; 0 for an absent item without one | the same |
+//! | integer | the version number; 0 for an absent item without one | the same |
+//! | real time | read: last end of its value's possible writers | write: its call; read: first call of those writers |
 //!
-//! In real time: what had ended before a write began is older than it. A write of this order is never behind,
-//! and a value that nobody wrote says nothing. An absent item may be older than all operations.
+//! In real time, whatever ended before a write began is older than it. A write never lacks anything, and a value that no
+//! operation wrote proves nothing. An absent item may be older than all operations. For example, `write 7` spans moments 1
+//! to 2, and `write 8` spans 3 to 4. A read of 7 has 2 and `write 8` needs 3, so the read lacks it.
 
 use std::collections::HashMap;
 
@@ -21,7 +22,7 @@ use super::{ANYTHING, Book, Entry, KeyId, Moment, NOTHING, Order};
 use crate::collections::groups::Groups;
 use crate::history::{Operation, Outcome};
 
-/// Finds the places in the line of all answers whose keys have one.
+/// Computes `has` and `needs` for the responses of all totally ordered keys.
 pub(super) fn up(book: &mut Book<'_>) {
     for (order, arrange) in [
         (Order::Timestamp, by_timestamp as fn(&mut Book<'_>)),
@@ -76,14 +77,14 @@ fn by_number(book: &mut Book<'_>) {
     }
 }
 
-/// Who may have written a value: the first call and the last end among them.
+/// The first invocation and the last end among the operations that may have written a value.
 #[derive(Debug, Clone, Copy)]
 struct Source {
     first_call: Moment,
     last_end: Moment,
 }
 
-/// What an operation of a register writes; none if it writes nothing, or cannot have.
+/// The value that a register operation may have written. None if it failed or does not write.
 fn written<'h>(entry: &Entry<'_>, operation: &Operation<'h>) -> Option<&'h Value> {
     if entry.outcome == Outcome::Fail {
         return None;
@@ -95,7 +96,7 @@ fn written<'h>(entry: &Entry<'_>, operation: &Operation<'h>) -> Option<&'h Value
     }
 }
 
-/// A moment as a place in the line.
+/// A moment as a position in the order.
 fn after(moment: Moment) -> u64 {
     if moment == Moment::END { ANYTHING } else { u64::from(u32::from(moment)) }
 }
@@ -125,7 +126,7 @@ fn by_real_time(book: &mut Book<'_>) {
         }
         let Some(value) = operation.result().filter(|_| operation.f() == "read") else { continue };
         if value.is_null() {
-            // Without any delete that is the start: nothing.
+            // Without a delete this is `START`, which maps to `NOTHING`.
             entry.has = after(book.deletes[entry.key].last_end(entry.end));
         } else if let Some(source) = sources.get(&(entry.key, value)) {
             (entry.has, entry.needs) = (after(source.last_end), after(source.first_call));

@@ -1,7 +1,7 @@
-//! Which transfer of an amount was open during a read: the first of them, in O(log n).
+//! Finds the first transfer of a given amount that is concurrent with a read, in O(log n).
 //!
-//! A bank that loses money has many wrong totals, and each asks which transfer it may have torn. To try them all for
-//! each takes a minute where the run took seconds.
+//! A bank that loses money has many wrong totals, and each needs this lookup. A linear scan for each takes a minute on a
+//! run of a few seconds.
 
 use std::collections::HashMap;
 
@@ -10,18 +10,18 @@ use crate::history::Operation;
 
 /// Transfers by amount, in the order in which they were invoked.
 #[derive(Default)]
-pub(super) struct Open {
+pub(super) struct TransferIndex {
     by_amount: HashMap<i128, Vec<Entry>>,
 }
 
-/// One transfer: its place, and when the last of it and those before it ended.
+/// A transfer's index, and the latest completion among it and the earlier transfers of its amount.
 struct Entry {
     place: usize,
     latest_end: usize,
 }
 
-impl Open {
-    /// Of these transfers, which must be in the order in which they were invoked.
+impl TransferIndex {
+    /// Indexes transfers, which must be sorted by invocation.
     pub(super) fn of(transfers: &[Transfer<'_>]) -> Self {
         let mut by_amount: HashMap<i128, Vec<Entry>> = HashMap::new();
         for (place, transfer) in transfers.iter().enumerate() {
@@ -32,7 +32,7 @@ impl Open {
         Self { by_amount }
     }
 
-    /// The place of the first transfer of this amount that was open at some moment of the read.
+    /// The index of the first transfer of this amount that is concurrent with the read.
     pub(super) fn during(
         &self,
         read: &Operation<'_>,
@@ -88,7 +88,7 @@ mod tests {
             let events = history(seed);
             let operations = pair(&events).expect("a history");
             let transfers: Vec<Transfer<'_>> = operations.iter().filter_map(Transfer::of).collect();
-            let open = Open::of(&transfers);
+            let open = TransferIndex::of(&transfers);
             for read in operations.iter().filter(|operation| operation.f() == "read") {
                 for amount in 0..5 {
                     let all = transfers.iter().position(|t| t.amount == amount && t.overlaps(read));

@@ -1,8 +1,8 @@
-//! What is left of the money when all transfers are over.
+//! The total balance after the last transfer.
 //!
-//! A snapshot with a wrong total may be torn: it saw one half of a transfer. Then the next ones are right again. But
-//! where all snapshots that were made after the last transfer, for as long as [`LASTING`], show one and the same wrong
-//! total, no transfer is under way that could be torn: money was made or lost, whatever transfer has that amount.
+//! A snapshot with a wrong total may be torn, in which case later ones are correct again. But if all snapshots after the
+//! last transfer return the same wrong total for at least [`LASTING`], no transfer is in progress that could be torn. Money
+//! was then created or lost, even if some transfer has that amount.
 
 use super::{Ledger, is_snapshot, whole};
 use crate::history::Operation;
@@ -15,12 +15,12 @@ const LASTING: u64 = 1_000_000_000;
 pub(super) struct Ending {
     /// When the last snapshot with the right total ended. One with a wrong total before that may be torn.
     pub(super) right_until: Option<usize>,
-    /// The wrong total that is left for good, and the first and last snapshot that show it.
+    /// The permanently wrong total, and the first and last snapshot that return it.
     pub(super) left: Option<(i128, [u64; 2])>,
 }
 
 impl Ending {
-    /// The end of the history of these reads, in order of their ends.
+    /// Analyses these reads, which must be sorted by completion.
     pub(super) fn of(ledger: &Ledger<'_>, reads: &[&Operation<'_>]) -> Self {
         let Some(expected) = ledger.books.total else { return Self::default() };
         let totals = reads.iter().filter(|read| is_snapshot(read)).filter_map(|&read| {
@@ -30,7 +30,7 @@ impl Ending {
         let totals: Vec<(&Operation<'_>, i128)> = totals.collect();
         let right_until =
             totals.iter().rfind(|&&(_, total)| total == expected).and_then(|(read, _)| read.ret);
-        // Who was given up may still take effect: it was, when its client went on.
+        // An indeterminate transfer may still take effect, but counts as finished once its client gave up.
         let over = ledger.transfers.iter().map(|transfer| transfer.operation.ret.unwrap_or(usize::MAX)).max();
         let mut last = totals.iter().filter(|(read, _)| Some(read.call) > over);
         let left = last.next().and_then(|&(first, left)| {

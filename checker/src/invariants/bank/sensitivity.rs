@@ -1,26 +1,21 @@
-//! How many single faults would the check have found in this history of a bank?
+//! The sensitivity of the bank check: how many single mutations of this history would it detect?
 //!
-//! | kind | the fault | a place |
+//! | kind | mutation | sites |
 //! |---|---|---|
-//! | `torn-read` | a transaction reads its accounts at two moments: of one transfer that was open meanwhile, it shows one half | each read of one moment beside which an acknowledged transfer was open |
-//! | `half-transfer` | of an acknowledged transfer only one half took effect: from then on there is too little money, or too much | each acknowledged transfer |
+//! | `torn-read` | a snapshot shows half of a concurrent transfer | each snapshot that overlaps an acknowledged transfer |
+//! | `half-transfer` | only half of a transfer is applied, so the total stays wrong | each acknowledged transfer |
 //!
-//! A fault changes what the store holds, so every later read shows it, for as long as it can be seen ([`mutants`]).
-//! Where nobody knows at which moment something took effect, the moment is taken that shows least: what half a transfer
-//! did is seen only by reads that were invoked after its answer.
+//! A half transfer changes the stored balances, so every later read shows it ([`mutants`]). When it took effect is unknown,
+//! so the least visible time is assumed: only reads invoked after its response see it. A read without a concurrent transfer
+//! cannot be torn; contention is measured separately, as exposure.
 //!
-//! Where no transfer was open beside a read, nothing can tear it. How much met in a run at all is its exposure.
+//! Three faults are not tried. A transfer that is lost entirely and a stale snapshot both conserve money, so only
+//! [`transfers`](crate::invariants::transfers) can detect them. A transfer that overdraws an account leaves it negative for
+//! a time that depends on the order of concurrent transfers, which this check does not know.
 //!
-//! Left out are two faults that the check cannot see in any run, a transfer that is lost *whole* and a read of one
-//! moment that is *past*: they neither make nor lose money, and it is that alone which is promised here (they are for
-//! [`transfers`](crate::invariants::transfers)). Left out is
-//! also a transfer that is made although there is not enough. How long an account stays below zero follows from the
-//! order of the transfers that overlap there, and this check knows of no order.
-//!
-//! **Cost.** A read is judged by itself, against books that a fault does not touch, and those that a fault leaves as
-//! they are pass as before. So the check is shown the changed reads alone, until it refutes one: as a rule, one read of
-//! as many accounts as there are. Only where the books are taken from a read that the fault changes
-//! ([`Bank::from_history`]) the whole copy is judged. A history that does not pass is left out.
+//! **Cost.** Each read is checked on its own against a total that the mutation does not change, so checking one mutated
+//! read usually suffices. The whole copy is checked only if the total is inferred from a mutated read
+//! ([`Bank::from_history`]). A history that fails the check is not measured.
 
 mod mutants;
 

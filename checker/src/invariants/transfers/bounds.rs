@@ -4,6 +4,9 @@
 //! concurrent or indeterminate. So each read bounds the initial balance, and some amount must satisfy all of them: the check
 //! needs no initial balances, though it sees more with them. What a read proves of indeterminate transfers holds for all
 //! later reads.
+//!
+//! Example: an account starts with 10, and a debit of 3 is acknowledged. A later read that overlaps a credit of 5 must
+//! return a balance from 7 to 12.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +20,7 @@ const UNKNOWN: (i128, i128) = (i128::MIN, i128::MAX);
 
 /// A balance outside its bounds.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Wrong<'h> {
+pub(super) struct OutOfBounds<'h> {
     pub(super) read: Operation<'h>,
     pub(super) account: &'h str,
     pub(super) balance: i64,
@@ -34,7 +37,7 @@ pub(super) struct Wrong<'h> {
 #[derive(Debug, Default)]
 pub(super) struct Bounds<'h> {
     /// By the completion of their reads.
-    pub(super) wrong: Vec<Wrong<'h>>,
+    pub(super) wrong: Vec<OutOfBounds<'h>>,
     pub(super) balances: u64,
     /// The balances of accounts about which something was known.
     pub(super) compared: u64,
@@ -93,17 +96,17 @@ fn accounts<'t>(initial: &Balances, transfers: &'t [Transfer<'_>]) -> BTreeMap<&
     accounts
 }
 
-/// Money that was moved, in the order of some moments: what came and what went, up to each.
+/// Running sums of credits and debits, by position in the history.
 #[derive(Debug, Default)]
-struct Moved(Vec<(usize, i128, i128)>);
+struct RunningSums(Vec<(usize, i128, i128)>);
 
-impl Moved {
+impl RunningSums {
     fn add(&mut self, moment: usize, by: i128) {
         let (_, came, went) = self.0.last().copied().unwrap_or_default();
         self.0.push((moment, came + by.max(0), went + by.min(0)));
     }
 
-    /// From this moment on, at least so much has come and gone.
+    /// Raises the sums to at least these credits and debits from this position on.
     fn reach(&mut self, moment: usize, came: i128, went: i128) {
         let known = self.before(usize::MAX);
         if came > known.0 || went < known.1 {
@@ -111,7 +114,7 @@ impl Moved {
         }
     }
 
-    /// What came and what went before this moment.
+    /// The credits and debits before this position.
     fn before(&self, moment: usize) -> (i128, i128) {
         let count = self.0.partition_point(|&(at, ..)| at < moment);
         count.checked_sub(1).map_or((0, 0), |last| (self.0[last].1, self.0[last].2))
@@ -122,13 +125,13 @@ impl Moved {
 #[derive(Debug, Default)]
 struct Account {
     /// The acknowledged transfers, by their invocation.
-    begun: Moved,
+    begun: RunningSums,
     /// The indeterminate ones, by their invocation.
-    indeterminate: Moved,
+    indeterminate: RunningSums,
     /// How much of those the reads prove to be applied, by the reads' completions. It cannot be applied again, or undone.
-    applied: Moved,
+    applied: RunningSums,
     /// The acknowledged ones, by their completion.
-    over: Moved,
+    over: RunningSums,
     /// The bounds of the initial balance.
     first: (i128, i128),
     /// The least and the greatest change that any read so far could show.
@@ -142,7 +145,12 @@ impl Account {
         Self { first: initial.map_or(UNKNOWN, |&first| (first.into(), first.into())), ..Self::default() }
     }
 
-    fn check<'h>(&mut self, read: &Operation<'h>, account: &'h str, observed: i64) -> Option<Wrong<'h>> {
+    fn check<'h>(
+        &mut self,
+        read: &Operation<'h>,
+        account: &'h str,
+        observed: i64,
+    ) -> Option<OutOfBounds<'h>> {
         let balance = i128::from(observed);
         let (came, went) = self.over.before(read.call);
         let end = read.ret.unwrap_or(usize::MAX);
@@ -165,7 +173,7 @@ impl Account {
         }
         let after = |(least, most): (i128, i128)| (low.saturating_add(least), high.saturating_add(most));
         let is_within = |change| (after(change).0..=after(change).1).contains(&balance);
-        Some(Wrong {
+        Some(OutOfBounds {
             read: *read,
             account,
             balance: observed,

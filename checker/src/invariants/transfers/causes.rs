@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::bounds::{Bounds, Wrong};
+use super::bounds::{Bounds, OutOfBounds};
 use super::problem::Problem;
 use super::suspects::Suspect;
 use super::sweep::{Cause, End, Fault};
@@ -15,7 +15,7 @@ use crate::history::Operation;
 use crate::invariants::bank::{Balances, Transfer};
 use crate::verdict::collector::Findings;
 
-/// A finding quotes at most so many balances.
+/// The most balances that a finding quotes.
 const QUOTED: usize = 2;
 
 /// A fault, in terms of the history.
@@ -33,7 +33,7 @@ struct Found<'a, 'h> {
 
 /// Where a sweep ended early.
 #[derive(Clone, Copy)]
-struct Rest<'a, 'h> {
+struct EarlyEnd<'a, 'h> {
     read: Operation<'h>,
     account: Option<&'a str>,
     end: End,
@@ -48,7 +48,7 @@ pub(super) struct Causes<'a, 'h> {
     found: Vec<Found<'a, 'h>>,
     /// The reads that a cause explains: all of their balances, or that of one account.
     left_out: BTreeSet<(u64, Option<&'a str>)>,
-    rest: Option<Rest<'a, 'h>>,
+    rest: Option<EarlyEnd<'a, 'h>>,
 }
 
 impl<'a, 'h> Causes<'a, 'h> {
@@ -91,7 +91,7 @@ impl<'a, 'h> Causes<'a, 'h> {
             self.found.push(Found { read, account, cause, is_proven, culprit, count });
         }
         if let End::Unexplained { read, .. } | End::Stopped(read) = end {
-            self.rest = Some(Rest { read: operation(read), account, end });
+            self.rest = Some(EarlyEnd { read: operation(read), account, end });
         }
     }
 
@@ -120,7 +120,7 @@ impl<'a, 'h> Causes<'a, 'h> {
     }
 
     /// Reports the causes that are proven, by the search or by the bounds. `wrong` has the balances outside their bounds.
-    pub(super) fn report(&self, wrong: &[Wrong<'h>], findings: &mut Findings) {
+    pub(super) fn report(&self, wrong: &[OutOfBounds<'h>], findings: &mut Findings) {
         let transfers = self.with_faults(None, |_| true);
         let all = Bounds::check(self.initial, &transfers, self.reads, |_, _| true).wrong;
         let remaining = if self.left_out.is_empty() {
@@ -129,7 +129,7 @@ impl<'a, 'h> Causes<'a, 'h> {
             Bounds::check(self.initial, &transfers, self.reads, |read, account| self.counts(read, account))
                 .wrong
         };
-        let mut by_read: BTreeMap<u64, Vec<Wrong<'h>>> = BTreeMap::new();
+        let mut by_read: BTreeMap<u64, Vec<OutOfBounds<'h>>> = BTreeMap::new();
         all.into_iter().for_each(|one| by_read.entry(one.read.index).or_default().push(one));
         let (before, mut unproven, mut counted) = (findings.count(), BTreeMap::new(), BTreeSet::new());
         let losses = self.losses(&by_read);
@@ -166,7 +166,7 @@ impl<'a, 'h> Causes<'a, 'h> {
 
     /// The stale reads that together show a loss, by their place in `found`. Snapshots and other reads are searched apart,
     /// so each search may see a single miss at its end.
-    fn losses(&self, by_read: &BTreeMap<u64, Vec<Wrong<'h>>>) -> BTreeMap<usize, Found<'a, 'h>> {
+    fn losses(&self, by_read: &BTreeMap<u64, Vec<OutOfBounds<'h>>>) -> BTreeMap<usize, Found<'a, 'h>> {
         let as_loss = |(at, found): (usize, &Found<'a, 'h>)| {
             let Cause::Stale { missed: Some(missed), first, is_last: true, .. } = found.cause else {
                 return None;
@@ -185,7 +185,12 @@ impl<'a, 'h> Causes<'a, 'h> {
     }
 
     /// The first balances that are outside their bounds unless a lasting fault is assumed.
-    fn proof_of(&self, at: usize, effect: &Transfer<'_>, remaining: &[Wrong<'h>]) -> Vec<Wrong<'h>> {
+    fn proof_of(
+        &self,
+        at: usize,
+        effect: &Transfer<'_>,
+        remaining: &[OutOfBounds<'h>],
+    ) -> Vec<OutOfBounds<'h>> {
         let is_affected = |account: &str| effect.from == account || effect.to == account;
         let counts = |read: &Operation<'_>, account: &str| is_affected(account) && self.counts(read, account);
         let anyway: BTreeSet<_> = remaining.iter().map(|wrong| (wrong.read.index, wrong.account)).collect();
@@ -197,7 +202,7 @@ impl<'a, 'h> Causes<'a, 'h> {
         wrong.chunk_by(is_same_read).next().unwrap_or_default().to_vec()
     }
 
-    fn finding(&self, found: &Found<'_, 'h>, proof: &[Wrong<'h>]) -> Finding {
+    fn finding(&self, found: &Found<'_, 'h>, proof: &[OutOfBounds<'h>]) -> Finding {
         let read = proof.first().map_or(found.read, |wrong| wrong.read);
         let accounts = match &found.cause {
             Cause::Passing(suspects) | Cause::Lasting { suspects, .. } if found.account.is_none() => {
@@ -254,7 +259,7 @@ impl<'a, 'h> Causes<'a, 'h> {
     }
 
     /// Reports what the sweeps left open as one finding, with the name that the bounds allow.
-    fn report_rest(&self, wrong: &[Wrong<'h>], findings: &mut Findings) {
+    fn report_rest(&self, wrong: &[OutOfBounds<'h>], findings: &mut Findings) {
         let by_read: Vec<_> = wrong.chunk_by(is_same_read).collect();
         let lasting: Vec<_> = by_read.iter().filter(|read| read.iter().any(|wrong| wrong.lasts)).collect();
         let is_unexplained = self.rest.is_some_and(|rest| matches!(rest.end, End::Unexplained { .. }));
@@ -269,7 +274,7 @@ impl<'a, 'h> Causes<'a, 'h> {
                     (NONLINEARIZABLE, read, self.unexplained(&read, reading))
                 }
             }
-            (None, Some(Rest { read, account, end: End::Unexplained { is_proven: true, .. } })) => {
+            (None, Some(EarlyEnd { read, account, end: End::Unexplained { is_proven: true, .. } })) => {
                 (NONLINEARIZABLE, read, self.unexplained(&read, quoted(&read, account.as_slice())))
             }
             (None, _) => return,
@@ -279,13 +284,13 @@ impl<'a, 'h> Causes<'a, 'h> {
     }
 }
 
-pub(super) fn is_same_read(one: &Wrong<'_>, other: &Wrong<'_>) -> bool {
+pub(super) fn is_same_read(one: &OutOfBounds<'_>, other: &OutOfBounds<'_>) -> bool {
     one.read.index == other.read.index
 }
 
 /// The balances of one read that are outside their bounds. There must be one.
-pub(super) fn reading(wrong: &[Wrong<'_>]) -> Reading {
-    let balance = |wrong: &Wrong<'_>| Balance {
+pub(super) fn reading(wrong: &[OutOfBounds<'_>]) -> Reading {
+    let balance = |wrong: &OutOfBounds<'_>| Balance {
         account: wrong.account.to_owned(),
         observed: wrong.balance,
         expected: Some(wrong.bounds.into()),

@@ -9,7 +9,7 @@ use crate::history::Operation;
 use crate::invariants::bank::{Balances, Transfer};
 
 /// The balance of each of a problem's accounts.
-pub(super) type Held = Rc<[i128]>;
+pub(super) type BalanceVector = Rc<[i128]>;
 
 /// The two accounts of a transfer, and what each gains.
 pub(super) type Sides = [(usize, i128); 2];
@@ -38,7 +38,7 @@ impl Move {
 pub(super) struct Read<'h> {
     pub(super) operation: Operation<'h>,
     pub(super) ret: usize,
-    pub(super) balances: Held,
+    pub(super) balances: BalanceVector,
 }
 
 /// What must be ordered. Transfers and reads are sorted by invocation.
@@ -49,7 +49,7 @@ pub(super) struct Problem<'h> {
     /// The positions of the indeterminate ones.
     pub(super) doubtful: Vec<usize>,
     pub(super) reads: Vec<Read<'h>>,
-    pub(super) initial: Option<Held>,
+    pub(super) initial: Option<BalanceVector>,
 }
 
 impl<'h> Problem<'h> {
@@ -69,9 +69,9 @@ impl<'h> Problem<'h> {
             problem.doubtful.extend(doubt.map(|_| problem.moves.len()));
             problem.moves.push(Move { index, call, ret: ret.unwrap_or(call), doubt, sides });
         }
-        let mut distinct = FxHashSet::<Held>::default();
+        let mut distinct = FxHashSet::<BalanceVector>::default();
         let mut held = |balance: &dyn Fn(&str) -> Option<i64>| {
-            let held: Held =
+            let held: BalanceVector =
                 accounts.iter().map(|name| balance(name).map(i128::from)).collect::<Option<_>>()?;
             distinct.insert(Rc::clone(&held));
             distinct.get(&held).cloned()
@@ -106,7 +106,7 @@ impl<'h> Problem<'h> {
 }
 
 /// The balances after these gains.
-pub(super) fn gained(held: &[i128], gains: impl IntoIterator<Item = (usize, i128)>) -> Held {
+pub(super) fn gained(held: &[i128], gains: impl IntoIterator<Item = (usize, i128)>) -> BalanceVector {
     let mut held = held.to_vec();
     gains.into_iter().for_each(|(account, gain)| held[account] += gain);
     held.into()

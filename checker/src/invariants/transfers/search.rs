@@ -1,9 +1,13 @@
 //! The exact search for an order of a bank's transfers and reads.
 //!
-//! Transfers commute, so only the reads are ordered, and [`Subsets`] finds the transfers between two of them. An indeterminate
-//! transfer that no read has shown stays available for good, and a pool of such *late* transfers explains almost any wrong
-//! turn. So the search is best-first: a state is first expanded with little effort and no indeterminate transfer, and again with more
-//! once the search is stuck nearby. It fails only after every state was expanded without hitting a limit.
+//! Transfers commute, so only the reads are ordered, and [`Subsets`] finds the transfers between two of them. An
+//! indeterminate transfer that no read has shown stays available forever, and a pool of such *late* transfers can explain
+//! almost any wrong choice. So the search is best-first: a state is first expanded with little effort and no indeterminate
+//! transfer, and again with more once the search is stuck nearby. It fails only after every state was expanded without
+//! hitting a limit.
+//!
+//! Example: from balances (10, 10), transfers of 3 and 5 from the first account to the second overlap two reads. Reads of
+//! (7, 13) and (2, 18) have an order. Reads of (7, 13) and (5, 15) have none: each saw a transfer that the other missed.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -11,7 +15,7 @@ use std::rc::Rc;
 
 use rustc_hash::FxHashMap;
 
-use super::problem::{Held, Problem, gained};
+use super::problem::{BalanceVector, Problem, gained};
 use super::state::{Position, State};
 use super::subsets::{Step, Subsets};
 use crate::verdict::Budget;
@@ -30,7 +34,7 @@ pub(super) enum Order {
     Found {
         late: usize,
         unseen: usize,
-        origin: Option<Held>,
+        origin: Option<BalanceVector>,
     },
     Impossible(usize),
     GaveUp(usize),
@@ -41,7 +45,7 @@ pub(super) enum Order {
 pub(super) struct Limits {
     /// It needs to order only the reads that complete by this position.
     pub(super) until: usize,
-    /// It gives up after so many steps without progress, plus four times those that it needed to get there.
+    /// It gives up after this many steps without progress, plus four times those that it needed to get there.
     pub(super) stalled: u64,
 }
 

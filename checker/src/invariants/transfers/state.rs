@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use super::problem::{Held, Move, Problem, Sides, gained};
+use super::problem::{BalanceVector, Move, Problem, Sides, gained};
 use super::subsets::Subsets;
 
 /// Nodes for finding the transfers between a state and one read.
@@ -16,7 +16,7 @@ pub(super) struct Position {
     pub(super) reads: Vec<usize>,
     /// The acknowledged transfers that may come next.
     pub(super) open: Vec<usize>,
-    pub(super) balances: Option<Held>,
+    pub(super) balances: Option<BalanceVector>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -31,7 +31,7 @@ pub(super) struct State {
     pub(super) available: usize,
     pub(super) applied_late: usize,
     /// The initial balances that the order implies, if they were unknown.
-    pub(super) origin: Option<Held>,
+    pub(super) origin: Option<BalanceVector>,
 }
 
 impl State {
@@ -41,7 +41,7 @@ impl State {
     }
 
     /// The same state with other balances.
-    pub(super) fn holding(&self, balances: Option<Held>) -> Self {
+    pub(super) fn holding(&self, balances: Option<BalanceVector>) -> Self {
         Self { position: Rc::new(Position { balances, ..Position::clone(&self.position) }), ..self.clone() }
     }
 

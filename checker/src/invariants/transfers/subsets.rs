@@ -2,6 +2,8 @@
 //!
 //! Only minimal sets count, over all reads together. If one read needs a subset of the transfers that another needs, it can
 //! come first at no cost, and transfers that cancel out can wait.
+//!
+//! Example: with open credits of 3 and 5, one read needs {3} and another {3, 5}. Only the step to the first read is kept.
 
 use super::problem::Move;
 

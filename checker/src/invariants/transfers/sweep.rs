@@ -1,12 +1,15 @@
-//! Finds a cause for each read at which the search is stuck, and searches on given that cause.
+//! Finds a cause for each read at which the search is stuck, and resumes the search given that cause.
 //!
-//! A read of balances that once existed is taken for stale and left out. That holds once enough right reads follow. If a read
-//! of balances that never existed comes first, or the history ends, each [suspect](super::suspects) is tried from the reads
-//! that were left out, and the one that explains the most reads is the cause.
+//! A read of balances that once existed is assumed to be stale and is excluded. Enough correct reads after it confirm this.
+//! If a read of balances that never existed comes first, or the history ends, each [suspect](super::suspects) is tried from
+//! the excluded reads, and the one that explains the most reads is the cause.
+//!
+//! Example: an account starts with 10, and a debit of 3 is acknowledged. If the next read returns 10 and all later ones 7,
+//! that read is stale. If they all return 4, the debit was applied twice.
 
 use std::cmp::Reverse;
 
-use super::problem::{Held, Move, Problem, Sides};
+use super::problem::{BalanceVector, Move, Problem, Sides};
 use super::search::{Limits, Order, search};
 use super::state::State;
 use super::suspects::{Suspect, suspects};
@@ -14,13 +17,13 @@ use crate::anomaly::ABORTED_READ;
 use crate::invariants::bank::Transfer;
 use crate::verdict::Budget;
 
-/// So many right reads confirm a cause. Fewer may fit by chance, with the help of concurrent transfers.
+/// The number of correct reads that confirm a cause. Fewer may fit by chance, given concurrent transfers.
 const CONFIRMING: usize = 16;
 
-/// The sweep stops at so many unconfirmed reads without a cause.
+/// The sweep stops at this many unconfirmed reads without a cause.
 const UNEXPLAINED_MAX: usize = 8;
 
-/// The sweep stops after so many faults of transfers.
+/// The sweep stops after this many faults of transfers.
 const LASTING_MAX: usize = 32;
 
 /// Steps without progress after which a search is stuck, once the history is known to be invalid; and for a suspect.
@@ -62,7 +65,7 @@ pub(super) struct Fault<'h> {
     pub(super) cause: Cause<'h>,
     /// Whether no order explains the read, given the earlier faults. Otherwise the search only found none.
     pub(super) is_proven: bool,
-    /// The number of right reads before it.
+    /// The number of correct reads before it.
     right: usize,
     /// The states in which the read may come next. Kept until its cause is confirmed.
     states: Vec<State>,
@@ -154,13 +157,14 @@ impl<'h> Sweep<'_, 'h> {
         self.ends.partition_point(|&end| end < self.ret(read))
     }
 
-    /// Finds the cause of a read that no state gets past. Returns the states from which to go on.
+    /// Finds the cause of a read that no state gets past. Returns the states from which to resume.
     fn stuck(&mut self, read: usize, is_proven: bool, reached: Vec<State>) -> Result<Vec<State>, End> {
         let states: Vec<_> =
             reached.iter().filter(|state| state.position.reads.contains(&read)).cloned().collect();
         let start = reached.first().filter(|start| start.position.balances.is_none()).cloned();
         if let Some(start) = &start {
-            let mut origins: Vec<Held> = states.iter().filter_map(|state| state.origin.clone()).collect();
+            let mut origins: Vec<BalanceVector> =
+                states.iter().filter_map(|state| state.origin.clone()).collect();
             origins.sort_unstable();
             origins.dedup();
             self.past.extend(origins.into_iter().map(|origin| start.holding(Some(origin))));
@@ -282,7 +286,7 @@ impl<'h> Sweep<'_, 'h> {
         all
     }
 
-    /// Finds the cause of the last fault, whose balances never existed. `seeds` go on without its read.
+    /// Finds the cause of the last fault, whose balances never existed. `seeds` are the states that skip its read.
     fn blame(&mut self, read: usize, seeds: Vec<State>) -> Result<Vec<State>, End> {
         if self.lasting.len() == LASTING_MAX {
             return Err(self.stop(read));
@@ -310,7 +314,7 @@ impl<'h> Sweep<'_, 'h> {
         }
     }
 
-    /// Takes a trial's fault for the cause, and returns the states from which to go on.
+    /// Accepts a trial's fault as the cause, and returns the states from which to resume.
     fn assume(&mut self, trial: &Trial<'h>) -> Vec<State> {
         self.faults[trial.fault..].iter().for_each(|fault| self.is_left_out[fault.read] = false);
         let fault = &mut self.faults[trial.fault];
@@ -325,7 +329,7 @@ impl<'h> Sweep<'_, 'h> {
         states.iter().map(|state| state.shifted(trial.sides)).collect()
     }
 
-    /// Decides about the reads that no right read follows: they are stale only if a single one missed the transfer.
+    /// Decides about the reads that no correct read follows: they are stale only if a single one missed the transfer.
     fn finish(&mut self, end: End) -> Result<Vec<State>, End> {
         let last_right = self.is_left_out.iter().rposition(|&is_left_out| !is_left_out);
         let trailing: Vec<usize> = (self.confirmed..self.faults.len())
@@ -371,7 +375,7 @@ impl<'h> Sweep<'_, 'h> {
         End::Unexplained { read, is_proven }
     }
 
-    /// Ends early. Stale reads that no right read follows may be losses, so their cause stays open.
+    /// Ends early. Stale reads that no correct read follows may be losses, so their cause stays open.
     fn stop(&mut self, read: usize) -> End {
         let right = self.faults.last().map(|last| last.right);
         let open = (self.confirmed..self.faults.len()).find(|&at| Some(self.faults[at].right) == right);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::bounds::{Bounds, Wrong};
+use super::bounds::{Bounds, OutOfBounds};
 use super::causes::{is_same_read, reading};
 use crate::anomaly::{DOUBLE_APPLY, LOST_WRITE};
 use crate::finding::Finding;
@@ -15,7 +15,7 @@ use crate::verdict::collector::Findings;
 /// `wrong` has the balances outside their bounds. Those get the name and cause that `bank` gives, which counts the reads.
 pub(super) fn exclude<'h>(
     totals: &WrongTotals,
-    wrong: &[Wrong<'_>],
+    wrong: &[OutOfBounds<'_>],
     initial: &Balances,
     attempts: &[Transfer<'h>],
     transfers: &mut Vec<Transfer<'h>>,
@@ -80,7 +80,7 @@ fn with_half<'h>(
 }
 
 /// Reports the reads after a total went wrong in several ways. `wrong` has their balances that are outside their bounds.
-fn report_unsearched(lasting: Lasting, wrong: &[Wrong<'_>], findings: &mut Findings) {
+fn report_unsearched(lasting: Lasting, wrong: &[OutOfBounds<'_>], findings: &mut Findings) {
     findings.undecided(
         "no one transfer explains the totals, so the balances were checked only against bounds".to_owned(),
     );

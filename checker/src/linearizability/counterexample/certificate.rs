@@ -1,19 +1,17 @@
-//! Certificates: the few operations that prove a violation.
+//! Finds a certificate: a minimal set of operations that proves a violation.
 //!
-//! What a certificate is, `docs/contract.md#certificates` says: the history stays non-linearizable when every
-//! operation outside it is weakened, and becomes linearizable when any member is weakened too. So operations
-//! that are enough are left out by halves, as long as the rest is enough ([`super::minimise`]).
+//! The history stays non-linearizable when every operation outside the certificate is weakened, and becomes linearizable
+//! when any member is weakened too (`docs/contract.md#certificates`). [`super::minimise`] reduces a sufficient set to one.
 //!
-//! Where the [item](crate::linearizability::item) algorithm names suspects, the search starts with them. Elsewhere it starts
-//! where the engine got stuck. A violation is mostly between operations that ended around that moment and
-//! operations, from whatever time, that concern the values that the engine was stuck with. So operations of
-//! both sorts are taken alternately, the nearest first, twice as many each time, until they are enough. Of
-//! those and some more, what ended last is left out first: the story is that of the first answer that was
-//! wrong, not of the confusion after it.
+//! The search starts from the suspects that the [item](crate::linearizability::item) algorithm names, if they suffice.
+//! Otherwise it takes operations that ended near the moment where the engine got stuck, alternating with operations on the
+//! values that it was stuck with. It doubles their number until they suffice, adds a margin, and keeps the earliest to end,
+//! so that the certificate shows the first wrong response. For example, if the nearest 3 are needed, it tries 1, 2 and 4,
+//! takes the nearest 32, and minimises the shortest prefix of those, by end time, that still proves the violation.
 //!
-//! An irreducible set is not always a smallest one. So a smaller one is looked for, with as much work as the check
-//! itself took: every operation nearest to the violation by itself, every pair of them (what two operations can show
-//! should never be shown by three), and, while there are many members, other orders in which to leave out.
+//! An irreducible set need not be a smallest one. So, with as many steps as the check took, the search also tries each
+//! nearby operation, each pair of them (a violation that two operations prove should not be reported with three) and,
+//! while the certificate is large, other orders of removal.
 
 use super::minimise::{Core, Minimiser};
 use super::weaken::Weakening;
@@ -24,26 +22,25 @@ use crate::linearizability::register::object::{Entry, Object};
 use crate::linearizability::register::solve::{Engine, Solution};
 use crate::model::register::Symbol;
 
-/// Among this many times as many operations as were enough, those that are refuted first are looked for.
+/// The earliest violation is sought among this many times as many operations as first sufficed.
 const NEIGHBOURHOOD: usize = 8;
 
-/// A certificate of this size is small enough to be read: no other order of leaving out is tried.
+/// A certificate of at most this size is readable, so no other order of removal is tried.
 const READABLE: usize = 6;
 
-/// How many entries are looked at before all are.
+/// How many of the nearest entries are tried before all are.
 const VICINITY: usize = 4_096;
 
-/// How many other orders of leaving out are tried at most.
+/// The most alternative orders of removal to try.
 const ROUNDS: usize = 4;
 
-/// Among how many operations nearest to the violation a smaller certificate is looked for.
+/// How many operations near the violation are tried singly and in pairs.
 const NEAREST: usize = 12;
 
-/// The least that is spent on a smaller certificate, in steps.
+/// The minimum budget for finding a smaller certificate, in steps.
 const LEAST_EXTRA: u64 = 200_000;
 
-/// Finds a certificate for a history that is not linearizable, and says how many steps that took. It was found out `at`
-/// this moment.
+/// Finds a certificate for a violation that was detected `at` this moment. Also returns the steps used.
 pub(crate) fn find(
     history: &mut Weakening<'_, '_>,
     at: Moment,
@@ -68,10 +65,10 @@ pub(crate) fn find(
     (smallest, search.minimiser.steps())
 }
 
-/// The entries in another order for each round, the same in every run.
+/// A deterministic permutation of the entries for each round.
 fn reordered(entries: &[usize], round: usize) -> Vec<usize> {
     let mut order = entries.to_vec();
-    // A stride through the list; what is equally far stays in order.
+    // The sort is stable, so ties keep their order.
     order.sort_by_key(|at| (at * (2 * round + 1)) % entries.len().max(1));
     order
 }
@@ -83,7 +80,7 @@ struct Search<'o, 'h, P> {
 }
 
 impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Search<'_, '_, P> {
-    /// A smaller certificate close by, if one is found, or else what was found.
+    /// A smaller certificate near the violation, or else `found`.
     fn smaller(&mut self, at: Moment, enough: &[usize], found: Core) -> Core {
         if found.members.len() <= 1 {
             return found;
@@ -104,13 +101,12 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Search<'_, '_, P> {
         best
     }
 
-    /// One or two operations that are enough too, if there are such close by and they are fewer than `others`.
+    /// A certificate of one or two nearby operations, if that is fewer than `others`.
     fn one_or_two(&mut self, at: Moment, enough: &[usize], others: usize) -> Option<Core> {
         let mut near = self.nearest(at, NEAREST);
         near.extend(enough.iter().copied().take(NEAREST));
         near.sort_unstable();
         near.dedup();
-        // What the single ones show, pairs show as well: first of all, whether they all together show anything.
         if let Some(&single) = near.iter().find(|&&entry| self.minimiser.proves(&[entry])) {
             return Some(Core { members: vec![single], irreducible: true });
         }
@@ -140,7 +136,7 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Search<'_, '_, P> {
         nearest.into_iter().map(|(_, place)| place).collect()
     }
 
-    /// Entries that are refuted with everything else weakened.
+    /// Entries that prove the violation with all others weakened.
     fn enough(&mut self, at: Moment, clues: &[Symbol]) -> Vec<usize> {
         let all = self.object.entries.len();
         let mut order = self.by_nearness(at, clues, VICINITY);
@@ -158,7 +154,7 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Search<'_, '_, P> {
         self.until_refuted(order)
     }
 
-    /// The entries that ended nearest to a moment and, in between, those of them that concern the clues.
+    /// The entries that ended nearest to `at`, interleaved with those of them that saw or wrote one of the `clues`.
     fn by_nearness(&self, at: Moment, clues: &[Symbol], count: usize) -> Vec<usize> {
         let entries = &self.object.entries;
         let nearest = self.nearest(at, count);
@@ -179,12 +175,12 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Search<'_, '_, P> {
         order
     }
 
-    /// Of entries that are enough, the shortest run of those that ended first.
+    /// The shortest prefix of `entries`, by end time, that proves the violation.
     fn until_refuted(&mut self, mut entries: Vec<usize>) -> Vec<usize> {
         let end = |&entry: &usize| self.object.entries[entry].ret.unwrap_or(END);
         entries.sort_by_key(end);
         self.minimiser.until_refuted(&mut entries);
-        // Those that ended last are what it hangs on: they are the last to be left out.
+        // The proof depends on those that ended last, so they are removed last.
         entries.reverse();
         entries
     }

@@ -1,31 +1,29 @@
-//! From a certificate to a name: which anomaly do these operations show?
+//! Names the anomaly that a certificate shows.
 //!
-//! A certificate is a proof, and says nothing of causes. The name is the first that fits. Each is a statement
-//! about the history that anyone can look up in it, and `tests/items/names.rs` states each of them a second time:
+//! A certificate proves a violation but not its cause. The first rule that matches gives the name. Each rule can be verified
+//! in the history, and `tests/items/names.rs` restates them independently:
 //!
-//! 1. An answer contradicts itself: a refused condition met the very value it asked for
-//!    (`condition-failed-though-it-held`), or an applied one replaced another
-//!    (`condition-held-though-it-failed`).
-//! 2. A write replaced its own value, which nobody else wrote: `double-apply`.
-//! 3. A value was seen, or what can only have been written over it, that cannot have been there ([`origin`]):
-//!    `aborted-read` if a write of it had been invoked by then and certainly failed; else, if nobody saw it and a
-//!    condition on it held, `condition-held-though-it-failed`; else `future-read` if it was written later; else
-//!    `phantom-value`.
-//! 4. A condition was refused without an image, and is needed for the proof:
-//!    `condition-failed-though-it-held`.
-//! 5. More operations replaced a value than there were times that it was there ([`competing_writes`]), be it that one of
-//!    them is not in the certificate, but wrote on that condition what a member saw: `lost-update`; but
-//!    `double-apply` if that value's own write never got an answer (or was sent again), and what first replaced
-//!    it was seen in between. Where only a read of what another rival brought can be denied, it is 6 that names it.
-//! 6. A value came back although it was over ([`reappearance`]): `lost-update` if a conditional write was applied on it. Else
+//! 1. A response contradicts itself: a rejected condition observed the value that it required
+//!    (`condition-failed-though-it-held`), or an applied one replaced another value (`condition-held-though-it-failed`).
+//! 2. A write replaced its own value, which no other operation wrote: `double-apply`.
+//! 3. An impossible value, or one that depends on it, was observed ([`origin`]): `aborted-read` if a write of it had been
+//!    invoked by then and definitely failed; else `condition-held-though-it-failed` if only a condition on it held; else
+//!    `future-read` if it was written later; else `phantom-value`.
+//! 4. The proof needs a rejection that has no old image: `condition-failed-though-it-held`.
+//! 5. A value was replaced more often than it was stored ([`competing_writes`]), counting conditional writes outside the
+//!    certificate whose values a member saw: `lost-update`. It is `double-apply` if the value's own write was indeterminate
+//!    or retried, and the first replacement was observed in between. If only a read of a competing write can be denied, rule
+//!    6 applies.
+//! 6. An overwritten value reappeared ([`reappearance`]): `lost-update` if a conditional write was applied to it. Otherwise
 //!    the later operations decide ([`missed_write`]) between `stale-read`, `resurrected`, `double-apply` and `lost-write`;
-//!    or `aborted-read`, if a [`failed`] write of that value explains its return.
+//!    or `aborted-read`, if a [`failed`] write of that value explains it.
 //! 7. Otherwise `nonlinearizable`.
 //!
-//! Which observation is denied ([`denied`]) decides one name more: where that is an image, 5 and the first sort of
-//! `stale-read` are a `stale-image`. Either it was looked at apart from the write, or a write was lost.
+//! For example, the sequence write 1, cas 1→2, cas 1→3, all acknowledged, matches rule 5: `lost-update`.
 //!
-//! Whatever the certificate shows, it is a `stale-read` if [stale reads](crate::linearizability::register::stale_reads) explain the whole history.
+//! If the [`denied`] observation is an old image, `lost-update` by rule 5 and `stale-read` become `stale-image`: either the
+//! image was not read atomically with the write, or a write was lost. If [stale
+//! reads](crate::linearizability::register::stale_reads) explain the whole history, the name is `stale-read`.
 //!
 //! [`cause`] adds the other causes that fit, and all responses that the same fault explains.
 
@@ -44,7 +42,7 @@ pub(crate) use competing_writes::Rivals;
 pub(crate) use denied::Denied;
 use missed_write::{Stale, Undone};
 pub(crate) use origin::{Origin, Unwritten};
-pub(crate) use reappearance::{Past, Return};
+pub(crate) use reappearance::{Past, Reappearance};
 
 use super::cycle;
 use super::minimise::Core;
@@ -58,33 +56,33 @@ use crate::linearizability::register::object::{Action, Entry, Object};
 use crate::model::register::{ABSENT, Symbol};
 use crate::verdict::{Dropped, Facet};
 
-/// What a certificate shows, with the parts that the operations (by entry) play in it.
+/// The pattern that a certificate shows, with the roles of its operations (as entry indexes).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Shape {
-    /// A refused condition met what it asked for.
+    /// A rejected condition observed the value that it required.
     RefusedItsOwn { refused: usize },
-    /// An applied condition replaced something else than it asked for.
+    /// An applied condition replaced a value other than the required one.
     AcceptedAnother { accepted: usize },
-    /// A write met its own value.
+    /// A write replaced its own value.
     MetItself { writer: usize },
-    /// A value that cannot have been there.
+    /// An observed value cannot have been stored.
     Unwritten(Unwritten),
-    /// A condition was refused, without an image, though it held.
+    /// A true condition was rejected, without an old image.
     RefusedOpaquely { refused: usize },
     /// Operations replaced the same value.
     Rivals(Rivals),
     /// A condition held on a value that had been replaced; `also` are the other causes that fit.
-    HeldOnOld { back: Return, also: Vec<&'static str> },
-    /// An old value, and no proof that the newer one was lost.
+    HeldOnOld { back: Reappearance, also: Vec<&'static str> },
+    /// An old value was observed, with no proof that the newer one was lost.
     Stale(Stale),
-    /// An old value came back for good.
+    /// An old value reappeared and persisted.
     Undone(Undone),
     /// None of these.
     Other,
 }
 
 impl Shape {
-    /// The anomaly's name in the catalogue, where an observation of this sort is denied.
+    /// The anomaly's name, given the facet of the denied observation.
     fn name(&self, denied: Facet) -> &'static str {
         match self {
             Self::Unwritten(Unwritten { origin: Origin::Nobody | Origin::Future { .. }, .. })
@@ -112,8 +110,8 @@ impl Shape {
         }
     }
 
-    /// The old value that came back, if that is what it shows.
-    fn back(&self) -> Option<&Return> {
+    /// The reappearance of an old value, if the shape has one.
+    fn back(&self) -> Option<&Reappearance> {
         match self {
             Self::HeldOnOld { back, .. }
             | Self::Stale(Stale { back, .. })
@@ -122,7 +120,7 @@ impl Shape {
         }
     }
 
-    /// The operations that the sentence speaks of, as far as they need not be in the certificate.
+    /// The entries that the explanation cites, which may be outside the certificate.
     fn witnesses(&self) -> Vec<usize> {
         match self {
             Self::Stale(Stale { back, overwritten, .. }) => {
@@ -146,16 +144,16 @@ pub(crate) struct Classified {
     pub(crate) finding: Finding,
     /// The observation that it denies.
     pub(crate) denied: Denied,
-    /// That one first, then the others that its cause explains.
+    /// `denied`, then the other observations that its cause explains.
     pub(crate) excluded: Vec<Denied>,
-    /// If an old value came back for good, the last operation that saw it. It is the same for all writes that were undone.
+    /// If an old value reappeared and persisted, the last operation that saw it. All writes of one rollback share it.
     pub(crate) rollback: Option<usize>,
     /// Whether its exclusions can affect only proofs of which the excluded operations are members.
     pub(crate) is_local: bool,
 }
 
-/// The finding that a certificate shows. It denies one of the cures, by entry, if there are any, and one of this `sort` if
-/// it can. `recorded` is the object before anything was excluded. It `lags` if stale reads explain all of it.
+/// Builds the finding for a certificate. It denies one of `all_cures` if there are any, preferably of the facet `sort`.
+/// `recorded` is the object before any exclusion. `lags` is true if stale reads explain the whole object.
 pub(crate) fn finding(
     recorded: &Object<'_>,
     history: &Weakening<'_, '_>,
@@ -199,16 +197,16 @@ pub(crate) fn finding(
     Classified { finding, denied, excluded, rollback, is_local }
 }
 
-/// Members that are compared with each other. Of more, nobody would read what two of them show, and it takes minutes.
+/// The largest certificate whose members are compared pairwise. Larger ones take minutes and are unreadable anyway.
 const COMPARED: usize = 24;
 
-/// How far down a chain of conditional writes a name is looked for.
+/// The maximum length of a chain of conditional writes to follow.
 const LONGEST_CHAIN: usize = 10_000;
 
 struct Case<'c, 'h> {
     /// The object with all its observations.
     recorded: &'c Object<'h>,
-    /// What earlier findings left of it.
+    /// The object without what earlier findings excluded.
     object: &'c Object<'h>,
     /// The entries that write each value.
     writers: &'c Buckets,
@@ -221,7 +219,7 @@ impl Case<'_, '_> {
         &self.object.entries[at]
     }
 
-    /// Whether weakening leaves the same of an operation with this observation and without.
+    /// Whether the operation's weakened form is the same with and without this observation.
     fn is_local(&self, denied: Denied) -> bool {
         let is_unique = |at: usize| {
             let new = self.entry(at).action.wrote();
@@ -253,7 +251,7 @@ impl Case<'_, '_> {
                 .back()
                 .filter(|back| cures.contains(&(back.newer, Facet::Reads)))
                 .and_then(|back| self.missed_write(back, self.also_fits(&shape, denied)))
-                // Of two readings with stale reads, the one that needs fewer is the likelier.
+                // Of two explanations by stale reads, prefer the one that needs fewer.
                 .filter(|other| !matches!(&shape, Shape::Stale(own) if own.reads.len().max(1) < other.reads.len()))
                 .map(Shape::Stale),
         };
@@ -284,12 +282,12 @@ impl Case<'_, '_> {
     fn name(&self, shape: Shape, denied: Denied) -> (&'static str, Shape) {
         let was_refused = self.object.ops[denied.op].outcome() == Outcome::Fail;
         let is_about_it = match &shape {
-            // A refusal may be wrong by itself, whatever it met.
+            // A rejection may be wrong whatever value it observed.
             Shape::Unwritten(_) if denied.facet == Facet::Conditions && was_refused => false,
             Shape::Unwritten(Unwritten { seer, .. }) if self.entry(*seer).op == denied.op => true,
             _ => {
                 let named = self.named(&shape);
-                // Who read it shows what is wrong with a write, and only that can be set aside.
+                // A read may reveal the fault of a write, and be the only observation that can be excluded.
                 let is_of_a_write = [Facet::Conditions, Facet::Acknowledgements].contains(&named.facet);
                 let shows_it = is_of_a_write && denied.facet == Facet::Reads;
                 shows_it || named.op == denied.op
@@ -301,7 +299,7 @@ impl Case<'_, '_> {
         (self.plain_name(denied), Shape::Other)
     }
 
-    /// The name that says only that this observation is wrong.
+    /// The generic name for a wrong observation of this facet.
     fn plain_name(&self, denied: Denied) -> &'static str {
         let was_refused = self.object.ops[denied.op].outcome() == Outcome::Fail;
         match denied.facet {
@@ -366,21 +364,19 @@ impl Case<'_, '_> {
         })
     }
 
-    /// Who wrote a value, or may have: places of entries in order of invocation.
+    /// The entries that wrote or may have written a value, in order of invocation.
     fn writers(&self, value: Symbol) -> impl Iterator<Item = usize> {
         self.writers.of(value).iter().copied()
     }
 
-    /// The only operation that brings a value; none where there are several, or the value is absence. Who wrote it
-    /// on the condition that it was there brought nothing.
+    /// The only writer of a value; none if there are several, or for absence. A CAS from the value to itself does not count.
     fn only_writer(&self, value: Symbol) -> Option<usize> {
         let brings = |&at: &usize| !matches!(self.entry(at).action, Action::Cas { old, .. } if old == value);
         let mut writers = self.writers(value).filter(brings);
         writers.next().filter(|_| value != ABSENT && writers.next().is_none())
     }
 
-    /// The values that must have been in force for this one to be: itself, then what its only writer asked
-    /// for, and so on.
+    /// The values that this one depends on: itself, then the value that its only writer required, and so on.
     fn chain(&self, value: Symbol) -> Vec<Symbol> {
         let mut chain = vec![value];
         let mut passed = HashSet::from([value]);
@@ -395,7 +391,7 @@ impl Case<'_, '_> {
         chain
     }
 
-    /// What a write was certainly written over: what it asked for, or what it says, if the certificate has it.
+    /// The value that a write definitely replaced: the one it required, or its old image if it is in the certificate.
     fn below(&self, writer: usize) -> Option<Symbol> {
         match self.entry(writer).action {
             Action::Cas { old, .. } => Some(old),
@@ -409,8 +405,7 @@ impl Case<'_, '_> {
         self.members.iter().find(opaque).map(|&refused| Shape::RefusedOpaquely { refused })
     }
 
-    /// Whether the only write of this value may well have been carried out twice: it never got an answer, or
-    /// it was not its first sending.
+    /// Whether the value's only write may have been applied twice, because it was indeterminate or retried.
     fn was_unanswered(&self, value: Symbol) -> bool {
         self.only_writer(value).is_some_and(|writer| {
             let operation = self.object.operation(writer);
@@ -421,16 +416,16 @@ impl Case<'_, '_> {
         })
     }
 
-    /// The value that an operation certainly left in force.
+    /// The value that the register definitely held right after an operation.
     fn in_force_after(&self, at: usize) -> Option<Symbol> {
         self.entry(at).ret.and_then(|_| self.entry(at).action.wrote()).or(self.entry(at).saw())
     }
 
-    /// The operations outside the certificate that help to see it: the writers of the values that its
-    /// members saw, failed writes of them, and the witnesses of the sentence.
+    /// The context of a certificate: the writers of the values that its members saw, failed writes of them, and the
+    /// operations that the explanation cites.
     fn helpful(&self, shape: &Shape) -> Vec<u64> {
         let mut helpful = shape.witnesses();
-        if let Some(Return { past: Past::Written { last }, .. }) = shape.back() {
+        if let Some(Reappearance { past: Past::Written { last }, .. }) = shape.back() {
             helpful.push(*last);
         }
         for &member in self.members {

@@ -1,14 +1,13 @@
-//! The circle that a certificate closes: which value would have had to be in force before which.
+//! Finds the cycle of precedences in a certificate.
 //!
-//! A value is in force once, and values that conditional writes chain together follow each other without a
-//! gap: they make a *block* ([`crate::linearizability::item`]). If an operation that wrote or saw a value of one block had ended
-//! before one of another block was called, the first block was in force before the second. These relations
-//! between the blocks of a certificate's members are put into a graph; where they go round in a circle, there
-//! is no order, and the circle says why. By Theorem 1 of [`crate::linearizability::item`] two blocks are enough.
+//! A value with one writer is current only once. Values chained by conditional writes follow each other without a gap, and
+//! form a *block* ([`crate::linearizability::item`]). One block precedes another if an operation that wrote or saw a value
+//! of the first ended before an operation on the second began. A cycle rules out every order, and by Theorem 1 of
+//! [`crate::linearizability::item`] cycles of two blocks suffice. For example, in the sequence write 1, write 2, read 1, the
+//! writes put 1 before 2, and the read puts 2 before 1.
 //!
-//! Not every certificate has one: a value that nobody wrote, an answer that contradicts itself or an absence
-//! that nothing explains is no matter of before and after. Values that several operations wrote, and absence,
-//! are in no block.
+//! Not every certificate has a cycle: phantom values, self-contradictory responses and unexplained absence involve no
+//! ordering. Absence and values with several writers belong to no block.
 
 use petgraph::algo::tarjan_scc;
 use petgraph::graph::{DiGraph, NodeIndex};
@@ -19,11 +18,11 @@ use crate::linearizability::register::object::{Action, Object};
 use crate::model::register::{ABSENT, Symbol};
 use crate::verdict::Precedence;
 
-/// The certificate's members that speak of values, as a graph of blocks.
+/// The values that a certificate's members wrote or saw, grouped into blocks.
 pub(crate) struct Blocks<'b, 'h> {
     object: &'b Object<'h>,
     writers: &'b Buckets,
-    /// Values that make one block are united.
+    /// One set for each block, over indexes into `named`.
     of: UnionFind<usize>,
     /// The values that members wrote or saw.
     named: Vec<Symbol>,
@@ -31,10 +30,10 @@ pub(crate) struct Blocks<'b, 'h> {
     members: &'b [usize],
 }
 
-/// How far down a chain of conditional writes a common block is looked for.
+/// The maximum length of a chain of conditional writes to follow.
 const LONGEST_CHAIN: usize = 10_000;
 
-/// The shortest circle among the blocks that the members speak of; empty if there is none.
+/// The shortest cycle among the members' blocks; empty if there is none.
 pub(crate) fn find(object: &Object<'_>, writers: &Buckets, members: &[usize]) -> Vec<Precedence> {
     let blocks = Blocks::new(object, writers, members);
     let mut graph: DiGraph<(), (usize, usize)> = DiGraph::new();
@@ -60,7 +59,7 @@ pub(crate) fn find(object: &Object<'_>, writers: &Buckets, members: &[usize]) ->
     circle.into_iter().map(|(ended, began)| blocks.precedence(ended, began)).collect()
 }
 
-/// The pairs of members along a circle of two blocks, if there is one.
+/// The pairs of members along a cycle of two blocks, if there is one.
 fn circle(graph: &DiGraph<(), (usize, usize)>) -> Vec<(usize, usize)> {
     let component = tarjan_scc(graph).into_iter().find(|component| component.len() > 1);
     let component = component.unwrap_or_default();
@@ -73,14 +72,13 @@ fn circle(graph: &DiGraph<(), (usize, usize)>) -> Vec<(usize, usize)> {
 }
 
 impl<'b, 'h> Blocks<'b, 'h> {
-    /// The blocks of the values that a certificate's members speak of.
     pub(crate) fn new(object: &'b Object<'h>, writers: &'b Buckets, members: &'b [usize]) -> Self {
         let mut blocks = Self { object, writers, of: UnionFind::new(0), named: Vec::new(), members };
         blocks.unite();
         blocks
     }
 
-    /// The block of a value; none where it is in none, or no member speaks of it.
+    /// The block of a value; none if it is in no block of this certificate.
     pub(crate) fn of_value(&self, value: Symbol) -> Option<usize> {
         self.place(value).map(|place| self.block(place))
     }
@@ -102,7 +100,7 @@ impl<'b, 'h> Blocks<'b, 'h> {
         self.members.iter().copied().filter(speaks)
     }
 
-    /// Names the values of the members, and unites those that are chained.
+    /// Collects the members' values, and unites those that are chained.
     fn unite(&mut self) {
         let mut together = Vec::new();
         for &member in self.members {
@@ -117,7 +115,7 @@ impl<'b, 'h> Blocks<'b, 'h> {
                 }
                 together.push(chain);
             }
-            // What a member saw and replaced is chained, whether it was a condition or not.
+            // An old image chains two values, as a condition does.
             if let [saw, wrote] = spoken[..]
                 && self.is_once(saw)
                 && self.is_once(wrote)
@@ -143,7 +141,7 @@ impl<'b, 'h> Blocks<'b, 'h> {
         value != ABSENT && self.writers.of(value).len() == 1
     }
 
-    /// The value that the only writer of this one asked for.
+    /// The value that the only writer of this one required.
     fn below(&self, value: Symbol) -> Option<Symbol> {
         let &writer = self.writers.of(value).first()?;
         match self.object.entries[writer].action {
@@ -160,7 +158,7 @@ impl<'b, 'h> Blocks<'b, 'h> {
         self.of.find(place)
     }
 
-    /// The places of the values that an entry wrote or certainly saw.
+    /// The indexes in `named` of the values that an entry wrote or definitely saw.
     fn spoken_of_by(&self, entry: usize) -> Vec<usize> {
         let action = self.object.entries[entry].action;
         let values = [self.object.entries[entry].saw(), action.wrote()].into_iter().flatten();

@@ -1,43 +1,41 @@
-//! Leaving out of a set of operations what a proof does not need, whatever the proof is.
+//! Reduces a set of operations that proves a violation to an irreducible one, for any model.
 //!
-//! A *proof* is a function: it answers for a set of members what is left of the history when everything else
-//! is weakened. Weakening only ever allows more, so a set that is refuted stays so with more members. For such
-//! proofs QuickXplain (Junker 2004) finds an irreducible set by halves: what one half needs of the other is found
-//! first, with the rest of it left out at once. Of n operations that takes about 2 k log₂(n / k) attempts, where k are
-//! needed, and mostly they are on small sets.
+//! `prove` checks the history with everything but a given set weakened. Weakening only allows more orders, so every superset
+//! of a proof is a proof. QuickXplain (Junker 2004) therefore finds k needed operations among n by bisection, in about 2 k
+//! log₂(n / k) attempts, mostly on small sets. For example, if 2 and 5 of 0 to 7 are needed, it assumes 0 to 3 and reduces 4
+//! to 7 to 5. Then it assumes 5 and reduces 0 to 3 to 2.
 //!
-//! The minimiser keeps the budget, in steps of work, so that the answer is the same in every run. It never says that a
-//! set is refuted, or that it is not, when the proof did not say so: where an attempt ends undecided, its members are
-//! kept, and in the end every member is tried once more by itself.
+//! The budget is counted in steps, so results are deterministic. An undecided attempt is never taken for a result: its
+//! members are kept, and at the end the removal of each member is tried once more.
 
 use crate::linearizability::general::{Answer, Limits};
 
-/// What share of what is left of the budget one attempt may use: attempts are many, and most are small.
+/// One attempt may use the remaining budget divided by this, since attempts are many and mostly small.
 const ATTEMPT_SHARE: u64 = 8;
 
-/// A proof, what is left of its budget, and what it has cost.
+/// A proof function, with its remaining budget and the steps used.
 pub(crate) struct Minimiser<P> {
     prove: P,
     limits: Limits,
     steps: u64,
 }
 
-/// What is left of a set of operations that are a proof.
+/// A minimised proof.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Core {
-    /// The operations that are left, in order.
+    /// The remaining operations, sorted.
     pub(crate) members: Vec<usize>,
-    /// Whether every one of them was shown to be necessary; not so if the budget ended first.
+    /// Whether each member was shown to be necessary. False if the budget ran out first.
     pub(crate) irreducible: bool,
 }
 
 impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Minimiser<P> {
-    /// `prove` answers for a set of members, and says what that cost in steps.
+    /// `prove` checks a set of members, and also returns its cost in steps.
     pub(crate) fn new(limits: Limits, prove: P) -> Self {
         Self { prove, limits, steps: 0 }
     }
 
-    /// From here on, no more steps than these are spent, as far as there are so many left.
+    /// Caps the remaining budget at `steps`.
     pub(crate) fn afford(&mut self, steps: u64) {
         self.limits.steps = self.limits.steps.min(steps);
     }
@@ -47,12 +45,11 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Minimiser<P> {
         self.steps
     }
 
-    /// Whether nothing is left of the budget.
     pub(crate) fn is_spent(&self) -> bool {
         self.limits.steps == 0
     }
 
-    /// Whether these entries alone, everything else weakened, are refuted; none if nobody knows.
+    /// Whether these entries prove a violation with all others weakened; none if undecided.
     fn attempt(&mut self, members: &[usize]) -> Option<bool> {
         if self.is_spent() {
             return None;
@@ -68,12 +65,12 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Minimiser<P> {
         }
     }
 
-    /// Whether these entries alone, everything else weakened, are known to be refuted.
+    /// Whether these entries are known to prove a violation with all others weakened.
     pub(crate) fn proves(&mut self, members: &[usize]) -> bool {
         self.attempt(members) == Some(true)
     }
 
-    /// The shortest beginning that is refuted; all, if none is. About log₂ n attempts.
+    /// Truncates `members` to the shortest prefix that is a proof, if any is. About log₂ n attempts.
     pub(crate) fn until_refuted(&mut self, members: &mut Vec<usize>) {
         let (mut low, mut high) = (0, members.len());
         while low + 1 < high {
@@ -87,8 +84,7 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Minimiser<P> {
         members.truncate(high);
     }
 
-    /// An irreducible part of entries that are a proof. Of two that can stand in for each other, the one that comes
-    /// first is kept.
+    /// An irreducible subset of `entries`, which must be a proof. Of two interchangeable entries, the first is kept.
     pub(crate) fn core(&mut self, entries: &[usize]) -> Core {
         let mut members = Vec::new();
         self.explain(&mut Vec::new(), false, entries, &mut members);
@@ -96,13 +92,13 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Minimiser<P> {
         if self.proves(&members) {
             return self.confirmed(members);
         }
-        // The budget is spent: what is known to be a proof is what it began with.
+        // The budget is spent, so only the input is known to be a proof.
         let mut members = entries.to_vec();
         members.sort_unstable();
         Core { members, irreducible: false }
     }
 
-    /// Finds what is needed of `entries` when these others count too, `grown` since this was last asked.
+    /// Adds to `needed` what a proof needs of `entries`, given `others`. `grown`: `others` grew since the last attempt.
     fn explain(&mut self, others: &mut Vec<usize>, grown: bool, entries: &[usize], needed: &mut Vec<usize>) {
         if entries.is_empty() || (grown && self.proves(others)) {
             return;
@@ -121,7 +117,7 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Minimiser<P> {
         others.truncate(before);
     }
 
-    /// Tries every member by itself once more: what nobody needs goes, and where that cannot be told, it is said.
+    /// Tries once more to remove each member. An undecided attempt clears `irreducible`.
     fn confirmed(&mut self, mut members: Vec<usize>) -> Core {
         let mut irreducible = true;
         for at in (0..members.len()).rev() {
@@ -145,7 +141,7 @@ mod tests {
 
     const PLENTY: Limits = Limits { steps: 1 << 20, bytes: 1 << 20 };
 
-    /// Refutes what has all of these among its members, and counts the attempts.
+    /// A proof function that needs `all` among its members, and counts the attempts.
     fn needing<'a>(
         all: &'a [usize],
         attempts: &'a mut u64,

@@ -19,10 +19,10 @@ use crate::linearizability::register::object::{Action, Entry, Object};
 use crate::model::register::ABSENT;
 use crate::verdict::{Dropped, Facet};
 
-/// Findings of one item and facet that are searched for one by one.
+/// How many findings of one item and facet are searched for individually in each round.
 pub(crate) const MOST: usize = 64;
 
-/// See the module's comment.
+/// The rounds after which a whole facet is excluded.
 const ROUNDS: usize = 3;
 
 /// Responses that can be wrong in the same way.
@@ -40,7 +40,7 @@ enum Kind<'h> {
     Plain,
 }
 
-/// What is needed to tell the kinds apart.
+/// Per-value facts for classifying responses.
 struct Kinds<'o, 'h> {
     object: &'o Object<'h>,
     /// For each value, when its first write began, and the number of its writes.
@@ -107,7 +107,7 @@ impl<'o, 'h> Kinds<'o, 'h> {
     }
 }
 
-/// A register in the course of its check.
+/// A register during its check: its findings, and its remaining history.
 pub(crate) struct Remainder<'o, 'h> {
     recorded: &'o Object<'h>,
     pub(crate) left: Cow<'o, Object<'h>>,
@@ -195,7 +195,7 @@ impl<'o, 'h> Remainder<'o, 'h> {
             .filter(|entry| entry.says(facet))
             .partition(|entry| kinds.of(entry, facet).is_some_and(|kind| wrong.contains(&kind)));
         let Some((last, _)) = self.findings.last_mut() else { return };
-        // Failed writes are no entries, so some outcomes may be left in any case.
+        // Failed writes are not entries, so some outcomes may always remain.
         let is_any_left = !others.is_empty() || facet == Facet::Acknowledgements;
         if is_last || !is_any_left {
             self.unchecked = self.unchecked.or(is_any_left.then_some(facet));
@@ -220,7 +220,7 @@ impl<'o, 'h> Remainder<'o, 'h> {
         self.left.to_mut().set_aside(alike.into_iter().map(|op| (op, facet)));
     }
 
-    /// The findings, and what they leave.
+    /// The findings, and the remaining history.
     pub(crate) fn finish(mut self) -> (Vec<Finding>, Cow<'o, Object<'h>>) {
         if let Some((last, _)) = self.findings.last_mut().filter(|_| self.has_fewer_reads) {
             last.anomaly.dropped.push(Dropped::whole(None, Facet::Reads));

@@ -1,26 +1,20 @@
-//! Weakening: what is left of a history when only some operations count in full.
+//! Builds the search problem in which only some operations (the members) count in full and the rest are weakened.
 //!
-//! `docs/contract.md#certificates` defines it. Of an operation outside the certificate, a read, a failed
-//! condition and every `observed` are dropped; a write or conditional write still does what it did, condition
-//! included, but at any moment of the run or not at all. A delete, and a write of a value that more than one
-//! operation may have written, is *timed*: it may not have happened, but if it did, then within its own
-//! interval. Indeterminate operations are weak already, but for the moment of their invocation.
+//! Weakening (`docs/contract.md#certificates`) drops reads, failed conditions and every `observed`. A write keeps its effect
+//! and its condition, but may happen at any moment or never. Deletes, and writes of a value with several possible writers,
+//! are *timed*: they are optional but keep their intervals. Indeterminate operations lose at most their invocation time.
 //!
-//! Minimising a certificate asks for many such problems on one history, and most of what is weakened cannot
-//! matter. So a problem is made from its members outwards:
+//! Minimising solves many such problems on one history, so each is built outwards from its members:
 //!
-//! - A weakened write matters only if somebody needs its value: a member, or what brings a value that matters
-//!   (Lemma 1 of [`crate::linearizability::item`]).
-//! - *Chains.* A value that nobody but one weakened conditional write needs, and that one other weakened write
-//!   brings, is passed through at once: the two become one, on the condition of the first. Both are free in
-//!   time, and each is of use only with the other. So a chain of a million conditional writes between two
-//!   values that matter is one job. Where two chains that matter meet, the value in which they do is kept.
-//! - *The window.* Timed writes matter only while members are open ([`timed`]): what ended before can only have
-//!   brought what is in force at the start, and what began after matters to nobody. So a problem is as large as
-//!   the stretch of history around its members, not as the history.
-//! - *Opaque members* (the value was not e) are satisfied by any write in between. One blind write each, of a
-//!   value that nobody needs and that may come at any moment, is as good as all; where there are not so many,
-//!   every value matters.
+//! - A weakened write matters only if a member, or another write that matters, needs its value (Lemma 1 of
+//!   [`crate::linearizability::item`]).
+//! - *Chains.* If a value is written by one weakened write and needed only by one weakened conditional write, the two merge
+//!   into one job with the first one's condition: both are free in time, and neither is useful alone. A value where two
+//!   chains join is kept. For example, if read 3 is the only member, write 1, cas 1→2 and cas 2→3 become one write of 3.
+//! - *The window.* Timed writes matter only while members are open ([`timed`]). Earlier ones only affect the initial value,
+//!   and later ones affect nothing. So a problem's size depends on the window, not on the whole history.
+//! - *Opaque members* (the value was not e) are satisfied by any write in between. One untimed blind write each, of a value
+//!   that nothing else needs, is as good as all writes. If there are too few of those, every value matters.
 
 mod timed;
 
@@ -46,41 +40,41 @@ pub(crate) struct Weakening<'o, 'h> {
     /// The entries that write each value.
     pub(crate) writers: Rc<Buckets>,
     timed: Timed,
-    /// What is known of each value.
+    /// The state of each value.
     marks: Vec<Mark>,
     /// The round in which each entry was last a member.
     strong: Vec<u32>,
-    /// Problems are made in rounds: what was noted in an earlier one says nothing.
+    /// Each problem is built in a new round, which invalidates the marks of earlier ones.
     round: u32,
-    /// The values that the problem has names for, by these.
+    /// The values in the problem, indexed by their names in it.
     named: Vec<Symbol>,
-    /// Those of them that somebody needs.
+    /// The named values that some job needs.
     wanted: Vec<Symbol>,
     /// The timed writes in the window, by what they write.
     window: Vec<(Symbol, usize)>,
-    /// What was looked at in this round.
+    /// The steps spent on this problem.
     work: u64,
-    /// An observation that is left out: whose, and of which sort.
+    /// An observation to omit: its entry and facet.
     untold: Option<(usize, Facet)>,
 }
 
-/// What is known of a value in the round of this number.
+/// The state of a value, valid only in `round`.
 #[derive(Debug, Clone, Copy, Default)]
 struct Mark {
     round: u32,
     /// Its name in the problem; none where a chain passes through it.
     name: Option<Symbol>,
-    /// Whether somebody needs it.
+    /// Whether some job needs it.
     wanted: bool,
     /// Whether a chain has been followed through it to the bottom.
     followed: bool,
 }
 
-/// Who brings a value.
+/// What writes a value.
 enum Source {
-    /// One weakened write, at any moment, which needs this.
+    /// One weakened, untimed write with this precondition.
     Weak(Need),
-    /// Others: none, several, or a member.
+    /// Anything else: no write, timed writes, or a member.
     Other,
 }
 
@@ -103,7 +97,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
         }
     }
 
-    /// The same as [`Weakening::problem`], but that one member does not make one sort of observation.
+    /// Like [`Weakening::problem`], but without one facet of one member.
     pub(crate) fn problem_without(&mut self, members: &[usize], (at, facet): (usize, Facet)) -> Problem {
         self.untold = Some((at, facet));
         let says_nothing = without(self.object.entries[at], facet).is_none();
@@ -113,7 +107,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
         problem
     }
 
-    /// The problem in which these entries (by place) are as they were, and every other one is weakened.
+    /// The problem in which these entries are as recorded, and all others are weakened.
     pub(crate) fn problem(&mut self, members: &[usize]) -> Problem {
         self.work = 0;
         let entries = &self.object.entries;
@@ -124,7 +118,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
         if self.wanted.iter().any(is_open) { self.within(members, (Moment::START, to)) } else { problem }
     }
 
-    /// The problem, as far as timed writes in this window matter.
+    /// The problem with only the timed writes of this window.
     fn within(&mut self, members: &[usize], window: (Moment, Moment)) -> Problem {
         self.round += 1;
         self.named.clear();
@@ -161,17 +155,17 @@ impl<'o, 'h> Weakening<'o, 'h> {
         Problem { jobs, values: self.named.len() + 1, initial, work }
     }
 
-    /// A member at full strength.
+    /// The job of a member, which is not weakened.
     fn member(&self, at: usize) -> Job<RegisterOp> {
         let entry = self.object.entries[at];
         let untold = self.untold.filter(|&(member, _)| member == at);
         as_recorded(&untold.and_then(|(_, facet)| without(entry, facet)).unwrap_or(entry))
     }
 
-    /// Lists the weakened timed writes in a window. Of equal ones that never ended, `plenty` are enough.
+    /// Lists the weakened timed writes in a window, keeping `plenty` of each group of equal indeterminate ones.
     ///
-    /// Between two members a minimal order comes by no value twice (the way back to it could be cut out), so it takes
-    /// no more of a sort than there are members. One more than that, and the engine knows that it need not count them.
+    /// Between two members a minimal order visits no value twice, since the loop could be cut out. So it uses no more equal
+    /// writes than there are members. With one more than that, the engine knows that it need not count them.
     fn open(&mut self, window: (Moment, Moment), plenty: usize) {
         self.window.clear();
         let entries = &self.object.entries;
@@ -198,7 +192,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
         &self.window[from..from + count]
     }
 
-    /// Has a name for a value.
+    /// Gives a value a name in the problem.
     fn name(&mut self, value: Symbol) {
         if self.is_named(value) {
             return;
@@ -209,7 +203,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
         self.named.push(value);
     }
 
-    /// Notes that somebody needs a value.
+    /// Marks a value as needed.
     fn want(&mut self, value: Symbol) {
         self.name(value);
         if !std::mem::replace(&mut self.marks[value as usize].wanted, true) {
@@ -239,7 +233,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
         }
     }
 
-    /// Finds all that is needed for what is wanted, from this place on. Returns where it ended.
+    /// Marks all that the wanted values from index `next` on depend on. Returns the index at which to resume.
     fn trace(&mut self, mut next: usize) -> usize {
         // By index: the list grows.
         while let Some(&value) = self.wanted.get(next) {
@@ -263,7 +257,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
         next
     }
 
-    /// Follows a chain down from what its top needs, to a value that is wanted or to its bottom.
+    /// Follows a chain down from `need`, to a wanted value or to its end.
     fn pass(&mut self, mut need: Need) {
         while let Need::Is(value) = need {
             self.work += 1;
@@ -278,8 +272,8 @@ impl<'o, 'h> Weakening<'o, 'h> {
         }
     }
 
-    /// Wants, for every opaque member, the value of a blind write that nobody else does and that may come at any
-    /// moment; false if there are too few.
+    /// For each opaque member, wants the value of an untimed blind write that is otherwise unused. False if there are too
+    /// few.
     fn want_spare_writes(&mut self, members: &[usize]) -> bool {
         let entries = &self.object.entries;
         let opaque = |at: &&usize| matches!(self.member(**at).op.need, Need::Not(_));
@@ -301,7 +295,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
         wanted == 0
     }
 
-    /// Adds the weakened writes that bring what is wanted.
+    /// Adds the weakened writes of the wanted values.
     fn bring(&self, jobs: &mut Vec<Job<RegisterOp>>) {
         for &value in &self.wanted {
             let Source::Weak(mut need) = self.source(value) else {
@@ -320,7 +314,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
         }
     }
 
-    /// The same operation, with the problem's names for its values. All that do not matter have one name.
+    /// The operation with the problem's names for its values. All irrelevant values share one name.
     fn renamed(&self, op: RegisterOp) -> RegisterOp {
         let other = symbol(self.named.len());
         let rename = |value: Symbol| {

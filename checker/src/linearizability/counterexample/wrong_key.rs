@@ -1,6 +1,5 @@
-//! A value that nobody wrote where it was seen may have been written to another key: then a server or proxy has mixed up
-//! its responses. The finding cites that write only if it is the history's only one of the value, since small numbers are
-//! written everywhere.
+//! Links a phantom value to its write on another key, which suggests that a server or proxy mixed up responses. The write is
+//! cited only if it is the history's only write of that value, since small numbers are written everywhere.
 
 use rustc_hash::FxHashMap;
 use serde_json::Value;

@@ -1,16 +1,15 @@
-//! Narrow first: most histories are linearizable, and then a few configurations are enough to see it.
+//! Beam search: most histories are linearizable, and a few configurations are enough to show it.
 //!
-//! A walk that keeps every configuration proves both answers, but where many blind operations are open at
-//! once their number is exponential. So the first walk keeps only the most promising ones, a *beam*. If they
-//! reach the end, there is an order. If they all die, that says nothing: the walk goes back to the last moment
-//! before which nothing had been left out, and is eight times as wide from there on. Only a walk that left
-//! nothing out answers *not linearizable*. All narrow walks together cost a fraction of the widest one.
+//! Keeping every configuration is exact, but exponential in the number of concurrent blind operations. So a walk keeps
+//! only the most promising ones, the *beam*. If one reaches the end, there is an order. If all die, the walk backtracks
+//! to the first moment at which it dropped one, and continues with a wider beam: 1, 64, 512, 4096 and so on. Only a walk
+//! that dropped nothing reports *not linearizable*. All narrow walks together cost a fraction of the widest one.
 //!
-//! Promising is what has kept its options: few operations done that need not be done yet, few optional ones
-//! spent, and few reads still waiting for their state.
+//! Configurations are ranked by fewest operations applied early, then fewest optional ones used, then fewest pending
+//! reads.
 
 use super::configuration;
-use super::open_jobs::Book;
+use super::open_jobs::OpenJobs;
 
 /// The first walk keeps one configuration: what returns takes effect, and little else is tried.
 const FIRST: usize = 1;
@@ -21,18 +20,18 @@ const SECOND: usize = 64;
 /// How much wider each walk is than the one before, from there on.
 const FACTOR: usize = 8;
 
-/// A walk this wide leaves nothing out.
+/// A walk this wide drops nothing.
 const WIDEST: usize = 1 << 22;
 
-/// How many times the beam's width one extension may look at.
+/// One extension may visit this multiple of the beam's width.
 const LOOKS: usize = 8;
 
-/// A moment to come back to, before which nothing was left out.
+/// A point to backtrack to, before which no configuration was dropped.
 #[derive(Debug)]
 pub(super) struct Checkpoint {
     /// The place of the return in the timeline.
     pub(super) at: usize,
-    pub(super) book: Book,
+    pub(super) book: OpenJobs,
     pub(super) frontier: Vec<u64>,
 }
 
@@ -40,7 +39,7 @@ pub(super) struct Checkpoint {
 #[derive(Debug)]
 pub(super) struct Beam {
     width: usize,
-    /// Where something was left out first.
+    /// Where a configuration was first dropped.
     checkpoint: Option<Checkpoint>,
 }
 
@@ -54,12 +53,12 @@ impl Beam {
         Self { width, checkpoint: None }
     }
 
-    /// Whether nothing has been left out.
+    /// Whether no configuration has been dropped.
     pub(super) fn is_complete(&self) -> bool {
         self.checkpoint.is_none()
     }
 
-    /// Whether an extension that has seen and reached so much should go on.
+    /// Whether an extension with this many seen and reached configurations should continue.
     pub(super) fn goes_on(&self, seen: usize, reached: usize) -> bool {
         let enough = if self.width < SECOND { self.width } else { self.width.saturating_mul(LOOKS) };
         self.width >= WIDEST || (seen <= self.width.max(SECOND) * LOOKS && reached < enough)
@@ -70,12 +69,12 @@ impl Beam {
         self.width < WIDEST && configurations > self.width
     }
 
-    /// Something is left out from here on.
+    /// Records where the first configuration is dropped.
     pub(super) fn leave_out(&mut self, checkpoint: Checkpoint) {
         self.checkpoint = Some(checkpoint);
     }
 
-    /// The walk has ended in vain: where to begin a wider one. None if nothing was left out.
+    /// Widens the beam after all configurations died, and returns where to resume. `None` if nothing was dropped.
     pub(super) fn widen(&mut self) -> Option<Checkpoint> {
         self.width = if self.checkpoint.is_some() {
             self.width.saturating_mul(FACTOR).max(SECOND)
@@ -86,7 +85,7 @@ impl Beam {
     }
 
     /// Keeps the most promising rows.
-    pub(super) fn truncate(&self, rows: &mut Vec<u64>, book: &Book) {
+    pub(super) fn truncate(&self, rows: &mut Vec<u64>, book: &OpenJobs) {
         let layout = book.layout;
         if !self.is_exceeded_by(rows.len() / layout.stride()) {
             return;
@@ -107,14 +106,14 @@ impl Beam {
         *rows = kept.copied().collect();
     }
 
-    /// The first words of the rows to come back to.
+    /// The first words of the checkpoint's rows.
     pub(super) fn heads(&mut self) -> impl Iterator<Item = &mut u64> {
         self.checkpoint
             .iter_mut()
             .flat_map(|back| back.frontier.chunks_exact_mut(back.book.layout.stride()).map(|row| &mut row[0]))
     }
 
-    /// The memory of the rows to come back to.
+    /// The size of the checkpoint's rows, in bytes.
     pub(super) fn bytes(&self) -> u64 {
         self.checkpoint.as_ref().map_or(0, |back| (back.frontier.len() * size_of::<u64>()) as u64)
     }

@@ -1,13 +1,12 @@
-//! Configurations, as rows of words: one way each to explain the history so far.
+//! Configurations, stored as rows of words.
 //!
-//! The first word holds the number of the state and the link of the way; then come the open jobs that have
-//! taken effect, a bit each, and how many of each class have, in half a word each. A job holds its bit from
-//! its call to its return; then the bit is used again, so the width follows concurrency, not the length of
-//! the history. When more are open than there are bits, all rows are made wider: there is no ceiling.
+//! The first word holds the state's number and the last link of the path. Then comes a bit for each open job that has
+//! taken effect, and a half-word count for each class. A job holds its bit from call to return, so the row width depends
+//! on concurrency rather than history length. When the bits run out, all rows are widened.
 //!
-//! Rows lie one after another in flat vectors, so a step copies a few words and allocates nothing.
+//! Rows are contiguous in flat vectors, so a step copies a few words and allocates nothing.
 
-/// The number of a link of a way ([`super::paths`]).
+/// The number of a link of a path ([`super::paths`]).
 pub(super) type Link = u32;
 
 /// How many words the parts of a row have.
@@ -40,7 +39,7 @@ impl Layout {
         halves(self.counts(row)[lane / 2])[lane % 2]
     }
 
-    /// Sets that.
+    /// Sets the count of the class with this lane.
     pub(super) fn set_count(self, row: &mut [u64], lane: usize, count: u32) {
         let word = &mut row[1 + self.mask + lane / 2];
         let mut pair = halves(*word);
@@ -72,7 +71,7 @@ pub(super) fn state(row: &[u64]) -> u32 {
     halves(row[0])[0]
 }
 
-/// The last link of the way.
+/// The last link of the path.
 pub(super) fn way(row: &[u64]) -> Link {
     halves(row[0])[1]
 }
@@ -87,12 +86,12 @@ pub(super) fn has(row: &[u64], slot: u32) -> bool {
     row[1 + slot as usize / 64] >> (slot % 64) & 1 == 1
 }
 
-/// Says that it has.
+/// Marks the job with this slot as applied.
 pub(super) fn insert(row: &mut [u64], slot: u32) {
     row[1 + slot as usize / 64] |= 1 << (slot % 64);
 }
 
-/// Takes the bit back, for another job.
+/// Clears a slot's bit for reuse.
 pub(super) fn remove(row: &mut [u64], slot: u32) {
     row[1 + slot as usize / 64] &= !(1 << (slot % 64));
 }
@@ -123,7 +122,7 @@ impl Roles {
         }
     }
 
-    /// Whether `row` can do all that `other` can, given that state and contested jobs are the same.
+    /// Whether `row` dominates `other`, given that they have the same state and contested jobs.
     pub(super) fn dominates(&self, layout: Layout, row: &[u64], other: &[u64]) -> bool {
         let (mine, theirs) = (layout.mask(row), layout.mask(other));
         let bits =

@@ -7,7 +7,7 @@ const NONE: u32 = u32::MAX;
 
 /// A set of rows in which none dominates another, in order of arrival.
 #[derive(Debug)]
-pub(super) struct Store {
+pub(super) struct ConfigurationSet {
     layout: Layout,
     rows: Vec<u64>,
     /// The next row of the same state and contested jobs; and whether the row is still undominated.
@@ -19,7 +19,7 @@ pub(super) struct Store {
     pub(super) compared: u64,
 }
 
-impl Store {
+impl ConfigurationSet {
     pub(super) fn new(layout: Layout) -> Self {
         Self { layout, rows: Vec::new(), entries: Vec::new(), heads: Index::default(), alive: 0, compared: 0 }
     }
@@ -33,7 +33,7 @@ impl Store {
         self.alive = 0;
     }
 
-    /// Adds a row unless one that is at least as good is there. Says at which place.
+    /// Adds a row unless an existing row dominates it. Returns its index.
     pub(super) fn insert(&mut self, row: &[u64], roles: &Roles) -> Option<usize> {
         let (layout, rows) = (self.layout, &self.rows);
         let row_at = |at: u32| &rows[at as usize * layout.stride()..][..layout.stride()];
@@ -68,7 +68,7 @@ impl Store {
         &self.rows[at * self.layout.stride()..][..self.layout.stride()]
     }
 
-    /// Sets the first word of a row: a change of its way.
+    /// Sets the first word of a row, to change its path.
     pub(super) fn set_head(&mut self, at: usize, head: u64) {
         self.rows[at * self.layout.stride()] = head;
     }

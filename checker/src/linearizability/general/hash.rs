@@ -1,7 +1,6 @@
-//! A hash without a seed: the same in every run, and cheap for the few words that a configuration has.
+//! An unseeded hash: deterministic, and cheap for the few words of a configuration.
 //!
-//! The tables here are not exposed to anyone who gains by filling them badly, and the budget ends a search
-//! that is slow for whatever reason.
+//! The tables are not exposed to adversarial input, and the budget ends a search that is slow for any reason.
 
 use std::hash::Hasher;
 
@@ -13,7 +12,7 @@ pub(super) fn mix(hash: u64, word: u64) -> u64 {
     (hash.rotate_left(23) ^ word).wrapping_mul(SPREAD)
 }
 
-/// Moves what the multiplication left in the high bits to where a table looks for it.
+/// Folds the high bits into the low bits, which select the table slot.
 #[expect(clippy::cast_possible_truncation, reason = "a table looks at the low bits only")]
 pub(super) fn finish(hash: u64) -> usize {
     (hash ^ (hash >> 32)) as usize
@@ -53,8 +52,7 @@ impl Hasher for Mixer {
     }
 }
 
-/// Where numbered things are found by their content: open addressing over their numbers. The things
-/// themselves are kept by the caller, who says whether a number is the one that is looked for.
+/// An open-addressing hash table of item numbers. The caller stores the items and supplies the equality test.
 #[derive(Debug, Default)]
 pub(super) struct Index {
     /// The generation in which a place was taken, and by which number.
@@ -64,7 +62,7 @@ pub(super) struct Index {
 }
 
 impl Index {
-    /// Forgets everything, without touching it.
+    /// Empties the table by starting a new generation.
     pub(super) fn clear(&mut self) {
         self.taken = 0;
         self.generation = self.generation.wrapping_add(1);
@@ -73,7 +71,7 @@ impl Index {
         }
     }
 
-    /// The place of the number that `is` what is looked for, or the free place where it belongs.
+    /// The slot and number for which `is` holds, or the free slot where such a number belongs.
     pub(super) fn find(&self, hash: u64, is: impl Fn(u32) -> bool) -> (usize, Option<u32>) {
         let last = self.places.len() - 1;
         let mut place = finish(hash) & last;
@@ -95,8 +93,8 @@ impl Index {
         self.places[place] = (self.generation, number);
     }
 
-    /// Makes room for one more, so that a third of the places stays free. `hash_of` is asked for every number
-    /// that is there.
+    /// Makes room for one more number, keeping a third of the slots free. Growing calls `hash_of` for every stored
+    /// number.
     pub(super) fn reserve(&mut self, hash_of: impl Fn(u32) -> u64) {
         const FIRST: usize = 64;
         if self.places.len() * 2 >= (self.taken + 1) * 3 {

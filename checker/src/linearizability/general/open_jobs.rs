@@ -1,4 +1,4 @@
-//! What is open: which job has which bit, what it means, and in which order like jobs take effect.
+//! The open jobs: their slots, their roles in dominance, and the order in which equal jobs take effect.
 
 use super::configuration::{Layout, Roles};
 use super::{JobId, Moment};
@@ -14,9 +14,9 @@ pub(super) struct Mover {
     pub(super) must: bool,
 }
 
-/// The open jobs at one moment of the walk. It is small, and copied where the walk may have to come back.
+/// The open jobs at one moment of the walk. Small enough to copy into a checkpoint.
 #[derive(Debug, Clone)]
-pub(super) struct Book {
+pub(super) struct OpenJobs {
     pub(super) layout: Layout,
     pub(super) roles: Roles,
     /// The job of each slot that is in use.
@@ -24,14 +24,13 @@ pub(super) struct Book {
     vacant: Vec<u32>,
     /// Open jobs other than reads, in the order of their ends; those that must take effect first at ties.
     pub(super) movers: Vec<Mover>,
-    /// Classes that have been met: their number, and how many members have been invoked. The place in this
-    /// list is the class' lane.
+    /// The classes seen so far: their number, and how many members have been invoked. A class's index here is its *lane*.
     pub(super) lanes: Vec<(usize, u32)>,
-    /// Open jobs that end, reads included: where there is none, the history is cut.
+    /// The number of open jobs that will return, including reads. The history can be cut where it is zero.
     pub(super) bounded: usize,
 }
 
-impl Book {
+impl OpenJobs {
     pub(super) fn new() -> Self {
         Self {
             layout: Layout { mask: 0, counts: 0 },
@@ -59,21 +58,21 @@ impl Book {
         slot
     }
 
-    /// The job with this slot has ended.
+    /// Frees the slot of a job that has returned.
     pub(super) fn leave_slot(&mut self, slot: u32) {
         self.roles.remove(slot);
         self.movers.retain(|mover| mover.slot != slot);
         self.vacant.push(slot);
     }
 
-    /// Adds a mover where it belongs.
+    /// Inserts a mover in sorted position.
     pub(super) fn add_mover(&mut self, mover: Mover) {
         let order = |mover: &Mover| (mover.ret, !mover.must);
         let at = self.movers.partition_point(|other| order(other) <= order(&mover));
         self.movers.insert(at, mover);
     }
 
-    /// The lane of a class, one more member of which has been invoked. The layout may be wider afterwards.
+    /// Counts one more invoked member of a class, and returns its lane. May widen the layout.
     pub(super) fn supply(&mut self, class: usize) -> usize {
         let found = self.lanes.iter().position(|&(other, _)| other == class);
         let lane = found.unwrap_or_else(|| {

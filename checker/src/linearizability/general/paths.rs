@@ -1,37 +1,36 @@
-//! The way to each configuration: who took effect, one link each, in an arena.
+//! The path to each configuration: the jobs that took effect, as linked lists in an arena.
 //!
-//! A configuration holds the number of its last link, and a link that of the one before, so that ways share
-//! what they have in common. Ways that died are garbage; when there is as much of it as there can be of
-//! anything else, what is still reachable is moved together. After a while all live ways have a common
-//! beginning, so what stays is about one link for each operation.
+//! A configuration holds its last link, and each link points to the previous one, so paths share prefixes. The arena is
+//! compacted when it has doubled since the last collection. Live paths soon share most of their prefix, so about one link
+//! per operation remains.
 
 use super::JobId;
 use super::configuration::{self, Link};
 
-/// The way on which nothing has happened.
+/// The empty path.
 pub(super) const START: Link = u32::MAX;
 
 /// Fewer links than this are not worth a collection.
 const FEW: usize = 1 << 16;
 
-/// All ways.
+/// The arena of all paths.
 #[derive(Debug, Default)]
-pub(super) struct Trail {
+pub(super) struct PathArena {
     /// The job, and the link before.
     links: Vec<(JobId, Link)>,
     /// How many there were after the last collection.
     kept: usize,
 }
 
-impl Trail {
-    /// The way that goes on with this job.
+impl PathArena {
+    /// Appends a job to a path.
     pub(super) fn extend(&mut self, way: Link, job: JobId) -> Link {
         let link = Link::try_from(self.links.len()).unwrap_or(START);
         self.links.push((job, way));
         link
     }
 
-    /// The jobs of a way, in order.
+    /// The jobs of a path, in order.
     pub(super) fn order(&self, mut way: Link) -> Vec<JobId> {
         let mut order = Vec::new();
         while let Some(&(job, before)) = self.links.get(way as usize) {
@@ -42,8 +41,8 @@ impl Trail {
         order
     }
 
-    /// Forgets all but the ways of these rows, given by their first words, if that is worth the effort, and
-    /// renumbers them.
+    /// Keeps only the paths of these rows, given by their first words, and renumbers them. Does nothing while the arena
+    /// is small.
     pub(super) fn collect<'r>(&mut self, heads: impl Iterator<Item = &'r mut u64>) {
         if self.links.len() < FEW.max(2 * self.kept) {
             return;
@@ -93,7 +92,7 @@ mod tests {
 
     #[test]
     fn a_collection_keeps_the_live_ways_and_nothing_else() {
-        let mut trail = Trail::default();
+        let mut trail = PathArena::default();
         let mut common = START;
         for job in 0..10 {
             common = trail.extend(common, JobId::new(job));

@@ -2,9 +2,9 @@
 
 use super::beam::{Beam, Checkpoint};
 use super::configuration::{self, Layout, head};
-use super::configuration_set::Store;
-use super::open_jobs::{Book, Mover};
-use super::paths::{START, Trail};
+use super::configuration_set::ConfigurationSet;
+use super::open_jobs::{Mover, OpenJobs};
+use super::paths::{PathArena, START};
 use super::states::{Next, States};
 use super::timeline::{JobEvent, Timeline, is_endless};
 use super::{Answer, END, Exhausted, Guide, Job, JobId, Limits, Moment, Outcome};
@@ -14,7 +14,7 @@ use crate::model::Model;
 /// How many states are named as clues where a search gets stuck.
 const CLUES: usize = 16;
 
-/// So many comparisons of configurations take as long as a step.
+/// This many comparisons of configurations count as one step.
 const COMPARISONS: u64 = 16;
 
 /// A search in progress.
@@ -25,24 +25,24 @@ pub(super) struct Search<'a, M: Model, G> {
     timeline: &'a Timeline,
     limits: Limits,
     states: States<'a, M>,
-    trail: Trail,
-    book: Book,
+    trail: PathArena,
+    book: OpenJobs,
     slot_of: IdVec<JobId, u32>,
     /// The configurations, one row after another.
     frontier: Vec<u64>,
-    /// Where a step leads, on the way to the next frontier.
-    seen: Store,
-    reached: Store,
-    /// The row that is extended, and the one that comes of it.
+    /// The intermediate configurations of an extension; `reached` holds those of the next frontier.
+    seen: ConfigurationSet,
+    reached: ConfigurationSet,
+    /// The row being extended, and its successor.
     base: Vec<u64>,
     next: Vec<u64>,
-    /// Who takes effect in a step, one after another.
+    /// The jobs that take effect in the current step, in order.
     placed: Vec<JobId>,
-    /// Which operations were passed over in the current row, by one that must take effect or by any.
+    /// For each operation, the last row in which a mandatory job tried it, and the last in which any job did.
     passed: Vec<(u64, u64)>,
     rows: u64,
     beam: Beam,
-    /// The last moment at which nothing was open and nothing had been left out.
+    /// The last moment at which nothing was open and the beam had dropped nothing.
     cut: Moment,
     steps: u64,
 }
@@ -57,7 +57,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         limits: Limits,
         beam: Beam,
     ) -> Self {
-        let book = Book::new();
+        let book = OpenJobs::new();
         let mut states = States::new(model, jobs.len());
         let frontier = initial.iter().map(|state| head(states.number(state.clone()), START)).collect();
         Self {
@@ -67,11 +67,11 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
             timeline,
             limits,
             states,
-            trail: Trail::default(),
+            trail: PathArena::default(),
             slot_of: vec![0; jobs.len()].into(),
             frontier,
-            seen: Store::new(book.layout),
-            reached: Store::new(book.layout),
+            seen: ConfigurationSet::new(book.layout),
+            reached: ConfigurationSet::new(book.layout),
             book,
             base: Vec::new(),
             next: Vec::new(),
@@ -112,7 +112,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         Outcome { answer: Answer::Linearizable, steps: self.steps, stuck: None, order: Some(order) }
     }
 
-    /// No configuration is left in which the job has taken effect by now.
+    /// The outcome when no configuration can place `job` by `now`.
     fn stuck(&self, job: JobId, now: Moment) -> Outcome<M::State> {
         let frontier = self.frontier.chunks_exact(self.book.layout.stride());
         let tried =
@@ -121,11 +121,10 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         Outcome { answer: Answer::Not { at: now }, steps: self.steps, stuck, order: None }
     }
 
-    /// The jobs of a way, with the members of each class told apart again: the way names one of them for all.
+    /// The jobs of a path, with each class representative replaced by an actual member, in call order.
     ///
-    /// The first to be used is the first that was invoked. Of a class with plenty, a way may name more than
-    /// there are: what leads back to the state that the class has just left is cut out, and then there are
-    /// enough.
+    /// A path may use more members of a class with plenty than exist. Removing the loops that return to the same state
+    /// leaves few enough.
     fn order(&self, way: u32) -> Vec<JobId> {
         let class_of = |job: JobId| self.timeline.class_of(job, self.jobs);
         let mut order: Vec<JobId> = Vec::new();
@@ -149,14 +148,14 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         order
     }
 
-    /// A job becomes possible. Nothing happens yet, except to what can be done with at once.
+    /// Opens a job. It takes effect at once only where it is free and leaves the state unchanged.
     fn call(&mut self, job: JobId) {
         let before = self.book.layout;
         if let Some(class) = self.timeline.class_of(job, self.jobs) {
             let lane = self.book.supply(class);
             self.fit(before);
             if self.has_plenty(lane) {
-                // From here on nobody counts.
+                // The class is no longer counted.
                 for row in self.frontier.chunks_exact_mut(self.book.layout.stride()) {
                     self.book.layout.set_count(row, lane, 0);
                 }
@@ -193,7 +192,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         }
     }
 
-    /// Makes the rows as wide as the book says.
+    /// Widens the rows to the current layout.
     fn fit(&mut self, before: Layout) {
         let layout = self.book.layout;
         if layout != before {
@@ -206,7 +205,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         supply >= self.timeline.plenty && self.guide.is_constant(self.timeline.classes[class])
     }
 
-    /// A job has ended: its slot can be used again.
+    /// Frees the slot of a job that has returned.
     fn retire(&mut self, job: JobId) {
         let slot = self.slot_of[job];
         self.book.bounded -= 1;
@@ -216,7 +215,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
             configuration::remove(row, slot);
         }
         if !self.jobs[job.index()].must && self.frontier.len() > layout.stride() {
-            // Configurations that differed only in this job are one now.
+            // Merge configurations that differed only in this job.
             self.reached.reset(layout);
             for row in self.frontier.chunks_exact(layout.stride()) {
                 self.reached.insert(row, &self.book.roles);
@@ -232,8 +231,8 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         }
     }
 
-    /// Replaces the frontier by the configurations in which `target` has taken effect, each by the shortest
-    /// ways that end with it. Where it is optional, those in which it has not stay too.
+    /// Replaces the frontier by the configurations in which `target` has taken effect, extending each only as far as
+    /// `target`. If `target` is optional, configurations without it are kept too.
     fn extend_to(&mut self, target: JobId, at: usize, now: Moment) -> Result<(), Exhausted> {
         let (slot, must) = (self.slot_of[target], self.jobs[target.index()].must);
         let layout = self.book.layout;
@@ -279,7 +278,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         Ok(())
     }
 
-    /// Forgets ways and states that nobody can come back to.
+    /// Garbage-collects unreachable paths and states.
     fn collect(&mut self) {
         let stride = self.book.layout.stride();
         // The numbers that it holds are about to change.
@@ -301,11 +300,10 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         Ok(())
     }
 
-    /// Places each job that is possible next.
+    /// Tries each job that can take effect next. Returns whether the extension should continue.
     ///
-    /// Of like jobs that are open, the one that ends first takes effect first (and one that must before one
-    /// that only may and ends no earlier): in any run that has them the other way round they can change
-    /// places. Says whether the extension should go on.
+    /// Of equal open jobs, the one that returns first goes first (and a mandatory one before an optional one that returns
+    /// no earlier): in any other run they can be swapped.
     fn expand(&mut self, target: u32, now: Moment) -> bool {
         self.rows += 1;
         let this = self.rows;
@@ -380,7 +378,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         }
     }
 
-    /// Does with every closed job, and its reads, what costs nothing just before a blind one.
+    /// Applies every closed job and its reads, which costs nothing just before a blind job.
     fn absorb(&mut self, before: u32, now: Moment) {
         for at in 0..self.book.movers.len() {
             let Mover { job, op, slot, .. } = self.book.movers[at];
@@ -397,7 +395,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         }
     }
 
-    /// Marks every open job that is better done, and leaves this state as it is.
+    /// Applies every open free job that leaves this state unchanged.
     fn settle(&mut self, state: u32) {
         for word in 0..self.book.layout.mask {
             let mut left = self.book.roles.free[word] & !self.next[1 + word];

@@ -1,8 +1,7 @@
-//! States by number, and where each operation leads from each of them.
+//! Interns states and caches the model's transitions.
 //!
-//! Two configurations often hold the same state, and one operation is tried in the same state again and
-//! again. So states are numbered, and a small table remembers the answers of the model: what it costs to make
-//! a step (a string that grows, a set that is copied) is paid once for many configurations.
+//! Configurations often share a state, and the same operation is tried in it repeatedly. With the cache, an expensive
+//! transition (appending to a string, copying a set) is computed once for many configurations.
 
 use std::hash::{Hash, Hasher};
 
@@ -17,27 +16,27 @@ pub(super) enum Next {
     Nowhere,
     /// To this state.
     To(u32),
-    /// To several: their place in the list, and their number.
+    /// To several states: their offset in `choices`, and their count.
     Choice(u32, u32),
 }
 
-/// A remembered step: the state, the operation, and where it leads.
-type Step = (u32, u32, Next);
+/// A cached transition: the state, the operation, and the result.
+type Transition = (u32, u32, Next);
 
 const NO_STATE: u32 = u32::MAX;
 
 /// Fewer states than this are not worth a collection.
 const FEW: usize = 1 << 12;
 
-/// How many steps are remembered, at most.
+/// The maximum size of the transition cache.
 const STEPS: usize = 1 << 14;
 
-/// The states of a model that have been met.
+/// The states seen so far.
 pub(super) struct States<'a, M: Model> {
     model: &'a M,
     states: Vec<M::State>,
     index: Index,
-    steps: Vec<Step>,
+    steps: Vec<Transition>,
     choices: Vec<u32>,
     bytes: u64,
     /// How many there were after the last collection.
@@ -45,7 +44,7 @@ pub(super) struct States<'a, M: Model> {
 }
 
 impl<'a, M: Model> States<'a, M> {
-    /// None yet. `jobs` is the size of the problem.
+    /// An empty table. `jobs` is the size of the problem.
     pub(super) fn new(model: &'a M, jobs: usize) -> Self {
         let size = (jobs * 4).clamp(64, STEPS).next_power_of_two();
         let steps = vec![(NO_STATE, 0, Next::Nowhere); size];
@@ -92,7 +91,7 @@ impl<'a, M: Model> States<'a, M> {
         Next::Choice(place(start), place(self.choices.len() - start))
     }
 
-    /// The states that a step leads to, one after another.
+    /// The successor state with index `at`, if there is one.
     pub(super) fn choice(&self, next: Next, at: u32) -> Option<u32> {
         match next {
             Next::Nowhere => None,
@@ -110,7 +109,7 @@ impl<'a, M: Model> States<'a, M> {
         }
     }
 
-    /// The number of a state, which it may get now.
+    /// Interns a state and returns its number.
     pub(super) fn number(&mut self, state: M::State) -> u32 {
         let states = &self.states;
         self.index.reserve(|at| hash_of(&states[at as usize]));
@@ -125,7 +124,7 @@ impl<'a, M: Model> States<'a, M> {
         number
     }
 
-    /// Forgets all states but those of these rows, if that is worth the effort, and renumbers them.
+    /// Keeps only the states of these rows, and renumbers them. Does nothing while the table is small.
     pub(super) fn collect<'r>(&mut self, heads: impl Iterator<Item = &'r mut u64>) {
         if self.states.len() < FEW.max(2 * self.kept) {
             return;

@@ -14,7 +14,7 @@ struct Bag;
 #[derive(Clone, PartialEq, Eq, Hash)]
 enum Op {
     Put(u8),
-    /// Removes something; nobody knows what.
+    /// Removes an unspecified element.
     Take,
     Sum(u8),
 }

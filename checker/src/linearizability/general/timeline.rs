@@ -1,4 +1,4 @@
-//! The jobs in order of real time, and which of them are alike.
+//! The calls and returns of the jobs in real-time order, and the classes of interchangeable jobs.
 
 use std::collections::HashMap;
 use std::hash::BuildHasherDefault;
@@ -25,10 +25,10 @@ pub(super) struct Timeline {
     pub(super) ops: usize,
     /// The class of each operation that has one.
     class_of: Vec<Option<u32>>,
-    /// One job of each class: equal optional jobs that never end are counted, not told apart.
+    /// One representative of each class. A class is a set of equal optional jobs without a return; they are only counted.
     pub(super) classes: Vec<JobId>,
-    /// Nobody needs more members than this of a class that always leaves the same state: between two other
-    /// jobs a minimal run visits no state twice, since the way back to it could be cut out.
+    /// The most members that a run can need of a class that always leaves the same state: between two other jobs, a
+    /// minimal run visits no state twice, since the loop could be removed.
     pub(super) plenty: u32,
 }
 
@@ -46,7 +46,7 @@ impl Timeline {
             endless.resize(by_op.len(), (0, at));
             op_of.push(op);
             if !job.must && (model.is_read(&job.op) || job.ret < job.call) {
-                // It may be left out, and nothing is lost, or it must be.
+                // An optional read constrains nothing, and a job with an empty interval cannot take effect.
                 continue;
             }
             moments.push((job.call, JobEvent::Call(at)));
@@ -62,7 +62,7 @@ impl Timeline {
         in_order(&mut moments);
         let mut classes = Vec::new();
         let class_of = endless.into_iter().map(|(count, first)| {
-            // What is alone is told apart: a bit is less than a count.
+            // A single job gets no class: a bit is cheaper than a count.
             (count > 1).then(|| {
                 classes.push(first);
                 number(classes.len() - 1)

@@ -1,39 +1,39 @@
-//! Step 4: placing the tasks, when absence is made many times and never says by whom.
+//! Step 4: orders the tasks. Absence has many writers, so a read of absence does not identify its delete.
 //!
-//! All that is known of the state between tasks is one bit: is there an item? A sweep over the timeline
-//! places every task, and keeps what it has not placed: writes, inserts and reads of absence that are open,
-//! and deletes that may still be spent.
+//! Between tasks, the only state is whether the item exists. A sweep over the timeline places every task, and tracks the
+//! open ones: writes, inserts, reads of absence, and unused deletes. A task is *due* at the end of its interval.
 //!
 //! | when | what is done |
 //! |---|---|
-//! | absent | every open `Absent` takes place |
-//! | a value | every open `Write` takes place |
+//! | absent | every open `Absent` is placed |
+//! | a value | every open `Write` is placed |
 //! | absence ends (a `Write` is due, or a `Zone` that needs nothing begins) | first the open `Insert` that is due first, then every open `Write` |
 //! | a `Delete` is due | absence ends, as above, and begins again |
-//! | an `Insert` or `Absent` is due, or a `Zone` on absence begins, and there is a value | the open `Delete` that is due first is spent (after every open `Write`); if there is none, this way is dead |
+//! | an `Insert` or `Absent` is due, or a `Zone` on absence begins, and there is a value | the open `Delete` that is due first is used (after every open `Write`); if there is none, this state is dead |
 //!
-//! **Why this is exact.** (i) Nothing needs a value to be in force, so absence is at least as good as a
-//! value: what can be done from a value can be done from absence, by placing an open write first. (ii) A
-//! delete that is put off until it is due, or until absence is needed, serves all that it would have served
-//! earlier: what was open then is open still, or was due, which is a need. Placing it when it is due, even
-//! if it is optional, costs nothing by (i). (iii) Deletes that are open differ only in when they are due, so
-//! the one that is due first is spent: exchange it with the one that another order spends there. Inserts
-//! likewise. (iv) An insert just before absence ends anyway costs nothing, and neither does a write when
-//! there is a value, or just before a delete.
+//! Example: the item exists, deletes are open over (3, 9) and (4, 20), and a read of absence over (5, 6). At 6 the read
+//! is due, so the sweep uses the delete that is due at 9 and keeps the other.
 //!
-//! **Choices.** A block that may end with one of several optional deletes, or with none, has several tasks,
-//! one of which takes place. The sweep follows all of them side by side: each [`Way`] is a state of the sweep
-//! together with what was chosen. A way that another is at least as good as is dropped: absence is better
-//! than a value, fewer open obligations are better than more, and more deletes in hand are better than fewer,
-//! the later they are due the better. In practice there are two or three ways for as long as a choice is
-//! open, and one otherwise; their number times the moments is what counts against the limits.
+//! **Why this is exact.** (i) No task needs a value, so absence dominates a value: whatever is possible from a value is
+//! possible from absence, by placing an open write first. (ii) A delete that is deferred until it is due, or until
+//! absence is needed, serves every task that it would have served earlier: such a task is either still open, or became
+//! due and so needed absence. Placing it when it is due, even if it is optional, costs nothing by (i). (iii) Open deletes
+//! differ only in their deadlines, so by an exchange argument the one that is due first can be used first. The same holds
+//! for inserts. (iv) An insert just before absence ends anyway costs nothing, and neither does a write when there is a
+//! value, or just before a delete.
 //!
-//! A zone that is chosen to be longer than what was cut out of the timeline keeps its way *busy* until its
-//! end: what is due meanwhile is done before it begins, and what is called and due inside it kills the way.
+//! **Choices.** A block that may end with one of several optional deletes, or with none, has one task for each case. The
+//! sweep follows them all, each as a [`SweepState`], and drops dominated states: absence beats a value, fewer open
+//! obligations beat more, and more unused deletes with later deadlines beat fewer. In practice there are two or three
+//! states while a choice is open, and one otherwise. Each event costs one step per state.
 //!
-//! Cost: O(m log m) for m tasks while there is one way.
+//! If a choice extends a zone beyond what was cut out of the timeline, its state is *busy* until the zone ends. Tasks
+//! that are due meanwhile are placed before the zone; a mandatory task that both opens and is due inside it kills the
+//! state.
+//!
+//! Cost: O(m log m) for m tasks while there is one state.
 
-use super::sweep_state::{LogId, Way, prune};
+use super::sweep_state::{LogId, SweepState, prune};
 use super::tasks::{ChoiceId, Task, TaskId, TaskKind, Tasks};
 use crate::collections::ids::{Id, IdVec};
 use crate::history::Moment;
@@ -42,22 +42,22 @@ use crate::linearizability::general::{END, Exhausted, Limits};
 /// How a sweep ended.
 #[derive(Debug)]
 pub(super) enum Swept {
-    /// The tasks in an order in which they can take place.
+    /// The tasks in a legal order.
     Order(Vec<TaskId>),
-    /// The last way died at this moment.
+    /// The last state died at this moment.
     Dead { at: Moment },
-    /// The limits came first.
+    /// A limit was reached.
     Undecided { at: Moment, why: Exhausted },
 }
 
-/// What happens at a moment, in the order in which it does.
+/// An event of the sweep. Events at the same moment are processed in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum SweepEvent {
     /// A choice has to be made.
     Choose(ChoiceId),
-    /// A task may take place from here on.
+    /// A task's interval begins.
     Open(TaskId),
-    /// It must take place by now.
+    /// A task's interval ends.
     Due(TaskId),
     /// A zone begins.
     Begin(TaskId),
@@ -65,11 +65,11 @@ enum SweepEvent {
     Forget(ChoiceId),
 }
 
-/// A moment and what happens then, in one number that sorts like the two: there are many.
+/// A moment and an event, packed into one integer that sorts by both, because there are many.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Step(u64);
+struct PackedEvent(u64);
 
-impl Step {
+impl PackedEvent {
     // What happens at one moment happens in this order.
     const CHOOSE: u64 = 0;
     const OPEN: u64 = 1;
@@ -107,15 +107,15 @@ impl Step {
 /// A sweep in progress.
 struct Sweep<'t> {
     tasks: &'t Tasks,
-    steps: Vec<Step>,
-    ways: Vec<Way>,
+    steps: Vec<PackedEvent>,
+    ways: Vec<SweepState>,
     /// Deletes that are open and never due.
     lasting: Vec<TaskId>,
-    /// What was placed, each with what was placed before it on the same way.
+    /// The placed tasks, each with a link to the previous entry of the same state.
     log: IdVec<LogId, (TaskId, Option<LogId>)>,
 }
 
-/// What a sweep begins with, where it goes on from an earlier one: one way.
+/// An initial state for a sweep, possibly carried over from an earlier sweep.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Start {
     /// Whether there is no item.
@@ -138,14 +138,13 @@ pub(super) fn sweep(tasks: &Tasks, limits: Limits) -> Swept {
     }
 }
 
-/// Whether all tasks can be placed, going on from one of several ways. Tasks that are open in some way do not
-/// open again.
+/// Checks that all tasks can be placed from one of these states. Tasks that are open in any of them do not open again.
 pub(super) fn go_on(tasks: &Tasks, from: &[Start], limits: Limits) -> Result<(), Swept> {
     Sweep::new(tasks, from).run(None, limits)
 }
 
-/// Places what opens before a moment, and says with what a sweep can go on from there. Nothing may be decided
-/// at that moment that was open before: no zone spans it, and no choice.
+/// Sweeps up to `moment`, and returns the states from which a later sweep can resume. No zone or choice may span
+/// `moment`.
 pub(super) fn until(
     tasks: &Tasks,
     from: &[Start],
@@ -154,7 +153,7 @@ pub(super) fn until(
 ) -> Result<Vec<Start>, Swept> {
     let mut sweep = Sweep::new(tasks, from);
     sweep.run(Some(moment), limits)?;
-    let start = |way: &Way| {
+    let start = |way: &SweepState| {
         let lasting = sweep.lasting[way.spent..].iter().copied();
         let due_first = way.inserts.iter().chain(&way.deletes).map(|&(_, task)| task);
         let open = way.writes.iter().chain(&way.absents).copied().chain(due_first).chain(lasting).collect();
@@ -163,40 +162,40 @@ pub(super) fn until(
     Ok(sweep.ways.iter().map(start).collect())
 }
 
-/// All that happens, in order; of tasks that are open from the start, only when they are due.
-fn steps(tasks: &Tasks, from: &[Start]) -> Vec<Step> {
+/// All events, in order. Tasks that are open from the start get only a `Due` event.
+fn steps(tasks: &Tasks, from: &[Start]) -> Vec<PackedEvent> {
     let mut steps = Vec::with_capacity(tasks.all.len() * 2);
     let is_open = |at: TaskId| from.iter().any(|start| start.open.contains(&at));
     for (at, task) in tasks.all.pairs() {
         if let TaskKind::Zone { .. } = task.sort {
-            steps.push(Step::new(task.open, SweepEvent::Begin(at)));
+            steps.push(PackedEvent::new(task.open, SweepEvent::Begin(at)));
             continue;
         }
         if !is_open(at) {
-            steps.push(Step::new(task.open, SweepEvent::Open(at)));
+            steps.push(PackedEvent::new(task.open, SweepEvent::Open(at)));
         }
         if !is_lasting(task) || is_open(at) {
-            steps.push(Step::new(task.close, SweepEvent::Due(at)));
+            steps.push(PackedEvent::new(task.close, SweepEvent::Due(at)));
         }
     }
     for (at, &choice) in tasks.choices.pairs() {
         let (from, to) = tasks.span(choice);
-        steps.push(Step::new(from, SweepEvent::Choose(at)));
-        steps.push(Step::new(to, SweepEvent::Forget(at)));
+        steps.push(PackedEvent::new(from, SweepEvent::Choose(at)));
+        steps.push(PackedEvent::new(to, SweepEvent::Forget(at)));
     }
     steps.sort_unstable();
     steps
 }
 
-/// Whether a task is a delete that is open for every way alike, and never due.
+/// Whether a task is a delete without a deadline that is available to every state.
 fn is_lasting(task: &Task) -> bool {
     task.sort == TaskKind::Delete && task.close == END && task.choice.is_none()
 }
 
-/// Every way with every task that can be chosen.
-fn branches(ways: &[Way], tasks: &Tasks, choice: ChoiceId) -> Vec<Way> {
+/// Forks every state once for each task of the choice.
+fn branches(ways: &[SweepState], tasks: &Tasks, choice: ChoiceId) -> Vec<SweepState> {
     let among = tasks.choices[choice];
-    let choose = |way: &Way, task: TaskId| {
+    let choose = |way: &SweepState, task: TaskId| {
         let mut way = way.clone();
         way.chosen.push((choice, task));
         way
@@ -212,7 +211,7 @@ impl<'t> Sweep<'t> {
                 open.filter(move |&task| tasks.all[task].sort == sort)
             };
             let by_due = |sort| of_sort(sort).map(|task| (tasks.all[task].close, task)).collect();
-            Way {
+            SweepState {
                 absent: start.absent,
                 busy_until: Moment::START,
                 writes: of_sort(TaskKind::Write).collect(),
@@ -233,7 +232,7 @@ impl<'t> Sweep<'t> {
         }
     }
 
-    /// Goes through all that happens, or what does before a moment.
+    /// Processes all events, or those before `until`.
     fn run(&mut self, until: Option<Moment>, limits: Limits) -> Result<(), Swept> {
         let mut spent = 0;
         let mut ways = std::mem::take(&mut self.ways);
@@ -271,16 +270,16 @@ impl<'t> Sweep<'t> {
         Ok(())
     }
 
-    /// Ends the zone that a way is in, if it has ended by now.
-    fn leave_zone(&mut self, way: &mut Way, now: Moment) {
+    /// Leaves the state's zone, if it has ended by now.
+    fn leave_zone(&mut self, way: &mut SweepState, now: Moment) {
         if way.is_busy() && way.busy_until <= now {
             way.busy_until = Moment::START;
             self.begin_absence(way);
         }
     }
 
-    /// What happens to a way at a step; false if it dies.
-    fn happen(&mut self, way: &mut Way, event: SweepEvent, step: usize) -> bool {
+    /// Applies an event to a state. Returns false if the state dies.
+    fn happen(&mut self, way: &mut SweepState, event: SweepEvent, step: usize) -> bool {
         let tasks = self.tasks;
         match event {
             SweepEvent::Choose(_) => {}
@@ -294,12 +293,12 @@ impl<'t> Sweep<'t> {
         true
     }
 
-    fn place(&mut self, way: &mut Way, task: TaskId) {
+    fn place(&mut self, way: &mut SweepState, task: TaskId) {
         way.last = Some(self.log.push((task, way.last)));
     }
 
-    /// A task may take place from here on.
-    fn open(&mut self, way: &mut Way, at: TaskId, task: &Task) {
+    /// Handles the start of a task's interval.
+    fn open(&mut self, way: &mut SweepState, at: TaskId, task: &Task) {
         let free = !way.is_busy();
         match task.sort {
             TaskKind::Write if free && !way.absent => self.place(way, at),
@@ -316,8 +315,8 @@ impl<'t> Sweep<'t> {
         }
     }
 
-    /// A task must have taken place by now; false if it cannot.
-    fn due(&mut self, way: &mut Way, at: TaskId, task: &Task) -> bool {
+    /// Handles a task's deadline. Returns false if a task that is needed cannot be placed.
+    fn due(&mut self, way: &mut SweepState, at: TaskId, task: &Task) -> bool {
         let entry = (task.close, at);
         let is_open = match task.sort {
             TaskKind::Write => way.writes.contains(&at),
@@ -330,7 +329,7 @@ impl<'t> Sweep<'t> {
             return true;
         }
         if way.is_busy() {
-            // It was called inside the zone, and must have happened there.
+            // Its whole interval lies inside the zone.
             return !task.must;
         }
         match task.sort {
@@ -354,8 +353,8 @@ impl<'t> Sweep<'t> {
         true
     }
 
-    /// A zone begins; false if it cannot.
-    fn begin(&mut self, way: &mut Way, at: TaskId, task: &Task, step: usize) -> bool {
+    /// Begins a zone. Returns false if that is impossible.
+    fn begin(&mut self, way: &mut SweepState, at: TaskId, task: &Task, step: usize) -> bool {
         let TaskKind::Zone { on_absence, leaves_absence } = task.sort else { return true };
         let is_longer = task.until != Moment::START;
         if way.is_busy() {
@@ -381,8 +380,8 @@ impl<'t> Sweep<'t> {
         true
     }
 
-    /// Does at once what will be due after a step and before this moment; false if that is not possible.
-    fn bring_forward(&mut self, way: &mut Way, step: usize, until: Moment) -> bool {
+    /// Places now the tasks that are due after `step` and before `until`. Returns false if that is impossible.
+    fn bring_forward(&mut self, way: &mut SweepState, step: usize, until: Moment) -> bool {
         let tasks = self.tasks;
         let mut next = step + 1;
         while let Some((moment, event)) = self.steps.get(next).map(|step| step.parts())
@@ -399,24 +398,25 @@ impl<'t> Sweep<'t> {
         true
     }
 
-    /// There is no item from here on.
-    fn begin_absence(&mut self, way: &mut Way) {
+    /// Marks the item absent, and places the open reads of absence.
+    fn begin_absence(&mut self, way: &mut SweepState) {
         way.absent = true;
         for task in std::mem::take(&mut way.absents) {
             self.place(way, task);
         }
     }
 
-    /// There is an item from here on.
-    fn begin_value(&mut self, way: &mut Way) {
+    /// Marks the item present, and places the open writes.
+    fn begin_value(&mut self, way: &mut SweepState) {
         way.absent = false;
         for task in std::mem::take(&mut way.writes) {
             self.place(way, task);
         }
     }
 
-    /// Uses the last moment before something that does not need absence.
-    fn end_absence(&mut self, way: &mut Way) {
+    /// Places the most urgent insert, if the item is absent, and all open writes. Call it before a task that overwrites
+    /// any state.
+    fn end_absence(&mut self, way: &mut SweepState) {
         if way.absent
             && let Some((_, insert)) = way.inserts.pop_first()
         {
@@ -428,8 +428,8 @@ impl<'t> Sweep<'t> {
         }
     }
 
-    /// Sees to it that there is no item; false if no delete is open.
-    fn need_absence(&mut self, way: &mut Way) -> bool {
+    /// Makes the item absent, using a delete if necessary. Returns false if none is open.
+    fn need_absence(&mut self, way: &mut SweepState) -> bool {
         if way.absent {
             return true;
         }
@@ -447,7 +447,7 @@ impl<'t> Sweep<'t> {
         true
     }
 
-    /// What was placed on the way that ends here, in order.
+    /// The tasks on the path that ends at `last`, in order.
     fn placed(&self, mut last: Option<LogId>) -> Vec<TaskId> {
         let mut order = Vec::with_capacity(self.log.len());
         while let Some(entry) = last {

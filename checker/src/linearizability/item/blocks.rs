@@ -1,21 +1,21 @@
-//! Step 2: blocks, the stretches of a history that nothing can come between.
+//! Step 2: blocks, the groups of jobs that are contiguous in every legal order.
 //!
-//! The *cluster* of a value is its writer and its reads. A *block* is a maximal chain of values
-//! v1 → … → vk, each written on the condition that the one before it was in force. It begins with a blind
-//! write, or with a write on absence, and may end with a conditional delete. In every legal order a block is
-//! contiguous: nothing may change the state between a value and the job that replaced it, and every value is
-//! in force only once.
+//! The *cluster* of a value is its writer and its reads. A *block* is a maximal chain of values v1 → … → vk, each written
+//! on the condition that the previous one was current. It begins with a blind write or a write on absence, and may end
+//! with a conditional delete. It is contiguous because nothing may change the state between a value and the job that
+//! replaced it, and each value is current only once.
 //!
-//! **Inside a block.** Let t_i be the moment at which vi comes into force. Everything of the clusters before
-//! i happens at or before t_i, everything of cluster i and later at or after it. So
-//! L_i ≤ t_i ≤ U_i, with L_i the last call among the writers up to i and the reads of the clusters before i,
-//! and U_i the first return among the writers from i on and the reads of cluster i and later. Both grow with
-//! i, so the block is possible if and only if L_i ≤ U_i for all i (take t_i = L_i).
+//! **Inside a block.** Let t_i be the moment at which vi becomes current. Clusters before i happen at or before t_i;
+//! cluster i and later ones at or after it. So L_i ≤ t_i ≤ U_i, where L_i is the last call among the writers up to i and
+//! the reads of clusters before i, and U_i is the first return among the writers and reads of cluster i and later. Both
+//! grow with i, so the block is possible if and only if L_i ≤ U_i for all i (take t_i = L_i).
 //!
-//! **Seen from outside**, all that matters of a block is f, its first return, and s, its last call. If
-//! f < s the block is a *forward zone*: it is certainly in force all through [f, s], and can be squeezed into
-//! exactly that (begin at t_i = max(L_i, f) ≤ U_i; all reads of the last value fit before or at s). Otherwise
-//! it is a *backward zone*, and fits as a whole at any one moment of [s, f].
+//! **From outside**, only f, the block's first return, and s, its last call, matter. If f < s the block is a *forward
+//! zone*: it occupies all of [f, s], and can be made to occupy exactly that (take t_i = max(L_i, f) ≤ U_i; all reads of
+//! the last value fit at or before s). Otherwise it is a *backward zone*, and fits at any single moment of [s, f].
+//!
+//! Example, as (call, return): write 1 (1, 2), cas 1 → 2 (3, 6), read 2 (5, 8). Here 1 ≤ t_1 ≤ 2 and 3 ≤ t_2 ≤ 6, so the
+//! block is possible. It has f = 2 and s = 5: a forward zone.
 
 use super::Conflict;
 use super::facts::Facts;
@@ -96,7 +96,7 @@ pub(super) fn find(facts: &Facts<'_>) -> Result<IdVec<BlockId, Block>, Conflict>
     Ok(blocks)
 }
 
-/// The block of a value that nobody replaced.
+/// The block of a blind write, or write on absence, whose value no conditional write replaced.
 fn lonely(facts: &Facts<'_>, writer: JobId, value: Symbol, on_absence: bool) -> Result<Block, Conflict> {
     let (job, fact) = (facts.job(writer), facts.value(value));
     if job.call > fact.first_ret {
@@ -140,8 +140,7 @@ pub(super) fn links(facts: &Facts<'_>, first: Symbol, chain: &mut Vec<Link>) {
 /// The block of a longer chain.
 fn chained(facts: &Facts<'_>, chain: &[Link], on_absence: bool) -> Result<Block, Conflict> {
     let first_ret = |link: &Link| link.ret.min(link.first_read);
-    // From the back: each moment must not be after the first return of what comes at it or later. The last
-    // call of what comes before it is taken from the front, so the two walks meet in between.
+    // Check L_i ≤ U_i: the upper bounds are suffix minima of returns, the lower bounds prefix maxima of calls.
     let mut upper: Vec<Moment> = chain.iter().rev().map(first_ret).collect();
     for at in 1..upper.len() {
         upper[at] = upper[at].min(upper[at - 1]);
@@ -161,8 +160,7 @@ fn chained(facts: &Facts<'_>, chain: &[Link], on_absence: bool) -> Result<Block,
     Ok(Block { first, last, first_ret, last_call: lower, on_absence, delete })
 }
 
-/// The conflict of a chain in which something that has to come later ended before something that has to come
-/// earlier was called: of all such pairs, one that is nearest in the chain.
+/// The conflict of a chain in which a later job returned before an earlier one was called. Picks the closest such pair.
 fn future(facts: &Facts<'_>, chain: &[Link]) -> Conflict {
     let mut best: Option<(usize, usize)> = None;
     // Links whose last call is greater than all that follow them so far, with that call.
@@ -224,7 +222,7 @@ pub(super) fn stretch(facts: &Facts<'_>, links: &[Link], ret: Moment, call: Mome
     found
 }
 
-/// The conflict of values each of which was written over the next: none of them can have come first.
+/// The conflict of a cycle of conditional writes: each needs the value of another, so none can be first.
 fn cycle(facts: &Facts<'_>, blocks: &[Block]) -> Conflict {
     let mut in_block = vec![false; facts.values.len()];
     let mut chain = Vec::new();

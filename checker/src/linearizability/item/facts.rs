@@ -1,7 +1,7 @@
-//! Step 1: what the jobs say of each value, and which optional jobs took effect.
+//! Step 1: finds the writer and successor of each value, and which optional jobs took effect.
 //!
-//! *Observed* is the least set of values that contains what every job that must take effect needs, and, with
-//! a value, what its writer needs.
+//! The *observed* values are the least set that contains the value needed by each mandatory job and, for each value in
+//! the set, the value needed by its writer.
 //!
 //! **Lemma 1.** An optional write whose value is not observed can be left out. *Proof.* Take a legal order
 //! that contains it. No job that must take effect depends on its value, and optional ones that do are
@@ -12,9 +12,11 @@
 //!
 //! **Lemma 2.** An optional write whose value is observed did take effect: its value has no other writer.
 //!
-//! So what took effect is decided without a search. This is where a value without a writer is found (a
-//! *phantom*), and a value that two jobs replaced (a *lost update*): a value is in force once, so only one
-//! job can have ended it.
+//! So no search is needed. This step also detects a value without a writer (a *phantom*), and a value that two jobs
+//! replaced (a *lost update*): a value is current only once, so only one job can replace it.
+//!
+//! Example: write 1 and cas 1 → 2 are both indeterminate, and a read returns 2. Then 2 and 1 are observed, so both writes
+//! took effect.
 
 use super::Conflict;
 use crate::collections::ids::{Id, IdVec, numbered};
@@ -35,7 +37,7 @@ pub(super) struct Fact {
     pub(super) last_call: Moment,
 }
 
-/// What the jobs say.
+/// What is known of all values and jobs.
 #[derive(Debug)]
 pub(super) struct Facts<'j> {
     pub(super) jobs: &'j [Job<RegisterOp>],
@@ -45,24 +47,24 @@ pub(super) struct Facts<'j> {
     pub(super) taken: IdVec<JobId, bool>,
 }
 
-/// Why the facts could not be had.
+/// Why the algorithm stopped early.
 #[derive(Debug)]
-pub(super) enum Trouble {
+pub(super) enum ItemError {
     /// A value has two writers, or a job is of a shape that this algorithm does not know.
     Unsuited,
     /// The jobs contradict each other.
     Conflict(Conflict),
 }
 
-impl From<Conflict> for Trouble {
+impl From<Conflict> for ItemError {
     fn from(conflict: Conflict) -> Self {
         Self::Conflict(conflict)
     }
 }
 
 impl<'j> Facts<'j> {
-    /// Takes the facts from the jobs. All values are below `values`.
-    pub(super) fn new(jobs: &'j [Job<RegisterOp>], values: usize) -> Result<Self, Trouble> {
+    /// Derives the facts from the jobs. All values are below `values`.
+    pub(super) fn new(jobs: &'j [Job<RegisterOp>], values: usize) -> Result<Self, ItemError> {
         let nothing = Fact { writer: None, heir: None, first_ret: END, last_call: Moment::START };
         let (values, taken) = (vec![nothing; values.max(1)], vec![false; jobs.len()].into());
         let mut facts = Self { jobs, values, taken };
@@ -73,16 +75,16 @@ impl<'j> Facts<'j> {
     }
 
     /// Notes writers and reads, and which jobs must take effect.
-    fn register(&mut self) -> Result<(), Trouble> {
+    fn register(&mut self) -> Result<(), ItemError> {
         let mut contradiction = None;
         for (at, job) in numbered(self.jobs) {
             match (job.op.need, job.op.set) {
                 (Need::Never, _) if job.must => {
                     contradiction.get_or_insert(at);
                 }
-                // Judged afterwards, on the order that is found.
+                // Opaque refusals are checked later, against the order that is found.
                 (Need::Not(_), None) | (Need::Never, _) | (Need::Any, None) => {}
-                (Need::Not(_), Some(_)) => return Err(Trouble::Unsuited),
+                (Need::Not(_), Some(_)) => return Err(ItemError::Unsuited),
                 (Need::Is(value), None) => {
                     if job.must {
                         self.taken[at] = true;
@@ -91,10 +93,10 @@ impl<'j> Facts<'j> {
                         fact.last_call = fact.last_call.max(job.call);
                     }
                 }
-                // It would have to be in force before its only writer wrote it.
+                // The value would have to be current before its only writer wrote it.
                 (Need::Is(value), Some(new)) if value == new && value != ABSENT => {
                     if self.values[value as usize].writer.replace(at).is_some() {
-                        return Err(Trouble::Unsuited);
+                        return Err(ItemError::Unsuited);
                     }
                     if job.must {
                         contradiction.get_or_insert(at);
@@ -102,7 +104,7 @@ impl<'j> Facts<'j> {
                 }
                 (_, Some(new)) => {
                     if new != ABSENT && self.values[new as usize].writer.replace(at).is_some() {
-                        return Err(Trouble::Unsuited);
+                        return Err(ItemError::Unsuited);
                     }
                     self.taken[at] = job.must;
                 }
@@ -112,7 +114,7 @@ impl<'j> Facts<'j> {
     }
 
     /// Finds the optional writes that took effect.
-    fn close(&mut self) -> Result<(), Trouble> {
+    fn close(&mut self) -> Result<(), ItemError> {
         for (at, job) in numbered(self.jobs) {
             if !job.must || !self.taken[at] {
                 continue;
@@ -137,8 +139,8 @@ impl<'j> Facts<'j> {
         Ok(())
     }
 
-    /// Finds who replaced each value.
-    fn inherit(&mut self) -> Result<(), Trouble> {
+    /// Finds the job that replaced each value.
+    fn inherit(&mut self) -> Result<(), ItemError> {
         for (at, job) in numbered(self.jobs) {
             let Need::Is(value) = job.op.need else { continue };
             if value == ABSENT || job.op.set.is_none() || !self.taken[at] {
@@ -152,8 +154,7 @@ impl<'j> Facts<'j> {
         Ok(())
     }
 
-    /// A job, and, if it took effect only because its value was seen, one that saw it (or what was written
-    /// over it, and so on).
+    /// Returns the job and, if it is optional, the chain of observers that proves that it took effect.
     pub(super) fn with_observer(&self, job: JobId) -> Vec<JobId> {
         let mut found = vec![job];
         let mut last = job;

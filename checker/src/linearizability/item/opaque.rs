@@ -1,15 +1,15 @@
-//! Step 5: refusals that did not say what they met.
+//! Step 5: opaque refusals, the failed conditions that do not report the value they observed.
 //!
-//! Such a refusal says that the value differed from e at some moment of its interval. It plays no part in
-//! the steps before: what they refute, is refuted. If they find an order, each refusal is put into it, where
-//! the state is not e.
+//! A refusal of e shows only that the value differed from e at some moment of its interval. The earlier steps ignore
+//! refusals, so their conflicts remain valid. If they find an order, each refusal is inserted where the state is not e.
 //!
-//! An order leaves room: every job may happen at any moment between the last call of what comes before it
-//! (or its own) and the first return of what comes after it (or its own). Two sets of moments are tried, the
-//! earliest and the latest; with fixed moments the refusals do not disturb each other. The earliest works
-//! wherever a client had seen e before it asked for it, and mostly elsewhere. Of those that are left, some are
-//! *impossible* (Lemma 3, at [`impossible`]): that refutes. Nothing is said of the others, and [`repair`]
-//! changes the order where they are.
+//! In an order, a job may take effect at any moment between the last call up to it and the first return from it onward.
+//! Two schedules are tried, the earliest and the latest; with fixed moments, the refusals are independent. The earliest
+//! works wherever the client had observed e before it sent the condition, and usually elsewhere. A remaining refusal is
+//! either *impossible* (Lemma 3, at [`impossible`]), which is a conflict, or is left to [`repair`].
+//!
+//! Example, as (call, return): write 1 (1, 2), write 2 (3, 6), a refusal of 1 (4, 5). The earliest schedule puts the
+//! writes at 1 and 3, so the refusal follows both and observes 2.
 
 use super::facts::Facts;
 use super::{Conflict, repair};
@@ -18,7 +18,7 @@ use crate::history::Moment;
 use crate::linearizability::general::{END, Job, JobId, Limits};
 use crate::model::register::{ABSENT, Need, RegisterOp, Symbol};
 
-/// The order with all opaque refusals in it; nothing if there is one for which no place was found.
+/// Inserts all opaque refusals into the order. Returns `None` if no place was found for one of them.
 ///
 /// # Errors
 ///
@@ -66,8 +66,8 @@ pub(super) fn is_refusal(job: &Job<RegisterOp>) -> bool {
     job.must && matches!(job.op.need, Need::Not(_))
 }
 
-/// The order with all refusals in it, if every other job happens at the given moment; and the refusals that
-/// are not satisfied there. They stand where the first of their interval is.
+/// Inserts the refusals, given a moment for every other job. Also returns the unsatisfied refusals, which are placed at
+/// the start of their intervals.
 fn with_moments(jobs: &[Job<RegisterOp>], order: &[JobId], moments: &[Moment]) -> (Vec<JobId>, Vec<JobId>) {
     // The state before the job at each place, and after the last.
     let mut states: Vec<Symbol> = Vec::with_capacity(order.len() + 1);
@@ -77,7 +77,7 @@ fn with_moments(jobs: &[Job<RegisterOp>], order: &[JobId], moments: &[Moment]) -
         state = jobs[at.index()].op.set.unwrap_or(state);
         states.push(state);
     }
-    // For each place, the next one at which the state is another.
+    // For each position, the next one with a different state.
     let mut changes = vec![states.len(); states.len()];
     for place in (0..states.len() - 1).rev() {
         changes[place] = if states[place] == states[place + 1] { changes[place + 1] } else { place + 1 };
@@ -108,19 +108,17 @@ fn with_moments(jobs: &[Job<RegisterOp>], order: &[JobId], moments: &[Moment]) -
     (result, missed)
 }
 
-/// The conflict of a refusal with the value e that was certainly in force from its call to its return.
+/// The conflict of a refusal of e, if e was certainly current from the refusal's call to its return.
 ///
-/// **Lemma 3.** Let e, not absence, have one writer, which certainly took effect. Let b be the first return
-/// among the writer and the plain reads of e that must take effect, and d the last call among them and the
-/// job that certainly replaced e. If b is before the call of a refusal of e, and d after its return, there
-/// is no order. *Proof.* In any order e is in force during one stretch, since only one job writes it, and
-/// does so once. Whoever returned at b wrote or read e at b or before, so the stretch began at b or before.
-/// Whoever was called at d wrote, read or replaced e at d or later, so it had not ended before d. The refusal
-/// took effect after b and before d: in the stretch. What an optional job does cannot matter: if it ended
-/// the stretch before d, the job called at d was impossible. A write that was never answered has no return,
-/// so it is no b; it counts as writer or as d only where it is taken for certain (Lemma 2). A value with
-/// several writers never comes here ([`Facts::new`] gives up), and neither absence nor an optional delete
-/// has a place in any of this.
+/// **Lemma 3.** Let e, not absence, have one writer, which certainly took effect. Let b be the first return among the
+/// writer and the mandatory plain reads of e, and d the last call among them and the job that certainly replaced e. If b
+/// is before the call of a refusal of e, and d after its return, there is no order. *Proof.* In any order e is current
+/// during one stretch, since it is written once. The job that returned at b wrote or read e, so the stretch began by b.
+/// The job called at d wrote, read or replaced e, so the stretch had not ended before d. The refusal took effect between
+/// b and d, within the stretch. Optional jobs cannot help: if one ended the stretch before d, the job called at d would
+/// be impossible. An indeterminate write has no return, so it never gives b; it counts as the writer or gives d only if
+/// it certainly took effect (Lemma 2). [`Facts::new`] rejects values with several writers, and the lemma uses neither
+/// absence nor optional deletes.
 fn impossible(facts: &Facts<'_>, at: JobId) -> Option<Conflict> {
     let refusal = facts.job(at);
     let Need::Not(value) = refusal.op.need else { return None };

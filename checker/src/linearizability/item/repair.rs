@@ -1,25 +1,22 @@
-//! Step 5, continued: an order that satisfies all but a few opaque refusals is changed where they are.
+//! Step 5, continued: locally reorders an order that satisfies all but a few opaque refusals.
 //!
-//! What a refusal lacks is mostly near: a block that may lie anywhere in some time was placed before the
-//! value e was written, and would have done between; or a write was never answered, was seen by nobody and
-//! left out, and was the one that replaced e for a moment.
+//! The fix for a refusal of e is usually nearby: a block was placed before the write of e and could have come after it,
+//! or an unobserved indeterminate write was left out and could have replaced e. So the [`general`] engine reorders a
+//! *stretch* around the refusal, keeping its initial and final state and satisfying every refusal in it. It may add some
+//! writes that were left out. All other jobs keep their places.
 //!
-//! So take a *stretch* of the order around the refusal, and ask the [`general`]
-//! engine for another order of its jobs, from the state before it to the state behind it, in which every
-//! refusal in it is satisfied. Some writes that were left out may be used. All other jobs stay as they
-//! are.
+//! Example, as (call, return): write 1 (1, 2), an indeterminate write 2 called at 3, and a refusal of 1 (4, 5). The draft
+//! omits write 2, since it was not observed. The repair inserts it before the refusal.
 //!
-//! **Why that is an order of the whole.** Call the three parts P, W and Q. The states fit by construction. And
-//! real time: no job of W ended before one of P was called, and none of Q ended before one of W was called,
-//! since P W Q is an order. That does not depend on how W is ordered. A write that is added has no end, so
-//! it did not end before any of P was called; it must have been called before the first return in Q.
+//! **Soundness.** Call the prefix, the stretch and the suffix P, W and Q. The states match by construction. Since P W Q
+//! respects real time, no job of W returned before one of P was called, and none of Q before one of W was called, however
+//! W is ordered. An added write has no return, so it may follow P; it must be called before the first return in Q.
 //!
-//! Of the blind writes that may be added, those that were called first come first: they fit wherever a later
-//! one does. Writes on the condition that e was in force can end it, too.
+//! Spare blind writes are offered in call order, since an earlier one fits wherever a later one does. Writes conditional
+//! on e are offered too.
 //!
-//! Stretches grow, and each is searched within limits, so the time is proportional to the number of refusals
-//! that were not satisfied. What is not found is not refuted: nothing is known of what other stretches could
-//! have done. What is found is replayed as a whole, whatever was said above: nothing else makes it an answer.
+//! Stretches grow, and each search is bounded, so the time is proportional to the number of unsatisfied refusals. A
+//! failed repair proves nothing. A repaired order is accepted only after it is replayed in full.
 
 use std::collections::BTreeMap;
 
@@ -31,20 +28,20 @@ use crate::linearizability::lifetimes::Lifetimes;
 use crate::model::Model;
 use crate::model::register::{ABSENT, Need, Register, RegisterOp, Symbol, symbol};
 
-/// How many jobs on either side of a refusal are ordered anew, one attempt after the other.
+/// How many jobs on each side of a refusal are reordered, in successive attempts.
 const REACHES: [usize; 5] = [6, 16, 40, 100, 250];
 
-/// How many writes that nobody saw are offered, of each sort: blind ones, and those on the refused value.
+/// How many unobserved writes of each kind are offered: blind ones, and those conditional on the refused value.
 const SPARE: usize = 3;
 
 /// The steps of one attempt, for each job of the reach.
 const ATTEMPT: u64 = 2_000;
 
-/// What part of the limits all attempts together may use.
+/// All attempts together may use the step limit divided by this.
 const SHARE: u64 = 4;
 
-/// An order that satisfies all refusals, made of one that has them in it and satisfies most; nothing if none
-/// was found within the limits.
+/// Turns a draft that contains all refusals into an order that satisfies them. Returns `None` if none is found within the
+/// limits.
 pub(super) fn repair(facts: &Facts<'_>, draft: &[JobId], limits: Limits) -> Option<Vec<JobId>> {
     let mut repair = Repair::new(facts, draft);
     let mut limits = Limits { steps: limits.steps / SHARE, ..limits };
@@ -72,7 +69,7 @@ struct Repair<'f> {
     first_ret: Vec<Moment>,
     /// Whether a job is in the order or the draft.
     used: IdVec<JobId, bool>,
-    /// Blind writes without an end that were left out, in order of their calls; the first is the next to use.
+    /// Unused blind writes without a return, in call order.
     blind: Vec<JobId>,
     next_blind: usize,
     /// Conditional ones, by what they need.
@@ -102,7 +99,7 @@ impl<'f> Repair<'f> {
         Self { facts, done, states, first_ret, used, blind, next_blind: 0, conditional }
     }
 
-    /// Adds the next job; false if it is not possible in the state that there is.
+    /// Appends a job. Returns false if it is illegal in the current state.
     fn append(&mut self, at: JobId) -> bool {
         let state = self.states.last().copied().unwrap_or(ABSENT);
         let Some(state) = Register.step(&state, &self.facts.job(at).op).next() else { return false };
@@ -111,7 +108,7 @@ impl<'f> Repair<'f> {
         true
     }
 
-    /// Orders the jobs around a place of the draft anew. Where it goes on from there, if that succeeded.
+    /// Reorders the jobs around `place`. On success, returns the position in the draft at which to continue.
     fn around(&mut self, draft: &[JobId], place: usize, reach: usize, limits: &mut Limits) -> Option<usize> {
         let from = self.done.len().saturating_sub(reach);
         let to = (place + reach).min(draft.len());
@@ -143,7 +140,7 @@ impl<'f> Repair<'f> {
         Some(to)
     }
 
-    /// Writes that were left out and may help the refusals among these jobs, called by this moment.
+    /// Unused writes, called by `until`, that may satisfy the refusals among `jobs`.
     fn spare(&mut self, jobs: &[JobId], until: Moment) -> Vec<JobId> {
         let may_come = |at: &JobId| !self.used[*at] && self.facts.job(*at).call <= until;
         while self.blind.get(self.next_blind).is_some_and(|&at| self.used[at]) {
@@ -162,8 +159,8 @@ impl<'f> Repair<'f> {
         found
     }
 
-    /// An order of these jobs from one state to another, if one is found, and the steps that it took. Those
-    /// that are in the order already must be in it.
+    /// Searches for an order of these jobs from state `before` to state `after`, and returns it with the steps used. Jobs
+    /// that are already in use are mandatory.
     fn stretch(
         &self,
         among: &[JobId],
@@ -202,8 +199,7 @@ impl<'f> Repair<'f> {
     }
 }
 
-/// Whether this is an order: every job is possible where it stands, comes once, and none stands behind one
-/// that was called after its return; and whether everything that must take effect is in it.
+/// Whether `order` is a linearization: it is legal, respects real time, repeats no job, and contains every mandatory job.
 fn is_order(jobs: &[Job<RegisterOp>], order: &[JobId]) -> bool {
     let mut placed = IdVec::from(vec![false; jobs.len()]);
     let (mut state, mut last_call) = (ABSENT, Moment::START);
@@ -216,7 +212,7 @@ fn is_order(jobs: &[Job<RegisterOp>], order: &[JobId]) -> bool {
         }
         state = next;
     }
-    // What needs nothing and changes nothing can be put in anywhere, and nobody did.
+    // A job that needs nothing and changes nothing fits anywhere, so it may be omitted.
     let says_nothing = |job: &Job<RegisterOp>| job.op == RegisterOp { need: Need::Any, set: None };
     jobs.iter().zip(placed.iter()).all(|(job, &placed)| placed || !job.must || says_nothing(job))
 }
@@ -263,7 +259,7 @@ mod tests {
         ];
         let facts = Facts::new(&jobs, 3).expect("they do not contradict each other");
         assert_eq!(repair(&facts, &places(&[0, 2]), limits), Some(places(&[0, 1, 2])));
-        // Called too late, it does not.
+        // A write that is called after the refusal returned cannot explain it.
         jobs.swap(1, 2);
         jobs[2].call = 6.into();
         let facts = Facts::new(&jobs, 3).expect("they do not contradict each other");

@@ -1,11 +1,11 @@
-//! The states that a sweep goes through, and when one of them makes another superfluous.
+//! The states of the sweep, and dominance between them.
 //!
-//! A [`Way`] is a state of the sweep: is there an item, which tasks are open, what was chosen. Of two ways that
-//! have made the same choices (as far as these still matter), one is dropped if the other can do all that it
-//! can: see [`Way::serves_for`]. The rule is one-sided on purpose: ways that it cannot compare both stay.
+//! A [`SweepState`] records whether the item exists, which tasks are open, and which choices were made. Of two states
+//! that agree on the choices that still matter, a dominated one is dropped: see [`SweepState::serves_for`].
+//! Incomparable states are both kept.
 //!
-//! Most deletes that are open for long are never due (they were never answered, and may take effect at any
-//! time). They are all alike, so a way only counts how many of them it has spent.
+//! Most long-open deletes are indeterminate and have no deadline. They are interchangeable, so a state only counts how
+//! many of them it has used.
 
 use std::collections::BTreeSet;
 use std::iter::repeat_n;
@@ -16,22 +16,22 @@ use crate::history::Moment;
 use crate::linearizability::general::END;
 
 ids! {
-    /// The number of something that a sweep placed.
+    /// The index of an entry in the sweep's log.
     pub(super) LogId;
 }
 
 /// A state of the sweep.
 #[derive(Debug, Clone)]
-pub(super) struct Way {
+pub(super) struct SweepState {
     pub(super) absent: bool,
-    /// The end of the zone that it is in, or [`Moment::START`].
+    /// The end of the zone that the state is in, or [`Moment::START`].
     pub(super) busy_until: Moment,
     pub(super) writes: Vec<TaskId>,
     pub(super) absents: Vec<TaskId>,
-    /// By when they are due.
+    /// Ordered by deadline.
     pub(super) inserts: BTreeSet<(Moment, TaskId)>,
     pub(super) deletes: BTreeSet<(Moment, TaskId)>,
-    /// How many of the deletes that are never due were spent.
+    /// How many of the deletes without a deadline were used.
     pub(super) spent: usize,
     /// Choices that still matter, and the task that was chosen.
     pub(super) chosen: Vec<(ChoiceId, TaskId)>,
@@ -39,9 +39,9 @@ pub(super) struct Way {
     pub(super) last: Option<LogId>,
 }
 
-/// Drops every way that another is at least as good as.
-pub(super) fn prune(ways: &mut Vec<Way>) {
-    let mut kept: Vec<Way> = Vec::with_capacity(ways.len());
+/// Drops every dominated state.
+pub(super) fn prune(ways: &mut Vec<SweepState>) {
+    let mut kept: Vec<SweepState> = Vec::with_capacity(ways.len());
     for way in ways.drain(..) {
         if !kept.iter().any(|other| other.serves_for(&way)) {
             kept.retain(|other| !way.serves_for(other));
@@ -51,8 +51,8 @@ pub(super) fn prune(ways: &mut Vec<Way>) {
     *ways = kept;
 }
 
-impl Way {
-    /// Whether this can do all that the other can.
+impl SweepState {
+    /// Whether this state dominates `other`: every continuation of `other` is also possible from it.
     fn serves_for(&self, other: &Self) -> bool {
         let better = self.absent && !other.absent && !other.is_busy();
         (self.absent == other.absent || better)
@@ -66,7 +66,7 @@ impl Way {
 
     /// Whether each of the other's deletes can be matched with one of these that is due no sooner.
     fn has_as_many_deletes(&self, other: &Self) -> bool {
-        // What both have of those that are never due cancels out; who has spent less has more.
+        // Deletes without a deadline cancel out, except for the difference in how many were used.
         let (more, fewer) = (other.spent.saturating_sub(self.spent), self.spent.saturating_sub(other.spent));
         let last_first = |way: &Self, extra: usize| {
             let due: Vec<Moment> = way.deletes.iter().rev().map(|&(due, _)| due).collect();
@@ -81,13 +81,13 @@ impl Way {
         self.busy_until != Moment::START
     }
 
-    /// Whether a task concerns this way: it is no choice, or was chosen.
+    /// Whether a task applies to this state: it is not part of a choice, or it was chosen.
     pub(super) fn concerns(&self, at: TaskId, task: &Task) -> bool {
         task.choice.is_none_or(|choice| self.chosen.contains(&(choice, at)))
     }
 }
 
-/// Whether every task of one list, in order, is in the other, which has the same order.
+/// Whether `part` is a subsequence of `whole`.
 fn is_part_of(part: &[TaskId], whole: &[TaskId]) -> bool {
     let mut whole = whole.iter();
     part.iter().all(|task| whole.any(|other| other == task))

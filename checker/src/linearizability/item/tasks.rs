@@ -1,10 +1,11 @@
-//! What is left once forward zones have been cut out of the timeline: tasks without length.
+//! Tasks: the instantaneous actions that remain once forward zones are cut out of the timeline.
 //!
-//! A forward zone occupies [f, s] and nothing else happens strictly inside. So a window that begins inside a
-//! zone begins at the zone's end, one that ends inside ends at the zone's start, and one that lies inside is
-//! empty: a contradiction, if its job must take effect. What remains are moments, of five sorts:
+//! Nothing else happens strictly inside a forward zone [f, s]. So an interval that begins inside a zone begins at the
+//! zone's end, and one that ends inside ends at the zone's start. One that lies inside is empty, which is a conflict if
+//! its job must take effect. For example, the zone (2, 7) trims a delete over (5, 9) to (7, 9). There are five kinds of
+//! task:
 //!
-//! | sort | made of | state before | state after |
+//! | kind | made of | state before | state after |
 //! |---|---|---|---|
 //! | `Delete` | a blind delete; a backward block that begins blindly and ends with a delete | any | absent |
 //! | `Absent` | a read of absence; a backward block from a write on absence to a delete | absent | absent |
@@ -12,18 +13,17 @@
 //! | `Insert` | a backward block that begins on absence and stays | absent | a value |
 //! | `Zone` | a forward zone | absent, if it begins on absence | absent, if it ends with a delete |
 //!
-//! **Optional conditional deletes.** Whether one took effect is not decided by what was observed: the state
-//! that it leaves has no name. There are two cases. (a) It deletes a value that took effect (perhaps through
-//! optional conditional writes on top of it, which nobody saw): then the block may end with it or not, and
-//! each ending is a task of its own; a [`Choice`] says that the block is exactly one of them. If the value
-//! was replaced for certain, it never took effect. (b) It deletes a value that did not take effect for
-//! certain. Then the two together are an optional blind delete, called when the last of them was; but only
-//! one such delete for each blind write at the bottom, since that can happen only once.
+//! **Optional conditional deletes.** Observations do not show whether one took effect, because absence does not identify
+//! its writer. (a) If it deletes a value that took effect (possibly after unobserved optional conditional writes), the
+//! block may or may not end with it. Each ending is a task, and a [`Choice`] selects exactly one. If the value was
+//! certainly replaced, the delete had no effect. (b) If it deletes a value whose write is not known to have taken effect,
+//! the write and the delete together are an optional blind delete, called when the later of them was. Each underlying
+//! blind write allows only one such delete, since it can happen only once.
 //!
-//! Of several endings, one that asks for less (returns later, was called earlier) is at least as good.
+//! An ending with an earlier call and a later return dominates another.
 
 use super::blocks::{Block, BlockId};
-use super::facts::{Facts, Trouble};
+use super::facts::{Facts, ItemError};
 use super::zones::{Zones, inside};
 use super::{Conflict, Reads};
 use crate::collections::ids::{Id, IdVec, ids, numbered};
@@ -49,7 +49,7 @@ pub(super) enum Subject {
     Nothing,
 }
 
-/// The sort of a task.
+/// The kind of a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum TaskKind {
     Delete,
@@ -63,7 +63,7 @@ pub(super) enum TaskKind {
     },
 }
 
-/// Something to be placed at one moment.
+/// An action to be placed at a single moment.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Task {
     pub(super) sort: TaskKind,
@@ -75,13 +75,13 @@ pub(super) struct Task {
     pub(super) close: Moment,
     /// The end of a zone that is longer than what was cut out, else [`Moment::START`].
     pub(super) until: Moment,
-    /// Whether it must take place.
+    /// Whether it must take effect.
     pub(super) must: bool,
     /// The choice that it is part of, if it is part of one.
     pub(super) choice: Option<ChoiceId>,
 }
 
-/// Exactly one of some tasks takes place: those from one on, up to another.
+/// A range of tasks, of which exactly one takes effect. `end` is exclusive.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Choice {
     first: TaskId,
@@ -95,7 +95,7 @@ impl Choice {
     }
 }
 
-/// All that is to be placed.
+/// All tasks and choices of a history.
 #[derive(Debug)]
 pub(super) struct Tasks {
     pub(super) all: IdVec<TaskId, Task>,
@@ -105,7 +105,7 @@ pub(super) struct Tasks {
 /// One way in which a conditional delete may end something.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Ending {
-    /// The first return of all that is in it.
+    /// The first return among its jobs.
     ret: Moment,
     /// The last call.
     call: Moment,
@@ -118,7 +118,7 @@ impl Tasks {
         facts: &Facts<'_>,
         blocks: &IdVec<BlockId, Block>,
         zones: &Zones,
-    ) -> Result<Self, Trouble> {
+    ) -> Result<Self, ItemError> {
         let mut tasks = Self { all: Vec::with_capacity(blocks.len()).into(), choices: IdVec::default() };
         let (endings, deletes) = endings(facts, blocks)?;
         let mut endings = endings.into_iter().peekable();
@@ -140,7 +140,7 @@ impl Tasks {
         Ok(tasks)
     }
 
-    /// Forgets the choices between optional deletes that are in no block. They come last.
+    /// Removes the choices between optional deletes that are in no block. They are last in the list.
     pub(super) fn forget_choices_of_nothing(&mut self) {
         let of_blocks =
             self.choices.iter().filter(|choice| self.all[choice.first].subject != Subject::Nothing);
@@ -155,7 +155,7 @@ impl Tasks {
         (from, to)
     }
 
-    /// A block, and the ways in which it may end.
+    /// Adds the task of a block, and one for each of its possible endings.
     fn block(&mut self, task: Task, block: &Block, ways: &[Ending], zones: &Zones) {
         let choice = ChoiceId::new(self.choices.len());
         let first = self.all.push(task);
@@ -213,8 +213,7 @@ impl Tasks {
         Ok(())
     }
 
-    /// Optional conditional deletes of values that did not take effect for certain, grouped by what is at the
-    /// bottom of them.
+    /// Adds optional conditional deletes of values that may not have been written, grouped by the underlying blind write.
     fn optional_deletes(&mut self, deletes: &[(JobId, Ending)], zones: &Zones) {
         for group in deletes.chunk_by(|a, b| a.0 == b.0) {
             let ways: Vec<Ending> = group.iter().map(|&(_, ending)| ending).collect();
@@ -243,7 +242,7 @@ impl Tasks {
     }
 }
 
-/// What a job is that is in no block, if it is to be placed.
+/// The task kind of a job outside any block, if the job needs a task.
 fn bare(job: &Job<RegisterOp>) -> Option<TaskKind> {
     match (job.op.need, job.op.set) {
         (Need::Any, Some(ABSENT)) => Some(TaskKind::Delete),
@@ -270,7 +269,7 @@ fn task(block: &Block, delete: Option<JobId>, zones: &Zones, until: Moment) -> T
     Task { sort, subject: Subject::Nothing, ending: None, open, close, until, must: true, choice: None }
 }
 
-/// The ways to end, cut to what the block leaves of them, without those that another is at least as good as.
+/// The endings, narrowed by the block's first return and last call, without dominated ones.
 fn undominated(ways: &[Ending], first_ret: Moment, last_call: Moment) -> Vec<Ending> {
     let mut kept: Vec<Ending> = Vec::new();
     for &Ending { ret, call, delete } in ways.iter().filter(|way| last_call <= way.ret) {
@@ -284,15 +283,14 @@ fn undominated(ways: &[Ending], first_ret: Moment, last_call: Moment) -> Vec<End
     kept
 }
 
-/// Of blocks that optional conditional deletes may end, and of jobs at the bottom of such as may be blind deletes, the
-/// ways to do so. Both sorted.
+/// The possible endings of blocks, and those of optional blind writes. Both lists are sorted.
 type Endings = (Vec<(BlockId, Ending)>, Vec<(JobId, Ending)>);
 
-/// What optional conditional deletes may do.
+/// Finds the possible effects of optional conditional deletes.
 ///
-/// Such a delete takes place at one moment with the optional writes below it. Where they have no moment in common, since
-/// a write must have happened before the delete was called, the item would be there in between: that is not known here.
-fn endings(facts: &Facts<'_>, blocks: &IdVec<BlockId, Block>) -> Result<Endings, Trouble> {
+/// Such a delete is placed at a single moment, together with the optional writes that it depends on. If their intervals
+/// share no moment, the item would exist in between, which this algorithm cannot represent.
+fn endings(facts: &Facts<'_>, blocks: &IdVec<BlockId, Block>) -> Result<Endings, ItemError> {
     let (mut ends, mut deletes) = (Vec::new(), Vec::new());
     // Of each value, the block that ends with it.
     let mut block_of: Vec<Option<BlockId>> = Vec::new();
@@ -309,7 +307,7 @@ fn endings(facts: &Facts<'_>, blocks: &IdVec<BlockId, Block>) -> Result<Endings,
         }
         let (mut call, mut ret, mut is_possible) = (job.call, job.ret, true);
         let bottom = below(facts, value, |job| {
-            // All that is above has ended by then, or later.
+            // This write must be called before any job that depends on it returns.
             is_possible &= job.call <= ret;
             call = call.max(job.call);
             ret = ret.min(job.ret);
@@ -317,7 +315,7 @@ fn endings(facts: &Facts<'_>, blocks: &IdVec<BlockId, Block>) -> Result<Endings,
         let ending = Ending { ret, call, delete: at };
         match bottom {
             _ if !is_possible => {}
-            Bottom::Value(_) | Bottom::Blind(_) if call > ret => return Err(Trouble::Unsuited),
+            Bottom::Value(_) | Bottom::Blind(_) if call > ret => return Err(ItemError::Unsuited),
             Bottom::Value(value) if facts.value(value).heir.is_none() => {
                 ends.extend(block_of[value as usize].map(|block| (block, ending)));
             }
@@ -330,7 +328,7 @@ fn endings(facts: &Facts<'_>, blocks: &IdVec<BlockId, Block>) -> Result<Endings,
     Ok((ends, deletes))
 }
 
-/// What is under a value.
+/// The origin of a chain of optional conditional writes.
 enum Bottom {
     /// This value, which took effect.
     Value(Symbol),
@@ -340,7 +338,7 @@ enum Bottom {
     Useless,
 }
 
-/// Walks from a value down to what took effect, past the optional writes that would bring it.
+/// Follows a value back through the optional writes that would produce it, and calls `pass` for each.
 fn below(facts: &Facts<'_>, mut value: Symbol, mut pass: impl FnMut(&Job<RegisterOp>)) -> Bottom {
     for _ in 0..facts.values.len() {
         let Some(writer) = facts.value(value).writer else { return Bottom::Useless };

@@ -1,40 +1,36 @@
-//! The item algorithm on a history that is still being made: what is certain is forgotten.
+//! The item algorithm on a history that is still growing. The prefix that is final is discarded.
 //!
-//! A [`Window`] holds jobs that may still matter, and a [`Carry`] for all that came before. An operation that
-//! is open, or was never answered, is an optional job without an end. [`Window::conflict`] decides whether
-//! what happened so far can be ordered; it runs the algorithm on the window's jobs, from the carry. Since the
-//! window is about as large as the number of operations that overlap, that takes microseconds.
+//! A [`Window`] holds the jobs that may still matter, and a [`Carry`] that summarises all earlier ones. An open or
+//! indeterminate operation is an optional job without a return. [`Window::conflict`] runs the algorithm on the window's
+//! jobs, starting from the carry. The window is about as large as the number of concurrent operations, so this takes
+//! microseconds.
 //!
-//! **What can be forgotten.** Let p be the first call among the operations that are open: nothing that is
-//! still to come can be called before p. A block A is *dead* if there is another forward zone Z with
-//! f(Z) < p and f(A) < s(Z). If anything still to come saw a value of A, it would be called after f(Z), so Z
-//! would come before A; but A comes before Z: a contradiction, whatever else happens. So a dead block is
-//! final, and whoever sees its value later sees a value that nobody wrote, which is a conflict as well.
-//! Deletes and reads of absence are final when they have completed.
+//! **What can be discarded.** Let p be the first call among the open operations: no future completion was called before
+//! p. A block A is *dead* if there is another forward zone Z with f(Z) < p and f(A) < s(Z). A future observer of A would
+//! be called after f(Z), which puts Z before A; but A precedes Z. So a dead block is final, and a later read of its value
+//! is a conflict whether or not the block is kept. Deletes and reads of absence are final once they complete.
 //!
-//! Let T be the first moment at which a task of a block that is not dead opens, or p if that is earlier; and
-//! if T is inside a zone, or inside the time in which a choice is open, move it back to where that begins.
-//! Everything that opens before T is final. So the sweep up to T is the one that every later sweep would
-//! begin with, and its ways are the carry: is there an item, and which tasks are open, until when. The jobs
-//! of all tasks that open before T can go. An optional job on a value that was replaced for certain can go as
-//! well: an indeterminate conditional write holds nothing open once a later one has excluded it.
+//! Example: A has f = 2, Z has f = 4 and s = 5, and p = 7. Then A is dead: a read of A called at 7 would be stale.
 //!
-//! *Chains.* A chain of conditional writes can be one block for the whole run. Let m be its last value that is
-//! certainly in force by p: something of cluster m or later ended before p. Whoever sees an earlier value
-//! from now on contradicts that, so the chain is cut there. What is left of its head is a write of m that
-//! began the block when it began (it returns at f, before all else), and a read of m that was called as late
-//! as anything before it; that one returns at no moment, since whatever is still to come returns later than
-//! all that came before.
+//! Let T be the first moment at which a task of a live block opens, or p if that is earlier. If T is inside a zone or an
+//! open choice, move it back to where that begins. Everything that opens before T is final, so every later sweep has the
+//! same prefix up to T. Its states are the carry: whether the item exists, and which tasks are open until when. The jobs
+//! of tasks that open before T are discarded, and so are optional jobs that need a value which was certainly replaced.
 //!
-//! **What is let pass.** Opaque refusals are not judged here. Optional conditional deletes of a value that may
-//! never have been written (its write was not answered, and nobody saw it) count as deletes that can be had
-//! at any time. And where the limits end a sweep, nothing is forgotten. So a window may miss a conflict; it
-//! never makes one up. The whole history is checked when it has ended.
+//! *Chains.* A chain of conditional writes can be one block for the whole run. Let m be its last value that is certainly
+//! current by p: a job of cluster m or later returned before p. Any later observation of an earlier value is a conflict,
+//! so the chain is cut at m. Two jobs replace its head: a write of m that returns at f, and a read of m whose call is the
+//! last call of the head. That read has no return, since every future job returns later than all earlier ones.
+//!
+//! **What is missed.** Opaque refusals are not checked. An optional conditional delete of a value that may never have
+//! been written (an indeterminate, unobserved write) counts as a delete that is available at any time. If a sweep reaches
+//! its limits, nothing is discarded. So a window may miss a conflict, but never reports a false one. The whole history is
+//! checked after the run.
 
 use super::Conflict;
 use super::absence::{self, Start, Swept};
 use super::blocks::{self, Block, BlockId, Link};
-use super::facts::{Facts, Trouble};
+use super::facts::{Facts, ItemError};
 use super::tasks::{Subject, Task, TaskId, TaskKind, Tasks};
 use super::zones::{self, Zones};
 use crate::collections::ids::{Id, IdVec, numbered};
@@ -42,21 +38,21 @@ use crate::history::Moment;
 use crate::linearizability::general::{END, Job, JobId, Limits};
 use crate::model::register::{ABSENT, Need, RegisterOp};
 
-/// What is known at the beginning of a window: one of several possibilities.
+/// One possible state of the sweep at the start of a window.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Carry {
     absent: bool,
-    /// Tasks that are open: their sort, and the moment by which they must take place.
+    /// The open tasks: their kind and their deadline.
     open: Vec<(TaskKind, Moment)>,
 }
 
-/// What an operation says before it is answered, if it changes nothing.
+/// An operation that needs nothing and changes nothing, such as a read that has not returned.
 pub(crate) const SILENT: RegisterOp = RegisterOp { need: Need::Any, set: None };
 
 /// The part of a history that may still matter.
 #[derive(Debug)]
 pub(crate) struct Window {
-    /// What is left of chains that were cut, then all others in the order of their calls.
+    /// The heads of chains that were cut, then all other jobs in call order.
     jobs: Vec<Job<RegisterOp>>,
     heads: usize,
     carry: Vec<Carry>,
@@ -64,8 +60,8 @@ pub(crate) struct Window {
     from: Moment,
 }
 
-/// What is known of the window's jobs.
-struct Scene<'w> {
+/// The facts, blocks, zones and tasks of a window's jobs.
+struct Analysis<'w> {
     facts: Facts<'w>,
     blocks: IdVec<BlockId, Block>,
     zones: Zones,
@@ -103,11 +99,11 @@ impl Window {
         jobs.get_mut(place)
     }
 
-    /// Why the jobs so far cannot be ordered, if they cannot.
+    /// Returns the conflict, if the jobs so far cannot be ordered.
     ///
     /// # Errors
     ///
-    /// If a value has two writers: nothing is known then, now or later.
+    /// If a value has two writers. The window can then decide nothing, now or later.
     pub(crate) fn conflict(&self, values: usize, limits: Limits) -> Result<Option<Conflict>, RepeatedValues> {
         let found =
             self.scene(values).and_then(|scene| match absence::go_on(&scene.tasks, &scene.starts, limits) {
@@ -116,12 +112,12 @@ impl Window {
             });
         match found {
             Ok(()) => Ok(None),
-            Err(Trouble::Conflict(conflict)) => Ok(Some(conflict)),
-            Err(Trouble::Unsuited) => Err(RepeatedValues),
+            Err(ItemError::Conflict(conflict)) => Ok(Some(conflict)),
+            Err(ItemError::Unsuited) => Err(RepeatedValues),
         }
     }
 
-    /// Forgets what is certain. `open` is the first call among open operations, or the next moment.
+    /// Discards what is final. `open` is the first call among open operations, or the next moment.
     pub(crate) fn forget(&mut self, values: usize, open: Moment, limits: Limits) {
         let Ok(scene) = self.scene(values) else { return };
         let moment = scene.certain_until(open).max(self.from);
@@ -133,7 +129,7 @@ impl Window {
                 carry.push(one);
             }
         }
-        let Left { kept, excluded, mut heads, .. } = scene.still_needed(moment, open);
+        let Retained { kept, excluded, mut heads, .. } = scene.still_needed(moment, open);
         let cut = heads.len() + kept.iter().take(self.heads).filter(|&&kept| kept).count();
         for at in excluded {
             self.jobs[at.index()].op.need = Need::Never;
@@ -143,7 +139,7 @@ impl Window {
         *self = Self { jobs: heads, heads: cut, carry, from: moment };
     }
 
-    fn scene(&self, values: usize) -> Result<Scene<'_>, Trouble> {
+    fn scene(&self, values: usize) -> Result<Analysis<'_>, ItemError> {
         let facts = Facts::new(&self.jobs, values)?;
         let blocks = blocks::find(&facts)?;
         let zones = zones::order(&facts, &blocks)?;
@@ -157,7 +153,7 @@ impl Window {
         tasks.forget_choices_of_nothing();
         let carried = TaskId::new(tasks.all.len());
         let starts = self.carry.iter().map(|carry| self.start(carry, &zones, &mut tasks)).collect();
-        Ok(Scene { facts, blocks, zones, tasks, carried, starts })
+        Ok(Analysis { facts, blocks, zones, tasks, carried, starts })
     }
 
     /// Adds the tasks that are open from before.
@@ -184,8 +180,8 @@ impl Window {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RepeatedValues;
 
-impl Scene<'_> {
-    /// The moment before which everything is certain.
+impl Analysis<'_> {
+    /// The moment before which everything is final.
     fn certain_until(&self, open: Moment) -> Moment {
         let alive = self.alive(open);
         let mut moment = open;
@@ -211,7 +207,7 @@ impl Scene<'_> {
         }
     }
 
-    /// Which blocks may still be seen.
+    /// Which blocks may still be observed.
     fn alive(&self, open: Moment) -> IdVec<BlockId, bool> {
         // The zone that ends last among those that have certainly begun, and the one after it.
         let (mut last, mut second) = ((Moment::START, None), Moment::START);
@@ -230,7 +226,7 @@ impl Scene<'_> {
     fn carry(&self, start: &Start) -> Carry {
         let carried = |&at: &TaskId| {
             let Task { sort, subject, close, .. } = self.tasks.all[at];
-            // A delete that can be had at any time comes back by itself, as long as its jobs are kept.
+            // A delete that is available at any time is derived again from its jobs, as long as they are kept.
             let comes_back = subject == Subject::Nothing && at < self.carried;
             (!comes_back).then_some((sort, close))
         };
@@ -239,9 +235,9 @@ impl Scene<'_> {
         Carry { absent: start.absent, open }
     }
 
-    /// Which jobs are not in the carry if that goes up to this moment, and may still take effect.
-    fn still_needed(&self, moment: Moment, open: Moment) -> Left {
-        let mut left = Left {
+    /// Finds the jobs that must be kept if the carry extends to `moment`.
+    fn still_needed(&self, moment: Moment, open: Moment) -> Retained {
+        let mut left = Retained {
             kept: vec![true; self.facts.jobs.len()].into(),
             gone: vec![false; self.facts.values.len()],
             excluded: Vec::new(),
@@ -267,8 +263,8 @@ impl Scene<'_> {
         left
     }
 
-    /// Leaves out jobs that need what is gone, or say nothing.
-    fn leave_out_dependents(&self, left: &mut Left, open: Moment) {
+    /// Drops jobs that need a discarded value, or constrain nothing.
+    fn leave_out_dependents(&self, left: &mut Retained, open: Moment) {
         for (at, job) in numbered(self.facts.jobs) {
             let may_be_open = !job.must && job.call >= open;
             let Need::Is(value) = job.op.need else {
@@ -294,17 +290,17 @@ impl Scene<'_> {
 }
 
 /// What is left of a window's jobs.
-struct Left {
+struct Retained {
     kept: IdVec<JobId, bool>,
-    /// Values that nobody can see any more.
+    /// Values that can no longer be observed.
     gone: Vec<bool>,
-    /// Operations that may still be open, and cannot take effect any more unless they are answered so.
+    /// Operations that may still be open, and can no longer take effect unless their response says that they did.
     excluded: Vec<JobId>,
     /// What is left of chains that are cut.
     heads: Vec<Job<RegisterOp>>,
 }
 
-impl Left {
+impl Retained {
     fn leave_out(&mut self, links: &[Link]) {
         for link in links {
             self.kept[link.writer] = false;
@@ -312,7 +308,7 @@ impl Left {
         }
     }
 
-    /// Cuts a chain before its last value that is certainly in force by the call of whatever is still open.
+    /// Cuts a chain before the last value that is certainly current by `open`.
     fn cut(&mut self, block: &Block, chain: &[Link], open: Moment) {
         let Some(cut) = chain.iter().rposition(|link| link.value != ABSENT && link.first_ret() < open) else {
             return;

@@ -1,4 +1,4 @@
-//! Step 3: blocks against each other (Gibbons & Korach 1997, for blocks instead of single writes).
+//! Step 3: conflicts between blocks (Gibbons & Korach 1997, for blocks instead of single writes).
 //!
 //! **Theorem 1.** Suppose that nothing needs or makes absence but the first state. If every block is possible
 //! by itself, the history is linearizable if and only if (a) forward zones are pairwise disjoint, and (b) no
@@ -10,6 +10,9 @@
 //! M have the smallest f on it, P its predecessor and Q that of P. Then f(P) < s(M), and f(M) ≤ f(Q) < s(P):
 //! P → M and M → P, a cycle of two. And f(A) < s(B) with f(B) < s(A) says: two forward zones overlap, or a
 //! backward zone lies inside a forward one. Two backward zones would give f(A) < s(B) ≤ f(B) < s(A) ≤ f(A).
+//!
+//! Example: blocks with (f, s) = (2, 7) and (4, 9) are overlapping forward zones, and violate (a). A backward zone with
+//! (f, s) = (5, 3) lies inside the first, and violates (b).
 //!
 //! With deletes and reads of absence, (a) and (b) stay necessary; [`super::absence`] decides the rest on the
 //! timeline from which forward zones have been cut out.
@@ -23,7 +26,7 @@ use crate::collections::ids::IdVec;
 use crate::history::Moment;
 use crate::linearizability::general::JobId;
 
-/// The forward zones in order of time, and the conflict of a block with one of them if there is one.
+/// Returns the forward zones in time order, or the conflict of a block with one of them.
 pub(super) fn order(facts: &Facts<'_>, blocks: &IdVec<BlockId, Block>) -> Result<Zones, Conflict> {
     let forward = blocks.pairs().filter(|(_, block)| block.is_forward());
     let mut forward: Vec<(Moment, BlockId)> = forward.map(|(at, block)| (block.first_ret, at)).collect();
@@ -56,14 +59,14 @@ pub(super) struct Span {
 #[derive(Debug)]
 pub(super) struct Zones {
     pub(super) spans: Vec<Span>,
-    /// The last answer of [`Zones::begun`].
+    /// The last result of [`Zones::begun`].
     hint: Cell<usize>,
 }
 
 impl Zones {
     /// How many zones begin before a moment.
     fn begun(&self, moment: Moment) -> usize {
-        // Whoever asks asks about neighbours: look there first.
+        // Consecutive queries are usually close together, so search near the last result first.
         let (from, to) = (self.hint.get().saturating_sub(16), (self.hint.get() + 16).min(self.spans.len()));
         let near = from + self.spans[from..to].partition_point(|zone| zone.start < moment);
         let is_right = (near > from || from == 0 || self.spans[from - 1].start < moment)
@@ -78,15 +81,15 @@ impl Zones {
         self.spans[..self.begun(moment)].last().filter(|zone| moment < zone.end)
     }
 
-    /// A window without what lies inside zones. Empty (the first moment after the last) if all of it does.
+    /// Trims an interval so that neither end is inside a zone. The result is empty (open > close) if one zone contains
+    /// it.
     pub(super) fn cut(&self, open: Moment, close: Moment) -> (Moment, Moment) {
         let open = self.at(open).map_or(open, |zone| zone.end);
         let close = self.at(close).map_or(close, |zone| zone.start);
         (open, close)
     }
 
-    /// Whether a block that ends later than it must, if it is a forward zone then, clears all zones but its
-    /// own.
+    /// Whether `shorter`, extended to `longer`, overlaps no forward zone except its own.
     pub(super) fn has_room_for(&self, longer: &Block, shorter: &Block) -> bool {
         if !longer.is_forward() {
             return true;
@@ -122,7 +125,7 @@ pub(super) fn clash(facts: &Facts<'_>, one: &Block, other: &Block) -> Conflict {
     Conflict::between(facts.jobs, &suspects)
 }
 
-/// The conflict of a job that had to take effect while a block was in force.
+/// The conflict of a job that had to take effect inside a block's forward zone.
 pub(super) fn inside(facts: &Facts<'_>, block: &Block, at: JobId) -> Conflict {
     let job = facts.job(at);
     let mut chain = Vec::new();
@@ -135,7 +138,7 @@ pub(super) fn inside(facts: &Facts<'_>, block: &Block, at: JobId) -> Conflict {
     Conflict::between(facts.jobs, &suspects)
 }
 
-/// Of a chain, a shortest stretch that has a return before this call and a call after this return.
+/// A shortest stretch of a chain that has a return before `call` and a call after `ret`.
 fn bracket(chain: &[Link], (ret, call): (Moment, Moment)) -> &[Link] {
     let mut best = chain;
     let mut from = None;

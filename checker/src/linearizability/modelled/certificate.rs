@@ -1,28 +1,28 @@
-//! The few operations that prove a violation, whatever the model.
+//! Finds a certificate for a violation of any model.
 //!
-//! The way is that of registers (`crate::linearizability::counterexample::certificate`): operations around the moment where the search
-//! got stuck, twice as many each time, until they are enough with everything else weakened; of those, the
-//! shortest run that ended first; and of that, whatever can be left out is.
+//! As for registers (`crate::linearizability::counterexample::certificate`), it doubles the number of operations around the
+//! moment where the search got stuck until they suffice, takes the shortest sufficient prefix by end time, and minimises
+//! that.
 
 use super::super::general::{Answer, Limits};
 use crate::history::Moment;
 use crate::linearizability::counterexample::minimise::{Core, Minimiser};
 
-/// Among this many times as many operations as were enough, those that are refuted first are looked for.
+/// The earliest violation is sought among this many times as many operations as first sufficed.
 const NEIGHBOURHOOD: usize = 4;
 
 /// More suspects than this are reduced only as far as [`ATTEMPTS`] allow: those of a counter may all be needed.
 const MANY: usize = 256;
 
-/// So many passes over a long history may that take.
+/// The budget for reducing that many suspects, in passes over the history.
 const ATTEMPTS: u64 = 200;
 
-/// If so many evenly spaced suspects are all needed, most of the others are too.
+/// If this many evenly spaced suspects are all needed, most of the others are too.
 const SAMPLE: usize = 4;
 
-/// Finds a certificate among entries with these calls and returns. The engine got stuck `at` this moment; entries that
-/// are a proof, if they are known, are `suspects`. `prove` answers for a set of members what is left when everything
-/// else is weakened, and its cost in steps; the sum of these costs comes with the certificate.
+/// Finds a certificate among entries with these intervals, and returns it with the steps used. The engine got stuck `at`
+/// this moment. `suspects` are entries known to be a proof, if any. `prove` checks a set of members with all others
+/// weakened, and also returns its cost in steps.
 pub(super) fn find(
     spans: &[(Moment, Moment)],
     at: Moment,
@@ -33,14 +33,14 @@ pub(super) fn find(
     let mut search = Minimiser::new(limits, prove);
     let core = reduced(suspects, spans.len(), &mut search).unwrap_or_else(|| {
         let mut order = around(spans, at, &mut search);
-        // Those that ended last are what it hangs on: they are the last to be left out.
+        // The proof depends on those that ended last, so they are removed last.
         order.reverse();
         search.core(&order)
     });
     (core, search.steps())
 }
 
-/// Finds a certificate among these suspects alone, in an object of so many entries.
+/// Finds a certificate among these suspects alone. `entries` is the object's size.
 pub(super) fn among(
     suspects: &[usize],
     entries: usize,
@@ -74,7 +74,7 @@ fn reduced<P: FnMut(&[usize], Limits) -> (Answer, u64)>(
     Some(search.core(&suspects.iter().rev().copied().collect::<Vec<_>>()))
 }
 
-/// Entries near a moment that are a proof, those that ended first.
+/// Entries near `at` that are a proof, sorted by end time.
 fn around<P: FnMut(&[usize], Limits) -> (Answer, u64)>(
     spans: &[(Moment, Moment)],
     at: Moment,
@@ -91,7 +91,7 @@ fn around<P: FnMut(&[usize], Limits) -> (Answer, u64)>(
     order
 }
 
-/// All entries, by how far they are from a moment. What is open at that moment is near, however long it takes.
+/// All entries by distance from `at`. An entry that is open then has distance 0.
 fn nearest_first(spans: &[(Moment, Moment)], at: Moment) -> Vec<usize> {
     let mut order: Vec<usize> = (0..spans.len()).collect();
     order.sort_by_key(|&entry| {

@@ -1,4 +1,4 @@
-//! What a history says of a counter.
+//! The vocabulary of a counter.
 //!
 //! | call | `ok` | `info` | `fail` |
 //! |---|---|---|---|
@@ -9,8 +9,8 @@
 //!
 //! # Tightening
 //!
-//! Additions matter to those who look: reads, and additions with an `observed`. In a gap, while nobody looks,
-//! the order of additions is of no concern, only what they come to: [`gaps`] makes one job of each gap.
+//! Only reads and increments with an `observed` see the counter. Between them only the sum of the increments matters, not
+//! their order, so [`gaps`] merges the increments of each such gap into one job.
 
 pub(super) mod checks;
 mod gaps;
@@ -78,7 +78,7 @@ impl Vocabulary for Counter {
             _ => false,
         });
         let Some((job, _)) = odd.min_by_key(|(_, job)| job.ret) else { return violation(jobs) };
-        // Additions have their moments, however weak they are: none can come in time that did not.
+        // Weakened increments keep their intervals, so the response is a proof by itself.
         Some(Unexplained { job, others: Vec::new(), fault: None })
     }
 

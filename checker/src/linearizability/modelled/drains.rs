@@ -1,4 +1,4 @@
-//! What a history says of a FIFO queue that may be drained.
+//! The vocabulary of a FIFO queue that may be drained.
 //!
 //! | call | `ok` | `info` | `fail` |
 //! |---|---|---|---|
@@ -6,10 +6,10 @@
 //!
 //! A drain is its dequeues, each at a moment of its own. Without their order they are jobs of a plain [`Queue`], so whatever
 //! refutes those refutes the history, and so does a drain that returns two elements against the order of their enqueues. If
-//! one [schedule](Plain::scheduled) of the dequeues is valid, the history is. Otherwise the search keeps each drain's order.
+//! one [schedule](SplitJobs::scheduled) of the dequeues is valid, so is the history. Else the search keeps drains in order.
 //!
-//! A weakened drain takes its own elements, at any moment or never. Of a drain that is wrong about one element, or about
-//! the empty queue, the rest is believed.
+//! A weakened drain takes its own elements, at any moment or never. A drain that is wrong about one element, or about the
+//! empty queue, is still trusted for the rest.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ use crate::model::Model;
 use crate::model::queue::{Queue, QueueOp};
 use crate::model::register::Symbol;
 
-/// The part of a drain's answer that says that the queue was empty. It goes by the name null, which no element has.
+/// The part of a drain's result that reports the queue empty. Its name is null, which no element has.
 const EMPTY: Symbol = 0;
 
 /// The model `queue`.
@@ -178,7 +178,7 @@ impl Vocabulary for DrainedQueue {
     }
 
     fn unexplained(&self, jobs: &[Job<Call>]) -> Option<Unexplained> {
-        let plain = Plain::of(jobs);
+        let plain = SplitJobs::of(jobs);
         let Unexplained { job, others, fault } =
             Queue.unexplained(&plain.jobs).or_else(|| plain.inverted())?;
         let origin = |job: usize| plain.origins[job].0;
@@ -189,7 +189,7 @@ impl Vocabulary for DrainedQueue {
     }
 
     fn decide(&self, jobs: &[Job<Call>], limits: Limits) -> (Option<Answer>, u64) {
-        let plain = Plain::of(jobs);
+        let plain = SplitJobs::of(jobs);
         if plain.origins.iter().all(|(_, nth)| nth.is_none()) {
             return Queue.decide(&plain.jobs, limits);
         }
@@ -199,7 +199,7 @@ impl Vocabulary for DrainedQueue {
     }
 
     fn tighten(&self, jobs: &mut Vec<Job<Call>>) {
-        let mut plain = Plain::of(jobs);
+        let mut plain = SplitJobs::of(jobs);
         Queue.tighten(&mut plain.jobs);
         let job = |(Job { op, call, ret, must }, (drain, nth)): (Job<QueueOp>, (usize, Option<usize>))| Job {
             op: nth.map_or(Call::Single(op), |nth| Call::Step { drain, nth, op }),
@@ -211,7 +211,7 @@ impl Vocabulary for DrainedQueue {
     }
 
     fn narrowed<'a>(&'a self, jobs: &[Job<Call>]) -> impl Model<Op = Call> + 'a {
-        Ordered(Narrowed::of(&Plain::of(jobs).jobs))
+        Ordered(Narrowed::of(&SplitJobs::of(jobs).jobs))
     }
 }
 
@@ -224,13 +224,13 @@ fn part(step: QueueOp) -> Symbol {
 }
 
 /// Jobs with each drain split into its dequeues.
-struct Plain {
+struct SplitJobs {
     jobs: Vec<Job<QueueOp>>,
     /// The job that each comes from, and its place in the order of a drain.
     origins: Vec<(usize, Option<usize>)>,
 }
 
-impl Plain {
+impl SplitJobs {
     fn of(jobs: &[Job<Call>]) -> Self {
         let mut plain =
             Self { jobs: Vec::with_capacity(jobs.len()), origins: Vec::with_capacity(jobs.len()) };

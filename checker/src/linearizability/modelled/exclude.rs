@@ -1,5 +1,5 @@
-//! What is left of an object without what its causes explain. `evidence/certificate/semantics.rs` does the same from a
-//! finding's `dropped`.
+//! Excludes from an object the observations that its causes explain. `evidence/certificate/semantics.rs` does the same from
+//! a finding's `dropped`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,15 +27,15 @@ pub(super) fn indeterminate(operations: &[Operation<'_>], causes: &[Cause<'_>]) 
 }
 
 /// An object from which causes are excluded, in batches.
-pub(super) struct Rest<'c, O> {
+pub(super) struct Remainder<'c, O> {
     object: Object<'c, O>,
     completions: &'c BTreeMap<usize, Event>,
     exclusions: Vec<&'c Exclusion<'c>>,
-    /// So many of them are applied to the object.
+    /// How many of `exclusions` have been applied to the object.
     applied: usize,
 }
 
-impl<'c, O: Clone + Eq> Rest<'c, O> {
+impl<'c, O: Clone + Eq> Remainder<'c, O> {
     pub(super) fn new(object: Object<'c, O>, completions: &'c BTreeMap<usize, Event>) -> Self {
         Self { object, completions, exclusions: Vec::new(), applied: 0 }
     }
@@ -113,7 +113,7 @@ fn apply<V: Vocabulary>(vocabulary: &V, object: &mut Object<'_, V::Op>, exclusio
 }
 
 impl<O: Clone + Eq> Object<'_, O> {
-    /// The entry of the operation at this place, if it says anything.
+    /// The entry of the operation at this index, if it has one.
     pub(super) fn entry_of(&self, place: usize) -> Option<usize> {
         let at = self.entries.partition_point(|entry| entry.op < place);
         self.entries.get(at).filter(|entry| entry.op == place).map(|_| at)
@@ -126,7 +126,7 @@ impl<O: Clone + Eq> Object<'_, O> {
             && !self.ops[place].is_eventual()
     }
 
-    /// Weakens entries for good.
+    /// Weakens entries permanently.
     pub(super) fn set_aside(&mut self, is_aside: impl Fn(usize, &Entry<O>) -> bool) {
         let entries = std::mem::take(&mut self.entries).into_iter().enumerate();
         let left = |(at, entry): (usize, Entry<O>)| {

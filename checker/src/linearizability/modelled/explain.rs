@@ -20,7 +20,7 @@ impl<O> Object<'_, O> {
         certificate.members.iter().map(|&at| self.operation(at).index).collect()
     }
 
-    /// The finding that a certificate proves. What is wrong may be known, and which parts of a response it is `about`.
+    /// The finding that a certificate proves. `fault` is the diagnosis, if known, and `about` the wrong parts of a response.
     pub(super) fn finding(
         &self,
         model: &str,

@@ -1,4 +1,4 @@
-//! What a history says of one key of a store of strings.
+//! The vocabulary of one key in a store of strings.
 //!
 //! | call | `ok` | `info` | `fail` |
 //! |---|---|---|---|
@@ -6,13 +6,11 @@
 //! | `put` s | s is the string | s may become the string | nothing |
 //! | `append` s | s was added at the end | s may be added | nothing |
 //!
-//! An optional append that is not found in any string that was read can be left out (`tighten`): nobody can
-//! have read the string between it and the put that ended it, if any. The same goes for an optional put that
-//! no string that was read begins with.
+//! `tighten` omits an optional append that occurs in no string that was read: no read can lie between it and the next put.
+//! It also omits an optional put that is a prefix of no string that was read.
 //!
-//! And all strings that no string that was read begins with are alike (`narrowed`): no `get` can return one
-//! of them, or anything that comes of it by appending. So of the many orders in which appends can happen only
-//! those count apart that somebody may have seen.
+//! `narrowed` merges all strings that are a prefix of no string that was read, since no `get` returns them or their
+//! extensions. For example, if only "ab" was read, "" and "a" and "ab" stay distinct, while "b" and "ba" are one state.
 
 use std::collections::BTreeSet;
 
@@ -124,7 +122,7 @@ fn seen_appends(jobs: &[Job<KvOp>], gets: &[String]) -> Vec<bool> {
     jobs.iter().map(|job| piece(job).is_some_and(|more| pieces[more])).collect()
 }
 
-/// The strings that were read, in order.
+/// The distinct strings that were read, sorted.
 fn gets(jobs: &[Job<KvOp>]) -> Vec<String> {
     let read = |job: &Job<KvOp>| match &job.op {
         KvOp::Get(value) => Some(value.clone()),
@@ -136,20 +134,20 @@ fn gets(jobs: &[Job<KvOp>]) -> Vec<String> {
     gets
 }
 
-/// Whether one of these strings, which are in order, begins with this.
+/// Whether `value` is a prefix of one of the sorted `gets`.
 fn is_beginning(gets: &[String], value: &str) -> bool {
-    // What begins with it comes at it or right after.
+    // Strings with this prefix sort at it or directly after it.
     let at = gets.partition_point(|get| get.as_str() < value);
     gets.get(at).is_some_and(|get| get.starts_with(value))
 }
 
-/// A string that tells apart only what may yet be read.
+/// A string model that distinguishes only the prefixes of strings that were read.
 struct Readable {
     gets: Vec<String>,
 }
 
 impl Model for Readable {
-    /// None is any string that no string that was read begins with.
+    /// None stands for every string that is no such prefix.
     type State = Option<String>;
     type Op = KvOp;
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::finding::Finding;
 use crate::verdict::{Dropped, Report};
 
-/// Findings of one name that an object lists.
+/// How many findings of one name an object lists.
 const LISTED: u64 = 10;
 
 /// What a report says of an object beside its listed findings.
@@ -63,7 +63,7 @@ impl Listing {
         self.unlisted.extend(dropped);
     }
 
-    /// Takes in an exclusion that is no new finding.
+    /// Records an exclusion that is not a new finding.
     pub(super) fn absorb(&mut self, dropped: Dropped) {
         match self.findings.last_mut().filter(|_| self.unlisted.is_empty()) {
             Some(last) => last.anomaly.dropped.push(dropped),
@@ -71,7 +71,7 @@ impl Listing {
         }
     }
 
-    /// Takes in one more wrong response of the last cause.
+    /// Records one more wrong response with the last cause.
     pub(super) fn recurs(&mut self, dropped: Dropped) {
         if let Some(last) = self.findings.last_mut().filter(|_| self.unlisted.is_empty()) {
             last.count += 1;

@@ -1,16 +1,13 @@
-//! What a history says of several registers behind one object.
+//! The vocabulary of transactions over several registers.
 //!
-//! `txn` with a list of `["w", k, v]` and `["r", k, v]`. `ok`: all of it happened at one moment, and the
-//! reads are those of the completion. `info`: its writes may happen together, and its reads say nothing.
-//! `fail`: nothing.
+//! A `txn` is a list of `["w", k, v]` and `["r", k, v]`. If it is `ok`, it happened atomically, with the reads of its
+//! completion. If `info`, its writes may happen atomically, and its reads are ignored. If `fail`, it had no effect.
 //!
-//! Registers that no transaction names together are objects of their own: linearizability is local, and a
-//! transaction belongs to one of them only.
+//! Registers that no transactions connect are separate objects, since linearizability is local. Unique values have a
+//! specialised search (`versions`); repeated values use the general one.
 //!
-//! Unique values have a search of their own (`versions`). The general one follows where they repeat.
-//!
-//! An optional transaction none of whose values is read can be left out (`tighten`): what was in the
-//! registers before lasts longer, and nobody looks. And values of a register that nobody reads are all alike.
+//! `tighten` omits an optional transaction none of whose values is read: the previous values last longer, which no read
+//! notices. It also merges all unread values of a register.
 
 mod versions;
 
@@ -45,7 +42,7 @@ impl Vocabulary for MultiRegister {
             (Outcome::Fail, _) => return Ok(None),
             (Outcome::Ok, Some(result)) => {
                 let answered = steps(result).ok_or_else(|| self.shape(operation, STEPS, result))?;
-                let same = |(one, other): (&Step<'_>, &Step<'_>)| one.0 == other.0 && one.1 == other.1;
+                let same = |(one, other): (&MicroOp<'_>, &MicroOp<'_>)| one.0 == other.0 && one.1 == other.1;
                 if answered.len() != asked.len() || !asked.iter().zip(&answered).all(same) {
                     return Err(self.shape(operation, "a result that matches the invoked steps", result));
                 }
@@ -69,7 +66,7 @@ impl Vocabulary for MultiRegister {
         Ok(Some(Said { op: Txn(op), weak }).filter(|said| !said.op.0.is_empty()))
     }
 
-    /// A transaction says of each register that it read what was there.
+    /// The parts of a transaction are the registers that it read.
     fn parts(&self, txn: &Txn, _all: &[&Txn]) -> Vec<Symbol> {
         let read = txn.0.iter().filter_map(|step| match *step {
             TxnStep::Read(register, _) => Some(register),
@@ -172,30 +169,30 @@ impl Vocabulary for MultiRegister {
     }
 }
 
-/// The value that stands for all that nobody reads.
+/// The value that replaces all unread ones.
 const UNREAD: Symbol = Symbol::MAX;
 
-/// A step as it is written: `r` or `w`, the register, the value.
-type Step<'h> = (&'h str, &'h Value, &'h Value);
+/// A step as recorded: `r` or `w`, the register, the value.
+type MicroOp<'h> = (&'h str, &'h Value, &'h Value);
 
-/// The steps of a transaction, if it consists of such.
-fn steps(value: &Value) -> Option<Vec<Step<'_>>> {
+/// The steps of a transaction; none if it is malformed.
+fn steps(value: &Value) -> Option<Vec<MicroOp<'_>>> {
     value.as_array()?.iter().map(step).collect()
 }
 
-fn step(step: &Value) -> Option<Step<'_>> {
+fn step(step: &Value) -> Option<MicroOp<'_>> {
     match step.as_array()?.as_slice() {
         [Value::String(kind), register, value] if kind == "r" || kind == "w" => Some((kind, register, value)),
         _ => None,
     }
 }
 
-fn named<'h>((kind, register, value): Step<'h>, names: &mut Names<'h>) -> TxnStep {
+fn named<'h>((kind, register, value): MicroOp<'h>, names: &mut Names<'h>) -> TxnStep {
     let (register, value) = (names.part(register), names.value(value));
     if kind == "w" { TxnStep::Write(register, value) } else { TxnStep::Read(register, value) }
 }
 
-/// Registers that are named together, directly or by way of others.
+/// A union-find of the registers that transactions connect.
 #[derive(Default)]
 struct Components<'h> {
     numbers: HashMap<&'h Value, usize>,

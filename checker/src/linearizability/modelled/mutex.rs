@@ -1,14 +1,13 @@
-//! What a history says of a lock.
+//! The vocabulary of a lock.
 //!
 //! | call | `ok` | `info` | `fail` |
 //! |---|---|---|---|
-//! | `acquire` | the lock was free, and is held under the value, its fencing token, if there is one | it may become held, under a token that nobody knows | with `condition-failed`: it was held |
-//! | `release` t | it was held under t (by whomever, where no token is named), and is free | it may become free | nothing |
+//! | `acquire` | the lock was free, and is held under the value, its fencing token, if there is one | it may become held, under an unknown token | with `condition-failed`: it was held |
+//! | `release` t | it was held under t (by any holder, if no token is given), and is free | it may become free | nothing |
 //!
 //! The token of a release is its argument, or else its result.
 //!
-//! What a store could do wrong is to let somebody take the lock who was refused it: `two-holders`, with the token that the last
-//! holder had got.
+//! The injectable fault is `two-holders`: a rejected acquire succeeds instead, with the previous holder's token.
 
 use serde_json::Value;
 

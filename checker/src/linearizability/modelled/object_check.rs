@@ -1,24 +1,22 @@
-//! One object of any model, checked to the end: after each finding, again without what it explains.
+//! Checks one object of any model completely: after each finding, it checks again without what that finding explains.
 //!
-//! Once an object is refuted, the scans of [`crate::provenance::causes`] and of provenance name what they can. Each cause that is listed
-//! gets a certificate, and then what it explains is excluded.
+//! Once an object is found invalid, provenance and the scans of [`crate::provenance::causes`] identify what causes they can.
+//! Each listed cause gets a certificate, and what it explains is excluded.
 //!
-//! The rest is as with registers ([`crate::linearizability::register_check`]), but that a model does not tell what an operation saw from what it
-//! did. So one member of the certificate is weakened for good: a dequeue may have taken anything, an acquire may have
-//! been one. That is enough, since without any of its members a certificate proves nothing. It is one that only looked,
-//! if there is such; else one whose answer can be forgotten; else one that changed something. Of several, it is the one
-//! that ended last: what came before it can be explained. Where a vocabulary knows what is wrong, it says which ([`Fault`]).
+//! The rest works as for registers ([`crate::linearizability::register_check`]), except that a model does not separate an
+//! operation's observation from its effect. So one member of the certificate is weakened permanently, which suffices because
+//! a certificate needs every member. The vocabulary may name that member ([`Fault`]). Otherwise it is a read-only one, else
+//! one whose result can be dropped, else a write; among equals, the one that ended last, since what preceded it can be
+//! explained.
 //!
-//! An answer may say something of many things, as a list does of its elements. Then it is wrong about one of them, and
-//! believed in the rest ([`Vocabulary::parts`]).
-//!
-//! Only the budget ends this early, and then the rest is undecided.
+//! A result with several parts, such as a list, is denied for one part and trusted for the rest ([`Vocabulary::parts`]).
+//! Only the budget ends the check early, and then the rest is undecided.
 
 use std::collections::BTreeSet;
 
 use super::super::general::{Answer, Limits};
 use super::super::merge::ObjectReport;
-use super::exclude::{Rest, indeterminate};
+use super::exclude::{Remainder, indeterminate};
 use super::explain::is_same_lock_fault;
 use super::listing::{Listing, Tally};
 use super::{Fault, Modelled, Object, Vocabulary, Weak, certificate, rollbacks};
@@ -34,20 +32,20 @@ use crate::provenance;
 use crate::provenance::causes::{self, Cause, Exclusion};
 use crate::verdict::{Dropped, Facet};
 
-/// Steps for each operation that the certificate of a cause after the first may take, and so many in any case.
+/// The budget for each cause's certificate after the first: steps per operation, and a minimum.
 const PROOF_EACH: u64 = 200;
 const PROOF_LEAST: u64 = 100_000;
 
-/// After so many causes without a proof of their own, no more proofs are attempted.
+/// After this many failed proofs of causes, no more are attempted.
 const FAILED_ATTEMPTS: usize = 100;
 
 /// The state of checking one refuted object.
-struct Inquiry<'a, V> {
+struct ObjectCheck<'a, V> {
     check: &'a Modelled<V>,
     course: Course,
     listing: Listing,
     attempts_left: usize,
-    /// The places of the last proof that the search found.
+    /// The operation indexes of the last proof that the search found.
     last_proof: Vec<usize>,
 }
 
@@ -55,7 +53,7 @@ impl<V: Vocabulary> Modelled<V> {
     /// Checks one object.
     pub(super) fn judge(&self, object: &Object<'_, V::Op>, limits: Limits) -> (ObjectReport, Tally) {
         let course = Course::new(limits, object.entries.len());
-        let mut inquiry = Inquiry {
+        let mut inquiry = ObjectCheck {
             check: self,
             course,
             listing: Listing::default(),
@@ -66,7 +64,7 @@ impl<V: Vocabulary> Modelled<V> {
         if matches!(rest, Answer::Not { .. }) {
             rest = inquiry.explain(object, rest, limits);
         }
-        let Inquiry { course, listing: Listing { findings, tally, .. }, .. } = inquiry;
+        let ObjectCheck { course, listing: Listing { findings, tally, .. }, .. } = inquiry;
         let Course { same_until, steps, certificate_steps, .. } = course;
         (ObjectReport { rest, findings, same_until, apart: None, steps, certificate_steps }, tally)
     }
@@ -74,12 +72,12 @@ impl<V: Vocabulary> Modelled<V> {
     /// Whether these members are refuted with everything else weakened, and what that cost.
     fn prove(&self, object: &Object<'_, V::Op>, members: &[usize], limits: Limits) -> (Answer, u64) {
         let (answer, steps) = self.solve(object, Some(members), limits);
-        // Whatever the search takes, every entry was looked at.
+        // Building the problem visits every entry, however short the search.
         (answer, steps + object.entries.len() as u64)
     }
 
-    /// What the answer of a member is wrong about, if it says something of several things: with what it says of the others
-    /// alone, the certificate would prove nothing.
+    /// The part of the denied member's result that is wrong: one that the certificate needs. None if it has no parts, or the
+    /// budget runs out.
     fn wrong_part(
         &self,
         object: &Object<'_, V::Op>,
@@ -109,14 +107,14 @@ impl<V: Vocabulary> Modelled<V> {
     }
 }
 
-impl<V: Vocabulary> Inquiry<'_, V> {
+impl<V: Vocabulary> ObjectCheck<'_, V> {
     fn solve(&mut self, object: &Object<'_, V::Op>) -> Answer {
         let (answer, steps) = self.check.solve(object, None, self.course.to_order());
         self.course.ordered(steps);
         answer
     }
 
-    /// Finds all that is wrong with a refuted object, and returns the answer for what is left.
+    /// Finds all anomalies of an invalid object, and returns the result for what remains.
     fn explain(&mut self, object: &Object<'_, V::Op>, mut answer: Answer, limits: Limits) -> Answer {
         let model = self.check.vocabulary.name();
         let origins = provenance::causes(model, &object.ops);
@@ -134,7 +132,7 @@ impl<V: Vocabulary> Inquiry<'_, V> {
         }
         causes.extend(causes::scan(model, &object.ops));
         let completions = indeterminate(&object.ops, &causes);
-        let mut rest = Rest::new(object.clone(), &completions);
+        let mut rest = Remainder::new(object.clone(), &completions);
         let unproved: Vec<&Cause<'_>> =
             causes.iter().filter(|cause| !self.take(cause, object, &mut rest, limits)).collect();
         let left = rest.object(self.check);
@@ -162,7 +160,7 @@ impl<V: Vocabulary> Inquiry<'_, V> {
         &mut self,
         cause: &'c Cause<'c>,
         object: &Object<'_, V::Op>,
-        rest: &mut Rest<'c, V::Op>,
+        rest: &mut Remainder<'c, V::Op>,
         limits: Limits,
     ) -> bool {
         let is_listed = !self.listing.is_full(cause.name) && self.attempts_left > 0;
@@ -217,8 +215,8 @@ impl<V: Vocabulary> Inquiry<'_, V> {
         certificate.map(|certificate| (object.indexes(&certificate), certificate.irreducible))
     }
 
-    /// Proves that there is no order, which was found out `at` this moment, and weakens what is not believed. Returns
-    /// false if the budget does not suffice.
+    /// Proves the violation that was detected `at` this moment, and weakens the denied member. Returns false if the budget
+    /// does not suffice.
     fn find(&mut self, object: &mut Object<'_, V::Op>, at: Moment, origins: &[Cause<'_>]) -> bool {
         let (check, vocabulary) = (self.check, &self.check.vocabulary);
         let unexplained = vocabulary.unexplained(&object.jobs());
@@ -281,7 +279,7 @@ impl<V: Vocabulary> Inquiry<'_, V> {
         true
     }
 
-    /// Weakens an entry, or forgets what its answer says of one part.
+    /// Weakens an entry, or drops its result for one part.
     fn deny(&mut self, object: &mut Object<'_, V::Op>, denied: usize, part: Option<Symbol>) -> Dropped {
         let (said, operation) = (&object.entries[denied].said, *object.operation(denied));
         let mut dropped = Dropped::whole(Some(operation.index), said.facet());
@@ -291,7 +289,7 @@ impl<V: Vocabulary> Inquiry<'_, V> {
             dropped.about.extend(object.parts.get(part as usize).map(|&name| name.clone()));
             self.course.same_until(operation.ret);
         } else {
-            // What may happen at any moment may have happened before it was called.
+            // An operation weakened to any moment may take effect before its invocation.
             self.course.same_until(operation.ret.filter(|_| !matches!(said.weak, Weak::Anytime(_))));
             object.set_aside(|at, _| at == denied);
         }
@@ -305,7 +303,7 @@ fn origin_of<'c, 'h>(origins: &'c [Cause<'h>], place: usize) -> Option<&'c Cause
 }
 
 impl<O: Clone + Eq> Object<'_, O> {
-    /// The member of a certificate that is not believed.
+    /// The member of a certificate to deny.
     fn denied(&self, certificate: &Core) -> usize {
         let rank = |&at: &usize| {
             let entry = &self.entries[at];

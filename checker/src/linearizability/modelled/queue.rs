@@ -1,4 +1,4 @@
-//! What a history says of a queue.
+//! The vocabulary of a FIFO queue.
 //!
 //! | call | `ok` | `info` | `fail` |
 //! |---|---|---|---|
@@ -7,9 +7,9 @@
 //!
 //! The model `queue` also has a `drain`, which `drains` reduces to these.
 //!
-//! Unique elements are decided in O(n log n), as those of an unordered queue with one more rule (`moments/fifo.rs`). A
-//! weakened dequeue then takes its own element, at any moment or never: if it could take any, a counterexample would have to
-//! name a dequeue for every element in the queue.
+//! Unique elements are decided in O(n log n), as for an unordered queue with one more rule (`occupancy/fifo.rs`). A weakened
+//! dequeue then takes its own element, at any moment or never: if it could take any, a counterexample would have to name a
+//! dequeue for every element in the queue.
 //!
 //! Where elements repeat, the same rules refute what they can, and the rest is searched.
 //! A weakened dequeue may then take anything. So an optional enqueue of an element that no dequeue names can be
@@ -18,9 +18,10 @@
 //!
 //! # Without an order
 //!
-//! Where no element is put in twice, the order in which concurrent enqueues happened need not be guessed
-//! (`narrowed`). The queue is searched as a bag, from which an element may be taken if no other one that is
-//! there was certainly put in before it: its enqueue returned before that of the taken one was called.
+//! If no element is enqueued twice, the search need not guess the order of concurrent enqueues (`narrowed`). It treats the
+//! queue as a bag, from which an element may be taken unless the enqueue of another one in the bag returned before its own
+//! was called. For example, if the enqueues of 1 and 2 overlap and that of 3 follows both, 1 or 2 may leave first, but not
+//! 3.
 //!
 //! *That is exact.* Every run of the queue is one of the bag. Conversely, let elements leave the bag in the
 //! order d1, d2, …. Let each enqueue take effect at the last call among those of d1, …, itself (and after the
@@ -30,7 +31,7 @@
 //! first, x was in the bag at that time, and d could not be taken. Nor can x have returned before the queue
 //! was found empty and leave later: it would have been in the bag.
 //!
-//! Nor does a dequeue of anything take an element that somebody certainly got.
+//! A dequeue without a result never takes an element that another dequeue definitely returned.
 
 use std::collections::{HashMap, HashSet};
 
@@ -38,7 +39,7 @@ use rustc_hash::FxHashSet;
 use serde_json::Value;
 
 use super::super::general::{Answer, END, Job, Limits};
-use super::unordered_queue::occupancy::Moments;
+use super::unordered_queue::occupancy::Occupancy;
 use super::{Names, Said, Unexplained, Vocabulary, VocabularyError, Weak};
 use crate::history::{Moment, Operation, Outcome};
 use crate::model::Model;
@@ -94,7 +95,7 @@ impl Vocabulary for Queue {
             Job { op, call, ret, must }
         };
         let jobs: Vec<_> = jobs.iter().map(unordered).collect();
-        let known = Moments::of(&jobs);
+        let known = Occupancy::of(&jobs);
         known.taken_too_often().or_else(|| known.overtaken()).or_else(|| known.never_empty())
     }
 
@@ -113,7 +114,7 @@ impl Vocabulary for Queue {
         for job in jobs {
             let QueueOp::Enqueue(element) = job.op else { continue };
             match elements[&element] {
-                // Somebody got it, so it was there, and before that.
+                // It was dequeued, so the enqueue took effect before that dequeue returned.
                 Element { enqueued: 1, taken: Some(ret), .. } => {
                     job.ret = job.ret.min(ret);
                     job.must = true;
@@ -134,9 +135,9 @@ pub(super) fn are_unique(mut ops: impl Iterator<Item = QueueOp>) -> bool {
 /// What is known of one element.
 #[derive(Debug, Default)]
 struct Element {
-    /// How often it is put in, for certain or perhaps.
+    /// The number of its enqueues, required or optional.
     enqueued: usize,
-    /// Whether a dequeue says that it got it, for certain or perhaps.
+    /// Whether any dequeue, required or optional, names it.
     named: bool,
     /// The first return of a dequeue that certainly got it.
     taken: Option<Moment>,
@@ -160,7 +161,7 @@ fn elements(jobs: &[Job<QueueOp>]) -> HashMap<Symbol, Element> {
     elements
 }
 
-/// A queue, with an order or without.
+/// The queue model for the search: a list, or a bag if the elements are unique.
 pub(super) enum Narrowed {
     List,
     Bag(Bag),
@@ -182,7 +183,7 @@ impl Narrowed {
     }
 }
 
-/// A queue from which whatever may be the first can be taken.
+/// A queue from which any element that may be the oldest can be taken.
 pub(super) struct Bag {
     /// The calls and returns of the enqueues.
     spans: HashMap<Symbol, (Moment, Moment)>,
@@ -191,7 +192,7 @@ pub(super) struct Bag {
 }
 
 impl Bag {
-    /// Whether no other element that is there was certainly put in before this one.
+    /// Whether no other element in the bag was definitely enqueued before this one.
     fn may_be_first(&self, all: &[Symbol], element: Symbol) -> bool {
         let span =
             |element: &Symbol| self.spans.get(element).copied().unwrap_or((Moment::START, Moment::END));
@@ -199,7 +200,7 @@ impl Bag {
         all.iter().all(|other| span(other).1 >= call)
     }
 
-    /// What is left of the elements, which are in order of their numbers, after the operation.
+    /// The possible contents after the operation. Contents are sorted by symbol.
     fn step(&self, all: &[Symbol], op: QueueOp) -> Vec<Vec<Symbol>> {
         let without = |at: usize| [&all[..at], &all[at + 1..]].concat();
         match (op, all) {

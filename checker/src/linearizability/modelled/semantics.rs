@@ -1,22 +1,22 @@
-//! What one operation says, and what is left of it when it is weakened: the essay of [`super`] has the rule.
+//! The meaning of one operation, in full and weakened. [`super`] defines weakening.
 
 use super::Vocabulary;
 use crate::verdict::Facet;
 
-/// What one operation of a history says.
+/// One operation of a history in a model's terms.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Said<O> {
-    /// The call with its answer.
+    /// The call with its result.
     pub op: O,
-    /// What is left of it when it is weakened.
+    /// Its weakened form.
     pub weak: Weak<O>,
 }
 
-/// What is left of an operation when it is weakened. The call that is left must be possible wherever the
-/// whole one is, and allow as much afterwards.
+/// The weakened form of an operation. It must be possible wherever the full operation is, and allow at least the same
+/// continuations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Weak<O> {
-    /// Nothing: it only looked.
+    /// Nothing: the operation is read-only.
     Nothing,
     /// This call, at any moment of the run, or not at all; but within its own interval where other operations
     /// have the same effect ([`Vocabulary::repeated`]).
@@ -26,17 +26,17 @@ pub enum Weak<O> {
 }
 
 impl<O: Clone> Said<O> {
-    /// A call that puts something in place and has no answer to forget.
+    /// A write without a result, which may happen at any moment when weakened, unless others have the same effect.
     pub fn change(op: O) -> Self {
         Self { weak: Weak::Anytime(op.clone()), op }
     }
 
-    /// A call like a delete, which has no answer to forget.
+    /// A write without a result, such as a delete, which keeps its interval when weakened.
     pub fn change_in_time(op: O) -> Self {
         Self { weak: Weak::InTime(op.clone()), op }
     }
 
-    /// A call that only looks.
+    /// A read-only call.
     pub fn look(op: O) -> Self {
         Self { op, weak: Weak::Nothing }
     }
@@ -53,7 +53,7 @@ impl<O: Eq> Said<O> {
         Said { op: wrap(self.op), weak }
     }
 
-    /// What is set aside where this is not believed: its answer, if it has one that can be forgotten.
+    /// The facet that denying this operation excludes: its result if that can be dropped, or else its acknowledgement.
     pub(crate) fn facet(&self) -> Facet {
         match &self.weak {
             Weak::Anytime(op) | Weak::InTime(op) if *op == self.op => Facet::Acknowledgements,
@@ -62,7 +62,7 @@ impl<O: Eq> Said<O> {
     }
 }
 
-/// Holds what is left of weakened operations of one object to their intervals where others have the same effect.
+/// Confines an object's weakened operations to their intervals if others have the same effect.
 pub(crate) fn hold_in_time<'w, V: Vocabulary>(vocabulary: &V, weak: impl Iterator<Item = &'w mut Weak<V::Op>>)
 where
     V::Op: 'w,

@@ -1,5 +1,5 @@
-//! How many single faults would the check have found in this history? Where they can be, and what is answered then, the
-//! [`Vocabulary`] says.
+//! Measures how many injected single faults the check detects in a history. The [`Vocabulary`] defines the faults and their
+//! effects on responses.
 
 use super::{Modelled, Vocabulary};
 use crate::history::{History, Operation};
@@ -7,20 +7,20 @@ use crate::linearizability::mutants::{Places, copied};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::{Budget, Check, Validity};
 
-/// One thing that a store could have done wrong with an object.
+/// One fault that can be injected into an object's history.
 #[derive(Debug, Clone, Copy)]
 pub struct SingleFault {
-    /// The anomaly as which it shows, or the name of its kind.
+    /// The anomaly that it causes, or the name of its kind.
     pub kind: &'static str,
-    /// The operation that went wrong: its place in the object's history.
+    /// The index of the faulty operation in the object's history.
     pub at: usize,
-    /// Another one that matters to it, where there is one.
+    /// The index of a related operation, if there is one.
     pub other: usize,
     /// Whether writes of the object were open meanwhile.
     pub amid_writes: bool,
 }
 
-/// Measures. None where the model knows of no faults, or the history does not pass.
+/// None if the model has no faults to inject, or the history is not valid.
 pub(super) fn measure<V: Vocabulary>(
     check: &Modelled<V>,
     history: &History<'_>,

@@ -1,4 +1,4 @@
-//! What a history says of a set.
+//! The vocabulary of a set.
 //!
 //! | call | `ok` | `info` | `fail` |
 //! |---|---|---|---|
@@ -6,13 +6,13 @@
 //! | `remove` e | e was taken out | e may be taken out | nothing |
 //! | `read` | the elements were these, in whatever order; null is none | nothing | nothing |
 //!
-//! A read that names an element twice is one of no set: it can never happen.
+//! A read that returns an element twice is impossible in every state.
 //!
 //! A set that only grows is decided without a search (`precedence`). With removes, `removals` refutes what it can first.
 //!
 //! # Tightening
 //!
-//! Of an element that is never removed, much is known beforehand. Once it is in, every read shows it. So:
+//! Once an element that is never removed has been added, every read shows it. So:
 //!
 //! - an optional add of an element that no read shows can be left out: a run with it is a run without it;
 //! - an add takes effect no earlier than the last call among the reads that do not show the element;
@@ -20,13 +20,11 @@
 //!   the reads that show it;
 //! - a read takes effect no earlier than the first moment at which each element that it shows can be in.
 //!
-//! Elements that are added once, never removed, and shown by the same reads are *alike*: nobody can tell in
-//! which order they came, so only their number counts. Their adds become one operation many times over, and a
-//! set is what it holds of each kind, and the rest (`groups`).
+//! Elements that are added once, never removed, and shown by the same reads are interchangeable, so the search only counts
+//! them (`groups`).
 //!
-//! The answer is the same, since nothing is excluded but what no run can have; but a lost element, or one
-//! that comes too early, is an empty interval now, and hundreds of adds that were never answered are no
-//! longer hundreds of choices.
+//! Only impossible runs are excluded, so the result is unchanged. But a lost or premature element becomes an empty interval,
+//! and hundreds of indeterminate adds are no longer hundreds of choices.
 
 mod groups;
 mod precedence;
@@ -79,7 +77,7 @@ impl Vocabulary for Set {
         })
     }
 
-    /// A read says of each element whether it is there. What is missing is rather wrong than what is there.
+    /// A read reports on every element, present or missing. Missing ones are blamed first.
     fn parts(&self, op: &SetOp, all: &[&SetOp]) -> Vec<Symbol> {
         let SetOp::Read { shown, open } = op else { return Vec::new() };
         let mut missing = Elements::default();
@@ -133,7 +131,7 @@ impl Vocabulary for Set {
     }
 
     fn tighten(&self, jobs: &mut Vec<Job<SetOp>>) {
-        let mut known = Known::of(jobs);
+        let mut known = ElementTable::of(jobs);
         for job in jobs.iter_mut() {
             let SetOp::Add(element) = job.op else { continue };
             let Some(element) = known.elements.get_mut(element as usize) else { continue };
@@ -150,7 +148,7 @@ impl Vocabulary for Set {
                 continue;
             }
             job.call = job.call.max(element.last_hidden);
-            // One that would have to end before it began brings nothing in.
+            // An optional add with an empty interval cannot happen.
             if job.must || job.call <= job.ret {
                 element.earliest = element.earliest.min(job.call);
             }
@@ -178,21 +176,21 @@ impl Vocabulary for Set {
 struct Element {
     adds: usize,
     removed: bool,
-    /// Whether it is not known of some read whether that showed it.
+    /// Whether some read leaves its presence unknown.
     is_open: bool,
     /// The first return among the reads that show it.
     first_shown: Option<Moment>,
     /// The last call among the reads that do not.
     last_hidden: Moment,
-    /// The first moment at which it can be in.
+    /// The earliest moment at which it can be present.
     earliest: Moment,
 }
 
-struct Known {
+struct ElementTable {
     elements: Vec<Element>,
 }
 
-impl Known {
+impl ElementTable {
     fn of(jobs: &[Job<SetOp>]) -> Self {
         let nothing = Element {
             adds: 0,

@@ -1,4 +1,4 @@
-//! Values by number, so that states compare numbers.
+//! Interns values as numbers, so that states are cheap to compare.
 
 use std::collections::HashMap;
 
@@ -9,8 +9,7 @@ use crate::model::register::{Symbol, symbol};
 
 static NULL: Value = Value::Null;
 
-/// The values of one object, and the parts that it has, each numbered in the order in which they turn up.
-/// JSON null is value 0.
+/// Numbers the values and the parts of one object in order of first appearance. JSON null is value 0.
 #[derive(Debug)]
 pub struct Names<'h> {
     values: HashMap<ValueKey<'h>, Symbol>,
@@ -35,7 +34,7 @@ impl<'h> Names<'h> {
         number(&mut self.values, value)
     }
 
-    /// The number of a part (a register, an element) that goes by this name, from 0.
+    /// The number of the part (a register, an element) with this name, from 0.
     pub fn part(&mut self, name: &'h Value) -> Symbol {
         let part = number(&mut self.parts, name);
         if self.parts.len() > self.part_names.len() {

@@ -1,4 +1,4 @@
-//! What a history says of an unordered queue.
+//! The vocabulary of an unordered queue.
 //!
 //! | call | `ok` | `info` | `fail` |
 //! |---|---|---|---|
@@ -6,24 +6,21 @@
 //! | `dequeue` | the value was taken; null: the queue was empty | anything that is there may be taken | nothing |
 //! | `drain` | these were taken, and then the queue was empty; null: it was empty | whatever is there may be taken | nothing |
 //!
-//! A `drain`, as Jepsen has it, is no operation of the queue: a client dequeues until it finds nothing. So it is as many
-//! dequeues as it returned elements, and one that found nothing, each at a moment of its own while the drain was open. In
-//! which order they came is not looked at. An element that was acknowledged and that nobody took is thus no violation as
-//! long as nobody found the queue empty afterwards; a drain after everything else does.
+//! As in Jepsen, a `drain` is not atomic: the client dequeues until it finds nothing. It counts as one dequeue per element
+//! and one empty dequeue, in any order within its interval. An acknowledged element that is never dequeued is a violation
+//! only if the queue is later found empty, as by a final drain.
 //!
-//! Elements have nothing to do with each other, but for the moments at which the queue was empty. What follows from that
-//! is in `moments`: where no element is put in twice, nothing need be searched.
+//! Elements are independent except at the moments when the queue was empty, so unique elements need no search (`occupancy`).
 //!
-//! A dequeue that is weakened took what it says, at any moment or not at all: were it free to take anything, each lost
-//! element would be proven by all dequeues of the history. Of a drain that is wrong about one of its elements, or about
-//! having found nothing, the rest is believed.
+//! A weakened dequeue takes its own element, at any moment or never. If it could take any, the proof of a lost element would
+//! need every dequeue. A drain that is wrong about one element, or about the empty queue, is still trusted for the rest.
 
 pub(super) mod occupancy;
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use occupancy::Moments;
+use occupancy::Occupancy;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
@@ -33,7 +30,7 @@ use crate::history::{Operation, Outcome};
 use crate::model::register::Symbol;
 use crate::model::unordered_queue::{UnorderedQueue, UnorderedQueueOp};
 
-/// What an answer is about that says that the queue was empty. It goes by the name null, which no element has.
+/// The part of a result that reports the queue empty. Its name is null, which no element has.
 const NOTHING: Symbol = 0;
 
 impl Vocabulary for UnorderedQueue {
@@ -46,7 +43,7 @@ impl Vocabulary for UnorderedQueue {
         operation: &Operation<'h>,
         names: &mut Names<'h>,
     ) -> Result<Option<Said<UnorderedQueueOp>>, VocabularyError> {
-        // The first name of all has the number 0.
+        // Null is interned first, so that it has the number 0.
         names.part(&Value::Null);
         Ok(match (operation.f(), operation.outcome(), operation.result()) {
             ("enqueue", ..) if operation.argument().is_null() => {
@@ -76,7 +73,7 @@ impl Vocabulary for UnorderedQueue {
         })
     }
 
-    /// Only who puts the same in again has the effect of another.
+    /// Only enqueues of the same element have the same effect.
     fn repeated(&self, calls: &[&UnorderedQueueOp]) -> Vec<bool> {
         let mut times: FxHashMap<Symbol, u32> = HashMap::default();
         let element = |call: &UnorderedQueueOp| match call {
@@ -96,7 +93,7 @@ impl Vocabulary for UnorderedQueue {
         }
     }
 
-    /// What was taken twice, and is named once, was taken once.
+    /// Each occurrence in `parts` removes one occurrence of the element.
     fn without(&self, op: &UnorderedQueueOp, parts: &[Symbol]) -> UnorderedQueueOp {
         let UnorderedQueueOp::Take { taken, emptied } = op else { return op.clone() };
         let mut gone: FxHashMap<Symbol, u32> = HashMap::default();
@@ -116,16 +113,16 @@ impl Vocabulary for UnorderedQueue {
     }
 
     fn unexplained(&self, jobs: &[Job<UnorderedQueueOp>]) -> Option<Unexplained> {
-        let known = Moments::of(jobs);
+        let known = Occupancy::of(jobs);
         known.taken_too_often().or_else(|| known.never_empty())
     }
 
     fn tighten(&self, jobs: &mut Vec<Job<UnorderedQueueOp>>) {
-        *jobs = Moments::of(jobs).undecided();
+        *jobs = Occupancy::of(jobs).undecided();
     }
 }
 
-/// What a drain says that took these elements.
+/// The meaning of a drain that returned these elements.
 fn drained(taken: Arc<[Symbol]>) -> Said<UnorderedQueueOp> {
     let weak = match taken.len() {
         0 => Weak::Nothing,

@@ -1,10 +1,10 @@
-//! Places in a list, grouped by the value that they concern: two flat arrays, built in two passes.
+//! List indices grouped by value: two flat arrays, built in two passes.
 
 use std::ops::Range;
 
 use crate::model::register::Symbol;
 
-/// Places, grouped by value; within a group in order.
+/// Indices grouped by value, ascending within each group.
 #[derive(Debug)]
 pub(crate) struct Buckets {
     starts: Vec<usize>,
@@ -12,7 +12,7 @@ pub(crate) struct Buckets {
 }
 
 impl Buckets {
-    /// Groups places by the value given for each, below `values`; those without one are left out.
+    /// Groups indices by the value that `of` yields for each, which must be below `values`. Skips those without one.
     pub(crate) fn new(values: usize, of: impl Iterator<Item = Option<Symbol>> + Clone) -> Self {
         let mut starts = vec![0; values + 1];
         for value in of.clone().flatten() {
@@ -30,7 +30,7 @@ impl Buckets {
         Self { starts, places }
     }
 
-    /// The places of one value.
+    /// The indices of one value.
     pub(crate) fn of(&self, value: Symbol) -> &[usize] {
         let range: Range<usize> = self.starts[value as usize]..self.starts[value as usize + 1];
         &self.places[range]

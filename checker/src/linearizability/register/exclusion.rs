@@ -1,8 +1,8 @@
-//! Setting aside: what is left of an item's history without an observation.
+//! Excludes observations from an item's history.
 //!
-//! A server that is wrong in one thing is judged in all the rest. So when a finding was made, the observation that it
-//! denies is set aside, and the item is judged again ([`crate::linearizability::register_check`]). The table is that of
-//! [`Dropped`]; `evidence/exclusion.rs` applies it a second time, to the events.
+//! After each anomaly, the observation that it contradicts is excluded and the item is checked again
+//! ([`crate::linearizability::register_check`]), so that one bug does not hide another. The rules are those of
+//! [`Dropped`]; `evidence/exclusion.rs` applies them a second time, to the events.
 
 use rustc_hash::FxHashSet;
 
@@ -23,14 +23,14 @@ pub(crate) fn without(entry: Entry, facet: Facet) -> Option<Entry> {
 }
 
 impl Entry {
-    /// Whether it makes an observation of this sort.
+    /// Whether it makes an observation of this kind.
     pub(crate) fn says(&self, facet: Facet) -> bool {
         self.ret.is_some() && without(*self, facet).is_none_or(|left| left.action != self.action)
     }
 }
 
 impl Object<'_> {
-    /// Sets observations aside. Each operation is given by its place in [`Object::ops`].
+    /// Excludes observations. Each operation is given by its index in [`Object::ops`].
     pub(crate) fn set_aside(&mut self, observations: impl Iterator<Item = (usize, Facet)>) {
         // Entries are removed in one pass at the end, since there may be many.
         let mut gone = FxHashSet::default();
@@ -55,7 +55,7 @@ impl Object<'_> {
         }
     }
 
-    /// Sets aside what findings of this object did.
+    /// Repeats the exclusions that this object's anomalies recorded.
     pub(crate) fn set_all_aside<'d>(&mut self, dropped: impl Iterator<Item = &'d Dropped>) {
         let mut each = Vec::new();
         for &Dropped { op, facet, .. } in dropped {
@@ -69,7 +69,7 @@ impl Object<'_> {
         self.set_aside(each.into_iter());
     }
 
-    /// What is left without all observations of these sorts.
+    /// A copy without any observations of these kinds.
     pub(crate) fn without_all(&self, facets: &[Facet]) -> Self {
         let mut left = self.clone();
         for &facet in facets {
@@ -78,7 +78,7 @@ impl Object<'_> {
                 entries.append(&mut left.failed);
             }
             entries.extend(left.entries.iter().filter_map(|&entry| without(entry, facet)));
-            // What had failed, and may have happened now, stands before what else is left of it.
+            // A failed write that is now indeterminate sorts before the operation's other entry, and so replaces it.
             entries.sort_by_key(|entry| entry.op);
             entries.dedup_by_key(|entry| entry.op);
             left.entries = entries;

@@ -1,9 +1,9 @@
-//! One object's history, normalised: what each operation says about a register.
+//! Normalises one object's history into register actions.
 //!
-//! What `docs/contract.md#functions-and-values` says of `register` and `cas-register` is applied here and
-//! nowhere else. What says nothing (a failed write, a read that never returned, an eventual read) is left
-//! out; writes that failed for certain are remembered apart, because a value that was seen although its write
-//! failed is worth a name. Values are interned, so that the engines compare numbers.
+//! This is the only place that applies the rules of `docs/contract.md#functions-and-values` for `register` and
+//! `cas-register`. Operations that constrain nothing (a failed write, a read that never returned, an eventual read) are
+//! left out. Failed writes are kept in a separate list, because observing one is a distinct anomaly. Values are interned,
+//! so that the engines compare integers.
 
 use std::collections::HashMap;
 
@@ -13,18 +13,18 @@ use serde_json::Value;
 use crate::history::{Key, Moment, Operation, Outcome, REPLICA_READ};
 use crate::model::register::{ABSENT, Symbol, symbol};
 
-/// What an operation says, with its answer.
+/// An operation together with its response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Action {
     /// It returned this value.
     Read(Symbol),
-    /// It wrote `new`; the server may have said what it replaced.
+    /// It wrote `new`. The server may have reported the value that it replaced.
     Write { new: Symbol, replaced: Option<Symbol> },
-    /// It wrote `new` on the condition that `old` was in force.
+    /// It wrote `new` on the condition that the value was `old`.
     Cas { old: Symbol, new: Symbol, replaced: Option<Symbol> },
-    /// It did not write `new`, since something else than `old` was in force; the server may have said what.
+    /// It did not write `new`, because the value was not `old`. The server may have reported the actual value.
     Refused { old: Symbol, new: Symbol, met: Option<Symbol> },
-    /// It met this value. What became of its condition was set aside.
+    /// It observed this value. The outcome of its condition was excluded.
     Met(Symbol),
 }
 
@@ -37,7 +37,7 @@ impl Action {
         }
     }
 
-    /// The value that it says was in force.
+    /// The value that it observed.
     pub(crate) fn saw(self) -> Option<Symbol> {
         match self {
             Self::Read(value) | Self::Met(value) => Some(value),
@@ -47,7 +47,7 @@ impl Action {
         }
     }
 
-    /// The same without what it says that it replaced, or met.
+    /// The same action without its old image.
     pub(crate) fn without_image(self) -> Self {
         match self {
             Self::Write { new, .. } => Self::Write { new, replaced: None },
@@ -58,7 +58,7 @@ impl Action {
     }
 }
 
-/// An operation that says something.
+/// An operation that constrains the order.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Entry {
     /// Its place in [`Object::ops`].
@@ -67,7 +67,7 @@ pub(crate) struct Entry {
     pub(crate) call: Moment,
     /// When it was completed; none where it is indeterminate.
     pub(crate) ret: Option<Moment>,
-    /// What it says. Indeterminate operations never saw anything.
+    /// What it did. An indeterminate operation has no observation.
     pub(crate) action: Action,
 }
 
@@ -77,7 +77,7 @@ impl Entry {
         self.ret.and_then(|_| self.action.saw())
     }
 
-    /// The same write, if it is one, as if it had never been answered.
+    /// The same write as an indeterminate operation; `None` if it is not a write.
     pub(crate) fn unanswered(self) -> Option<Self> {
         let action = match self.action {
             Action::Refused { old, new, .. } => Action::Cas { old, new, replaced: None },
@@ -96,19 +96,19 @@ impl Entry {
 /// The history of one object.
 #[derive(Debug, Clone)]
 pub(crate) struct Object<'h> {
-    /// Whose; none where events carry no key.
+    /// Its key; `None` if events carry no key.
     pub(crate) key: Option<&'h Key>,
     /// Its operations, in order of invocation.
     pub(crate) ops: Vec<Operation<'h>>,
-    /// Those that say something, in the same order.
+    /// The operations that constrain the order, also in order of invocation.
     pub(crate) entries: Vec<Entry>,
     /// The interned values; [`ABSENT`] comes first.
     pub(crate) values: Vec<&'h Value>,
-    /// Writes that certainly failed, each as it would be if it had never been answered.
+    /// Writes that certainly failed, each in its indeterminate form.
     pub(crate) failed: Vec<Entry>,
 }
 
-/// Why a history cannot be judged as that of a register. Every message names the event by its `index`.
+/// Why a history cannot be checked as a register's. Messages identify events by `index`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InputError {
     /// A function that the model does not have.
@@ -120,7 +120,7 @@ pub enum InputError {
         index: u64,
         /// Its function.
         f: String,
-        /// The model that was asked for.
+        /// The requested model.
         model: &'static str,
     },
     /// An argument of the wrong shape.
@@ -128,7 +128,7 @@ pub enum InputError {
     NotAPair {
         /// The invocation.
         index: u64,
-        /// What was there.
+        /// The actual argument.
         found: String,
     },
     /// The history is longer than the checker can number.
@@ -141,8 +141,8 @@ pub enum InputError {
 
 static NULL: Value = Value::Null;
 
-/// Interns values. Whole numbers, which nearly all written values are, are found by themselves; what else
-/// there is goes through the hash of a JSON value. No value is both, and `1` is not `1.0`.
+/// Interns values. Unsigned integers, which nearly all written values are, have their own map; other values are hashed as
+/// JSON. No value is in both maps, and `1` differs from `1.0`.
 struct Interner<'h> {
     numbers: FxHashMap<u64, Symbol>,
     others: FxHashMap<&'h Value, Symbol>,
@@ -170,7 +170,7 @@ impl<'h> Interner<'h> {
 }
 
 impl<'h> Object<'h> {
-    /// The largest history that can be judged, in events.
+    /// The largest history that can be checked, in events.
     pub(crate) const MAX_EVENTS: u32 = u32::MAX / 4;
 
     /// Normalises the operations of one key, given in order of invocation.
@@ -209,8 +209,7 @@ fn moment(position: usize) -> Result<Moment, InputError> {
     if position < max as usize { Ok(Moment::of(position)) } else { Err(InputError::TooLong { max }) }
 }
 
-/// What one operation says; nothing if it is of no concern. A failed write keeps the value that it did not
-/// write, for [`Object::failed`].
+/// The action of one operation; `None` if it is irrelevant. A failed write keeps its value, for [`Object::failed`].
 pub(crate) fn action_of<'h>(
     model: &'static str,
     operation: &Operation<'h>,

@@ -1,6 +1,6 @@
-//! From an object's history to a list of jobs that are to be ordered.
+//! Turns an object's history into a list of jobs to be ordered.
 //!
-//! All of a history counts here; [`crate::linearizability::counterexample::weaken`] makes the problems in which only some operations count in full.
+//! [`crate::linearizability::counterexample::weaken`] builds the problems in which only some operations count in full.
 
 use super::exclusion::without;
 use super::object::{Action, Entry, Object};
@@ -9,16 +9,16 @@ use crate::linearizability::general::{END, Job, JobId};
 use crate::model::register::{ABSENT, Need, RegisterOp, Symbol};
 use crate::verdict::Facet;
 
-/// What is to be ordered.
+/// The input of a search for an order.
 #[derive(Debug)]
 pub(crate) struct Problem {
-    /// The operations that count, as far as they do.
+    /// The jobs to be ordered.
     pub(crate) jobs: Vec<Job<RegisterOp>>,
     /// All values are below this.
     pub(crate) values: usize,
-    /// What may be in force at the beginning.
+    /// The possible initial values.
     pub(crate) initial: Vec<Symbol>,
-    /// What was looked at to make it.
+    /// The cost of building it, in steps.
     pub(crate) work: u64,
 }
 
@@ -33,7 +33,7 @@ impl Problem {
         Self::new(object.entries.iter().map(as_recorded).collect(), object.values.len())
     }
 
-    /// The history of an object without these sorts of observation, and which job of the whole one each job is.
+    /// The history of an object without these kinds of observation, and the index of each job in the whole history.
     pub(crate) fn without(object: &Object<'_>, untold: &[Facet]) -> (Self, IdVec<JobId, JobId>) {
         let left = |&entry: &Entry| untold.iter().try_fold(entry, |entry, &facet| without(entry, facet));
         let entries = numbered::<JobId, _>(&object.entries);
@@ -60,7 +60,7 @@ pub(crate) fn as_recorded(entry: &Entry) -> Job<RegisterOp> {
     Job { op: RegisterOp { need, set }, call, ret, must: entry.ret.is_some() }
 }
 
-/// What a write still does when nothing is known of its answer.
+/// The effect of a write whose response is ignored.
 pub(crate) fn bare(entry: &Entry) -> Option<RegisterOp> {
     let need = match entry.action {
         Action::Read(_) | Action::Refused { .. } | Action::Met(_) => return None,

@@ -1,25 +1,22 @@
-//! A search problem made as small as it can be without changing the answer.
+//! Shrinks a search problem without changing its result.
 //!
-//! Weakened and indeterminate writes are *optional*: they may take effect or not, and a search that tries
-//! both for each is lost. Most can be decided beforehand
-//! (Rystsov's and Redpanda's checkers do so for conditional writes; the general form and its proofs are
-//! this project's):
+//! Weakened and indeterminate writes are *optional*: they may or may not take effect, and trying both for each is
+//! exponential. Most can be decided in advance. (Rystsov's and Redpanda's checkers do so for conditional writes; the
+//! general form and its proofs are this project's.)
 //!
-//! *Unneeded* (Lemma 1). An optional write whose value nobody needs can be left out. In an order that
-//! contains it, nothing placed depends on its value, so it can be taken out: what follows needs nothing of
-//! it, and writes blindly. This fails when some operation needs a value *not* to be in force (an opaque
-//! failed condition): there any write helps, and all are kept.
+//! *Unneeded* (Lemma 1). An optional write whose value no job needs can be dropped. In an order that contains it, the
+//! next job does not depend on its value and writes blindly, so the order stays legal without it. This fails if some job
+//! needs a value *not* to be current (an opaque failed condition): any write can help then, so all are kept.
 //!
-//! *Needed* (Lemma 2). If a value has a single writer and some operation that must take effect needs it,
-//! the writer must take effect too, and before the first of those operations returns. It may as well wait
-//! until just before the first of them, or until its own interval ends: what was in force lasts a little longer,
-//! which only a need for something *else* could mind.
+//! *Needed* (Lemma 2). If a mandatory job needs a value with a single writer, that writer must take effect before the
+//! first such job returns. It can be delayed until just before the first of them, or to the end of its own interval: the
+//! previous value then lasts longer, which affects only jobs that need it *not* to be current. For example, if an
+//! indeterminate write of 5 is called at 1 and the only read of 5 spans (8, 9), the write becomes mandatory over (8, 9).
 //!
-//! *Junk.* Values that nobody needs are all alike: one symbol stands for them.
+//! *Junk.* Values that no job needs are interchangeable, and share one symbol.
 //!
-//! *Deletes* all write the same value, so they are not decided here; but an optional one is left out when
-//! nobody needs absence after it was invoked, or when it ended before anything that must take effect began
-//! (the item may as well still be in its first state then).
+//! *Deletes* all write the same value, so they are not decided here. An optional one is dropped if no job needs absence
+//! after its call, or if it ended before any mandatory job began (the item can then still be in its initial state).
 
 use super::buckets::Buckets;
 use super::problem::Problem;
@@ -29,12 +26,12 @@ use crate::linearizability::general::{END, Job, JobId};
 use crate::linearizability::lifetimes::Lifetimes;
 use crate::model::register::{ABSENT, Need, RegisterOp, Symbol, symbol};
 
-/// How needs for a value *not* to be in force are treated.
+/// How to treat jobs that need a value *not* to be current.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Manner {
-    /// Every optional write is kept that might satisfy one: every answer counts.
+    /// Keep every optional write that might satisfy one. Both results of the search are reliable.
     Careful,
-    /// Optional writes are left out all the same: only an order that is found counts.
+    /// Drop unneeded optional writes anyway. Only a result of *linearizable* is reliable.
     Bold,
 }
 
@@ -42,14 +39,14 @@ pub(crate) enum Manner {
 #[derive(Debug)]
 pub(crate) struct Reduced {
     pub(crate) jobs: Vec<Job<RegisterOp>>,
-    /// Their places in the problem.
+    /// The index of each job in the original problem.
     pub(crate) origins: IdVec<JobId, JobId>,
-    /// What is known of the values that they pass on.
+    /// The guide for the search.
     pub(crate) lifetimes: Lifetimes,
 }
 
 impl Reduced {
-    /// What matters of a problem.
+    /// Reduces a problem.
     pub(crate) fn new(problem: &Problem, manner: Manner) -> Self {
         let mut draft = Draft::new(problem, manner);
         draft.decide();
@@ -58,10 +55,10 @@ impl Reduced {
     }
 }
 
-/// What is known of one value while a problem is made.
+/// What is known of one value during the reduction.
 #[derive(Debug, Clone, Copy)]
 struct Fact {
-    /// How many jobs write it; being in force at the beginning counts as one.
+    /// How many jobs write it. Being an initial value counts as one.
     writers: u32,
     /// One of them.
     writer: usize,
@@ -69,7 +66,7 @@ struct Fact {
     needed: bool,
     /// Some job that must take effect needs it.
     demanded: bool,
-    /// Some job needs it not to be in force.
+    /// Some job needs it not to be current.
     avoided: bool,
     /// The first return, and the first call, of the jobs that demand it.
     first_ret: Moment,
@@ -79,21 +76,21 @@ struct Fact {
 }
 
 impl Fact {
-    /// A job that demands the value has this interval.
+    /// Records the interval of a job that demands the value.
     fn observed_by(&mut self, job: &Job<RegisterOp>) {
         self.first_ret = self.first_ret.min(job.ret);
         self.first_call = self.first_call.min(job.call);
     }
 }
 
-/// A problem in the making.
+/// A reduction in progress.
 struct Draft {
     jobs: Vec<Job<RegisterOp>>,
     kept: Vec<bool>,
     /// Jobs that were optional, and must take effect after all.
     decided: Vec<usize>,
     facts: Vec<Fact>,
-    /// Whether some job needs a value not to be in force.
+    /// Whether some job needs a value not to be current.
     avoids: bool,
     initial: Vec<Symbol>,
 }
@@ -157,7 +154,7 @@ impl Draft {
         }
     }
 
-    /// Notes what a job needs, and the value if that is news.
+    /// Records the value that a job needs, and adds it to `raised` if its status changed.
     fn need(&mut self, at: usize, raised: &mut Vec<Symbol>) {
         let Job { op: RegisterOp { need: Need::Is(value), .. }, must, .. } = self.jobs[at] else { return };
         let fact = &mut self.facts[value as usize];
@@ -214,7 +211,7 @@ impl Draft {
         }
     }
 
-    /// Leaves out what is not kept, and gives all values that nobody names one symbol.
+    /// Drops the jobs that are not kept, and maps all values that no job needs or avoids to one symbol.
     fn finish(mut self) -> Reduced {
         self.drop_idle_deletes();
         let junk = symbol(self.facts.len());

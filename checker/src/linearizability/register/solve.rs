@@ -1,13 +1,12 @@
-//! From a problem to an answer.
+//! Solves a problem with the cheapest algorithm that can decide it.
 //!
-//! Whoever can answer, does: the [item] algorithm where every written value is unique, else [one look](crate::linearizability::precheck) at
-//! what nobody can have written, else the [general] engine, for which the problem is [reduced](super::reduce) first.
+//! It tries the [item] algorithm, which needs unique written values, then the
+//! [precheck](crate::linearizability::precheck), then the [general] engine on the [reduced](super::reduce) problem.
 //!
-//! Opaque refusals ("the value was not e at some moment") spoil the reductions, and make the question
-//! NP-complete even where every value is unique: any indeterminate write may be the one that let a refusal be
-//! true, even if nobody saw its value. But mostly none is needed for that. So the engine's first attempt is
-//! *bold*: it leaves such writes out. An order that it finds is one, since every refusal still counts; only
-//! where it finds none, a *careful* attempt with all of them decides.
+//! Opaque refusals ("the value was not e at some moment") defeat the reductions, and make the problem NP-complete even
+//! with unique values: any indeterminate write, even an unobserved one, may explain a refusal. Usually none is needed, so
+//! the first, *bold* search omits such writes. An order that it finds is valid, since every refusal is still checked. If
+//! it finds none, a *careful* search with all writes decides.
 
 use super::problem::Problem;
 use super::reduce::{Manner, Reduced};
@@ -17,7 +16,7 @@ use crate::linearizability::item::{self, Doubt};
 use crate::linearizability::precheck::{self, Unexplained};
 use crate::model::register::{ABSENT, Need, Register, RegisterOp, Symbol};
 
-/// Which algorithm answers.
+/// Which algorithm runs the check.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Engine {
     /// The item algorithm where it can, the general engine elsewhere.
@@ -27,7 +26,7 @@ pub enum Engine {
     General,
 }
 
-/// What part of its limits the bold attempt may use.
+/// The bold search may use the step limit divided by this.
 const BOLD_SHARE: u64 = 4;
 
 impl Problem {
@@ -41,7 +40,7 @@ impl Problem {
         Solution { steps: self.work + solution.steps, ..solution }
     }
 
-    /// The answer, if it can be had without a search.
+    /// Solves the problem without the general engine, if possible.
     fn solve_at_once(&self, limits: Limits) -> Option<Solution> {
         let steps = self.jobs.len() as u64;
         let solution =
@@ -62,7 +61,7 @@ impl Problem {
         Some(solution(Answer::Not { at: self.jobs[found.job].ret }, suspects, None))
     }
 
-    /// An operation that found in force what nobody can have written by then.
+    /// Finds an operation that observed a value which no write can have produced by then.
     fn unexplained(&self) -> Option<Unexplained> {
         let set = |op: &RegisterOp, each: &mut dyn FnMut(Symbol)| op.set.into_iter().for_each(each);
         let need = |op: &RegisterOp, each: &mut dyn FnMut(Symbol)| match op.need {
@@ -100,17 +99,17 @@ impl Problem {
     }
 }
 
-/// What came out of solving a problem.
+/// The result of solving a problem.
 #[derive(Debug)]
 pub(crate) struct Solution {
     /// The answer.
     pub(crate) answer: Answer,
     /// The steps that it took.
     pub(crate) steps: u64,
-    /// Where there is no order: values that may have to do with it.
+    /// If there is no order: values that may be involved.
     pub(crate) clues: Vec<Symbol>,
-    /// Where there is no order: jobs that may be a proof of that.
+    /// If there is no order: jobs that may form a counterexample.
     pub(crate) suspects: Vec<JobId>,
-    /// Where there is one.
+    /// The order, if one was found.
     pub(crate) order: Option<Vec<JobId>>,
 }

@@ -1,7 +1,9 @@
-//! Whether stale reads alone explain a register's history.
+//! Tests whether stale reads alone explain a register's history.
 //!
-//! A stale read returned a value that once existed, so it is a read that may take effect before its invocation. But if the
-//! last two reads both missed a write and nothing follows them, that write is lost. So one of the two must be current.
+//! A stale read returns a value that once existed, so it is modelled as a read that may take effect before its
+//! invocation. But if the history ends with two reads that both miss a write, the write counts as lost, so one of the two
+//! must be current. For example, write 1, write 2, read 1, read 2 in sequence is explained; write 1, write 2, read 1,
+//! read 1 is not.
 
 use super::object::{Action, Entry, Object};
 use super::problem::{Problem, as_recorded};

@@ -1,15 +1,14 @@
-//! Single faults of a store that holds registers: where they can be, and what clients are told then.
+//! Injects single faults into a register's history: where they can occur, and how they change the responses.
 //!
-//! Everything after the slip is answered by an honest store in the state that the slip left behind:
-//! conditions are evaluated again, and one that now fails is refused with what it met, if this server says
-//! that; one that now holds is applied. It goes on so until the state is again what it was in the recorded
-//! run; from there on nothing can differ. Operations that were never answered do what they did, if their
+//! After the fault, a correct store responds from the resulting state. Conditions are evaluated again: one that now holds is
+//! applied, and one that now fails is rejected, with an old image if this server returns one. The replay stops when the
+//! state equals the recorded one, since nothing can differ afterwards. Indeterminate operations keep their effect if their
 //! condition still holds.
 
 use std::collections::HashSet;
 
 use super::super::general::JobId;
-use super::witness::{Turn, Witness};
+use super::witness::{Position, Witness};
 use crate::collections::ids::Id;
 use crate::history::{Operation, Outcome, Overlaps};
 use crate::linearizability::register::object::{Action, Entry, Object};
@@ -39,7 +38,7 @@ impl Fault {
     }
 }
 
-/// A kind of fault: what goes wrong, and whether another write of the item was open then.
+/// A fault, and whether it overlaps another write of the item.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct FaultKind {
     pub(super) fault: Fault,
@@ -62,34 +61,34 @@ impl FaultKind {
     }
 }
 
-/// When the answered writes of a key were open.
+/// The intervals of a key's acknowledged writes.
 pub(super) fn writes(entries: &[Entry]) -> Overlaps {
     let writes = entries.iter().filter(|entry| entry.action.wrote().is_some());
     Overlaps::new(writes.filter_map(|entry| Some((entry.call.position(), entry.ret?.position()))))
 }
 
-/// Whether an answered write, other than the entry itself, was open at some moment of the entry.
+/// Whether the entry overlaps an acknowledged write other than itself. True for an indeterminate entry.
 fn is_amid(writes: &Overlaps, entry: &Entry) -> bool {
     let Some(ret) = entry.ret else { return true };
     let itself = usize::from(entry.action.wrote().is_some());
     writes.meeting(entry.call.position(), ret.position()) > itself
 }
 
-/// What a slip did to the run of a key.
+/// The effect of one injected fault on a key's history.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Slip {
-    /// Entries that are answered otherwise, and how.
+pub(super) struct Mutation {
+    /// The entries whose responses change, with their new actions.
     pub(super) changes: Vec<(JobId, Action)>,
-    /// Entries that were never answered, had their effect in the recorded run, and do not have it now.
+    /// Indeterminate entries that took effect in the recorded run and no longer do.
     pub(super) unapplied: Vec<JobId>,
-    /// The place after which the state is again what it was. None: never again.
+    /// The position after which the state equals the recorded one again; none if it never does.
     pub(super) until: Option<usize>,
-    /// Whether an answer after the slip depends on the state in any way.
+    /// Whether any response after the fault depends on the state.
     pub(super) looked: bool,
 }
 
-/// Which answers carry an old image, by how they were asked for. As in the recorded history: a server that
-/// says what a write replaced need not say what a condition met.
+/// The kinds of request that return an old image in the recorded history. A server that returns one on success need not
+/// return one on rejection.
 #[derive(Debug, Default)]
 pub(super) struct Images<'h> {
     on_success: HashSet<Manner<'h>>,
@@ -97,11 +96,11 @@ pub(super) struct Images<'h> {
     refused: HashSet<Manner<'h>>,
 }
 
-/// How a write was asked for: `via`, and whether it deletes. Servers differ by these.
+/// A write's `via`, and whether it deletes. Servers' responses differ by these.
 type Manner<'h> = (Option<&'h str>, bool);
 
 impl<'h> Images<'h> {
-    /// What the server said in this history.
+    /// Infers the server's behaviour from this history.
     pub(super) fn of(objects: &[Object<'h>]) -> Self {
         let mut images = Self::default();
         for object in objects {
@@ -128,7 +127,7 @@ impl<'h> Images<'h> {
         self.on_success.contains(&manner(operation, new))
     }
 
-    /// Where no such write was ever refused, it is taken to answer as those that succeed.
+    /// Whether a rejection has an old image. If no such write was ever rejected, assumes the same as on success.
     fn refusal(&self, operation: &Operation<'_>, new: Symbol) -> bool {
         let manner = manner(operation, new);
         if self.refused.contains(&manner) {
@@ -143,9 +142,14 @@ fn manner<'h>(operation: &Operation<'h>, new: Symbol) -> Manner<'h> {
     (operation.via(), new == ABSENT)
 }
 
-/// The places where a store could have slipped so that it made a difference to its state or to an answer.
-pub(super) fn places(entries: &[Entry], writes: &Overlaps, witness: &Witness, kind: FaultKind) -> Vec<Turn> {
-    let suits = |turn: &Turn| {
+/// The positions at which this kind of fault would change the state or a response.
+pub(super) fn places(
+    entries: &[Entry],
+    writes: &Overlaps,
+    witness: &Witness,
+    kind: FaultKind,
+) -> Vec<Position> {
+    let suits = |turn: &Position| {
         let place = turn.index();
         let entry = &entries[witness.order[place].index()];
         let changed = witness.changed(place);
@@ -158,10 +162,10 @@ pub(super) fn places(entries: &[Entry], writes: &Overlaps, witness: &Witness, ki
         };
         suits && is_amid(writes, entry) == kind.amid
     };
-    (0..witness.order.len()).map(Turn::new).filter(suits).collect()
+    (0..witness.order.len()).map(Position::new).filter(suits).collect()
 }
 
-/// Lets the store slip at a place, one of [`places`].
+/// Injects a fault at one of [`places`].
 pub(super) fn slip(
     object: &Object<'_>,
     witness: &Witness,
@@ -169,14 +173,14 @@ pub(super) fn slip(
     fault: Fault,
     place: usize,
     dice: &mut Dice,
-) -> Slip {
+) -> Mutation {
     let at = witness.order[place];
     let entry = &object.entries[at.index()];
     let store = Store { object, witness, images };
-    let mut slip = Slip::default();
+    let mut slip = Mutation::default();
     match fault {
         Fault::StaleRead => {
-            // A replica is mostly one version behind, now and then up to four.
+            // A replica is usually one version behind, and sometimes up to four.
             let behind = if dice.below(4) > 0 { 1 } else { 2 + dice.place(3) };
             let answer = stale(entry, witness, behind).or_else(|| stale(entry, witness, 1));
             slip.changes.extend(answer.map(|answer| (at, answer)));
@@ -205,8 +209,8 @@ pub(super) fn slip(
     slip
 }
 
-/// The answer of a replica that is so many versions behind. None where it would not differ, where it has no
-/// such version, or where the condition would hold there: then it is another fault.
+/// The response of a replica that is `behind` versions behind. None if it is unchanged, if there is no such version, or if
+/// the condition would hold there, which is a different fault.
 fn stale(entry: &Entry, witness: &Witness, behind: usize) -> Option<Action> {
     let value = witness.behind(entry.call, behind)?;
     match entry.action {
@@ -219,8 +223,7 @@ fn stale(entry: &Entry, witness: &Witness, behind: usize) -> Option<Action> {
     }
 }
 
-/// The state before the last write, if on top of it the operation would be an update that overwrites that
-/// write, and say so.
+/// The state before the last write, if evaluating the operation against it would visibly overwrite that write.
 fn on_older(entry: &Entry, witness: &Witness, place: usize) -> Option<Symbol> {
     let older = witness.before_last_write(place)?;
     match entry.action {
@@ -230,7 +233,7 @@ fn on_older(entry: &Entry, witness: &Witness, place: usize) -> Option<Symbol> {
     }
 }
 
-/// An honest store that goes on from a state.
+/// A correct store that continues from a given state.
 struct Store<'s, 'h> {
     object: &'s Object<'h>,
     witness: &'s Witness,
@@ -238,8 +241,8 @@ struct Store<'s, 'h> {
 }
 
 impl Store<'_, '_> {
-    /// Answers everything from a place on, starting in `state`, until the state is what it was.
-    fn run(&self, from: usize, mut state: Symbol, slip: &mut Slip) {
+    /// Replays from position `from` in `state`, until the state equals the recorded one.
+    fn run(&self, from: usize, mut state: Symbol, slip: &mut Mutation) {
         let Witness { order, before, .. } = self.witness;
         for place in from..order.len() {
             if state == before[place] {
@@ -264,7 +267,7 @@ impl Store<'_, '_> {
         slip.until = (state == before[order.len()]).then(|| order.len() - 1);
     }
 
-    /// The answer to an operation in a state, and the state that it leaves.
+    /// The response to an operation in a state, and the next state.
     fn answer(&self, entry: &Entry, state: Symbol) -> (Action, Symbol) {
         let operation = &self.object.ops[entry.op];
         let is_answered = operation.outcome() != Outcome::Info;

@@ -1,10 +1,10 @@
-//! Small histories by hand, for each kind of fault and each reason; random ones, for what a copy must be.
+//! Handwritten histories for each fault and each reason, and random ones for the properties of mutated histories.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::mutations::{Fault, FaultKind, Images, Slip, slip};
+use super::mutations::{Fault, FaultKind, Images, Mutation, slip};
 use super::{Subject, verdict};
 use crate::collections::ids::Id;
 use crate::history::{Event, History, HistoryBuilder};
@@ -22,7 +22,7 @@ fn measured(events: &[Event]) -> Sensitivity {
     check.sensitivity(&History::new(events).unwrap(), &SensitivityPlan::new(1)).unwrap()
 }
 
-/// Faults tried, those refuted, and the reasons for the rest. Nothing where there is no place.
+/// Faults injected, faults detected, and the reasons for the rest. None if the fault cannot be injected.
 fn tally(events: &[Event], kind: &str) -> Option<(u64, u64, BTreeMap<String, u64>)> {
     let tally = measured(events).kinds.get(kind)?.clone();
     assert_eq!(tally.injected, tally.places, "so few places are all tried");
@@ -42,7 +42,7 @@ fn history() -> HistoryBuilder {
     HistoryBuilder::new().on("a")
 }
 
-/// A write that says what it replaced.
+/// Adds writes that return an old image.
 trait PutsWithImage {
     fn put(self, process: u64, value: impl Into<Value>, replaced: impl Into<Value>) -> Self;
     fn pause(self, events: u64) -> Self;
@@ -53,7 +53,7 @@ impl PutsWithImage for HistoryBuilder {
         self.invoke(process, "write", value).ok_observed(process, replaced)
     }
 
-    /// Time passes: things happen to another key.
+    /// Lets time pass by reading another key.
     fn pause(self, events: u64) -> Self {
         (0..events).fold(self.on("elsewhere"), |history, _| history.read(99, ())).on("a")
     }
@@ -93,7 +93,7 @@ fn a_stale_read_shows_unless_the_write_that_it_missed_was_still_open() {
     assert_eq!(tally(&history().read(1, ()).events(), "stale-read"), None, "nothing older is there");
     let overlapping = history().write(0, 1).invoke(0, "write", 2).pause(5).invoke(1, "read", ()).ok(1, 2);
     assert_eq!(tally(&overlapping.ok(0, 2).events(), "stale-read-amid-writes"), none_for("concurrent"));
-    // A refusal that says what it met is an answer too, one that does not is none.
+    // A rejection can be stale only if it has an old image.
     let refused = history().write(0, 1).invoke(1, "cas", json!([9, 10]));
     assert_eq!(tally(&refused.clone().condition_met(1, 1).events(), "stale-read"), all(1));
     assert_eq!(tally(&refused.condition_failed(1).events(), "stale-read"), None);
@@ -191,10 +191,10 @@ fn keys_without_a_witness_are_left_out() {
     );
 }
 
-/// Function, argument, and the answer: whether the condition held, and what was in force.
+/// Function, argument, and response: whether the condition held, and the previous value.
 type Open = (String, Value, Option<(bool, Value)>);
 
-/// A history of one key as clients would record it from a store that works, or from one that tells little.
+/// A history of one key from a correct store, which returns old images if `tells`.
 fn random(seed: u64, operations: usize, tells: bool) -> Vec<Event> {
     let mut dice = Dice::new(seed, 7);
     let mut history = history();
@@ -248,8 +248,8 @@ fn random(seed: u64, operations: usize, tells: bool) -> Vec<Event> {
     history.events()
 }
 
-/// Shows every copy of the history, one for each kind and place.
-fn in_copies(events: &[Event], mut look: impl FnMut(&Subject<'_, '_>, Fault, &Slip)) {
+/// Calls `look` with the mutation for each kind of fault and each position.
+fn in_copies(events: &[Event], mut look: impl FnMut(&Subject<'_, '_>, Fault, &Mutation)) {
     let check = Linearizable::cas_register();
     let history = History::new(events).unwrap();
     let objects = check.objects(&history).unwrap();
@@ -269,8 +269,8 @@ fn in_copies(events: &[Event], mut look: impl FnMut(&Subject<'_, '_>, Fault, &Sl
     }
 }
 
-/// Whether a store that slips at most once, and only in this way, answers so in this order. Follows all
-/// states in which it could be: what is in force, and what was before the last change; before and after.
+/// Whether a store with at most one fault of this kind gives these responses in this order. Tracks every possible state: the
+/// current value, the previous value, and whether the fault has happened.
 fn is_explained(jobs: &[Job<RegisterOp>], order: &[JobId], slips: Option<Fault>) -> bool {
     let meets = |need: Need, state: Symbol| match need {
         Need::Any => true,

@@ -1,20 +1,16 @@
-//! Does the check refute the copy, and if not, why?
+//! Decides whether the check detects an injected fault, and if not, why. The first rule that matches applies:
 //!
-//! The reasons follow from rules that can be checked one by one, in this order:
-//!
-//! 1. No answer differs. If the difference lasted to the end, nobody looked (`no-later-read`), or who looked
-//!    was only told what fits both (`indistinguishable`: a refusal without an image). If a write wiped it
-//!    out, that write was `indeterminate`, or it was blind (`next-write-is-blind`): one that says what it
-//!    replaced would have been answered otherwise.
-//! 2. Answers differ, and the check refutes the copy.
-//! 3. It would refute it if every operation without an answer had done exactly what it did in the witness,
-//!    and when it did: `indeterminate`.
-//! 4. What is left: `concurrent`. The copy is always wrong in the order of the witness, since from the slip to
-//!    the first answer that differs the right state and the wrong one are never the same. So another order
-//!    explains it, which only operations that overlap can have.
+//! 1. No response differs. If the state differed until the end, nothing observed it (`no-later-read`), or the observations
+//!    fit both states (`indistinguishable`: a rejection without an old image). If a write erased the difference, that write
+//!    was `indeterminate` or blind (`next-write-is-blind`), since an old image would have differed.
+//! 2. Responses differ, and the check rejects the mutated history.
+//! 3. It would reject it if every indeterminate operation had the effect and the moment that the witness gives it:
+//!    `indeterminate`.
+//! 4. Otherwise `concurrent`. The mutated history is always invalid in the witness's order, since the two states differ from
+//!    the fault to the first changed response. So another order explains it, which needs overlapping operations.
 
 use super::super::general::{Answer, Job, Limits};
-use super::mutations::Slip;
+use super::mutations::Mutation;
 use super::{Outcome, Subject};
 use crate::collections::ids::{Id, IdVec};
 use crate::history::Moment;
@@ -25,11 +21,11 @@ use crate::sensitivity::{
     CONCURRENT, INDETERMINATE, INDISTINGUISHABLE, NEXT_WRITE_IS_BLIND, NO_LATER_READ, Reason, UNDECIDED,
 };
 
-/// What one copy may cost. The item algorithm needs far less; this is for histories that it cannot judge.
+/// The budget for one mutated history. The item algorithm needs far less; this is for histories that it cannot decide.
 const LIMITS: Limits = Limits { steps: 200_000, bytes: 64 << 20 };
 
-/// Judges the copy.
-pub(super) fn of(subject: &Subject<'_, '_>, slip: &Slip) -> Outcome {
+/// Checks the mutated history.
+pub(super) fn of(subject: &Subject<'_, '_>, slip: &Mutation) -> Outcome {
     if slip.changes.is_empty() {
         return Err(unseen(subject, slip));
     }
@@ -49,8 +45,8 @@ pub(super) fn of(subject: &Subject<'_, '_>, slip: &Slip) -> Outcome {
     }
 }
 
-/// Why no answer differs.
-fn unseen(subject: &Subject<'_, '_>, slip: &Slip) -> &'static Reason {
+/// Why no response differs.
+fn unseen(subject: &Subject<'_, '_>, slip: &Mutation) -> &'static Reason {
     match slip.until.map(|place| &subject.object.entries[subject.witness.order[place].index()]) {
         None if slip.looked => &INDISTINGUISHABLE,
         None => &NO_LATER_READ,
@@ -60,8 +56,8 @@ fn unseen(subject: &Subject<'_, '_>, slip: &Slip) -> &'static Reason {
     }
 }
 
-/// The jobs of the copy.
-pub(super) fn changed(subject: &Subject<'_, '_>, slip: &Slip) -> Vec<Job<RegisterOp>> {
+/// The jobs of the mutated history.
+pub(super) fn changed(subject: &Subject<'_, '_>, slip: &Mutation) -> Vec<Job<RegisterOp>> {
     let mut jobs = subject.whole.jobs.clone();
     for &(at, action) in &slip.changes {
         jobs[at.index()] = as_recorded(&Entry { action, ..subject.object.entries[at.index()] });
@@ -73,9 +69,9 @@ fn solve(subject: &Subject<'_, '_>, jobs: Vec<Job<RegisterOp>>) -> Answer {
     Problem::new(jobs, subject.whole.values).solve(subject.engine, LIMITS).answer
 }
 
-/// The copy, with every operation that was never answered held to what it did: either it had its effect at
-/// the moment that the witness gives it, or none. Moments are doubled, so that these fall between the others.
-fn settled(subject: &Subject<'_, '_>, slip: &Slip, copy: &[Job<RegisterOp>]) -> Vec<Job<RegisterOp>> {
+/// The mutated history with each indeterminate operation fixed: it takes effect at its moment in the witness, or never.
+/// Moments are doubled, so that these fall between the others.
+fn settled(subject: &Subject<'_, '_>, slip: &Mutation, copy: &[Job<RegisterOp>]) -> Vec<Job<RegisterOp>> {
     let doubled = |moment: Moment| u32::from(moment) * 2;
     let mut at_moment = IdVec::from(vec![None; copy.len()]);
     for (&at, &moment) in subject.witness.order.iter().zip(&subject.witness.moments) {

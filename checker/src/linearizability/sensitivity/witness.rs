@@ -1,9 +1,9 @@
-//! What the store did, as far as anyone can tell: the order that makes a history valid, with moments.
+//! The witness: an order that makes a history valid, with a moment for each operation.
 //!
-//! An order alone does not say when. Each operation is taken to have had its effect in the middle of where it
-//! can be without changing the order: between the latest call so far and the earliest return from here on.
-//! Both grow along the order, and so do the middles. This decides only what was in force at a call, for those
-//! faults that ask; it is a store's behaviour that the history does not contradict.
+//! Each operation is placed midway between the latest call so far and the earliest return from there on. Both bounds grow
+//! along the order, so the midpoints do too. For example, operations in `[2, 10]` and `[4, 8]`, in that order, get the
+//! moments 5 and 6. The moments are only one timing that is consistent with the history; they determine which value was
+//! current at a call.
 
 use super::super::general::JobId;
 use crate::collections::ids::{Id, ids};
@@ -12,35 +12,35 @@ use crate::linearizability::register::object::Entry;
 use crate::model::register::{ABSENT, Symbol};
 
 ids! {
-    /// A place in an order.
-    pub(super) Turn;
+    /// A position in a witness's order.
+    pub(super) Position;
 }
 
-/// A replayed order. Places are positions in it.
+/// A replayed order.
 #[derive(Debug)]
 pub(super) struct Witness {
     /// Jobs, one for each entry, in order of their effects.
     pub(super) order: Vec<JobId>,
-    /// What was in force before each place, and after the last.
+    /// The value before each position, and after the last.
     pub(super) before: Vec<Symbol>,
-    /// The moment of each place.
+    /// The moment of each position.
     pub(super) moments: Vec<Moment>,
-    /// Every value that was in force, in order. The first is absence.
+    /// The register's successive values. The first is absence.
     versions: Vec<Version>,
 }
 
-/// A value in force.
+/// One value of the register.
 #[derive(Debug, Clone, Copy)]
 struct Version {
     value: Symbol,
-    /// Since when.
+    /// When it was written.
     since: Moment,
-    /// The place after which it was in force; the first place for the first.
-    turn: Turn,
+    /// The position of its write; 0 for the initial absence.
+    turn: Position,
 }
 
 impl Witness {
-    /// Replays an order of entries that explains their answers.
+    /// Replays an order of entries that explains their responses.
     pub(super) fn new(entries: &[Entry], order: Vec<JobId>) -> Self {
         let last = entries.iter().map(|entry| entry.ret.unwrap_or(entry.call)).max().unwrap_or_default();
         let horizon = last.next();
@@ -52,7 +52,7 @@ impl Witness {
         }
         let mut before = Vec::with_capacity(order.len() + 1);
         let mut moments = Vec::with_capacity(order.len());
-        let mut versions = vec![Version { value: ABSENT, since: Moment::START, turn: Turn::default() }];
+        let mut versions = vec![Version { value: ABSENT, since: Moment::START, turn: Position::default() }];
         let (mut state, mut latest_call) = (ABSENT, Moment::START);
         for (place, (&at, latest)) in order.iter().zip(latest).enumerate() {
             let entry = &entries[at.index()];
@@ -63,27 +63,26 @@ impl Witness {
             let after = entry.action.wrote().unwrap_or(state);
             if after != state {
                 state = after;
-                versions.push(Version { value: state, since: moment, turn: Turn::new(place) });
+                versions.push(Version { value: state, since: moment, turn: Position::new(place) });
             }
         }
         before.push(state);
         Self { order, before, moments, versions }
     }
 
-    /// What was in force `count` ≥ 1 versions before the one that was in force at the moment of this call.
-    /// None where there were not as many.
+    /// The value `count` ≥ 1 versions before the one that was current at `call`. None if there are too few versions.
     pub(super) fn behind(&self, call: Moment, count: usize) -> Option<Symbol> {
         let begun = self.versions.partition_point(|version| version.since < call);
         begun.checked_sub(1 + count).map(|version| self.versions[version].value)
     }
 
-    /// What was in force before the write that gave the item the value which it has before this place.
+    /// The value one version before the one that is current just before this position.
     pub(super) fn before_last_write(&self, place: usize) -> Option<Symbol> {
         let written = self.versions[1..].partition_point(|version| version.turn.index() < place);
         written.checked_sub(1).map(|version| self.versions[version].value)
     }
 
-    /// Whether the operation of this place changed what is in force.
+    /// Whether the operation at this position changed the value.
     pub(super) fn changed(&self, place: usize) -> bool {
         self.before[place] != self.before[place + 1]
     }

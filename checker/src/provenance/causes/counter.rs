@@ -1,8 +1,9 @@
 //! The causes in a counter.
 //!
 //! A sweep compares each response with the [`bounds`] that the earlier ones give. If the later responses do not recover from
-//! a violation, the counter has changed for good, and the sweep goes on from the new sum. So each fault is found once, and
-//! is then matched with increments of the right size ([`culprits`]).
+//! a violation, the counter has changed permanently (a *jump*), and the sweep continues from the new sum. So each fault is
+//! found once, and is then matched with increments of the right size ([`culprits`]). For example, if +5 and +3 are
+//! acknowledged and several later reads all return 3, there is one cause: the +5 was lost.
 
 pub(crate) mod bounds;
 mod culprits;
@@ -37,7 +38,7 @@ pub(crate) fn sum(value: &Value) -> Option<i128> {
     }
 }
 
-/// One job for each operation, in its place.
+/// One job for each operation, at the same position.
 fn jobs(operations: &[Operation<'_>]) -> Vec<Job<CounterOp>> {
     let job = |operation: &Operation<'_>| {
         let op = match (operation.f(), operation.outcome()) {
@@ -61,7 +62,7 @@ impl Past {
             let CounterOp::Add { delta, .. } = job.op else { continue };
             let now = Span { job: 0, call: job.call, ret: job.call.next(), value: 0, delta: 0 };
             let (mut low, mut high) = (floors[0].of(&now), floors[1].of(&now));
-            // An increment that is open alone is applied or not.
+            // An increment that overlaps no other adds just one new sum, not a range.
             if high - low == delta.abs() {
                 low = if delta > 0 { high } else { low };
                 high = low;
@@ -236,7 +237,7 @@ impl<'h> Scan<'_, 'h> {
         (transient, jumps)
     }
 
-    /// Takes in a response that agrees with the sum after a jump.
+    /// Narrows a jump's size with a response that agrees with the new sum.
     fn follow(&self, jump: &mut Jump, seen: &Span, is_after: bool) {
         let [own, other] = [jump.first.side, 1 - jump.first.side]
             .map(|side| jump.before[side].map(|before| before - self.floors[side].most_excess(seen)));

@@ -13,7 +13,7 @@ use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY, LOST_WRITE, NONLINEARIZABLE, RE
 use crate::finding::facts::object::{Miss, ObjectFacts};
 use crate::history::Operation;
 
-/// The most pairs of a write and a read that misses it that a scan keeps in memory. The search takes what is left.
+/// The most pairs of a write and a read that misses it that a scan keeps in memory. The search handles the rest.
 pub(super) const MOST_MISSES: usize = 2_000_000;
 
 /// A read that misses a write.
@@ -54,7 +54,7 @@ impl<'h> Missed<'h> {
     fn split(&self, operations: &[Operation<'_>]) -> (&[Read], &[Read]) {
         let seen = self.last_seen.map(|read| end(&operations[read]));
         let mut at = self.reads.partition_point(|read| Some(call(&operations[read.place])) < seen);
-        // A failed write that undid it for good also explains the reads that overlap the last one to show it.
+        // A failed write that permanently undid it also explains the reads that overlap the last one to show it.
         if let (Some(failed), Some(seen)) = (self.failed, self.last_seen)
             && at < self.reads.len()
             && !self.may_be_stale(&self.reads[at..])

@@ -168,7 +168,7 @@ pub(super) fn of_string<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
         }
         let newest = traced.iter().map(|&write| call(&operations[write])).max().unwrap_or_default();
         cell.read(operations, place, &traced, newest);
-        // It shows its appends, but says nothing about what else it should.
+        // The put is untraced, so the read is evidence for its appends but is not checked for missed writes.
         if put.is_some_and(|put| cell.number(put).is_none()) {
             cell.reads.pop();
         }

@@ -126,7 +126,7 @@ impl<'o, 'h> Scan<'o, 'h> {
         Self { operations, elements, reads, ended }
     }
 
-    /// The last of these operations whose `moment` is before another.
+    /// The last of these operations whose `moment` is earlier than `before`.
     fn last(&self, all: &[usize], moment: fn(&Operation<'_>) -> Moment, before: Moment) -> Option<usize> {
         all[..all.partition_point(|&at| moment(&self.operations[at]) < before)].last().copied()
     }
@@ -137,7 +137,7 @@ impl<'o, 'h> Scan<'o, 'h> {
         let mut found: BTreeMap<usize, Vec<Read>> = BTreeMap::new();
         let (mut ended, mut wrong) =
             (self.ended.iter().map(|&at| &self.reads[at]).peekable(), FxHashSet::default());
-        // The latest right read without the element, and with it.
+        // The latest correct read without the element, and with it.
         let mut witnesses = [None::<&Response>; 2];
         for read in &self.reads {
             while let Some(earlier) = ended.next_if(|earlier| earlier.ret < read.call) {

@@ -1,9 +1,8 @@
-//! Which strings can have come of puts and appends.
+//! Decides whether puts and appends can produce a string.
 //!
-//! A string that is read begins with one that was put (or with nothing), and goes on with strings that were appended,
-//! all invoked before the answer came. How often each was appended is not counted: that is a question for a search.
-//! Where the beginning was read before, the walk starts behind it. Time: the length of a string times the number of
-//! different lengths of appends.
+//! A string must be an optional put followed by appends, all invoked before the response. After put "x" and append "ab",
+//! "xab" and "xabab" pass, but "abx" does not: counting repeats is left to the search. A previously explained prefix is
+//! skipped. The time is the string's length times the number of distinct append lengths.
 
 use rustc_hash::FxHashMap;
 
@@ -12,18 +11,18 @@ use crate::history::Moment;
 /// Which operations count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum By {
-    /// Those that were invoked in time and did not certainly fail.
+    /// Those that were invoked before the response and did not definitely fail.
     Effect,
-    /// Those too that failed.
+    /// As `Effect`, plus failed ones.
     Attempt,
-    /// Those too that were invoked later.
+    /// As `Effect`, plus those invoked later.
     Ever,
 }
 
-/// Pieces of one sort, by their text.
+/// The strings written by one function, put or append.
 #[derive(Debug, Default)]
 struct Pieces<'h> {
-    /// When each was first brought, and when by an operation that failed; the end where that never was.
+    /// For each piece, the first call that did not fail and the first that did; `Moment::END` if there is none.
     known: FxHashMap<&'h [u8], (Moment, Moment)>,
     lengths: Vec<usize>,
 }
@@ -38,13 +37,13 @@ impl<'h> Pieces<'h> {
         }
     }
 
-    /// The invocation that brings a known piece.
+    /// The invocation that writes a known piece.
     fn writer(&self, piece: &[u8], end: Moment, by: By) -> Moment {
         let (call, failed) = self.known[piece];
         if by == By::Attempt && call >= end { failed } else { call }
     }
 
-    /// The lengths of the pieces that stand at the beginning of a text.
+    /// The lengths of the pieces that are prefixes of `text`.
     fn at<'t>(&'t self, text: &'t [u8], end: Moment, by: By) -> impl Iterator<Item = usize> + 't {
         let fitting = self.lengths.iter().copied().take_while(|&length| length <= text.len());
         fitting.filter(move |&length| {
@@ -63,18 +62,18 @@ impl<'h> Pieces<'h> {
 pub(crate) struct Texts<'h> {
     puts: Pieces<'h>,
     appends: Pieces<'h>,
-    /// A string that was explained, and when its answer came.
+    /// The last explained string, and the moment of its response.
     last: Option<(&'h str, Moment)>,
 }
 
 impl<'h> Texts<'h> {
-    /// Takes in an operation.
+    /// Records a put or an append.
     pub(crate) fn add(&mut self, is_put: bool, piece: &'h str, call: Moment, failed: bool) {
         let pieces = if is_put { &mut self.puts } else { &mut self.appends };
         pieces.add(piece, call, failed);
     }
 
-    /// Whether an answer that came at this moment may show this string; it is kept if so.
+    /// Whether a response at `end` may return this string. If so, the string is cached.
     pub(crate) fn explain(&mut self, text: &'h str, end: Moment) -> bool {
         let known = self.last.filter(|&(last, came)| came <= end && text.starts_with(last));
         let goes_on = known.is_some_and(|(last, _)| self.leads(text, vec![last.len()], end, By::Effect));
@@ -85,14 +84,14 @@ impl<'h> Texts<'h> {
         explained
     }
 
-    /// Whether operations of this sort explain a string.
+    /// Whether the writes that `by` selects explain a string.
     fn can_be(&self, text: &str, end: Moment, by: By) -> bool {
         let puts = self.puts.at(text.as_bytes(), end, by);
         self.leads(text, std::iter::once(0).chain(puts).collect(), end, by)
     }
 
-    /// The invocations of writes of this sort that make up a string, in order, and whether it can be split in another way.
-    /// A piece that several writes have stands for the first of them that counts.
+    /// The invocations of the selected writes that make up a string, in order, and whether the split is ambiguous. A piece
+    /// with several writes is attributed to the first selected one.
     pub(crate) fn split(&self, text: &str, end: Moment, by: By) -> Option<(Vec<Moment>, bool)> {
         let text = text.as_bytes();
         // For each position: where its last piece begins, that piece's write, and whether there are several ways there.
@@ -122,7 +121,7 @@ impl<'h> Texts<'h> {
         Some((writers, ways[text.len()]?.2))
     }
 
-    /// Whether appends lead from one of these places to the end of a string.
+    /// Whether appends lead from one of these offsets to the end of the string.
     fn leads(&self, text: &str, mut open: Vec<usize>, end: Moment, by: By) -> bool {
         let text = text.as_bytes();
         let mut reached = vec![false; text.len() + 1];

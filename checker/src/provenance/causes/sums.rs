@@ -1,19 +1,19 @@
-//! What additions can have come to.
+//! Bounds on the sums that increments can produce.
 //!
-//! Whoever looks at a counter may see any of the additions that were invoked before the answer came, whatever became of
-//! the others. So what is seen lies between the sum of those that subtract and the sum of those that add, and is a
-//! multiple of what all of them are multiples of. (Which sums within these bounds there are is a question for a search.)
+//! A read may include any subset of the increments invoked before its response. So it lies between the sum of the negative
+//! ones and the sum of the positive ones, and is a multiple of their greatest common divisor. For +6 and -4, that allows -4,
+//! -2, 0, 2, 4 and 6. Whether a subset has exactly that sum is left to the search.
 
 use crate::history::Moment;
 
-/// Additions up to one of them.
+/// The bounds for a prefix of the increments.
 #[derive(Debug, Clone, Copy)]
 struct Reach {
     /// When the last of them was invoked.
     call: Moment,
     low: i128,
     high: i128,
-    /// All of them are multiples of it; 0 if all are 0.
+    /// Their greatest common divisor; 0 if all are 0.
     unit: u128,
 }
 
@@ -21,19 +21,19 @@ impl Reach {
     const NOTHING: Self = Self { call: Moment::START, low: 0, high: 0, unit: 0 };
 }
 
-/// Additions to one counter, in the order of their invocations.
+/// The increments of one counter, in invocation order.
 #[derive(Debug, Default)]
 pub(crate) struct Sums(Vec<Reach>);
 
 impl Sums {
-    /// One addition more.
+    /// Records the next increment.
     pub(crate) fn add(&mut self, call: Moment, delta: i128) {
         let Reach { low, high, unit, .. } = self.0.last().copied().unwrap_or(Reach::NOTHING);
         let unit = greatest_divisor(unit, delta.unsigned_abs());
         self.0.push(Reach { call, low: low + delta.min(0), high: high + delta.max(0), unit });
     }
 
-    /// What those invoked before a moment can have come to.
+    /// The bounds for the increments invoked before `end`.
     fn reach(&self, end: Moment) -> Reach {
         let begun = self.0.partition_point(|reach| reach.call < end);
         begun.checked_sub(1).map_or(Reach::NOTHING, |last| self.0[last])
@@ -45,7 +45,7 @@ impl Sums {
         (reach.low, reach.high)
     }
 
-    /// Whether those invoked before a moment, and perhaps others, can have come to this.
+    /// Whether `sum` fits the bounds and the divisor of these increments and `others`, counting those invoked before `end`.
     pub(crate) fn explain(&self, others: &Self, end: Moment, sum: i128) -> bool {
         let (own, others) = (self.reach(end), others.reach(end));
         let unit = greatest_divisor(own.unit, others.unit);

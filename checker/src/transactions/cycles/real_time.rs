@@ -1,8 +1,8 @@
-//! Who had ended before whom, in a number of edges that does not grow with concurrency.
+//! Real-time order, in a number of edges that does not grow with concurrency.
 //!
-//! Of a thousand transactions that ended before a thousand others began, nobody needs a million edges. The moments between
-//! are joints in a row: who ends leads into the next of them, and whoever begins comes out of the last. That makes at most
-//! three edges a transaction.
+//! Points in time form a chain of joints. A completion has an edge to the next joint, and an invocation has an edge from
+//! the previous one, so there are at most three edges per transaction. If 1,000 transactions complete before 1,000 others
+//! begin, one joint and 2,000 edges replace a million edges.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::transactions::graph::{Edges, Relation};
 use crate::transactions::observations::Reading;
 use crate::transactions::phenomena::Within;
 
-/// When a transaction that is a node was open. The end is none where nobody knows that it ended.
+/// The interval of a transaction, and its node. `end` is `None` unless it was acknowledged.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Span {
     pub(crate) node: u32,
@@ -20,23 +20,23 @@ pub(crate) struct Span {
 }
 
 impl Span {
-    /// That of a transaction: what was never acknowledged may take place at any later time.
+    /// An unacknowledged transaction has no end, because it may commit at any later time.
     pub(crate) fn of(operation: &Operation<'_>, node: u32) -> Self {
         let end = operation.ret.filter(|_| operation.outcome() == Outcome::Ok);
         Self { node, call: operation.call as u32, end: end.map(|end| end as u32) }
     }
 }
 
-/// Adds that each of these transactions came before those that began after its end. O(n log n).
+/// Adds edges from each of these transactions to those invoked after it completed. O(n log n).
 pub(crate) fn in_time(edges: &mut Edges, spans: &[Span], relation: Relation, key: u32) {
-    // Positions are even for the one and odd for the other, so that sorting numbers is enough.
+    // Packs position, node and kind of event into one integer, which sorts by position.
     let moment = |position: u32, node: u32, ends: bool| {
         (u64::from(position) << 33) | (u64::from(node) << 1) | u64::from(ends)
     };
     let mut moments: Vec<u64> = spans.iter().map(|span| moment(span.call, span.node, false)).collect();
     moments.extend(spans.iter().filter_map(|span| Some(moment(span.end?, span.node, true))));
     moments.sort_unstable();
-    // The last moment, and whether anybody has begun after it.
+    // The latest joint, and whether a transaction was invoked after it.
     let (mut last, mut is_past) = (None, false);
     for moment in moments {
         let node = ((moment >> 1) & u64::from(u32::MAX)) as u32;

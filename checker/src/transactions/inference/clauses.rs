@@ -57,12 +57,12 @@ impl Clauses {
         self.watches.len() as u32 - 2
     }
 
-    /// The number of decisions in force.
+    /// The current decision level.
     pub(crate) fn depth(&self) -> usize {
         self.decisions.len()
     }
 
-    /// The number of decisions that were in force when a literal's variable was assigned.
+    /// The decision level at which a literal's variable was assigned.
     pub(crate) fn level(&self, literal: Literal) -> u32 {
         self.assignments[literal as usize / 2].level
     }

@@ -2,6 +2,8 @@
 //!
 //! An insertion reorders only the nodes between its two ends (Pearce and Kelly, "A Dynamic Topological Sort Algorithm for
 //! Directed Acyclic Graphs", 2006). Edges are removed in reverse order of insertion, which leaves the order valid.
+//!
+//! Example: in the order 0, 1, 2 with no edges, inserting an edge from 2 to 0 gives the order 2, 1, 0.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

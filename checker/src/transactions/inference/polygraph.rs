@@ -2,6 +2,9 @@
 //!
 //! Under serializability a transaction is one node. Under snapshot isolation it is two, its snapshot and its commit (as in Zhang
 //! et al., "Viper", EuroSys 2023). Either way, the level holds if and only if some version order leaves the graph acyclic.
+//!
+//! Example: T1 and T2 write x, and T3 reads T1's version. If T1's version is first, T1 and T3 precede T2. Otherwise T2
+//! precedes T1.
 
 use crate::collections::groups::Groups;
 use crate::transactions::cycles::real_time;

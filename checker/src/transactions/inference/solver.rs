@@ -6,6 +6,9 @@
 //!
 //! Only pairs that offend get a variable, and backtracking keeps the topological order. So the work stays local, and is close to
 //! linear when the real execution was close to real-time order.
+//!
+//! Example: T1 and T2 write x and complete in that order, and then T3 reads T1's version. Putting T1's version first
+//! requires T3 before T2, which contradicts the order of completion. Under serializability, T2's version can go first.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};

@@ -7,6 +7,9 @@
 //! Under read atomic, a transaction sees those that it reads from. Under causal consistency it sees its whole causal past, which
 //! vector clocks represent, as in AWDIT (Møldrup and Pavlogiannis, 2025). The clocks count chains of causally ordered writers, not
 //! sessions, because a history has a new session for every indeterminate transaction.
+//!
+//! Example: T1 and T2 both write x and y, and T3 reads x from T1 and y from T2. The read of x puts T2 before T1, and the
+//! read of y puts T1 before T2. This cycle violates read atomic.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 

@@ -1,19 +1,19 @@
-//! Values as numbers: four bytes each, that are equal where the values are.
+//! Interns values as four-byte atoms, which are equal exactly if the values are.
 //!
-//! Most values in histories of transactions are small integers, and stand for themselves. Others are kept once, and numbered.
+//! Most values in these histories are small integers, which represent themselves. Others are stored once and numbered.
 
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use crate::history::Scalar;
 
-/// A value. The first bit tells what is kept from what stands for itself.
+/// An interned value. The top bit is set unless it is a small integer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Atom(u32);
 
 const KEPT: u32 = 1 << 31;
 
-/// The values that are no small integers.
+/// The table of values other than small integers.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Atoms {
     kept: Vec<Value>,
@@ -25,7 +25,7 @@ impl Atom {
     /// JSON's null.
     pub(crate) const NULL: Self = Self(u32::MAX);
 
-    /// A place in a row of all small integers; behind all of them, if it is none.
+    /// An index for tables of small integers. Any other value has an index of at least 2³¹.
     pub(crate) fn place(self) -> usize {
         self.0 as usize
     }
@@ -36,7 +36,6 @@ impl Atom {
 }
 
 impl Atoms {
-    /// The atom of a value.
     pub(crate) fn of(&mut self, value: &Value) -> Atom {
         match value {
             Value::Null => Atom::NULL,
@@ -80,12 +79,11 @@ impl Atoms {
         Atom(KEPT + self.kept.len() as u32 - 1)
     }
 
-    /// Whether there are nearly more values than can be numbered.
+    /// Whether the table is close to running out of numbers.
     pub(crate) fn is_full(&self) -> bool {
         self.kept.len() > KEPT as usize / 2
     }
 
-    /// The value of an atom.
     pub(crate) fn value(&self, atom: Atom) -> Value {
         match atom {
             Atom::NULL => Value::Null,

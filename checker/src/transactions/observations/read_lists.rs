@@ -1,23 +1,23 @@
-//! The lists that reads show, kept so that most of them cost nothing.
+//! Compact storage for the lists that reads return.
 //!
-//! A list grows, and each read shows what there was by then. So nearly every list is a beginning of the longest one of its key, or goes on
-//! where that ends: of these the length is enough. A list that contradicts the others is kept apart.
+//! Lists only grow, so nearly every read is a prefix or an extension of the longest list of its key, and only its length
+//! needs storing. A list that contradicts the longest one is stored separately.
 
 use super::atom::Atom;
 
-/// The start of a list that is a beginning of its key's longest.
+/// The start offset that marks a prefix of the key's longest list.
 const ALIKE: u32 = u32::MAX;
 
-/// All lists that were shown.
+/// All lists that were read.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Shown {
-    /// Of each key, the longest list that goes on where the first one ended.
+    /// For each key, the longest list that extends all earlier ones stored here.
     longest: Vec<Vec<Atom>>,
     apart: Vec<Atom>,
 }
 
 impl Shown {
-    /// Keeps a list of a key: where, and how long it is. See [`Shown::elements`].
+    /// Stores a list, and returns its start and length for [`Shown::elements`].
     pub(crate) fn keep(&mut self, key: u32, list: &[Atom]) -> (u32, u32) {
         let key = key as usize;
         if key >= self.longest.len() {
@@ -36,7 +36,7 @@ impl Shown {
         (start, list.len() as u32)
     }
 
-    /// The elements of a list that was kept.
+    /// The elements of a stored list.
     pub(crate) fn elements(&self, key: u32, (start, length): (u32, u32)) -> &[Atom] {
         match start {
             _ if length == 0 => &[],
@@ -45,7 +45,7 @@ impl Shown {
         }
     }
 
-    /// Whether there are more elements than can be numbered.
+    /// Whether the offsets are close to overflowing.
     pub(crate) fn is_full(&self) -> bool {
         self.apart.len() > ALIKE as usize / 2
     }

@@ -1,19 +1,19 @@
-//! One step of a transaction: what it does, to which object, with which value.
+//! One step of a transaction: its action, key and value.
 //!
-//! A step comes from JSON, or packed by the reader (see `history::steps`): what a million
-//! reads of lists show never becomes a JSON value.
+//! A step is either JSON or packed by the history parser (`history::fields::steps`), so that the lists of a million reads
+//! never become JSON values.
 
 use serde_json::Value;
 
 use super::atom::{Atom, Atoms};
 use crate::history::{LazyValue, Packed};
 
-/// What a read says of a list that is too long to be shown: its length.
+/// The field of an abbreviated list that holds its full length.
 pub(crate) const LENGTH: &str = "length";
-/// See [`LENGTH`]: the elements at its end.
+/// The field of an abbreviated list that holds its last elements.
 pub(crate) const LAST: &str = "last";
 
-/// A list may not be longer.
+/// The exclusive upper bound on the length of an abbreviated list.
 const LONGEST: u64 = 1 << 30;
 
 /// What the transactions work on.
@@ -31,7 +31,6 @@ pub(crate) enum Act {
     Write,
 }
 
-/// One step.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Step<'h> {
     pub(crate) act: Act,
@@ -39,7 +38,7 @@ pub(crate) struct Step<'h> {
     pub(crate) value: Told<'h>,
 }
 
-/// A value, as a history tells it.
+/// A key or value in either of the history's representations.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Told<'h> {
     Packed(Packed<'h>),
@@ -47,7 +46,7 @@ pub(crate) enum Told<'h> {
 }
 
 impl Objects {
-    /// The model that such histories are of.
+    /// The name of the model.
     #[must_use]
     pub fn model(self) -> &'static str {
         match self {
@@ -56,7 +55,7 @@ impl Objects {
         }
     }
 
-    /// What a transaction looks like, for people.
+    /// The expected format of a transaction, for error messages.
     pub(crate) fn steps(self) -> &'static str {
         match self {
             Self::Lists => {
@@ -67,7 +66,7 @@ impl Objects {
         }
     }
 
-    /// Hands out the steps of a transaction. None if one of them is none, or is not taken.
+    /// Calls `take` on each step of a transaction. `None` if a step is malformed or `take` rejects it.
     pub(crate) fn each<'h>(
         self,
         steps: &'h LazyValue,
@@ -107,7 +106,7 @@ impl Told<'_> {
         }
     }
 
-    /// Whether it is a list, or the end of one.
+    /// Whether it is a list, full or abbreviated.
     fn is_list(self) -> bool {
         match self {
             Self::Packed(packed) => matches!(packed, Packed::List(_)),
@@ -115,7 +114,7 @@ impl Told<'_> {
         }
     }
 
-    /// The value, as a number.
+    /// Interns the value.
     pub(crate) fn atom(self, atoms: &mut Atoms) -> Atom {
         match self {
             Self::Packed(Packed::Scalar(scalar)) => atoms.of_scalar(scalar),
@@ -124,7 +123,7 @@ impl Told<'_> {
         }
     }
 
-    /// Reads the elements of a list, as far as they are shown. How many stand before these.
+    /// Fills `list` with the returned elements, and returns the number of omitted elements before them.
     pub(crate) fn list(self, atoms: &mut Atoms, list: &mut Vec<Atom>) -> u32 {
         list.clear();
         match self {
@@ -141,12 +140,12 @@ impl Told<'_> {
     }
 }
 
-/// What is shown of a list; null is an empty one.
+/// The returned elements of a list. Null is an empty list.
 pub(crate) fn elements(value: &Value) -> &[Value] {
     value.get(LAST).unwrap_or(value).as_array().map_or(&[], Vec::as_slice)
 }
 
-/// How many elements stand before those that are shown; none if this is no part of a list.
+/// The number of omitted elements. `None` if this is not an abbreviated list.
 fn skipped(value: &Value) -> Option<u32> {
     let length = value.get(LENGTH)?.as_u64().filter(|length| *length < LONGEST)?;
     (length as usize).checked_sub(value.get(LAST)?.as_array()?.len()).map(|skipped| skipped as u32)

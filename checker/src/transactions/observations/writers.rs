@@ -1,7 +1,7 @@
-//! Which write brought a value to a key.
+//! Maps a key and a value to the write that produced it.
 //!
-//! In most histories values are integers that count up, and each is written once. So these have a row of their own, which lies in
-//! memory as the history does; to look a million of them up by hash would mean a million fetches from everywhere.
+//! In most histories, values are increasing integers that are written once. Those index an array, which is accessed in
+//! about the order of the history. A hash table would cost a cache miss for each of a million lookups.
 
 use rustc_hash::FxHashMap;
 
@@ -10,7 +10,7 @@ use super::atom::Atom;
 /// The writes of a history, by key and value.
 #[derive(Debug, Clone)]
 pub(crate) struct Writers {
-    /// Of each small integer the first key that it was written to, and one more than the place of that write.
+    /// For each small integer, the first key that it was written to, and the index of that write plus one.
     near: Vec<(u32, u32)>,
     /// All others.
     far: FxHashMap<(u32, Atom), u32>,
@@ -22,7 +22,7 @@ impl Writers {
         Self { near: vec![(0, 0); 2 * transactions], far: FxHashMap::default() }
     }
 
-    /// The place of the write that brought this value to a key.
+    /// The index of the write of this value to this key.
     pub(crate) fn get(&self, key: u32, value: Atom) -> Option<u32> {
         match self.near.get(value.place()) {
             Some((_, 0)) => None,
@@ -31,7 +31,7 @@ impl Writers {
         }
     }
 
-    /// Notes the place of a write.
+    /// Records the index of a write.
     pub(crate) fn set(&mut self, key: u32, value: Atom, write: u32) {
         match self.near.get_mut(value.place()) {
             Some(near) if near.1 == 0 || near.0 == key => *near = (key, write + 1),

@@ -1,14 +1,14 @@
-//! Single faults in transactions over registers.
+//! Mutations of transactions over registers.
 //!
-//! | kind | the fault | a place |
+//! | kind | mutation | sites |
 //! |---|---|---|
-//! | `stale-read` | a read shows what had been replaced | each answer to a read of which that is known |
-//! | `fractured-read` | it shows one register as a transaction left it, and another as it was before that | each read of two registers that one transaction wrote |
-//! | `lost-update` | a transaction replaced what had been replaced already | each acknowledged transaction of which that is known |
-//! | `check-ignored` | a transaction took place though a register that it only checks had been changed | the same |
-//! | `long-fork` | a reader saw two writes in the other order | each read that shows one of two registers that were written once, and not the other |
+//! | `stale-read` | a read returns the previous value | each read whose previous value is known |
+//! | `fractured-read` | a read shows only one of a transaction's writes | each read of two registers with the same writer |
+//! | `lost-update` | a transaction overwrites an outdated value | each update whose previous value is known |
+//! | `check-ignored` | a transaction commits though a checked register changed | each check whose previous value is known |
+//! | `long-fork` | a read sees two writes in the opposite order | each read that sees just one of two write-once registers |
 //!
-//! What a value replaced is known from who wrote it; the only write to a register replaced nothing.
+//! A value's predecessor is what its writer read. The only write to a register replaced null.
 
 use rustc_hash::FxHashMap;
 use serde_json::Value;
@@ -22,30 +22,30 @@ use crate::sensitivity::{Sensitivity, SensitivityPlan};
 
 static NOTHING: Value = Value::Null;
 
-/// A transaction that was told something else.
+/// A transaction with mutated reads.
 #[derive(Debug, Clone)]
 struct Fault<'h> {
     at: usize,
-    /// Registers, and what they are said to have held.
+    /// Registers, and the wrong values returned for them.
     lies: Vec<(&'h Value, &'h Value)>,
     /// The registers in whose history it may show.
     concerned: Vec<&'h Value>,
 }
 
-/// Who wrote a value, and what it replaced, as far as that is known.
+/// The writer of a value, and the value that it replaced, if known.
 #[derive(Debug, Clone, Copy)]
 struct Written<'h> {
     by: usize,
     before: Option<&'h Value>,
 }
 
-/// What a history says of its registers.
+/// An index of the history by register.
 #[derive(Debug, Default)]
 struct Registers<'h> {
     written: FxHashMap<(&'h Value, &'h Value), Written<'h>>,
-    /// What was written to a register; none once that was more than one value.
+    /// The only value written to a register. `None` if it was written more than once.
     only: FxHashMap<&'h Value, Option<&'h Value>>,
-    /// Who has to do with each.
+    /// The transactions that access each register.
     users: FxHashMap<&'h Value, Vec<usize>>,
 }
 
@@ -77,13 +77,13 @@ impl<'h> Registers<'h> {
         found
     }
 
-    /// What a register held before this, and who wrote this.
+    /// The value that this one replaced, and this one's writer.
     fn before(&self, key: &'h Value, value: &'h Value, reader: usize) -> Option<(&'h Value, usize)> {
         let written = self.written.get(&(key, value)).filter(|written| written.by != reader)?;
         Some((written.before?, written.by))
     }
 
-    /// Adds the faults that there can be in one transaction.
+    /// Adds the possible faults of one transaction.
     fn places(&self, operations: &[Operation<'h>], at: usize, places: &mut Places<Fault<'h>>) {
         let operation = &operations[at];
         let all: Vec<_> = steps(operation).collect();
@@ -120,12 +120,12 @@ impl<'h> Registers<'h> {
         if let Some((other, value)) = reads.iter().find_map(missed).filter(|_| is_only) {
             let fault =
                 Fault { at, lies: vec![(key, &NOTHING), (other, value)], concerned: vec![key, other] };
-            // One of them was open: else there is only one order to be seen.
+            // One write was concurrent with the read. Otherwise only one order could be observed.
             places.add(LONG_FORK, true, fault);
         }
     }
 
-    /// The history of the registers that a fault concerns, with the fault in it.
+    /// The history of the affected registers, with the fault injected.
     fn copy(&self, operations: &[Operation<'h>], fault: &Fault<'h>) -> Vec<Event> {
         let users = fault.concerned.iter().filter_map(|key| self.users.get(*key));
         let mut concerned: Vec<usize> = users.flatten().copied().collect();

@@ -1,18 +1,19 @@
-//! Everybody but one: how each member of a group comes before all others, without an edge for every pair.
+//! Edges from a transaction to all other members of a group, without an edge for every pair.
 //!
-//! Who read all that there was to see of a key comes before everyone who wrote what nobody saw. Often the reader is one of
-//! them. Two rows of joints solve that: one passes on to the members before a place, the other to those behind it.
+//! A transaction that read the last observed version of a key precedes all writers of unobserved versions, and is often one
+//! of them. Two chains of joints let it skip itself: one reaches each prefix of the group, and the other each suffix. With
+//! members 1 to 5, member 3 needs two edges: to the joint for 1 and 2, and to the joint for 4 and 5.
 
 use crate::transactions::graph::{Edges, Relation};
 
 /// The groups of all keys.
 pub(crate) struct Rest {
-    /// Of each key, where its members begin; and where the last one's end.
+    /// The offset of each key's members, followed by the total number of members.
     starts: Vec<u32>,
     members: Vec<u32>,
-    /// Of each member, the joint that leads to it and to all before it.
+    /// For each member, the joint that reaches it and all earlier members.
     up_to: Vec<u32>,
-    /// Of each member, the joint that leads to it and to all behind it.
+    /// For each member, the joint that reaches it and all later members.
     from: Vec<u32>,
 }
 
@@ -45,7 +46,7 @@ pub(crate) fn everybody_else(keys: usize, pairs: &[(u32, u32)], edges: &mut Edge
 }
 
 impl Rest {
-    /// Adds that a transaction did not see what the members of a key's group wrote, itself aside.
+    /// Adds that a transaction missed the writes of all other members of a key's group.
     pub(crate) fn after(&self, edges: &mut Edges, who: u32, key: u32, missed: Relation) {
         let (start, end) = (self.starts[key as usize] as usize, self.starts[key as usize + 1] as usize);
         let mut miss = |joint: Option<&u32>| {

@@ -1,13 +1,13 @@
-//! An order of a counter, found from one look at it to the next.
+//! Searches for a linearization of a counter by ordering only its *looks*: the operations that observed the sum.
 //!
-//! Additions go unseen until somebody says what the sum was. So only those who looked are put in order, each at a moment that
-//! is no earlier than that of the one before. Between two moments lie all additions that had to happen by then, and of the
-//! others any selection: whether one has the right sum is a matter of the sums that a selection can have ([`Sums`]). Only of
-//! additions that are open at such a moment does it matter later whether they had happened.
+//! Each look gets a moment no earlier than the previous one. Between two moments lie all increments that must have applied
+//! by then, and any subset of the others, which is a subset-sum problem ([`Sums`]). Only for increments still open at a
+//! moment does it matter later whether they were applied. A look need only be tried at its earliest moment, or when an
+//! increment begins.
 //!
-//! A look may as well happen at once, or when an addition begins that is needed for it: those are the moments to be tried.
+//! Example: +2 is acknowledged before a read begins, and +3 overlaps the read. It may return 2 or 5, but not 3.
 //!
-//! Two shortcuts come first: a sum out of reach refutes at once, and a narrow search finds most orders.
+//! Two shortcuts come first: a sum out of bounds fails at once, and a narrow search finds most orders.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
@@ -21,13 +21,13 @@ use crate::evidence::certificate::semantics::counter::Count;
 use crate::history::Moment;
 use crate::model::{END, Job};
 
-/// Among no more looks than this, every pair is tried for a sum out of reach.
+/// Up to this many looks, every pair is tested for a sum out of bounds.
 const FEW_LOOKS: usize = 4;
 
-/// How many selections for each look and moment the narrow search follows.
+/// How many subsets the narrow search follows for each look and moment.
 const NARROW: usize = 2;
 
-/// So many additions are sorted in one step.
+/// How many increments are scanned per step of the budget.
 const ADDITIONS_A_STEP: usize = 64;
 
 /// Whether the strong operations can be ordered, with any of the weak ones between them.
@@ -57,7 +57,7 @@ pub(in super::super) fn can_be_ordered(
     Ok(is_found || search.run(steps)?)
 }
 
-/// Whether what can happen between two looks is too little or too much for the difference of their sums.
+/// Whether the difference between the sums of two looks is outside the bounds that the increments between them allow.
 fn is_out_of_reach<'j>(
     first: &Job<Count>,
     second: &Job<Count>,
@@ -77,37 +77,37 @@ fn is_out_of_reach<'j>(
 }
 
 struct Search<'a> {
-    /// Those who say what the sum was, by their calls.
+    /// The operations that observed the sum, in call order.
     looks: Vec<&'a Job<Count>>,
-    /// All others.
+    /// All other operations.
     additions: Additions<'a>,
-    /// How many selections are followed.
+    /// How many subsets are followed.
     width: usize,
 }
 
-/// What is known at the moment of a look.
+/// The search state at the moment of a look.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
-struct Here {
+struct Configuration {
     placed: Placed,
     now: Moment,
     sum: i128,
-    /// The additions that have happened and are still open.
+    /// The increments that were applied and are still open.
     used: Used,
 }
 
-/// The additions that can lie between two moments.
+/// The increments that can apply between two moments.
 struct Gap {
-    /// What those come to that must, and the sum before.
+    /// The previous sum plus the increments that must apply.
     sum: i128,
-    /// What those add that are over afterwards, and may.
+    /// The number of optional increments of each amount that end within the gap.
     may: BTreeMap<i128, i128>,
-    /// How many selections are enough.
+    /// How many subsets to find at most.
     width: usize,
-    /// Those that go on. What adds the same is one sort, the first to end comes first; those that must happen come first.
-    open: Vec<Alike>,
+    /// The increments still open after the gap, grouped by amount. Required groups come first; each is sorted by end.
+    open: Vec<IncrementGroup>,
 }
 
-struct Alike {
+struct IncrementGroup {
     must: bool,
     adds: i128,
     ids: Vec<u32>,
@@ -116,9 +116,9 @@ struct Alike {
 impl Search<'_> {
     fn run(&self, steps: &mut u64) -> Result<bool, Exhausted> {
         let mut tried = HashSet::new();
-        let mut open = vec![Here::default()];
+        let mut open = vec![Configuration::default()];
         while let Some(mut here) = open.pop() {
-            // Who sees what there is anyway is in nobody's way.
+            // A read of the current sum can be placed at once without losing an order.
             for at in here.placed.open(self.looks.len()).collect::<Vec<_>>() {
                 let Job { op, call, .. } = self.looks[at];
                 if *call <= here.now && *op == (Count { found: Some(here.sum), adds: 0 }) {
@@ -140,15 +140,15 @@ impl Search<'_> {
         Ok(false)
     }
 
-    /// The ways in which a look can come next, at this moment.
+    /// The successor states if this look comes next, at this moment.
     fn look(
         &self,
-        here: &Here,
+        here: &Configuration,
         at: usize,
         moment: Moment,
         is_last: bool,
         steps: &mut u64,
-    ) -> Result<Vec<Here>, Exhausted> {
+    ) -> Result<Vec<Configuration>, Exhausted> {
         let Count { found: Some(found), adds } = self.looks[at].op else { return Ok(Vec::new()) };
         let gap = Gap { width: self.width, ..self.additions.gap(here, moment, steps)? };
         let (sum, rests) = (found - gap.sum, gap.rests(steps)?);
@@ -156,20 +156,20 @@ impl Search<'_> {
         if !is_last {
             gap.select(0, sum, &rests, &mut Vec::new(), &mut selections, steps)?;
         } else if rests[0].has(sum) {
-            // Nobody will ask which additions it was.
+            // After the last look, it does not matter which increments were applied.
             selections.push(Vec::new());
         }
         let next = |selection: Vec<u32>| {
             let used: Vec<u32> = here.used.iter().copied().chain(selection).collect();
             let used = using(&used, None, &|id| self.additions.all[id as usize].ret < moment);
-            Here { placed: here.placed.and(at), now: moment, sum: found + adds, used }
+            Configuration { placed: here.placed.and(at), now: moment, sum: found + adds, used }
         };
         Ok(selections.into_iter().map(next).collect())
     }
 }
 
 impl Gap {
-    /// What can be added by all sorts from each one on, together with what is over: the last one is that alone.
+    /// For each suffix of `open`, the subset sums of that suffix together with `may`. The last entry is `may` alone.
     fn rests(&self, steps: &mut u64) -> Result<Vec<Sums>, Exhausted> {
         let rest = |from: usize| {
             let open = self.open[from..].iter().map(|sort| (sort.adds, sort.ids.len() as i128));
@@ -178,8 +178,8 @@ impl Gap {
         (0..=self.open.len()).map(rest).collect()
     }
 
-    /// The selections among what goes on that leave a sum which the rest can have. Where nothing more must be selected,
-    /// nothing more is: whatever has not happened may happen later.
+    /// Finds subsets of the open increments whose remainder `may` can supply. It selects no more optional increments than
+    /// needed, since an unused one can still apply later.
     fn select(
         &self,
         from: usize,
@@ -208,12 +208,12 @@ impl Gap {
     }
 }
 
-/// All additions: those that end, and then those that never do, each by their calls.
+/// All increments: first those that end, then those that never do, each in call order.
 struct Additions<'a> {
     all: Vec<&'a Job<Count>>,
     /// How many of them end.
     ending: usize,
-    /// The last end among the first ones, up to each that ends.
+    /// The running maximum of the ends of those that end.
     last_end: Vec<Moment>,
 }
 
@@ -229,7 +229,7 @@ impl<'a> Additions<'a> {
         Self { last_end: last_end.collect(), ending, all }
     }
 
-    /// Those that are open at some moment from one to another.
+    /// The increments that are open at some moment in `from..=to`.
     fn between(&self, from: Moment, to: Moment) -> impl Iterator<Item = (u32, &'a Job<Count>)> {
         let (ending, lasting) = self.all.split_at(self.ending);
         let first = self.last_end.partition_point(|&end| end < from);
@@ -239,7 +239,7 @@ impl<'a> Additions<'a> {
         numbered.filter(move |(_, job)| job.ret >= from)
     }
 
-    /// The moments at which a look may come, from one to another: the last one comes first.
+    /// The moments in `from..=to` at which to try a look, latest first.
     fn moments(&self, from: Moment, to: Moment) -> Vec<Moment> {
         let calls = self.between(from, to).map(|(_, job)| job.call).filter(|&call| call > from);
         let mut moments: Vec<Moment> = calls.chain([from]).collect();
@@ -247,8 +247,8 @@ impl<'a> Additions<'a> {
         moments
     }
 
-    /// What can lie between here and a moment.
-    fn gap(&self, here: &Here, moment: Moment, steps: &mut u64) -> Result<Gap, Exhausted> {
+    /// The increments that can apply between `here` and `moment`.
+    fn gap(&self, here: &Configuration, moment: Moment, steps: &mut u64) -> Result<Gap, Exhausted> {
         let mut gap = Gap { sum: here.sum, may: BTreeMap::new(), width: usize::MAX, open: Vec::new() };
         let mut open: Vec<(bool, i128, Moment, u32)> = Vec::new();
         let unused = self.between(here.now, moment).filter(|(id, _)| here.used.binary_search(id).is_err());
@@ -267,7 +267,7 @@ impl<'a> Additions<'a> {
         let sorts = open.chunk_by(|one, other| (one.0, one.1) == (other.0, other.1));
         let sort = |sort: &[(bool, i128, Moment, u32)]| {
             let ids = sort.iter().map(|&(.., id)| id).collect();
-            Alike { must: !sort[0].0, adds: sort[0].1, ids }
+            IncrementGroup { must: !sort[0].0, adds: sort[0].1, ids }
         };
         gap.open = sorts.map(sort).collect();
         Ok(gap)

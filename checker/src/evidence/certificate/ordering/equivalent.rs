@@ -1,7 +1,8 @@
-//! Weak operations with the same effect: of hundreds, a few are worth a try.
+//! Groups weak operations with the same effect, so that a search tries only a few of each group.
 //!
-//! Of two that could be taken now, the one that ends first will do if it can be taken no later: if the order takes it
-//! afterwards as well, the two can change places, for the other one lasts at least as long.
+//! Of two candidates, the one that ends first suffices if it can be taken no later: if an order also uses it afterwards, the
+//! two can be swapped, because the other lasts at least as long. At moment 4, with intervals 1..5 and 2..9, only 1..5 is
+//! tried.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -11,10 +12,10 @@ use crate::model::{END, Job};
 
 /// Weak operations that differ in their intervals alone.
 #[derive(Debug, Default)]
-pub(super) struct Alike {
+pub(super) struct EquivalenceClass {
     /// By the end of their intervals.
     all: Vec<Weak>,
-    /// The first call among them from each place on.
+    /// The earliest call in each suffix of `all`.
     first_call: Vec<Moment>,
 }
 
@@ -25,15 +26,15 @@ struct Weak {
     id: u32,
 }
 
-/// One that is worth a try, and the moment at which it would happen.
+/// A candidate, and the moment at which it would take effect.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Taken {
     pub(super) id: u32,
     pub(super) moment: Moment,
 }
 
-/// Sorts operations by what they do. Each of them goes by its place among all.
-pub(super) fn sorted<'j, O: Hash + Eq>(jobs: &[&'j Job<O>]) -> Vec<(&'j O, Alike)> {
+/// Groups operations by effect. An operation's id is its position in `jobs`.
+pub(super) fn sorted<'j, O: Hash + Eq>(jobs: &[&'j Job<O>]) -> Vec<(&'j O, EquivalenceClass)> {
     let mut places: HashMap<&O, usize> = HashMap::new();
     let mut sorts: Vec<(&O, Vec<Weak>)> = Vec::new();
     for (id, job) in (0..).zip(jobs) {
@@ -43,10 +44,10 @@ pub(super) fn sorted<'j, O: Hash + Eq>(jobs: &[&'j Job<O>]) -> Vec<(&'j O, Alike
         }
         sorts[place].1.push(Weak { ret: job.ret, call: job.call, id });
     }
-    sorts.into_iter().map(|(op, all)| (op, Alike::new(all))).collect()
+    sorts.into_iter().map(|(op, all)| (op, EquivalenceClass::new(all))).collect()
 }
 
-impl Alike {
+impl EquivalenceClass {
     fn new(mut all: Vec<Weak>) -> Self {
         all.sort_unstable_by_key(|weak| (weak.ret, weak.call, weak.id));
         let mut first_call = vec![END; all.len()];
@@ -58,7 +59,8 @@ impl Alike {
         Self { all, first_call }
     }
 
-    /// Those that are worth a try now, or until the deadline, if these, in order, were used. They may have happened `since`.
+    /// The candidates to try from `now` until `deadline`, except those in `used` (sorted) and those that ended before
+    /// `since`.
     pub(super) fn worth_a_try(
         &self,
         since: Moment,

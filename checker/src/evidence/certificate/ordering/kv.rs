@@ -1,7 +1,7 @@
-//! An order of a string, as far as the members tell its values apart.
+//! Searches for a linearization of a string, distinguishing only the values that the members' reads distinguish.
 //!
-//! A string that no string which was read begins with can only be replaced: whatever is appended to it, nobody read that
-//! either. So all such strings are one state. And what is not part of any string that was read is of no use between others.
+//! A string that is not a prefix of any read stays so under appends, so all such strings are one state. A weak write that is
+//! not part of any read is dropped. If the only read is "ab", the states are "", "a", "ab" and "anything else".
 
 use super::super::search::Exhausted;
 use super::model;
@@ -27,11 +27,11 @@ pub(in super::super) fn can_be_ordered(
     model::can_be_ordered(&read, strong, &weak, steps)
 }
 
-/// A string, by those that were read.
+/// The model of a string, reduced to the prefixes of these reads.
 struct AsRead<'r>(Vec<&'r str>);
 
 impl Model for AsRead<'_> {
-    /// None is any string that nothing which was read begins with.
+    /// None is any string that is not a prefix of a read.
     type State = Option<String>;
     type Op = KvOp;
 

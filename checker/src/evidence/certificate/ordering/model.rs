@@ -1,16 +1,16 @@
-//! An order of an object of any model.
+//! Searches for a linearization in any model, using only [`Model::step`].
 //!
-//! All that is known of it is what it does ([`Model::step`]). Strong operations are placed one after another, with weak ones
-//! before them where these change something. The moment of an order so far is the latest call in it, and whatever comes
-//! next must not have ended before. So where clients take turns, there is little to choose from, however many members
-//! there are.
+//! Strong operations are placed one at a time, preceded by weak ones that change the state. The moment of a partial
+//! linearization is its latest call, and the next operation must not have ended before it: after an operation called at 6,
+//! one with the interval 1..5 cannot follow. So with little concurrency there are few choices, however many members there
+//! are.
 //!
-//! A strong operation that only looks, and fits, has its place at once: it is in nobody's way.
+//! A strong read that matches the state is placed at once, which loses no order.
 
 use super::super::placed::Placed;
 use super::super::search::Exhausted;
-use super::equivalent::{Alike, sorted};
-use super::visited::{Tried, Used, using};
+use super::equivalent::{EquivalenceClass, sorted};
+use super::visited::{Used, Visited, using};
 use crate::history::Moment;
 use crate::model::{Job, Model};
 
@@ -21,7 +21,7 @@ pub(in super::super) fn can_be_ordered<M: Model>(
     weak: &[&Job<M::Op>],
     steps: &mut u64,
 ) -> Result<bool, Exhausted> {
-    // What may have happened is no stronger than what is weak.
+    // An indeterminate strong operation is optional, like a weak one.
     let (mut musts, maybes): (Vec<&Job<M::Op>>, Vec<_>) = strong.iter().partition(|job| job.must);
     musts.sort_by_key(|job| job.call);
     let maybes: Vec<&Job<M::Op>> = maybes.into_iter().chain(weak.iter().copied()).collect();
@@ -31,17 +31,17 @@ pub(in super::super) fn can_be_ordered<M: Model>(
 
 struct Search<'a, M: Model> {
     model: &'a M,
-    /// By their calls.
+    /// The required operations, in call order.
     musts: Vec<&'a Job<M::Op>>,
-    /// What else may happen, by what it does.
-    sorts: Vec<(&'a M::Op, Alike)>,
-    /// When each of those ends.
+    /// The optional operations, grouped by effect.
+    sorts: Vec<(&'a M::Op, EquivalenceClass)>,
+    /// When each optional operation ends.
     ends: Vec<Moment>,
 }
 
-/// An order so far, as far as it matters to the rest.
+/// A partial linearization, reduced to what affects its continuation.
 #[derive(Debug, Clone)]
-struct Here<S> {
+struct Configuration<S> {
     placed: Placed,
     used: Used,
     now: Moment,
@@ -50,14 +50,14 @@ struct Here<S> {
 
 impl<M: Model> Search<'_, M> {
     fn run(&self, steps: &mut u64) -> Result<bool, Exhausted> {
-        let mut tried = Tried::default();
+        let mut tried = Visited::default();
         let (placed, used) = (Placed::default(), Used::default());
-        let mut open = vec![Here { placed, used, now: Moment::START, state: self.model.initial() }];
+        let mut open = vec![Configuration { placed, used, now: Moment::START, state: self.model.initial() }];
         while let Some(mut here) = open.pop() {
             self.look(&mut here, steps)?;
             let left = || here.placed.open(self.musts.len());
             let Some(first) = left().next() else { return Ok(true) };
-            // What is called after one has ended cannot end before it.
+            // An operation called after the first one ended cannot end before it.
             let rivals = left().take_while(|&at| self.musts[at].call <= self.musts[first].ret);
             let deadline = rivals.map(|at| self.musts[at].ret).fold(self.musts[first].ret, Moment::min);
             let place = (here.placed.clone(), here.state.clone());
@@ -67,7 +67,7 @@ impl<M: Model> Search<'_, M> {
             {
                 continue;
             }
-            // The last one is tried first: who ends first, and without help.
+            // `open` is a stack: the required operation that ends first is tried first, and weak operations last.
             for (op, alike) in &self.sorts {
                 spend(steps)?;
                 for taken in alike.worth_a_try(here.now, here.now, deadline, &here.used) {
@@ -75,7 +75,12 @@ impl<M: Model> Search<'_, M> {
                         if state != here.state && !self.model.is_worst(&state) {
                             let used =
                                 using(&here.used, Some(taken.id), &|id| self.is_over(id, taken.moment));
-                            open.push(Here { placed: here.placed.clone(), used, now: taken.moment, state });
+                            open.push(Configuration {
+                                placed: here.placed.clone(),
+                                used,
+                                now: taken.moment,
+                                state,
+                            });
                         }
                     }
                 }
@@ -87,15 +92,15 @@ impl<M: Model> Search<'_, M> {
                 let now = here.now.max(self.musts[at].call);
                 for state in self.model.step(&here.state, &self.musts[at].op) {
                     let used = using(&here.used, None, &|id| self.is_over(id, now));
-                    open.push(Here { placed: here.placed.and(at), used, now, state });
+                    open.push(Configuration { placed: here.placed.and(at), used, now, state });
                 }
             }
         }
         Ok(false)
     }
 
-    /// Places all that only looks and fits.
-    fn look(&self, here: &mut Here<M::State>, steps: &mut u64) -> Result<(), Exhausted> {
+    /// Places all invoked reads that match the current state.
+    fn look(&self, here: &mut Configuration<M::State>, steps: &mut u64) -> Result<(), Exhausted> {
         let open = here.placed.open(self.musts.len()).take_while(|&at| self.musts[at].call <= here.now);
         for at in open.collect::<Vec<_>>() {
             spend(steps)?;
@@ -113,7 +118,6 @@ impl<M: Model> Search<'_, M> {
     }
 }
 
-/// Counts a step.
 pub(super) fn spend(steps: &mut u64) -> Result<(), Exhausted> {
     *steps = steps.checked_sub(1).ok_or(Exhausted)?;
     Ok(())

@@ -1,7 +1,7 @@
-//! An order of several registers, as far as the members saw them.
+//! Searches for a linearization of several registers, reduced to what the members read.
 //!
-//! Registers that no member read are left out. Of the others, only values that a member read are told apart: all that nobody
-//! read are one. A weak transaction that writes nothing which was read is of no use: without it, everybody reads the same.
+//! Registers that no member read are dropped, and all values that no member read become one value. A weak transaction that
+//! writes no value that was read is dropped: without it, every read returns the same.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use super::model;
 use crate::model::Job;
 use crate::model::multi_register::{MultiRegister, Txn, TxnStep};
 
-/// Stands for all values that nobody read.
+/// Represents all values that no member read.
 const UNREAD: Symbol = Symbol::MAX;
 
 /// Whether the strong operations can be ordered, with any of the weak ones between them.

@@ -1,4 +1,4 @@
-//! An order of a lock. Two acquires whose fencing tokens cannot increase have none, whatever else happened.
+//! Searches for a linearization of a lock. Two acquires whose fencing tokens cannot increase have none.
 
 use super::super::search::Exhausted;
 use super::model;

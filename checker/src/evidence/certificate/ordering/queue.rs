@@ -1,26 +1,27 @@
-//! An order of a queue, found element by element.
+//! Searches for a linearization of a FIFO queue, element by element, without tracking its contents.
 //!
-//! Elements leave a queue in the order in which they entered it. So an order of the operations is one of the elements that
-//! pass through, and two clocks tell it: one at the back, where an element enters at some moment, and one at the front, where
-//! it leaves at that moment or later. Neither ever goes back. Where the queue was found empty, all that entered before had
-//! left, so the next element enters later: the clock at the back is set to that at the front. Elements that nobody takes
-//! come last. What the queue holds need not be known.
+//! Elements leave in the order in which they entered, so it suffices to order the elements. Two monotonic clocks track this:
+//! `back`, when an element enters, and `front`, when it leaves, which is no earlier. When the queue is found empty, the next
+//! element must enter later, so `back` advances to `front`. Elements that are never dequeued come last.
 //!
-//! Each clock is as early as can be, and no must may have ended before it shows its moment. An element passes if
+//! Each clock is as early as possible, and no pending required operation may have ended before it. An element passes if
 //!
-//! - a member took it, and a member, or a weak `enqueue` of the same, put it in;
-//! - a member put it in, and a weak `dequeue`, which may have taken anything or this element, took it.
+//! - a member dequeued it, and a member or a weak `enqueue` enqueued it; or
+//! - a member enqueued it, and a weak `dequeue` (of any element, or of this one) removed it.
 //!
-//! Others are of no use: without an element that no member names, and without whoever took it, the rest is the same.
+//! Other elements are irrelevant: removing one together with its dequeue changes nothing else.
+//!
+//! Example: a is enqueued during 1..2, b during 3..4, and the only dequeue returns b. Passing b would set `back` to 3, after
+//! the enqueue of a ended, so there is no order.
 
 use std::collections::HashMap;
 
 use super::super::placed::Placed;
 use super::super::search::Exhausted;
 use super::super::symbols::Symbol;
-use super::equivalent::{Alike, Taken, sorted};
+use super::equivalent::{EquivalenceClass, Taken, sorted};
 use super::model::spend;
-use super::visited::{Tried, Used, using};
+use super::visited::{Used, Visited, using};
 use crate::evidence::certificate::semantics::queue::Act;
 use crate::history::Moment;
 use crate::model::Job;
@@ -47,7 +48,7 @@ pub(in super::super) fn can_be_ordered(
                         .map(|&element| (Job { op: QueueOp::Dequeue(element), call, ret, must }, false)),
                 );
             }
-            // It is needed only for elements that members put in.
+            // Weak dequeues are needed only for elements that members enqueued.
             Act::AnyNumber => {
                 all.extend(vec![(Job { op: QueueOp::DequeueAny, call, ret, must }, false); strong.len()]);
             }
@@ -64,21 +65,21 @@ pub(in super::super) fn can_be_ordered(
 }
 
 struct Search<'a> {
-    /// Those that must have put something in, by their calls.
+    /// The required enqueues, in call order.
     entering: Vec<&'a Job<QueueOp>>,
-    /// Those that must have taken something, or found nothing, by their calls.
+    /// The required dequeues, including those that found the queue empty, in call order.
     leaving: Vec<&'a Job<QueueOp>>,
     /// Whether each of these must come after the one before it, as in a drain.
     follows: Vec<bool>,
-    /// What else may have happened.
-    sorts: HashMap<QueueOp, Alike>,
-    /// The same by number.
+    /// The optional operations, grouped by effect.
+    sorts: HashMap<QueueOp, EquivalenceClass>,
+    /// The optional operations, by id.
     maybes: Vec<&'a Job<QueueOp>>,
 }
 
 /// The elements that have passed so far.
 #[derive(Debug, Clone, Default)]
-struct Here {
+struct Configuration {
     entered: Placed,
     left: Placed,
     used: Used,
@@ -88,8 +89,8 @@ struct Here {
 
 impl Search<'_> {
     fn run(&self, steps: &mut u64) -> Result<bool, Exhausted> {
-        let mut tried = Tried::default();
-        let mut open = vec![Here::default()];
+        let mut tried = Visited::default();
+        let mut open = vec![Configuration::default()];
         while let Some(here) = open.pop() {
             let first_end = |jobs: &[&Job<QueueOp>], placed: &Placed| {
                 placed.open(jobs.len()).map(|at| jobs[at].ret).min()
@@ -117,13 +118,13 @@ impl Search<'_> {
                 let left = here.left.and(at);
                 let QueueOp::Dequeue(element) = op else {
                     let front = here.front.max(*call);
-                    open.push(Here { left, back: here.back.max(front), front, ..here.clone() });
+                    open.push(Configuration { left, back: here.back.max(front), front, ..here.clone() });
                     continue;
                 };
                 for entry in self.entries(&here, *element, deadlines) {
                     let moment = entry.front.max(entry.back).max(*call);
                     if moment <= front {
-                        open.push(Here { left: left.clone(), front: moment, ..entry });
+                        open.push(Configuration { left: left.clone(), front: moment, ..entry });
                     }
                 }
             }
@@ -131,14 +132,14 @@ impl Search<'_> {
         Ok(false)
     }
 
-    /// The ways in which this element can be the next one to enter.
-    fn entries(&self, here: &Here, element: Symbol, deadlines: Deadlines) -> Vec<Here> {
+    /// The successor states in which this element is the next to enter.
+    fn entries(&self, here: &Configuration, element: Symbol, deadlines: Deadlines) -> Vec<Configuration> {
         let op = QueueOp::Enqueue(element);
         let weak = self
             .sorts
             .get(&op)
             .map(|alike| alike.worth_a_try(here.back, here.back, deadlines.back, &here.used));
-        let weak = weak.into_iter().flatten().map(|Taken { id, moment }| Here {
+        let weak = weak.into_iter().flatten().map(|Taken { id, moment }| Configuration {
             used: self.using(here, id),
             back: moment,
             ..here.clone()
@@ -149,19 +150,19 @@ impl Search<'_> {
         weak.chain(musts).collect()
     }
 
-    /// What a member put in enters next.
-    fn entry(&self, here: &Here, at: usize) -> Here {
+    /// The state after the required enqueue `at`.
+    fn entry(&self, here: &Configuration, at: usize) -> Configuration {
         let back = here.back.max(self.entering[at].call);
-        Here { entered: here.entered.and(at), back, ..here.clone() }
+        Configuration { entered: here.entered.and(at), back, ..here.clone() }
     }
 
-    /// Lets an element pass that a member put in, and nobody whom we know took.
+    /// Passes an element that a member enqueued and an optional dequeue removed.
     fn waste(
         &self,
-        here: &Here,
+        here: &Configuration,
         deadlines: Deadlines,
         steps: &mut u64,
-        open: &mut Vec<Here>,
+        open: &mut Vec<Configuration>,
     ) -> Result<(), Exhausted> {
         let musts = here.entered.open(self.entering.len());
         for at in musts.take_while(|&at| self.entering[at].call <= deadlines.back) {
@@ -172,24 +173,24 @@ impl Search<'_> {
             let takers = [QueueOp::DequeueAny, QueueOp::Dequeue(element)];
             for takers in takers.iter().filter_map(|op| self.sorts.get(op)) {
                 for Taken { id, moment } in takers.worth_a_try(from, from, deadlines.front, &here.used) {
-                    open.push(Here { used: self.using(here, id), front: moment, ..entry.clone() });
+                    open.push(Configuration { used: self.using(here, id), front: moment, ..entry.clone() });
                 }
             }
         }
         Ok(())
     }
 
-    fn using(&self, here: &Here, id: u32) -> Used {
+    fn using(&self, here: &Configuration, id: u32) -> Used {
         using(&here.used, Some(id), &|id| self.is_over(id, here))
     }
 
-    fn is_over(&self, id: u32, here: &Here) -> bool {
+    fn is_over(&self, id: u32, here: &Configuration) -> bool {
         let Job { op, ret, .. } = self.maybes[id as usize];
         *ret < if matches!(op, QueueOp::Enqueue(_)) { here.back } else { here.front }
     }
 }
 
-/// When the first of the musts that have not had their turn ends, at the back and at the front.
+/// The earliest end among the pending required operations, at the back and at the front.
 #[derive(Debug, Clone, Copy)]
 struct Deadlines {
     back: Moment,

@@ -1,8 +1,8 @@
-//! An order of a set, as far as its elements differ.
+//! Searches for a linearization of a set, using one representative of each class of equivalent elements.
 //!
-//! Elements have nothing to do with each other, but that all are read at one moment. So of elements that no member put in or
-//! took out, and that the members' reads show alike, with operations that are alike, one stands for all. One that no read
-//! shows is left out: nobody has to put it in.
+//! Elements are independent, except that a read sees all of them at one moment. Elements that no member adds or removes are
+//! equivalent if the same reads return them and they have the same weak operations. Those that no read returns are dropped,
+//! since they need not be added.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -13,7 +13,7 @@ use crate::evidence::certificate::semantics::set::SetOp;
 use crate::history::Moment;
 use crate::model::{Job, Model};
 
-/// Of no more members than this, the elements are tried one by one first.
+/// Up to this many members, each element is first tested alone.
 const FEW_MEMBERS: usize = 8;
 
 /// Whether the strong operations can be ordered, with any of the weak ones between them.
@@ -22,7 +22,7 @@ pub(in super::super) fn can_be_ordered(
     weak: &[&Job<SetOp>],
     steps: &mut u64,
 ) -> Result<bool, Exhausted> {
-    // One element by itself may have no order, which is much quicker to see.
+    // A single element may already have no order, which is much faster to detect.
     for job in strong.iter().filter(|_| strong.len() <= FEW_MEMBERS) {
         if let SetOp::Put(element, _) = job.op
             && !can_be_ordered_as_to(&[element].into(), strong, weak, steps)?
@@ -33,7 +33,7 @@ pub(in super::super) fn can_be_ordered(
     can_be_ordered_as_to(&telling(strong, weak), strong, weak, steps)
 }
 
-/// The same as if there were only these elements.
+/// Whether there is an order when the set is restricted to these elements.
 fn can_be_ordered_as_to(
     elements: &BTreeSet<Symbol>,
     strong: &[&Job<SetOp>],
@@ -60,12 +60,12 @@ fn can_be_ordered_as_to(
 struct Element {
     /// The weak operations on it: what they do, and when.
     weak: Vec<(bool, Moment, Moment)>,
-    /// The reads that show it, and those of which that is not known.
+    /// The reads that return it, and those for which it is excluded.
     shown: Vec<usize>,
     untold: Vec<usize>,
 }
 
-/// The elements that are needed to tell whether there is an order.
+/// The elements that are needed to decide whether there is an order.
 fn telling(strong: &[&Job<SetOp>], weak: &[&Job<SetOp>]) -> BTreeSet<Symbol> {
     let mut telling = BTreeSet::new();
     let mut others: BTreeMap<Symbol, Element> = BTreeMap::new();

@@ -1,26 +1,25 @@
-//! What any selection of numbers can come to.
+//! Subset sums, stored as ranges. For 2, 2 and 10, the unit is 2 and the ranges are 0..=2 and 5..=7.
 
 use std::collections::BTreeMap;
 
 use super::super::search::Exhausted;
 
-/// The sums of all selections of some numbers.
+/// The sums of all subsets of some numbers.
 #[derive(Debug)]
 pub(super) struct Sums {
     /// All are multiples of this.
     unit: i128,
-    /// From one multiple to another, in order, with gaps between them.
+    /// Sorted, disjoint, inclusive ranges, in multiples of `unit`.
     runs: Vec<(i128, i128)>,
 }
 
 impl Sums {
-    /// Of these numbers.
     #[cfg(test)]
     fn of(numbers: impl Iterator<Item = i128>, steps: &mut u64) -> Result<Self, Exhausted> {
         Self::of_counted(numbers.map(|number| (number, 1)), steps)
     }
 
-    /// Of these numbers, each so many times.
+    /// The subset sums of a multiset, given as pairs of a number and its count.
     pub(super) fn of_counted(
         numbers: impl Iterator<Item = (i128, i128)>,
         steps: &mut u64,
@@ -47,7 +46,7 @@ impl Sums {
         Ok(Self { unit, runs })
     }
 
-    /// Whether a selection comes to this.
+    /// Whether some subset has this sum.
     pub(super) fn has(&self, sum: i128) -> bool {
         if self.unit == 0 || sum % self.unit != 0 {
             return sum == 0;
@@ -58,7 +57,7 @@ impl Sums {
     }
 }
 
-/// The runs, and the same moved by so much.
+/// The union of the ranges and a copy shifted by `by`.
 fn merged(runs: &[(i128, i128)], by: i128) -> Vec<(i128, i128)> {
     let moved = runs.iter().map(|&(first, last)| (first + by, last + by));
     let mut all: Vec<(i128, i128)> = runs.iter().copied().chain(moved).collect();

@@ -1,27 +1,26 @@
-//! An order of a queue without an order.
+//! Searches for a linearization of an unordered queue.
 //!
-//! Its elements have nothing to do with each other, but that none is inside where the queue was found empty. So only members
-//! are put in order, and weak operations come in where a member needs them:
+//! Elements are independent, except that none is inside when the queue is found empty. So only members are ordered, and weak
+//! operations are used where a member needs them:
 //!
-//! - who took an element that is not inside got one that a weak `enqueue` brought, at some moment since the queue was last
-//!   found empty;
-//! - what is still inside when the queue is found empty was taken by weak operations: by those that say so, else by those of
-//!   which nobody knows what they took. None of them ever ends, so they come just before, if they were called by then.
+//! - A dequeue of an element that is not inside uses a weak `enqueue`, at some moment since the queue was last found empty.
+//! - When the queue is found empty, weak dequeues remove what is inside: first those that returned the element, then
+//!   indeterminate ones. They never end, so they can come just before, if they were called by then.
 //!
-//! Some members have their place as soon as it is their time, since they are in nobody's way: who takes what is inside, if
-//! nobody who takes the same ends earlier; and who puts something in, if nobody can find the queue empty before that.
+//! Two kinds of members are placed as soon as they are called, which loses no order: a dequeue of an element that is inside,
+//! unless another dequeue of it ends earlier; and an enqueue, unless the queue can be found empty before it.
 //!
-//! A drain is the dequeues that it consists of. In a long history it took thousands of elements that nobody else names, and
-//! that a weak `enqueue` may have brought at any moment: those are left out.
+//! A drain is split into dequeues. Its elements that no other member names, and that a weak `enqueue` may have added at any
+//! moment, are dropped. A long history has thousands of them.
 
 use std::collections::{HashMap, HashSet};
 
 use super::super::placed::Placed;
 use super::super::search::Exhausted;
 use super::super::symbols::Symbol;
-use super::equivalent::{Alike, Taken, sorted};
+use super::equivalent::{EquivalenceClass, Taken, sorted};
 use super::model::spend;
-use super::visited::{Tried, Used, using};
+use super::visited::{Used, Visited, using};
 use crate::history::Moment;
 use crate::model::unordered_queue::UnorderedQueueOp;
 use crate::model::{END, Job};
@@ -74,7 +73,7 @@ struct Must {
     ret: Moment,
 }
 
-/// What a member did, one by one.
+/// Splits a member into single actions.
 fn single(call: &Call) -> Vec<Must> {
     let acts = match &call.op {
         UnorderedQueueOp::Enqueue(element) => vec![Act::Put(*element)],
@@ -82,13 +81,13 @@ fn single(call: &Call) -> Vec<Must> {
             let taken = taken.iter().copied().map(Act::Take);
             taken.chain(emptied.then_some(Act::FindNothing)).collect()
         }
-        // Who must have taken something says what.
+        // A required dequeue always names its element.
         UnorderedQueueOp::TakeAny { .. } => Vec::new(),
     };
     acts.into_iter().map(|act| Must { act, call: call.call, ret: call.ret }).collect()
 }
 
-/// Leaves out elements that are named once, by who took them, and may have come just before.
+/// Drops each dequeue of an element that no other member names and that can be enqueued at any moment.
 fn leave_out(musts: &mut Vec<Must>, puts: &[&Call]) {
     let mut named: HashMap<Symbol, u32> = HashMap::new();
     for must in musts.iter() {
@@ -109,37 +108,37 @@ fn leave_out(musts: &mut Vec<Must>, puts: &[&Call]) {
 }
 
 struct Search<'a> {
-    /// By their calls.
+    /// The required actions, in call order.
     musts: Vec<Must>,
-    /// The weak operations that put something in, and when each of them ends.
-    puts: HashMap<&'a UnorderedQueueOp, Alike>,
+    /// The weak enqueues, and when each of them ends.
+    puts: HashMap<&'a UnorderedQueueOp, EquivalenceClass>,
     ends: Vec<Moment>,
-    /// How many weak operations say that they took an element.
+    /// How many weak dequeues returned each element.
     takes: HashMap<Symbol, usize>,
-    /// The calls of those of which nobody knows what they took.
+    /// The calls of the indeterminate dequeues, sorted.
     takers: Vec<Moment>,
 }
 
-/// An order so far, as far as it matters to the rest.
+/// A partial linearization, reduced to what affects its continuation.
 #[derive(Debug, Clone, Default)]
-struct Here {
+struct Configuration {
     placed: Placed,
     now: Moment,
-    /// In order of their numbers.
+    /// The queue's contents, sorted.
     inside: Vec<Symbol>,
     /// When the queue was last found empty.
     emptied: Moment,
-    /// The weak operations that put something in, and have not ended.
+    /// The weak enqueues that were used and have not ended.
     used: Used,
-    /// What weak operations took that say so, and how many others took something.
+    /// The elements removed by weak dequeues that returned them, and the number of indeterminate dequeues used.
     taken: Vec<Symbol>,
     takers: usize,
 }
 
 impl Search<'_> {
     fn run(&self, steps: &mut u64) -> Result<bool, Exhausted> {
-        let mut tried = Tried::default();
-        let mut open = vec![Here::default()];
+        let mut tried = Visited::default();
+        let mut open = vec![Configuration::default()];
         while let Some(mut here) = open.pop() {
             while let Some(at) = self.in_nobodys_way(&here) {
                 spend(steps)?;
@@ -162,8 +161,8 @@ impl Search<'_> {
         Ok(false)
     }
 
-    /// A member that can have its place at once.
-    fn in_nobodys_way(&self, here: &Here) -> Option<usize> {
+    /// A member that can be placed at once without losing an order.
+    fn in_nobodys_way(&self, here: &Configuration) -> Option<usize> {
         let open = || here.placed.open(self.musts.len());
         open().take_while(|&at| self.musts[at].call <= here.now).find(|&at| {
             let Must { act, ret, .. } = self.musts[at];
@@ -179,10 +178,10 @@ impl Search<'_> {
         })
     }
 
-    /// The ways in which a member can come next.
-    fn place(&self, here: &Here, at: usize, deadline: Moment) -> Vec<Here> {
+    /// The successor states if this member comes next.
+    fn place(&self, here: &Configuration, at: usize, deadline: Moment) -> Vec<Configuration> {
         let Must { act, call, .. } = self.musts[at];
-        let mut next = Here { placed: here.placed.and(at), now: here.now.max(call), ..here.clone() };
+        let mut next = Configuration { placed: here.placed.and(at), now: here.now.max(call), ..here.clone() };
         match act {
             Act::Put(element) => {
                 next.inside.insert(next.inside.partition_point(|&other| other < element), element);
@@ -197,7 +196,7 @@ impl Search<'_> {
                 let puts = puts.map(|puts| puts.worth_a_try(here.emptied, next.now, deadline, &here.used));
                 let brought = |Taken { id, moment }| {
                     let used = using(&here.used, Some(id), &|id| self.ends[id as usize] < here.emptied);
-                    Here { now: moment, used, ..next.clone() }
+                    Configuration { now: moment, used, ..next.clone() }
                 };
                 puts.into_iter().flatten().map(brought).collect()
             }
@@ -205,8 +204,8 @@ impl Search<'_> {
         }
     }
 
-    /// Lets weak operations take all that is inside.
-    fn empty(&self, mut here: Here) -> Option<Here> {
+    /// Empties the queue with weak dequeues. None if there are too few.
+    fn empty(&self, mut here: Configuration) -> Option<Configuration> {
         for element in std::mem::take(&mut here.inside) {
             let taken = here.taken.iter().filter(|&&taken| taken == element).count();
             if taken < self.takes.get(&element).copied().unwrap_or(0) {

@@ -1,4 +1,4 @@
-//! What a search need not try again.
+//! The visited states of a search.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -8,30 +8,30 @@ use smallvec::SmallVec;
 
 use crate::history::Moment;
 
-/// The weak operations that were used, and have not ended: by number, in order.
+/// The sorted ids of the weak operations that were used and have not ended.
 pub(super) type Used = SmallVec<[u32; 4]>;
 
-/// Adds one to those that were used, and forgets those that are over.
+/// Adds `more` to the used operations, and drops those that have ended.
 pub(super) fn using(used: &[u32], more: Option<u32>, is_over: &dyn Fn(u32) -> bool) -> Used {
     let mut used: Used = used.iter().copied().chain(more).filter(|&id| !is_over(id)).collect();
     used.sort_unstable();
     used
 }
 
-/// Where the search has been. Whoever comes to the same place later, or with more used up, can do no better.
+/// Visited states. Reaching the same state later, or with more operations used, cannot do better and is pruned.
 #[derive(Debug)]
-pub(super) struct Tried<P> {
+pub(super) struct Visited<P> {
     places: FxHashMap<P, Vec<([Moment; 2], Used)>>,
 }
 
-impl<P> Default for Tried<P> {
+impl<P> Default for Visited<P> {
     fn default() -> Self {
         Self { places: HashMap::default() }
     }
 }
 
-impl<P: Hash + Eq> Tried<P> {
-    /// Whether it is worth to go on from a place at these moments.
+impl<P: Hash + Eq> Visited<P> {
+    /// Records a state and returns true, unless an earlier visit dominates it.
     pub(super) fn is_new(
         &mut self,
         place: P,

@@ -8,7 +8,7 @@
 
 use serde_json::Value;
 
-use super::{Said, Symbols, answer, whole};
+use super::{Interpretation, Symbols, answer, whole};
 use crate::history::{Operation, Outcome};
 
 /// What an operation did to the sum.
@@ -23,18 +23,18 @@ pub(in super::super) fn read<'h>(
     operation: &Operation<'h>,
     _: &[&'h Value],
     _: &mut Symbols<'h>,
-) -> Option<Said<Count>> {
+) -> Option<Interpretation<Count>> {
     let sum = |value: &Value| if value.is_null() { Some(0) } else { whole(value) };
     match operation.f() {
         "add" => {
             let adds = whole(operation.argument())?;
             let found = operation.observed().filter(|_| operation.outcome() == Outcome::Ok).and_then(sum);
             let weak = Count { found: None, adds };
-            Some(Said::in_time(Count { found, adds }, weak))
+            Some(Interpretation::in_time(Count { found, adds }, weak))
         }
-        "read" if !operation.is_eventual() => {
-            answer(operation).and_then(sum).map(|sum| Said::look(Count { found: Some(sum), adds: 0 }))
-        }
+        "read" if !operation.is_eventual() => answer(operation)
+            .and_then(sum)
+            .map(|sum| Interpretation::look(Count { found: Some(sum), adds: 0 })),
         _ => None,
     }
 }

@@ -8,7 +8,7 @@
 
 use serde_json::Value;
 
-use super::{Said, Symbols, answer};
+use super::{Interpretation, Symbols, answer};
 use crate::history::Operation;
 use crate::model::kv::KvOp;
 
@@ -16,17 +16,17 @@ pub(in super::super) fn read<'h>(
     operation: &Operation<'h>,
     _: &[&'h Value],
     symbols: &mut Symbols<'h>,
-) -> Option<Said<KvOp>> {
+) -> Option<Interpretation<KvOp>> {
     let text = || operation.argument().as_str().map(str::to_owned);
     let full = match operation.f() {
         "put" => KvOp::Put(text()?),
         "append" => KvOp::Append(text()?),
         "get" if !operation.is_eventual() => {
             let seen = answer(operation)?.as_str().unwrap_or_default();
-            return Some(Said::look(KvOp::Get(seen.to_owned())));
+            return Some(Interpretation::look(KvOp::Get(seen.to_owned())));
         }
         _ => return None,
     };
     let brings = (symbols.of(operation.argument()), u32::from(matches!(full, KvOp::Put(_))));
-    Some(Said::free(full, brings))
+    Some(Interpretation::free(full, brings))
 }

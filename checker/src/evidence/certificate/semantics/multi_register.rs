@@ -2,12 +2,12 @@
 //!
 //! | operation and outcome | what it did, at one moment |
 //! |---|---|
-//! | `txn`, ok | each `["r", k, v]` of the answer saw v in k, each `["w", k, v]` left it there |
+//! | `txn`, ok | each `["r", k, v]` of the response saw v in k, each `["w", k, v]` left it there |
 //! | `txn`, info | its `["w", k, v]` left v in k |
 
 use serde_json::Value;
 
-use super::{Said, Symbols, Weak, answer};
+use super::{Interpretation, Symbols, Weak, answer};
 use crate::history::Operation;
 use crate::model::multi_register::{Txn, TxnStep};
 use crate::model::register::ABSENT;
@@ -16,7 +16,7 @@ pub(in super::super) fn read<'h>(
     operation: &Operation<'h>,
     untold: &[&'h Value],
     symbols: &mut Symbols<'h>,
-) -> Option<Said<Txn>> {
+) -> Option<Interpretation<Txn>> {
     let is_write = |step: &&'h Value| step.get(0).and_then(Value::as_str) == Some("w");
     let mut named = |step: &'h Value| {
         let (register, value) = (symbols.of(step.get(1)?), symbols.of(step.get(2)?));
@@ -45,5 +45,5 @@ pub(in super::super) fn read<'h>(
     brings.dedup();
     let deletes = brings.iter().any(|&(_, value)| value == ABSENT);
     let weak = Weak { op: Txn(writes), is_free: !deletes, brings };
-    Some(Said { full: Txn(full), weak: Some(weak).filter(|weak| !weak.brings.is_empty()) })
+    Some(Interpretation { full: Txn(full), weak: Some(weak).filter(|weak| !weak.brings.is_empty()) })
 }

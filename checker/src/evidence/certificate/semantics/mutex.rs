@@ -3,7 +3,7 @@
 //! | operation and outcome | what it did |
 //! |---|---|
 //! | `acquire`, ok → t | it was free, and is held under the fencing token t, if that is not null |
-//! | `acquire`, info | the same, under a token that nobody knows |
+//! | `acquire`, info | the same, under an unknown token |
 //! | `acquire`, `condition-failed` | it saw that it was held |
 //! | `release` t, ok or info | it was held under t, and is free |
 //!
@@ -11,7 +11,7 @@
 
 use serde_json::Value;
 
-use super::{Said, Symbols, answer, whole};
+use super::{Interpretation, Symbols, answer, whole};
 use crate::history::Operation;
 use crate::model::mutex::{Attempt, MutexOp, Token};
 
@@ -19,13 +19,13 @@ pub(in super::super) fn read<'h>(
     operation: &Operation<'h>,
     _: &[&'h Value],
     symbols: &mut Symbols<'h>,
-) -> Option<Said<Attempt>> {
+) -> Option<Interpretation<Attempt>> {
     let mut token = |value: Option<&'h Value>| {
         let value = value.filter(|value| !value.is_null())?;
         Some(Token { name: symbols.of(value), number: whole(value) })
     };
     let (full, weak) = match operation.f() {
-        "acquire" if operation.condition_failed() => return Some(Said::look(Attempt::Rejected)),
+        "acquire" if operation.condition_failed() => return Some(Interpretation::look(Attempt::Rejected)),
         "acquire" => (MutexOp::Acquire(token(answer(operation))), MutexOp::Acquire(None)),
         "release" => {
             let asked = Some(operation.argument()).filter(|argument| !argument.is_null());
@@ -34,5 +34,5 @@ pub(in super::super) fn read<'h>(
         }
         _ => return None,
     };
-    Some(Said::in_time(Attempt::Applied(full), Attempt::Applied(weak)))
+    Some(Interpretation::in_time(Attempt::Applied(full), Attempt::Applied(weak)))
 }

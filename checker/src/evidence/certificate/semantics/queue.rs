@@ -13,7 +13,7 @@ use std::collections::HashSet;
 
 use serde_json::Value;
 
-use super::{Said, Symbol, Symbols, Weak};
+use super::{Interpretation, Symbol, Symbols, Weak};
 use crate::history::{Operation, Outcome};
 use crate::model::queue::QueueOp;
 
@@ -34,27 +34,27 @@ pub(in super::super) fn read<'h>(
     operation: &Operation<'h>,
     untold: &[&'h Value],
     symbols: &mut Symbols<'h>,
-) -> Option<Said<Act>> {
+) -> Option<Interpretation<Act>> {
     let full = match (operation.f(), operation.outcome(), operation.result()) {
         ("enqueue", ..) => {
             let element = symbols.of(operation.argument());
-            return Some(Said::free(one(QueueOp::Enqueue(element)), (element, 0)));
+            return Some(Interpretation::free(one(QueueOp::Enqueue(element)), (element, 0)));
         }
         ("drain", Outcome::Ok, Some(Value::Array(all))) if !all.is_empty() => {
             return Some(drain(all, untold, symbols));
         }
         ("dequeue", Outcome::Ok, Some(Value::Null)) | ("drain", Outcome::Ok, _) => {
-            return Some(Said::look(one(QueueOp::Empty)));
+            return Some(Interpretation::look(one(QueueOp::Empty)));
         }
-        ("drain", Outcome::Info, _) => return Some(Said::in_time(Act::AnyNumber, Act::AnyNumber)),
+        ("drain", Outcome::Info, _) => return Some(Interpretation::in_time(Act::AnyNumber, Act::AnyNumber)),
         ("dequeue", Outcome::Ok, Some(element)) => QueueOp::Dequeue(symbols.of(element)),
         ("dequeue", Outcome::Info, _) => QueueOp::DequeueAny,
         _ => return None,
     };
-    Some(Said::in_time(one(full), one(QueueOp::DequeueAny)))
+    Some(Interpretation::in_time(one(full), one(QueueOp::DequeueAny)))
 }
 
-fn drain<'h>(elements: &'h [Value], untold: &[&'h Value], symbols: &mut Symbols<'h>) -> Said<Act> {
+fn drain<'h>(elements: &'h [Value], untold: &[&'h Value], symbols: &mut Symbols<'h>) -> Interpretation<Act> {
     let untold: HashSet<&Value> = untold.iter().copied().collect();
     let (mut steps, mut loose, mut all) = (Vec::new(), Vec::new(), Vec::new());
     for element in elements {
@@ -64,15 +64,15 @@ fn drain<'h>(elements: &'h [Value], untold: &[&'h Value], symbols: &mut Symbols<
     }
     steps.extend((!untold.contains(&Value::Null)).then_some(QueueOp::Empty));
     let weak = Weak { op: Act::Steps(Vec::new(), all), is_free: true, brings: Vec::new() };
-    Said { full: Act::Steps(steps, loose), weak: Some(weak) }
+    Interpretation { full: Act::Steps(steps, loose), weak: Some(weak) }
 }
 
-/// The same where a weakened dequeue takes its own element, at any moment.
+/// Like `read`, but a weakened dequeue removes its own element, at any moment.
 pub(in super::super) fn read_unique<'h>(
     operation: &Operation<'h>,
     untold: &[&'h Value],
     symbols: &mut Symbols<'h>,
-) -> Option<Said<Act>> {
+) -> Option<Interpretation<Act>> {
     let mut said = read(operation, untold, symbols)?;
     if operation.f() == "dequeue" && operation.outcome() == Outcome::Ok && said.weak.is_some() {
         said.weak = Some(Weak { op: said.full.clone(), is_free: true, brings: Vec::new() });

@@ -10,7 +10,7 @@
 
 use serde_json::Value;
 
-use super::{Said, Symbol, Symbols, answer};
+use super::{Interpretation, Symbol, Symbols, answer};
 use crate::history::Operation;
 
 /// What an operation did to the set, or saw of it.
@@ -18,13 +18,13 @@ use crate::history::Operation;
 pub(in super::super) enum SetOp {
     /// The element is in from then on, or out.
     Put(Symbol, bool),
-    /// Exactly these were in, in order of their numbers.
+    /// Exactly these elements were present, sorted.
     Read {
         shown: Vec<Symbol>,
-        /// Of these it is not known.
+        /// Excluded elements, which may or may not have been present.
         untold: Vec<Symbol>,
     },
-    /// It saw what no set is.
+    /// It returned a duplicate element, which no set has.
     Never,
 }
 
@@ -32,15 +32,15 @@ pub(in super::super) fn read<'h>(
     operation: &Operation<'h>,
     untold: &[&'h Value],
     symbols: &mut Symbols<'h>,
-) -> Option<Said<SetOp>> {
+) -> Option<Interpretation<SetOp>> {
     match operation.f() {
         "add" => {
             let element = symbols.of(operation.argument());
-            Some(Said::free(SetOp::Put(element, true), (element, 0)))
+            Some(Interpretation::free(SetOp::Put(element, true), (element, 0)))
         }
         "remove" => {
             let op = SetOp::Put(symbols.of(operation.argument()), false);
-            Some(Said::in_time(op.clone(), op))
+            Some(Interpretation::in_time(op.clone(), op))
         }
         "read" if !operation.is_eventual() => {
             let elements = match answer(operation)? {
@@ -53,9 +53,9 @@ pub(in super::super) fn read<'h>(
             untold.sort_unstable();
             shown.retain(|element| untold.binary_search(element).is_err());
             if shown.windows(2).any(|pair| pair[0] == pair[1]) {
-                return Some(Said::look(SetOp::Never));
+                return Some(Interpretation::look(SetOp::Never));
             }
-            Some(Said::look(SetOp::Read { shown, untold }))
+            Some(Interpretation::look(SetOp::Read { shown, untold }))
         }
         _ => None,
     }

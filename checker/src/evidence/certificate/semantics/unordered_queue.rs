@@ -11,7 +11,7 @@
 
 use serde_json::Value;
 
-use super::{Said, Symbol, Symbols, Weak};
+use super::{Interpretation, Symbol, Symbols, Weak};
 use crate::history::{Operation, Outcome};
 use crate::model::unordered_queue::UnorderedQueueOp;
 
@@ -19,16 +19,16 @@ pub(in super::super) fn read<'h>(
     operation: &Operation<'h>,
     untold: &[&'h Value],
     symbols: &mut Symbols<'h>,
-) -> Option<Said<UnorderedQueueOp>> {
+) -> Option<Interpretation<UnorderedQueueOp>> {
     let f = operation.f();
     let taken = match (f, operation.outcome(), operation.result()) {
         ("enqueue", ..) => {
             let element = symbols.of(operation.argument());
-            return Some(Said::free(UnorderedQueueOp::Enqueue(element), (element, 0)));
+            return Some(Interpretation::free(UnorderedQueueOp::Enqueue(element), (element, 0)));
         }
         ("dequeue" | "drain", Outcome::Info, _) => {
             let op = UnorderedQueueOp::TakeAny { several: f == "drain" };
-            return Some(Said::in_time(op.clone(), op));
+            return Some(Interpretation::in_time(op.clone(), op));
         }
         ("dequeue" | "drain", Outcome::Ok, Some(Value::Null)) => &[],
         ("dequeue", Outcome::Ok, Some(element)) => std::slice::from_ref(element),
@@ -37,7 +37,7 @@ pub(in super::super) fn read<'h>(
     };
     let found_nothing = f == "drain" || taken.is_empty();
     let all: Vec<Symbol> = taken.iter().map(|element| symbols.of(element)).collect();
-    // What is named once is not believed once.
+    // Each exclusion removes one occurrence.
     let mut untold = untold.to_vec();
     let mut is_told = |value: &Value| match untold.iter().position(|untold| *untold == value) {
         Some(at) => {
@@ -53,5 +53,5 @@ pub(in super::super) fn read<'h>(
         let op = UnorderedQueueOp::Take { taken: all.into(), emptied: false };
         Weak { op, is_free: true, brings: Vec::new() }
     });
-    Some(Said { full, weak })
+    Some(Interpretation { full, weak })
 }

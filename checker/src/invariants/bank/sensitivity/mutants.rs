@@ -1,12 +1,12 @@
-//! What a fault makes of the reads, and what the check says to that.
+//! Applies a mutation to a bank's reads, and checks the result.
 //!
-//! **Torn.** The transfer is the last acknowledged one that was invoked before the read's answer, of those that were
-//! open during it. Whether the read saw it is not known, and does not matter: it shows one account from before and the
-//! other from after, so that money is missing or is in both. It is one of the ways in which no balance falls below zero.
+//! **Torn read.** The transfer is the last acknowledged one that is concurrent with the read. Whether the read saw it does
+//! not matter: the mutant shows one account before the transfer and the other after it, chosen so that no balance is
+//! negative.
 //!
-//! **Half.** Money is lost (nothing reached `to`) or made (nothing left `from`). Which of the transfers that came later
-//! such a store would have refused for want of money does not matter either, since none of them changes the total: what
-//! `to` does not have is missing elsewhere then, and no balance is below zero.
+//! **Half transfer.** Money is lost (`to` is not credited) or created (`from` is not debited). Which later transfers such a
+//! store would have rejected does not matter, because none changes the total. Any shortfall of `to` is taken from other
+//! accounts, so no balance is negative.
 
 use serde_json::{Map, Value};
 
@@ -15,8 +15,8 @@ use crate::history::{Event, Operation};
 use crate::sensitivity::{CONCURRENT, Dice, INDISTINGUISHABLE, NO_LATER_READ, Reason};
 use crate::verdict::{Budget, Check, Validity};
 
-/// A fault as it is put in.
-pub(super) enum Slip<'s, 'h> {
+/// A concrete change to the reads.
+pub(super) enum Mutation<'s, 'h> {
     /// The read that was invoked at `call` has an account off by `by`.
     Torn { call: usize, account: &'s str, by: i128 },
     /// Every read that is invoked after the transfer has an account off by `by`.
@@ -26,7 +26,7 @@ pub(super) enum Slip<'s, 'h> {
 type Balances = Map<String, Value>;
 
 impl<'b, 'h> Subject<'b, 'h> {
-    /// Whether the check finds the fault; why not.
+    /// `Ok` if the check detects the fault, or else the reason why it does not.
     pub(super) fn outcome(&self, fault: Fault, seed: u64) -> Result<(), &'static Reason> {
         let slip = self.slip(fault, seed)?;
         let source = self.ledger.source.as_ref();
@@ -39,8 +39,8 @@ impl<'b, 'h> Subject<'b, 'h> {
         if is_refuted { Ok(()) } else { Err(&INDISTINGUISHABLE) }
     }
 
-    /// What happens. An error says why nobody can see it.
-    pub(super) fn slip(&self, fault: Fault, seed: u64) -> Result<Slip<'_, 'h>, &'static Reason> {
+    /// Chooses the mutation for a fault. An error says why it cannot be observed.
+    pub(super) fn slip(&self, fault: Fault, seed: u64) -> Result<Mutation<'_, 'h>, &'static Reason> {
         let mut dice = Dice::new(seed, ((fault.place as u64) << 8) | (fault.kind as u64 + 1));
         match fault.kind {
             FaultKind::TornRead => self.torn(&self.crossed[fault.place], &mut dice),
@@ -50,12 +50,12 @@ impl<'b, 'h> Subject<'b, 'h> {
                     0 => (&transfer.to, -transfer.amount),
                     _ => (&transfer.from, transfer.amount),
                 };
-                Ok(Slip::Half { transfer, account, by })
+                Ok(Mutation::Half { transfer, account, by })
             }
         }
     }
 
-    fn torn(&self, read: &Operation<'h>, dice: &mut Dice) -> Result<Slip<'_, 'h>, &'static Reason> {
+    fn torn(&self, read: &Operation<'h>, dice: &mut Dice) -> Result<Mutation<'_, 'h>, &'static Reason> {
         let transfer = self.open_during(read).ok_or(&INDISTINGUISHABLE)?;
         let (from, to) = (transfer.from.as_str(), transfer.to.as_str());
         let mut ways = [
@@ -68,10 +68,10 @@ impl<'b, 'h> Subject<'b, 'h> {
         let balances = balances_of(read).ok_or(&INDISTINGUISHABLE)?;
         let is_possible = |&&(account, by): &&(&str, i128)| balance(balances, account) + by >= 0;
         let &(account, by) = ways.iter().find(is_possible).ok_or(&INDISTINGUISHABLE)?;
-        Ok(Slip::Torn { call: read.call, account, by })
+        Ok(Mutation::Torn { call: read.call, account, by })
     }
 
-    /// The last acknowledged transfer that was open at some moment of the read.
+    /// The last acknowledged transfer that is concurrent with the read.
     pub(super) fn open_during(&self, read: &Operation<'h>) -> Option<&Transfer<'h>> {
         let began = self.acknowledged.partition_point(|t| read.ret.is_some_and(|end| t.operation.call < end));
         let before = self.acknowledged[..began].iter().zip(&self.latest_end).rev();
@@ -79,29 +79,29 @@ impl<'b, 'h> Subject<'b, 'h> {
         near.find(|transfer| transfer.overlaps(read))
     }
 
-    /// The first read of one moment that shows it: others show it alike.
-    fn look(&self, slip: &Slip<'_, 'h>) -> Option<&Operation<'h>> {
+    /// The first snapshot that the mutation changes. Later ones change in the same way.
+    fn look(&self, slip: &Mutation<'_, 'h>) -> Option<&Operation<'h>> {
         let since = match slip {
-            Slip::Torn { call, .. } => self.snapshots.partition_point(|read| read.call < *call),
-            Slip::Half { transfer, .. } => {
+            Mutation::Torn { call, .. } => self.snapshots.partition_point(|read| read.call < *call),
+            Mutation::Half { transfer, .. } => {
                 self.snapshots.partition_point(|read| read.call < transfer.answered())
             }
         };
         self.snapshots.get(since)
     }
 
-    /// What a read shows after the slip; none where that is what it shows anyway.
-    pub(super) fn shown(&self, slip: &Slip<'_, 'h>, read: &Operation<'h>) -> Option<Balances> {
+    /// The mutated balances of a read. `None` if the read is unaffected.
+    pub(super) fn shown(&self, slip: &Mutation<'_, 'h>, read: &Operation<'h>) -> Option<Balances> {
         let (shows, account, by) = match slip {
-            Slip::Torn { call, account, by } => (read.call == *call, account, *by),
-            Slip::Half { transfer, account, by } => (read.call > transfer.answered(), account, *by),
+            Mutation::Torn { call, account, by } => (read.call == *call, account, *by),
+            Mutation::Half { transfer, account, by } => (read.call > transfer.answered(), account, *by),
         };
         if shows { book(balances_of(read)?, account, by) } else { None }
     }
 
-    /// Why nobody sees it.
-    fn excuse(&self, slip: &Slip<'_, 'h>) -> &'static Reason {
-        let Slip::Half { transfer, .. } = slip else { return &INDISTINGUISHABLE };
+    /// The reason why no snapshot shows the mutation.
+    fn excuse(&self, slip: &Mutation<'_, 'h>) -> &'static Reason {
+        let Mutation::Half { transfer, .. } = slip else { return &INDISTINGUISHABLE };
         let is_open = |read: &Operation<'_>| read.ret.is_some_and(|end| end > transfer.operation.call);
         if self.snapshots.iter().any(is_open) {
             &CONCURRENT
@@ -112,7 +112,7 @@ impl<'b, 'h> Subject<'b, 'h> {
         }
     }
 
-    /// Whether the check refutes a read that shows this.
+    /// Whether the check rejects the read with these balances.
     fn refutes(&self, read: &Operation<'h>, shown: Balances) -> bool {
         let Some(completion) = read.completion else { return false };
         let changed = Event { value: shown.into(), ..completion.clone() };
@@ -121,8 +121,8 @@ impl<'b, 'h> Subject<'b, 'h> {
         audit.read(&read).is_ok() && audit.findings.count() > 0
     }
 
-    /// The whole history with the slip in it.
-    pub(super) fn copy(&self, slip: &Slip<'_, 'h>) -> Vec<Event> {
+    /// The whole history with the mutation applied.
+    pub(super) fn copy(&self, slip: &Mutation<'_, 'h>) -> Vec<Event> {
         let mut events = self.events.to_vec();
         for read in &self.reads {
             if let (Some(shown), Some(ret)) = (self.shown(slip, read), read.ret) {
@@ -134,7 +134,7 @@ impl<'b, 'h> Subject<'b, 'h> {
 }
 
 impl Transfer<'_> {
-    /// When it was answered. Only transfers that were have faults.
+    /// The position of its completion. Only acknowledged transfers are mutated.
     fn answered(&self) -> usize {
         self.operation.ret.unwrap_or(usize::MAX)
     }
@@ -148,14 +148,14 @@ fn balance(balances: &Balances, account: &str) -> i128 {
     balances.get(account).and_then(Value::as_i64).unwrap_or_default().into()
 }
 
-/// Books money into an account or out of it. None where that is no balance any more.
+/// Adds `by` to an account's balance. `None` on overflow.
 fn put(mut balances: Balances, account: &str, by: i128) -> Option<Balances> {
     let changed = i64::try_from(balance(&balances, account) + by).ok()?;
     balances.insert(account.to_owned(), changed.into());
     Some(balances)
 }
 
-/// The same, and what the account does not have is missing in others.
+/// Like `put`, but takes any shortfall from other accounts, so that no balance becomes negative.
 fn book(balances: &Balances, account: &str, by: i128) -> Option<Balances> {
     let mut missing = -(balance(balances, account) + by).min(0);
     let mut booked = put(balances.clone(), account, by + missing)?;

@@ -1,7 +1,7 @@
-//! What is at fault in a finding, which responses that explains, and which other causes fit.
+//! Finds the operation at fault in a finding, the responses that it explains, and the other causes that fit.
 
 use super::missed_write::losses;
-use super::{Case, Denied, Origin, Return, Rivals, Shape, Undone, Unwritten};
+use super::{Case, Denied, Origin, Reappearance, Rivals, Shape, Undone, Unwritten};
 use crate::anomaly::CONDITION_ACCEPTED;
 use crate::linearizability::register::object::{Action, Entry};
 use crate::model::register::ABSENT;
@@ -10,7 +10,7 @@ use crate::verdict::Facet;
 impl Case<'_, '_> {
     /// The operation (not entry) at fault, if several responses can show the same fault.
     pub(super) fn cause(&self, shape: &Shape, denied: Denied) -> Option<usize> {
-        let write = |back: &Return| {
+        let write = |back: &Reappearance| {
             let newer = self.entry(back.newer);
             let in_time = |&at: &usize| Some(self.entry(at).call) < newer.ret;
             let writer = self.writers(back.new).take_while(in_time).last();
@@ -46,8 +46,8 @@ impl Case<'_, '_> {
         causes
     }
 
-    /// Of writes that replaced the same value, the one that was missed: the first whose own value nothing replaced, or
-    /// else the first that is believed.
+    /// Of writes that replaced the same value, the lost one: the first whose value nothing replaced, or else the first that
+    /// is not denied.
     fn abandoned(&self, rivals: &Rivals, denied: Denied) -> Option<&Entry> {
         let heirs = || rivals.heirs.iter().map(|&at| self.entry(at));
         let is_dead_end = |heir: &&Entry| {
@@ -64,7 +64,7 @@ impl Case<'_, '_> {
         };
         let dead_end = heirs().find(|heir| is_dead_end(heir) && is_followed(heir));
         let believed = || heirs().find(|heir| heir.op != denied.op);
-        // Nothing tells whether the absence that a delete left was replaced.
+        // There is no way to know whether the absence that a delete left was replaced.
         believed().filter(|heir| heir.action.wrote() == Some(ABSENT)).or(dead_end).or_else(believed)
     }
 

@@ -1,17 +1,13 @@
-//! Rivals: more operations replaced a value than there were times that it was there.
+//! Detects competing writes: a value was replaced more often than it was stored.
 //!
-//! A write puts its value in force once, and what replaces it ends that *spell*. So of a value that one operation
-//! wrote, one operation can say that it replaced it. Of absence (and of a value that several operations wrote)
-//! there are more spells: one at the beginning, and one for each delete that did not certainly fail, unless it says
-//! that nothing was there before. An operation
-//! can have ended a spell if that had begun before the operation ended, and was not over before it began: between
-//! a delete that had ended and an operation that began, no third one ended which wrote or saw something else.
-//! Where the operations that replaced a value cannot have ended a spell each, at least two of them replaced the
-//! same one.
+//! Each write begins one lifetime (*spell*) of its value, and the operation that replaces it (an *heir*) ends that lifetime.
+//! Absence has an initial lifetime, and one for each delete that did not definitely fail, unless the delete reported that
+//! the item was already absent. An operation can have ended a lifetime that began before the operation completed, unless a
+//! third operation wrote or saw another value strictly between the lifetime's write and this operation.
 //!
-//! Which operations those are is a matching: one that cannot be completed leaves over a set of n + 1 operations
-//! that have but n spells among them. Who has only one spell takes it along, so that in the end most sentences
-//! are about two operations and one spell.
+//! Heirs are assigned to lifetimes by bipartite matching. A failed matching yields n + 1 heirs with only n lifetimes, so two
+//! replaced the same one. Heirs with a single candidate are then removed with it, which usually leaves two heirs and one
+//! lifetime. For example, after a single write of 1, cas 1→2 and cas 1→3 both succeed: two heirs, one lifetime.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,29 +17,29 @@ use crate::linearizability::general::END;
 use crate::linearizability::register::object::Action;
 use crate::model::register::{ABSENT, Symbol};
 
-/// Operations that replaced one value; of more, no matching is looked for.
+/// The most heirs of one value for which a matching is attempted.
 const MOST: usize = 64;
 
-/// Who put a value in force; none for the absence of the beginning.
-pub(crate) type Spell = Option<usize>;
+/// One lifetime of a value, identified by the entry that wrote it; none for the initial absence.
+pub(crate) type ValueLifetime = Option<usize>;
 
-/// Operations that replaced a value, more than there were spells of it.
+/// Operations that replaced a value more often than it was stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Rivals {
     /// The value.
     pub(crate) value: Symbol,
-    /// Who replaced it, in order of invocation.
+    /// The entries that replaced it, in order of invocation.
     pub(crate) heirs: Vec<usize>,
-    /// The spells that these can have ended: one less.
-    pub(crate) spells: Vec<Spell>,
-    /// Where the value's write never got an answer: who saw what the first had written before the second began.
+    /// The lifetimes that they can have ended: one fewer.
+    pub(crate) spells: Vec<ValueLifetime>,
+    /// If the value's write was indeterminate or retried: an entry that saw the first heir's value before the second began.
     pub(crate) between: Option<usize>,
 }
 
-/// Operations by what they replaced, each with a moment by which it had.
+/// For each value, the entries that replaced it, each with a moment by which it had done so.
 type Heirs = BTreeMap<Symbol, BTreeMap<usize, Moment>>;
 
-/// For each heir the spells, by place, that it can have ended.
+/// For each heir, the indexes of the lifetimes that it can have ended.
 type Open = BTreeMap<usize, BTreeSet<usize>>;
 
 impl Case<'_, '_> {
@@ -57,8 +53,7 @@ impl Case<'_, '_> {
         })
     }
 
-    /// Who replaced which value: members of the certificate, and conditional writes without which they could
-    /// not have seen what they saw.
+    /// The heirs of each value: members of the certificate, and conditional writes that their observations depend on.
     fn heirs(&self) -> Heirs {
         let mut heirs = Heirs::new();
         for &member in self.members {
@@ -88,7 +83,7 @@ impl Case<'_, '_> {
         Some(Rivals { value, heirs: vec![first, second], spells: vec![Some(writer)], between })
     }
 
-    /// Who saw what the first wrote, before the second began.
+    /// An entry that saw what `first` wrote, before `second` began.
     fn seen_between(&self, first: usize, second: usize) -> Option<usize> {
         let wrote = self.entry(first).action.wrote()?;
         (0..self.object.entries.len()).find(|&at| {
@@ -103,10 +98,10 @@ impl Case<'_, '_> {
         }
         let initial = (value == ABSENT).then_some(None);
         let begins = |&at: &usize| self.below(at) != Some(value);
-        let all: Vec<Spell> =
+        let all: Vec<ValueLifetime> =
             initial.into_iter().chain(self.writers(value).filter(begins).map(Some)).collect();
         let others = self.others(value, heirs);
-        let over_by = |&spell: &Spell| {
+        let over_by = |&spell: &ValueLifetime| {
             let begun = spell.map_or(Moment::START, |writer| self.entry(writer).ret.unwrap_or(END));
             others.iter().filter(|&&(call, _)| call > begun).map(|&(_, ret)| ret).min().unwrap_or(END)
         };
@@ -117,13 +112,13 @@ impl Case<'_, '_> {
         Some(Rivals { value, heirs, spells, between: None })
     }
 
-    /// The spells that each heir can have ended. Who began a spell in the place of another value has heirs below
-    /// that: they are brought along. None if there are too many.
+    /// The lifetimes that each heir can have ended, including the further heirs that the writes of those lifetimes depend
+    /// on. None if there are too many.
     fn open(
         &self,
         value: Symbol,
         heirs: &BTreeMap<usize, Moment>,
-        all: &[Spell],
+        all: &[ValueLifetime],
         over: &[Moment],
     ) -> Option<Open> {
         let brought_by: Vec<Option<usize>> =
@@ -137,12 +132,12 @@ impl Case<'_, '_> {
         while let Some((heir, spell)) = next.pop() {
             let by = heirs.get(&heir).copied().or(self.entry(heir).ret).unwrap_or(END);
             let mut spells: BTreeSet<usize> = (0..all.len()).filter(|&at| can_end(heir, by, at)).collect();
-            // Who cannot have replaced it at all is no rival: it saw what was over, or had not yet come.
+            // An heir without a candidate does not compete: it saw a stale or future value.
             if open.contains_key(&heir) || spells.is_empty() {
                 continue;
             }
             next.extend(spells.iter().filter_map(|&at| Some((brought_by[at]?, Some(at)))));
-            // One that may not have happened takes the spell with it that it was brought by.
+            // An indeterminate heir may not have happened. Then neither did the lifetime that depends on it.
             let may_not_have = !heirs.contains_key(&heir) && self.entry(heir).ret.is_none();
             spells.extend(spell.filter(|_| may_not_have));
             if open.len() == MOST {
@@ -153,7 +148,7 @@ impl Case<'_, '_> {
         Some(open)
     }
 
-    /// The conditional write on this value without which what a write of it found could not have been there.
+    /// The conditional write on `value` that led to the value which `writer` replaced.
     fn heir_below(&self, value: Symbol, writer: usize) -> Option<usize> {
         let found = self.below(writer)?;
         self.chain(found).into_iter().filter_map(|found| self.only_writer(found)).find(|&at| {
@@ -161,9 +156,8 @@ impl Case<'_, '_> {
         })
     }
 
-    /// When members began and ended that wrote or saw something else: a spell that had begun before one of these is
-    /// over when it ends. The heirs themselves do not count, nor what was written over what they wrote: they are
-    /// what is to be judged.
+    /// The intervals of members that wrote or saw another value. A lifetime that began before one of them is over when that
+    /// ends. The heirs and the values written over theirs do not count, since they are what is being checked.
     fn others(&self, value: Symbol, heirs: &BTreeMap<usize, Moment>) -> Vec<(Moment, Moment)> {
         let is_heirs = |other: Symbol| {
             let mut writers = self.chain(other).into_iter().filter_map(|other| self.only_writer(other));
@@ -177,7 +171,7 @@ impl Case<'_, '_> {
     }
 }
 
-/// A set of heirs that have one spell less than they are, and these spells; none if each can have one.
+/// A set of n + 1 heirs and their n lifetimes; none if every heir can be matched.
 fn left_over(open: &Open) -> Option<(BTreeSet<usize>, BTreeSet<usize>)> {
     let mut taken: BTreeMap<usize, usize> = BTreeMap::new();
     for &heir in open.keys() {
@@ -190,7 +184,7 @@ fn left_over(open: &Open) -> Option<(BTreeSet<usize>, BTreeSet<usize>)> {
     None
 }
 
-/// Finds a spell for an heir, moving others to another where they have one.
+/// Matches an heir along an augmenting path.
 fn place(heir: usize, open: &Open, taken: &mut BTreeMap<usize, usize>, seen: &mut BTreeSet<usize>) -> bool {
     for &spell in &open[&heir] {
         if !seen.insert(spell) {
@@ -205,7 +199,7 @@ fn place(heir: usize, open: &Open, taken: &mut BTreeMap<usize, usize>, seen: &mu
     false
 }
 
-/// The same contradiction with as few operations as go without saying: who has but one spell left takes it along.
+/// Shrinks the contradiction by removing each heir that has only one lifetime left, together with that lifetime.
 fn crisp(
     (mut heirs, mut spells): (BTreeSet<usize>, BTreeSet<usize>),
     open: &Open,
@@ -216,7 +210,7 @@ fn crisp(
             left.next().filter(|_| left.next().is_none()).map(|&spell| (*heir, spell))
         };
         let Some((heir, spell)) = heirs.iter().find_map(only) else { break };
-        // Two that have the same spell and no other are the contradiction by themselves.
+        // Two heirs with the same single lifetime are a contradiction by themselves.
         let has_the_same = |other: &&usize| **other != heir && only(other) == Some((**other, spell));
         let rival = heirs.iter().find(has_the_same).copied();
         if let Some(rival) = rival {

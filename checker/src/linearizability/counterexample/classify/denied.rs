@@ -1,16 +1,15 @@
-//! Which observation does a finding deny?
+//! Chooses the observation that a finding denies.
 //!
-//! A name speaks of one thing that cannot be: an answer, the outcome of a condition, an image, or that a write was
-//! acknowledged. That one observation is set aside before the item is judged on, and nothing else: two operations may
-//! contradict each other, and the one that is believed has more to say. It is the one that the sentence begins with.
+//! A finding blames one observation: a read's result, a condition's outcome, an old image, or a write's acknowledgement.
+//! That observation is excluded before the check continues. Of two contradictory operations the other one is kept, since it
+//! may reveal more anomalies. The explanation begins with the denied observation.
 //!
-//! Where a value came back for good, the newer one is not believed, since all who looked later agree: mostly that is the
-//! acknowledgement of a write. Where the value of a write was seen that had certainly failed, it is that it failed;
-//! or the reads, if it [cannot have been applied](super::failed).
+//! If an old value reappeared and persisted, all later observers agree, so the newer value is denied: usually its write's
+//! acknowledgement. If the value of a failed write was observed, the failure is denied; or the reads, if the write [cannot
+//! have been applied](super::failed).
 //!
-//! Sometimes it is one sort of observation against another: a read that found nothing, and an image that has the value
-//! of before. Nothing in this history says which is wrong; but other keys may, and then it is the sort that is wrong
-//! there ([`crate::linearizability::register_check`]).
+//! Two facets may conflict, such as a read that found nothing and an old image that has the earlier value. One key cannot
+//! settle which is wrong, so the facet that is wrong on other keys is denied ([`crate::linearizability::register_check`]).
 
 use super::{Case, Origin, Rivals, Shape, Stale, Undone, Unwritten};
 use crate::linearizability::register::object::{Action, Entry};
@@ -19,12 +18,12 @@ use crate::verdict::Facet;
 /// The observation that a finding denies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Denied {
-    /// Whose it is: a place in [`Object::ops`](crate::linearizability::register::object::Object::ops).
+    /// An index into [`Object::ops`](crate::linearizability::register::object::Object::ops).
     pub(crate) op: usize,
     pub(crate) facet: Facet,
 }
 
-/// The sort of observation by which an operation says most plainly what was in force; none if it does not.
+/// The facet through which an operation observed the register most directly; none if it did not.
 fn sight(entry: &Entry) -> Option<Facet> {
     entry.ret?;
     match entry.action {
@@ -38,9 +37,9 @@ fn sight(entry: &Entry) -> Option<Facet> {
 }
 
 impl Case<'_, '_> {
-    /// The observation that is denied: what the shape is about, if that is one of the `cures`, which are the observations
-    /// without which all could be ordered. Else it is the cure that ended last. Reads may show that a write is
-    /// gone, or was applied although it had failed: then there is nothing wrong with what was read.
+    /// The observation to deny. `cures` are the observations whose removal makes the certificate linearizable. The shape's
+    /// own observation is chosen if it is a cure, and otherwise the cure that ended last. Exception: if the shape blames a
+    /// write's outcome and all cures are reads, the reads only revealed the fault, so the outcome is denied.
     pub(super) fn denied(&self, shape: &Shape, cures: &[(usize, Facet)]) -> Denied {
         let named = self.named(shape);
         let cures = || cures.iter().map(|&(at, facet)| (self.entry(at), facet));
@@ -51,7 +50,7 @@ impl Case<'_, '_> {
         last.map_or(named, |(entry, facet)| Denied { op: entry.op, facet })
     }
 
-    /// The observation that the shape's sentence is about.
+    /// The observation that the shape blames.
     pub(super) fn named(&self, shape: &Shape) -> Denied {
         let of = |at: usize, facet| Some(Denied { op: self.entry(at).op, facet });
         let seen_by = |at: usize| of(at, sight(self.entry(at))?);
@@ -90,7 +89,7 @@ impl Case<'_, '_> {
         named.or_else(|| self.last_seen()).expect("where nobody saw anything, nothing is refuted")
     }
 
-    /// What the member saw that ended last of those that saw anything.
+    /// The observation of the member that ended last among those that observed anything.
     fn last_seen(&self) -> Option<Denied> {
         let seen = |&at: &usize| {
             let entry = self.entry(at);

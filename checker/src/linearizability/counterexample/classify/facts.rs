@@ -1,8 +1,8 @@
-//! From a shape, which speaks of entries and symbols, to facts, which speak of operations and values.
+//! Converts a shape (entries and symbols) to facts (operations and values).
 
 use serde_json::Value;
 
-use super::{Case, Denied, Origin, Past, Return, Rivals, Shape, Unwritten};
+use super::{Case, Denied, Origin, Past, Reappearance, Rivals, Shape, Unwritten};
 use crate::finding::Op;
 use crate::finding::facts::register::{Missed, Order, RegisterFacts, Response, Source};
 use crate::linearizability::register::object::Action;
@@ -24,7 +24,7 @@ impl Case<'_, '_> {
         self.object.operation(at).into()
     }
 
-    /// The operation at a place of the object's operations.
+    /// The operation at an index into the object's operations.
     fn op_at(&self, place: usize) -> Op {
         (&self.object.ops[place]).into()
     }
@@ -106,8 +106,8 @@ impl Case<'_, '_> {
         }
     }
 
-    fn missed(&self, back: Return) -> Missed {
-        let Return { seer, newer, old, new, past } = back;
+    fn missed(&self, back: Reappearance) -> Missed {
+        let Reappearance { seer, newer, old, new, past } = back;
         // An entry shows up to two values. The one in question is preferred.
         let shown_by = |at: usize, value: Symbol| {
             let (wrote, saw) = (self.entry(at).action.wrote(), self.entry(at).saw());

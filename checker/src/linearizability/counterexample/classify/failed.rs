@@ -1,7 +1,7 @@
-//! What became of a failed write whose value was seen: it was applied, or only reads saw it before it was rolled back.
+//! Decides whether a failed write whose value was observed was applied, or was only read before being rolled back.
 
 use super::missed_write::DOUBTFUL;
-use super::{Case, Return};
+use super::{Case, Reappearance};
 use crate::history::Moment;
 use crate::linearizability::register::object::{Action, Entry};
 use crate::model::register::{ABSENT, Symbol};
@@ -9,7 +9,7 @@ use crate::model::register::{ABSENT, Symbol};
 impl Case<'_, '_> {
     /// A failed write (operation, not entry) of the old value that would explain its return at `first`, had it been applied
     /// before it completed. A rejected condition does not count, since a loss explains the rejection too.
-    pub(super) fn failed_rewrite(&self, back: &Return, first: usize) -> Option<usize> {
+    pub(super) fn failed_rewrite(&self, back: &Reappearance, first: usize) -> Option<usize> {
         let first = self.entry(first);
         let is_newer = |&at: &usize| {
             self.in_force_after(at).is_some_and(|value| value != back.old) && self.entry(at).precedes(first)
@@ -41,7 +41,7 @@ impl Case<'_, '_> {
             && !self.is_rolled_back(value, &seers, first)
     }
 
-    /// Whether the value that a failed write required was not there for it to replace, until `read` had ended.
+    /// Whether the value that a failed write required was definitely not there to replace before `read` ended.
     fn cannot_have_held(&self, failed: &Entry, old: Symbol, read: usize) -> bool {
         let replaces =
             |entry: &Entry| entry.saw() == Some(old) && entry.action.wrote().is_some_and(|new| new != old);

@@ -5,11 +5,12 @@
 //! and is the name, if only reads missed the write, and it was observed meanwhile, was overwritten, or was missed only once.
 //! A failed write of the old value that fits makes an undone write an `aborted-read`.
 //!
-//! Each question takes a few passes over the key's entries.
+//! For example, after write 1, write 2, the reads 1, 2 are a `stale-read`, and the reads 1, 1 a `lost-write`. Each query
+//! takes a few passes over the key's entries.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::{Case, Past, Return, Shape};
+use super::{Case, Past, Reappearance, Shape};
 use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY, LOST_WRITE, RESURRECTED};
 use crate::history::Moment;
 use crate::linearizability::general::END;
@@ -17,13 +18,13 @@ use crate::linearizability::register::object::{Action, Entry};
 use crate::model::register::{ABSENT, Symbol};
 use crate::verdict::Facet;
 
-/// So many responses are examined one by one after the first that a repeated write of their value may explain.
+/// How many responses are examined individually after the first that a repeated write of their value may explain.
 pub(super) const DOUBTFUL: usize = 8;
 
 /// A response that is, or may be, only stale.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Stale {
-    pub(super) back: Return,
+    pub(super) back: Reappearance,
     /// The operation (not entry) that observed something newer at that time or later.
     pub(super) later: Option<usize>,
     /// The entry that shows that the missed write was overwritten.
@@ -34,10 +35,10 @@ pub(crate) struct Stale {
     pub(super) also: Vec<&'static str>,
 }
 
-/// An old value that came back and stayed.
+/// An old value that reappeared and persisted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Undone {
-    pub(super) back: Return,
+    pub(super) back: Reappearance,
     /// Another entry that missed the write.
     pub(super) again: usize,
     /// An entry that saw the old value before, if its write was indeterminate or retried.
@@ -78,8 +79,8 @@ impl<'c> Case<'c, '_> {
         0..self.object.entries.len()
     }
 
-    /// What it means that an old value came back.
-    pub(super) fn shape_of_return(&self, back: Return) -> Shape {
+    /// Classifies the reappearance of an old value.
+    pub(super) fn shape_of_return(&self, back: Reappearance) -> Shape {
         if let Some(stale) = self.deleted_before(&back) {
             let later = Some(self.entry(back.seer).op);
             return Shape::Stale(Stale {
@@ -104,7 +105,7 @@ impl<'c> Case<'c, '_> {
         let failed = first.and_then(|first| self.failed_rewrite(&back, first));
         let causes = losses(back.new, before.is_some()).into_iter().chain(failed.map(|_| ABORTED_READ));
         let also = |fits: bool| if fits { causes.clone().collect() } else { Vec::new() };
-        // A write of the value that it found changes nothing, and counts as a look.
+        // A CAS that leaves the value unchanged counts as a read.
         if matches!(seer.action, Action::Cas { new, .. } if new != back.old) {
             return Shape::HeldOnOld { back, also: also(!is_refuted(back.seer)) };
         }
@@ -135,9 +136,9 @@ impl<'c> Case<'c, '_> {
         Shape::Stale(Stale { back, later, overwritten: overwritten.filter(|_| later.is_none()), reads, also })
     }
 
-    /// The other reading of a return whose newer value only reads saw: they were stale, and the old value never went away.
-    /// This needs a value that may have been there before the old one too, as absence always has.
-    pub(super) fn missed_write(&self, back: &Return, also: Vec<&'static str>) -> Option<Stale> {
+    /// An alternative explanation when only reads saw the newer value: they were stale, and the old value never went away.
+    /// The newer value must also have been possible before the old one, as absence always is.
+    pub(super) fn missed_write(&self, back: &Reappearance, also: Vec<&'static str>) -> Option<Stale> {
         let chain = self.unbroken(back);
         let is_of_chain = |value: Option<Symbol>| value.is_some_and(|value| chain.contains(&value));
         let shows = |&at: &usize| {
@@ -161,14 +162,18 @@ impl<'c> Case<'c, '_> {
             others.into_iter().filter_map(|at| self.in_force_after(at)).all(|value| chain.contains(&value));
         reads.retain(|&at| self.entry(at).saw() == Some(back.new));
         let new = self.in_force_after(shown)?;
-        let missed = Return { seer: back.newer, newer: shown, old: back.new, new, past: Past::NoWay };
+        let missed = Reappearance { seer: back.newer, newer: shown, old: back.new, new, past: Past::NoWay };
         let later = Some(self.entry(back.seer).op);
         (existed && is_unbroken).then_some(Stale { back: missed, later, overwritten: None, reads, also })
     }
 
-    /// The other reading of a return after an indeterminate write was spent: the reads that showed it were stale, and it was
-    /// applied later. One of them must be among the `cures`.
-    pub(super) fn stale_before_applied(&self, back: &Return, cures: &[(usize, Facet)]) -> Option<Stale> {
+    /// An alternative explanation when an indeterminate write seemed applied already: the reads that showed it were stale,
+    /// and it was applied later. One of them must be among the `cures`.
+    pub(super) fn stale_before_applied(
+        &self,
+        back: &Reappearance,
+        cures: &[(usize, Facet)],
+    ) -> Option<Stale> {
         let spent = self.spent(back.old, back.newer).pop()?;
         let (shown, newer) = (self.entry(spent.shown), self.entry(back.newer));
         let next_write =
@@ -182,7 +187,13 @@ impl<'c> Case<'c, '_> {
         };
         let new = self.in_force_after(spent.after)?;
         cures.contains(&(spent.shown, Facet::Reads)).then(|| Stale {
-            back: Return { seer: spent.shown, newer: spent.after, old: back.old, new, past: Past::NoWay },
+            back: Reappearance {
+                seer: spent.shown,
+                newer: spent.after,
+                old: back.old,
+                new,
+                past: Past::NoWay,
+            },
             later: None,
             overwritten: Some(back.newer),
             reads: self.places().filter(is_stale).collect(),
@@ -191,7 +202,7 @@ impl<'c> Case<'c, '_> {
     }
 
     /// The old value, and those from which conditions and old images lead to it without passing the newer value.
-    fn unbroken(&self, back: &Return) -> FxHashSet<Symbol> {
+    fn unbroken(&self, back: &Reappearance) -> FxHashSet<Symbol> {
         let mut chain: FxHashSet<Symbol> = [back.old].into_iter().collect();
         let mut at = back.old;
         while let Some(below) = self.only_writer(at).and_then(|writer| self.entry(writer).action.saw())
@@ -204,11 +215,11 @@ impl<'c> Case<'c, '_> {
         chain
     }
 
-    /// The seer, and the other entries that saw the old value after a newer one although it was not written again, until a
-    /// write replaced it.
-    fn missed_by(&self, back: &Return) -> Vec<usize> {
+    /// `back.seer`, and the other entries that saw the old value after a newer one although it was not written again, until
+    /// a write replaced it.
+    fn missed_by(&self, back: &Reappearance) -> Vec<usize> {
         let seer = self.entry(back.seer);
-        // A delete that found nothing, though it should have, may be why there is nothing after it.
+        // A delete that wrongly found nothing may itself explain the absence that follows.
         let rewrites = seer.action.wrote() == Some(back.old);
         let overwritten = self.overwrites(back).filter_map(|at| self.entry(at).ret).min();
         let overwritten = overwritten.filter(|_| self.is_read(back.seer)).unwrap_or(END);
@@ -241,7 +252,7 @@ impl<'c> Case<'c, '_> {
     }
 
     /// The acknowledged writes that certainly came after the old value.
-    fn overwrites(&self, back: &Return) -> impl Iterator<Item = usize> {
+    fn overwrites(&self, back: &Reappearance) -> impl Iterator<Item = usize> {
         let (old, only) = (back.old, self.only_writer(back.old));
         let old_by = self.old_by(back).min(only.and_then(|at| self.entry(at).ret).unwrap_or(END));
         self.places().filter(move |&at| {
@@ -252,7 +263,7 @@ impl<'c> Case<'c, '_> {
     }
 
     /// A moment after which every operation that begins comes after the old value's write.
-    fn old_by(&self, back: &Return) -> Moment {
+    fn old_by(&self, back: &Reappearance) -> Moment {
         let ended = |at: usize| self.entry(at).ret.unwrap_or(END);
         match back.past {
             Past::Replaced | Past::NoWay => ended(back.newer),
@@ -263,10 +274,10 @@ impl<'c> Case<'c, '_> {
 
     /// Values that are certainly newer than the old one, and were stored before `last` saw that again, or over
     /// such a value.
-    fn newer_values(&self, back: &Return, last: usize) -> FxHashSet<Symbol> {
+    fn newer_values(&self, back: &Reappearance, last: usize) -> FxHashSet<Symbol> {
         let (old_by, older) = (self.old_by(back), self.replaced_for(back.old, back.seer));
         let evident = |&at: &usize| self.entry(at).call > old_by && self.entry(at).precedes(self.entry(last));
-        // What was seen before anybody wrote it proves nothing.
+        // A value that was observed before any write of it began proves nothing.
         let was_written = |at: usize, value| {
             self.writers(value)
                 .next()
@@ -300,7 +311,7 @@ impl<'c> Case<'c, '_> {
 
     /// The responses that saw a newer value, in order of invocation, unless it may have been written again since `last`
     /// began. Excluded ones count too, so that no finding denies what another one quotes.
-    fn newer_responses(&self, back: &Return, last: usize) -> Vec<&'c Entry> {
+    fn newer_responses(&self, back: &Reappearance, last: usize) -> Vec<&'c Entry> {
         let (seer, start) = (self.entry(back.seer), self.entry(last).call);
         let rewritten_from = |value: Symbol| {
             let is_open = |&at: &usize| {
@@ -321,7 +332,7 @@ impl<'c> Case<'c, '_> {
 
     /// A conditional write, begun after `since`, that acted on the old value without returning it: an indeterminate one whose
     /// value was seen, or one that was rejected although it required the newer value.
-    fn acted_on_old(&self, back: &Return, since: Option<Moment>) -> Option<usize> {
+    fn acted_on_old(&self, back: &Reappearance, since: Option<Moment>) -> Option<usize> {
         let newer = self.entry(back.newer);
         let may_follow = |entry: &&Entry| {
             entry.action.wrote().is_some_and(|value| value != back.new) && !entry.precedes(newer)
@@ -344,7 +355,7 @@ impl<'c> Case<'c, '_> {
 
     /// An acknowledged write that may have overwritten the newer value, or a response that saw an indeterminate one. It does
     /// not count if two reads missed it as well: `twice` is the last but one.
-    fn overwritten(&self, back: &Return, twice: usize) -> Option<usize> {
+    fn overwritten(&self, back: &Reappearance, twice: usize) -> Option<usize> {
         let newer = self.entry(back.newer);
         let is_another = |entry: &Entry| match entry.action {
             Action::Cas { old, .. } if old == back.old => false,
@@ -375,7 +386,7 @@ impl<'c> Case<'c, '_> {
     }
 
     /// An entry that saw the old value before the newer one, if the old value's write may have been applied twice.
-    fn seen_before(&self, back: &Return) -> Option<usize> {
+    fn seen_before(&self, back: &Reappearance) -> Option<usize> {
         let ended = self.entry(back.newer).ret;
         let saw_it = |&at: &usize| self.entry(at).saw() == Some(back.old) && self.entry(at).ret <= ended;
         self.was_unanswered(back.old).then(|| self.places().find(saw_it)).flatten()
@@ -383,7 +394,7 @@ impl<'c> Case<'c, '_> {
 
     /// The acknowledged writes that `last` missed, and the reads of their values. Deletes and other writes are kept apart,
     /// since undoing them has different names.
-    fn undone(&self, back: &Return, last: usize) -> (Vec<usize>, Vec<usize>) {
+    fn undone(&self, back: &Reappearance, last: usize) -> (Vec<usize>, Vec<usize>) {
         let (old_by, last, writer) = (self.old_by(back), self.entry(last), self.only_writer(back.new));
         let is_undone = |&at: &usize| {
             let is_alike = |new: Symbol| (new == ABSENT) == (back.new == ABSENT);

@@ -1,16 +1,15 @@
-//! Where can a value have come from? From nobody, from a write that certainly failed, or from one that had not
-//! been invoked yet.
+//! Finds the origin of a value that was observed although it cannot have been stored yet.
 //!
-//! A value can have been in force by a moment if a write of it was invoked before that moment and did not
-//! certainly fail, and if what that write asks for can have been in force too. What was seen although it cannot
-//! have been there is one of three things:
+//! A value is possible at a moment if a write of it was invoked earlier, did not definitely fail, and requires nothing or a
+//! possible value. An impossible value has one of three origins:
 //!
-//! - [`Origin::Aborted`]: it can have been there if writes that certainly failed count as well, of those invoked
-//!   before that moment;
-//! - [`Origin::Future`]: else, it can if writes invoked later count as well;
-//! - [`Origin::Nobody`]: else. No write of it was ever tried, or only one that failed and came too late.
+//! - [`Origin::Aborted`]: it becomes possible if failed writes invoked before that moment count too;
+//! - [`Origin::Future`]: else, it becomes possible if writes invoked later count too;
+//! - [`Origin::Nobody`]: else. It was never written, or only by a failed write that began too late.
 //!
-//! Each question takes one pass over the writes, and is asked only of a member whose value no plain write brings.
+//! For example, write 1 fails, cas 1→2 is indeterminate, and then a read returns 2: the origin is the aborted write of 1.
+//!
+//! Each query takes one pass over the writes, and is made only for a member whose value no unconditional write explains.
 
 use std::collections::HashMap;
 
@@ -20,40 +19,39 @@ use super::Case;
 use crate::linearizability::register::object::{Action, Entry};
 use crate::model::register::{ABSENT, Symbol};
 
-/// What became of the write of a value that cannot have been in force.
+/// The origin of an impossible value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Origin {
-    /// Nobody wrote it.
+    /// No operation wrote it.
     Nobody,
-    /// This operation (not an entry) would have, and certainly failed.
+    /// This operation (not entry) tried to write it, and definitely failed.
     Aborted { failed: usize },
     /// This entry wrote it, later.
     Future { writer: usize },
 }
 
-/// A value that was seen although it cannot have been in force.
+/// An observation of an impossible value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Unwritten {
-    /// The entry that saw it, or saw what can only have been written over it.
+    /// The entry that observed it, or observed a value that depends on it.
     pub(crate) seer: usize,
-    /// The value.
+    /// The impossible value.
     pub(crate) root: Symbol,
-    /// What became of its write.
     pub(crate) origin: Origin,
 }
 
-/// Which values writes bring, and over which.
+/// Writes as a graph over values.
 #[derive(Default)]
-struct Ways {
-    /// Values that are written whatever is there.
+struct WriteGraph {
+    /// The values of unconditional writes.
     free: Vec<Symbol>,
-    /// What conditional writes ask for, and what they write.
+    /// The required and the new value of each conditional write.
     steps: Vec<(Symbol, Symbol)>,
 }
 
 type Values = FxHashSet<Symbol>;
 
-impl Ways {
+impl WriteGraph {
     fn of<'e>(entries: impl Iterator<Item = &'e Entry>) -> Self {
         let mut ways = Self::default();
         for entry in entries {
@@ -66,7 +64,7 @@ impl Ways {
         ways
     }
 
-    /// The values that can have been in force.
+    /// The values that the register can have held.
     fn values(&self) -> Values {
         reach(self.free.iter().copied().chain([ABSENT]), self.steps.iter().copied())
     }
@@ -77,7 +75,7 @@ impl Ways {
     }
 }
 
-/// What can be reached over these steps.
+/// The values reachable from `from` along `steps`.
 fn reach(from: impl IntoIterator<Item = Symbol>, steps: impl Iterator<Item = (Symbol, Symbol)>) -> Values {
     let mut next: FxHashMap<Symbol, Vec<Symbol>> = HashMap::default();
     steps.for_each(|(from, to)| next.entry(from).or_default().push(to));
@@ -90,7 +88,7 @@ fn reach(from: impl IntoIterator<Item = Symbol>, steps: impl Iterator<Item = (Sy
 }
 
 impl Case<'_, '_> {
-    /// The first member that saw what cannot have been there.
+    /// The first member that observed an impossible value.
     pub(super) fn unwritten(&self) -> Option<Unwritten> {
         self.members.iter().find_map(|&seer| self.origin_of_what_was_seen_by(seer))
     }
@@ -102,13 +100,13 @@ impl Case<'_, '_> {
         if saw == ABSENT || self.writers(saw).any(|at| is_plain(at) && self.entry(at).call < ret) {
             return None;
         }
-        let known = Ways::of(self.object.entries.iter().take_while(in_time));
+        let known = WriteGraph::of(self.object.entries.iter().take_while(in_time));
         let there = known.values();
         if there.contains(&saw) {
             return None;
         }
         let before = known.leading_to(saw);
-        // Of several, the last one that was tried before the answer came.
+        // Of several, take the last that was invoked before the response.
         let mut tried = self.object.failed.iter().rev().filter(|failed| failed.call < ret);
         let aborted = tried.find_map(|failed| {
             let root = failed.action.wrote().filter(|value| before.contains(value))?;
@@ -117,7 +115,7 @@ impl Case<'_, '_> {
         if aborted.is_some() {
             return aborted;
         }
-        let all = Ways::of(self.object.entries.iter());
+        let all = WriteGraph::of(self.object.entries.iter());
         if all.values().contains(&saw) {
             let before = all.leading_to(saw);
             let brings = |at: &usize| self.entry(*at).action.wrote().is_some_and(|new| before.contains(&new));
@@ -127,7 +125,7 @@ impl Case<'_, '_> {
             let root = self.entry(writer).action.wrote()?;
             return Some(Unwritten { seer, root, origin: Origin::Future { writer } });
         }
-        // Conditional writes that only lead to each other have no root: they are another contradiction.
+        // A cycle of conditional writes has no root, and is a different anomaly.
         let is_root = |value: &Symbol| before.contains(value) && self.writers(*value).next().is_none();
         let root = self
             .chain(saw)

@@ -1,21 +1,20 @@
-//! A value came back: somebody saw it after a newer one.
+//! Detects an old value that was observed after a newer one.
 //!
-//! Two members make the point: `newer` wrote or saw another value and had ended before `seer` began, which saw
-//! the old one. That is impossible only if the old value was over by then ([`Past`]):
+//! `newer` wrote or saw another value, and ended before `seer` began, which saw the old value. This is a violation only if
+//! the old value was gone by then ([`Past`]), for one of these reasons:
 //!
-//! - conditional writes (or what members say that they replaced) lead from the old value to the newer one; or
-//! - a member that wrote or saw the old value had ended before one began that wrote or saw the newer one, and a
-//!   value which one operation wrote is in force only once; or
-//! - nothing can have brought it back: every write of it that had been invoked by the time it was seen had ended
-//!   before `newer` began, or asked for what nothing can have brought either. An indeterminate write counts as
-//!   ended once a member has shown its effect ([`Spent`]).
+//! - Conditional writes, or the old images of members, lead from the old value to the newer one.
+//! - A member that wrote or saw the old value ended before one began that wrote or saw the newer one, and the old value has
+//!   only one writer.
+//! - Nothing can have restored it: every write of it invoked before it was seen either ended before `newer` began, or
+//!   required an impossible value. An indeterminate write counts as ended once a member has shown its effect ([`Spent`]).
 //!
-//! Where no member is `newer`, the write that a member saw may be.
+//! For example, in the sequence write 1, write 2, read 1, `newer` is write 2, `seer` is the read, and the second reason
+//! holds.
 //!
-//! Of several such pairs, it is the one whose seer ended last: a certificate is about the first answer that was
-//! wrong, so all before that one may be believed.
-//!
-//! Whether it came back for good is another question: see [`super::missed_write`].
+//! If no member can be `newer`, a write that a member saw may be. Of several pairs, the one whose `seer` ended last is
+//! chosen: a certificate ends with the first wrong response, so earlier ones can be trusted. [`super::missed_write`] decides
+//! whether the old value persisted.
 
 use rustc_hash::FxHashSet;
 
@@ -23,7 +22,7 @@ use super::super::cycle::Blocks;
 use super::{COMPARED, Case, Rivals, Shape};
 use crate::model::register::{ABSENT, Symbol};
 
-/// Why the old value was over when the newer one was in force.
+/// Why the old value was gone when the newer one was current.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Past {
     /// It had been replaced on the way to the newer one.
@@ -33,7 +32,7 @@ pub(crate) enum Past {
     /// The last write of it that counts, or the member that showed an indeterminate one, had ended
     /// before the newer one was seen or written.
     Written { last: usize },
-    /// It is the absence of the beginning, and nobody had tried to delete anything.
+    /// It is the initial absence, and no delete had been attempted.
     Initial,
     /// No write that may have taken effect in between leads back to it.
     NoWay,
@@ -41,10 +40,10 @@ pub(crate) enum Past {
 
 /// An old value that was seen after a newer one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Return {
-    /// Who saw the old value.
+pub(crate) struct Reappearance {
+    /// The entry that saw the old value.
     pub(crate) seer: usize,
-    /// Who wrote or saw the newer one before that.
+    /// The entry that wrote or saw the newer value before that.
     pub(crate) newer: usize,
     pub(crate) old: Symbol,
     pub(crate) new: Symbol,
@@ -64,18 +63,17 @@ impl Case<'_, '_> {
         self.return_of_the_old().map(|back| self.shape_of_return(back))
     }
 
-    /// A member that saw what another one can only have written if this rival, which had ended before, had not taken place.
-    pub(super) fn return_after_rival(&self, rivals: &Rivals, seer: usize) -> Option<Return> {
+    /// The reappearance in which `seer` missed a competing write that had ended before it began.
+    pub(super) fn return_after_rival(&self, rivals: &Rivals, seer: usize) -> Option<Reappearance> {
         let old = self.entry(seer).saw()?;
         let is_newer = |&at: &usize| self.members.contains(&at) && self.entry(at).precedes(self.entry(seer));
         let newer = rivals.heirs.iter().copied().filter(is_newer).max_by_key(|&at| self.entry(at).ret)?;
         let new = self.entry(newer).action.wrote().filter(|&new| new != old)?;
-        Some(Return { seer, newer, old, new, past: Past::NoWay })
+        Some(Reappearance { seer, newer, old, new, past: Past::NoWay })
     }
 
-    /// A member that saw an old value, and one before it that wrote or saw a newer one; or, where there is none, the
-    /// write of what a member saw.
-    fn return_of_the_old(&self) -> Option<Return> {
+    /// A reappearance among the members or, failing that, between a member and a write that a member saw.
+    fn return_of_the_old(&self) -> Option<Reappearance> {
         self.return_after(self.members, self.members).or_else(|| {
             let written: Vec<usize> = self.members.iter().filter_map(|&seer| self.shown_by(seer)).collect();
             self.return_after(self.members, &written)
@@ -90,14 +88,14 @@ impl Case<'_, '_> {
     }
 
     /// One of the `seers` that saw an old value after one of `newer` had written or seen a newer one.
-    pub(super) fn return_after(&self, seers: &[usize], newer: &[usize]) -> Option<Return> {
+    pub(super) fn return_after(&self, seers: &[usize], newer: &[usize]) -> Option<Reappearance> {
         let blocks = Blocks::new(self.object, self.writers, self.members);
-        let mut found: Option<Return> = None;
+        let mut found: Option<Reappearance> = None;
         for &seer in seers {
             let Some(old) = self.entry(seer).saw() else { continue };
             for &newer in newer {
                 let Some(new) = self.in_force_after(newer).filter(|&new| new != old) else { continue };
-                let ends = |back: &Return| (self.entry(back.seer).ret, self.entry(back.newer).ret);
+                let ends = |back: &Reappearance| (self.entry(back.seer).ret, self.entry(back.newer).ret);
                 let is_later = found
                     .as_ref()
                     .is_none_or(|found| ends(found) < (self.entry(seer).ret, self.entry(newer).ret));
@@ -105,15 +103,14 @@ impl Case<'_, '_> {
                     && self.entry(newer).precedes(self.entry(seer))
                     && let Some(past) = self.past(&blocks, (old, seer), (new, newer))
                 {
-                    found = Some(Return { seer, newer, old, new, past });
+                    found = Some(Reappearance { seer, newer, old, new, past });
                 }
             }
         }
         found
     }
 
-    /// Why one value was over when another was written or seen by `newer`, and can't have been back when it was
-    /// seen by `seer`; nothing if that is not certain.
+    /// Why `old` was gone when `newer` wrote or saw `new`, and cannot have been back for `seer`. None if that is uncertain.
     fn past(
         &self,
         blocks: &Blocks<'_, '_>,
@@ -150,8 +147,7 @@ impl Case<'_, '_> {
         self.members.iter().copied().filter(shows).min_by_key(|&at| self.entry(at).ret)
     }
 
-    /// The values from which conditional writes, and members that replaced something, lead to this one. The seer's own
-    /// write does not count.
+    /// The values from which conditional writes and members' old images lead to this one, ignoring the write of `seer`.
     pub(super) fn replaced_for(&self, value: Symbol, seer: usize) -> FxHashSet<Symbol> {
         let mut passed = FxHashSet::default();
         let mut at = value;
@@ -163,8 +159,7 @@ impl Case<'_, '_> {
         passed
     }
 
-    /// Why a value that had been there before `newer` ended was not brought back between that and the
-    /// operation that saw it; nothing if it may have been.
+    /// Why `old`, stored before `newer` ended, was not restored before `seer` saw it. None if it may have been.
     pub(super) fn not_brought_back(
         &self,
         (old, seer): (Symbol, usize),
@@ -172,7 +167,7 @@ impl Case<'_, '_> {
     ) -> Option<Past> {
         let (ended, ret) = (self.entry(newer).ret?, self.entry(seer).ret?);
         let begun = self.entry(newer).call;
-        // What the seer wrote came after what it saw.
+        // The write of `seer` follows its own observation.
         let others = |at: usize| at != seer && at != newer;
         let spent = self.spent(old, newer);
         let is_open = |at: usize| {
@@ -217,7 +212,7 @@ impl Case<'_, '_> {
         spent
     }
 
-    /// Whether some of the writes can have brought a value where there was another one first.
+    /// Whether the writes that satisfy `counts` can lead from `first` to `value`.
     fn is_brought(&self, value: Symbol, first: Symbol, counts: impl Fn(usize) -> bool) -> bool {
         let mut needed: FxHashSet<Symbol> = [value].into_iter().collect();
         let mut next = vec![value];
@@ -235,10 +230,10 @@ impl Case<'_, '_> {
         false
     }
 
-    /// Where an item was seen and then, rightly, was not there: it is the first of the two that was stale, if a
-    /// delete had ended before it began, and the item's only write before that.
-    pub(super) fn deleted_before(&self, back: &Return) -> Option<Return> {
-        let Return { newer, old, new, .. } = *back;
+    /// If a read saw an item that was later correctly absent, that read is the stale one, provided that the item's only
+    /// write, a delete and the read followed each other in real time.
+    pub(super) fn deleted_before(&self, back: &Reappearance) -> Option<Reappearance> {
+        let Reappearance { newer, old, new, .. } = *back;
         let is_read = self.entry(newer).action.wrote().is_none();
         let writer = self.only_writer(new).filter(|_| old == ABSENT && is_read)?;
         let delete = self.writers(ABSENT).find(|&delete| {
@@ -246,7 +241,7 @@ impl Case<'_, '_> {
             self.entry(writer).precedes(entry) && entry.precedes(self.entry(newer))
         })?;
         let past = Past::Shown { shown: writer, then: delete };
-        Some(Return { seer: newer, newer: delete, old: new, new: ABSENT, past })
+        Some(Reappearance { seer: newer, newer: delete, old: new, new: ABSENT, past })
     }
 }
 

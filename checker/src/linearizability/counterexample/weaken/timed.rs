@@ -1,16 +1,14 @@
-//! Weakened writes that keep their own interval: deletes, and writes of a value that several operations may have
-//! written.
+//! Weakened writes that keep their intervals: deletes, and writes of a value with several possible writers.
 //!
-//! In a problem with few members, nearly all of them are over before the first member begins, or begin after the
-//! last has ended. The latter are of no use. The former can only have brought what is in force at the start: nothing
-//! has to happen before the first member, so whatever they *can* leave in force then may be in force. They are
-//! optional, each on its own, so one question is left: by what moment can a value have been in force, by way of timed
-//! writes that had all ended by then? [`Timed::settled`] answers it for each value, once for all problems.
+//! Nearly all of them lie outside the window that a problem's members span. Later ones are irrelevant. Earlier ones are
+//! optional, so they only determine the possible initial values. [`Timed::settled`] gives, once for all problems, the moment
+//! after which timed writes that have all ended can have left each value. For example, if 1 is written in `[1, 2]` and in
+//! `[20, 21]` and the window is `[10, 12]`, both writes are omitted and 1 is a possible initial value.
 //!
-//! An order that begins with writes from before the window and from within ends that beginning in a value that the
-//! former alone can have left, or in one that a write brings which may as well wait for the window. That is so unless a
-//! write from before is good for a value that is not settled by then (because it needs what only an open write brings,
-//! say). That is rare, and seen at once ([`Timed::is_open_at`]): then nothing is left out.
+//! This is sound because a prefix that mixes writes from before and within the window ends either in a value that the former
+//! alone can leave, or in one whose write can wait for the window. The exception is an earlier write whose value is not
+//! settled, for example because it requires the value of an open write. That is rare; [`Timed::is_open_at`] detects it, and
+//! then no earlier write is omitted.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -27,13 +25,13 @@ use crate::model::register::{ABSENT, Need, Symbol};
 pub(super) struct Timed {
     /// Those that ended, in order of their calls.
     ended: Vec<usize>,
-    /// The last end among the first of them, up to each place.
+    /// The running maximum of the end times in `ended`.
     last_end: Vec<Moment>,
     /// Those that never ended, in order of their calls.
     endless: Vec<usize>,
     /// For each value, the first end of a timed write of it.
     first_end: Vec<Moment>,
-    /// For each value, a moment from which on it may have been in force, by way of what had ended.
+    /// For each value, a moment after which writes that have all ended can have left it.
     settled: Vec<Moment>,
 }
 
@@ -73,7 +71,7 @@ impl Timed {
         timed
     }
 
-    /// Finds the ways to each value that can be gone first (Dijkstra 1959; moments are lengths), and when all on it
+    /// Finds the earliest path of writes to each value (Dijkstra 1959, with moments as distances), and when all its writes
     /// have ended.
     fn settle(&mut self, object: &Object<'_>) {
         let needs = |&at: &usize| bare(&object.entries[at]).map(|op| op.need);
@@ -119,12 +117,12 @@ impl Timed {
         ended.chain(&self.endless[..begun(&self.endless)]).copied()
     }
 
-    /// Whether a value may be in force at this moment, by way of what had ended.
+    /// Whether writes that ended before this moment can have left the value.
     pub(super) fn is_settled_at(&self, value: Symbol, moment: Moment) -> bool {
         self.settled[value as usize] < moment
     }
 
-    /// Whether writes of a value had ended by this moment, and it may be in force all the same only by way of others.
+    /// Whether a write of the value ended before this moment, although the value is not settled by then.
     pub(super) fn is_open_at(&self, value: Symbol, moment: Moment) -> bool {
         self.first_end[value as usize] < moment && !self.is_settled_at(value, moment)
     }

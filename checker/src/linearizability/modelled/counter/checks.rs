@@ -17,13 +17,13 @@ use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, CheckResult, Report, Validity};
 
-/// The search gives up after so many steps for each operation: by then it rarely ends at all.
+/// The search's budget in steps per operation. A search that needs more rarely finishes.
 const STEPS_EACH: u64 = 150;
 
-/// A short history may take so many steps.
+/// The minimum budget in steps, for short histories.
 const LEAST_STEPS: u64 = 5_000_000;
 
-/// Linearizability. Where it is undecided, the result says what is known.
+/// Linearizability. An undecided result also reports if the bounds hold.
 pub(crate) struct LinearizableCounter;
 
 impl Check for LinearizableCounter {

@@ -1,18 +1,16 @@
-//! Additions to a counter that nobody looks at, put together.
+//! Merges the increments of a counter that no observation separates.
 //!
-//! The moments at which a *look* (a read, an addition with an `observed`) is open make *windows*; between them
-//! are *gaps*. An addition that begins and ends in one gap is seen by no look in between, so of all those of
-//! a gap only the sum counts. They become one job: what must happen is a number, and what may is one of the
-//! sums of a part of them (subset sums, by bits that are shifted, O(range × kinds × log n / 64)). Additions
-//! after the last window can be left out, whether they must happen or may: they always can.
+//! An *observation* is a read, or an increment with an `observed`. Overlapping observations form *windows*, separated by
+//! *gaps*. Of the increments that lie within one gap only the sum matters, so they become one job: it adds all required
+//! increments and any subset of the optional ones (subset sums in a bitset, O(range × kinds × log n / 64)). Increments after
+//! the last window can always happen, and are omitted.
 //!
-//! There may be many sums, and few of them of use: the looks of the next window say what they saw, and only
-//! the additions that are open in that window, or were in the one before, come in between. So the counter must leave the gap between two
-//! *bounds*. It also enters it between two: the same looks of the window before. What is outside of both is
-//! not even written down. In a weakened history of 100 000 additions and a few reads, that leaves hardly any.
+//! The observations of the adjacent windows, and the increments open in those, bound the counter at both ends of a gap. Sums
+//! outside the bounds are dropped, which leaves very few in a weakened history. For example, a first gap with a required +3
+//! and an optional +5 has the sums 3 and 8. If the next read returns 8 and overlaps a +2, the gap must end between 6 and 8,
+//! so only 8 is kept.
 //!
-//! The answer never changes: every sum that an order can need is kept. Where deltas are so large that their
-//! sums are too many, the gap stays as it is.
+//! Every sum that an order can need is kept, so the result never changes. A gap with too many sums is left unmerged.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,34 +19,34 @@ use super::super::super::general::Job;
 use crate::history::Moment;
 use crate::model::counter::{CounterOp, Sums};
 
-/// The sums of one gap reach no further than this, in units of what divides all their deltas.
+/// The maximum range of one gap's sums, in units of the greatest common divisor of its deltas.
 const REACH: usize = 1 << 22;
 
-/// What is between two numbers.
+/// An inclusive range.
 #[derive(Debug, Clone, Copy)]
 struct Bounds {
     low: i128,
     high: i128,
 }
 
-/// When some look is open, and what is known of that time.
+/// A maximal interval in which some observation is open.
 #[derive(Debug)]
 struct Window {
     from: Moment,
     to: Moment,
-    /// The least and the greatest sum that its looks saw.
+    /// The least and the greatest sum observed in it.
     seen: Bounds,
-    /// What additions that are open in it can come to.
+    /// The range of the total of the increments that are open in it.
     open: Bounds,
 }
 
-/// The additions of one gap.
+/// The increments of one gap.
 #[derive(Debug, Default)]
 struct Gap {
     places: Vec<usize>,
 }
 
-/// Makes one job of all additions of each gap. Jobs that are left out end before they begin.
+/// Merges the increments of each gap into one job. Omitted jobs get `ret < call`.
 pub(super) fn fold(jobs: &mut [Job<CounterOp>]) {
     let mut windows = windows(jobs);
     let mut gaps: Vec<Gap> = Vec::new();
@@ -61,7 +59,7 @@ pub(super) fn fold(jobs: &mut [Job<CounterOp>]) {
         let after = windows.partition_point(|window| window.from <= job.ret);
         let CounterOp::Add { delta, observed } = job.op else { continue };
         if job.ret < job.call {
-            // It cannot happen: that is for the engine to say.
+            // It cannot happen. The engine handles that.
             continue;
         }
         if first < after {
@@ -69,7 +67,7 @@ pub(super) fn fold(jobs: &mut [Job<CounterOp>]) {
             (opened[first].low, opened[first].high) = (opened[first].low + low, opened[first].high + high);
             (closed[after].low, closed[after].high) = (closed[after].low + low, closed[after].high + high);
             if observed.is_none() {
-                // Before that, nobody looks.
+                // Nothing observes it before then.
                 job.call = job.call.max(windows[first].from);
             }
         } else if let Some(gap) = gaps.get_mut(first) {
@@ -97,7 +95,7 @@ fn leave_out(job: &mut Job<CounterOp>) {
     job.must = false;
 }
 
-/// When somebody looks, in order.
+/// The windows, in order of time.
 fn windows(jobs: &[Job<CounterOp>]) -> Vec<Window> {
     let mut windows: Vec<Window> = Vec::new();
     let look = |job: &Job<CounterOp>| match job.op {
@@ -122,21 +120,21 @@ fn windows(jobs: &[Job<CounterOp>]) -> Vec<Window> {
 }
 
 impl Window {
-    /// Where the counter must be after the gap before it: each look saw that, and what additions made of it
-    /// in between. Those may be open here, or since the last window (`late`).
+    /// The bounds on the counter after the preceding gap. Each observation saw that value plus some increments that are open
+    /// in this window or in the previous one (`late`).
     fn before(&self, late: Bounds) -> Bounds {
         let Self { seen, open, .. } = self;
         Bounds { low: seen.high - open.high - late.high, high: seen.low - open.low - late.low }
     }
 
-    /// Where the counter must be when it ends.
+    /// The bounds on the counter at the end of the window.
     fn after(&self) -> Bounds {
         Bounds { low: self.seen.high + self.open.low, high: self.seen.low + self.open.high }
     }
 }
 
 impl Gap {
-    /// Puts one job in the place of all.
+    /// Replaces the gap's jobs by one.
     fn fold(&self, jobs: &mut [Job<CounterOp>], entered: Bounds, left: Bounds) {
         let Some((&place, others)) = self.places.split_first() else { return };
         let mut certain = 0;
@@ -159,8 +157,8 @@ impl Gap {
     }
 }
 
-/// What a number and any part of so many additions of each kind can come to, as far as that is of use; none
-/// if it is too much.
+/// The `useful` sums of `certain` and any subset of the increments in `kinds` (delta to count). None if their range is too
+/// large.
 fn sums(certain: i128, kinds: &BTreeMap<i128, usize>, useful: Bounds) -> Option<Vec<i128>> {
     let unit = kinds.keys().fold(0, |unit, &delta| divisor(unit, delta.unsigned_abs()));
     let unit = i128::try_from(unit.max(1)).ok()?;
@@ -173,7 +171,7 @@ fn sums(certain: i128, kinds: &BTreeMap<i128, usize>, useful: Bounds) -> Option<
     bits[0] = 1;
     for (&delta, &count) in kinds {
         let delta = usize::try_from(delta.abs() / unit).ok()?;
-        // As 1 + 2 + 4 + … and a rest, so that every number up to the count is a sum of some of them.
+        // Split the count into 1 + 2 + 4 + … and a remainder, so that every smaller count is a sum of some parts.
         let (mut rest, mut part) = (count, 1);
         while rest > 0 {
             let times = part.min(rest);
@@ -189,7 +187,7 @@ fn sums(certain: i128, kinds: &BTreeMap<i128, usize>, useful: Bounds) -> Option<
     Some(ones.map(|at| least + at as i128 * unit).filter(is_useful).collect())
 }
 
-/// Whether some of so many increments of each size have this sum; none if there are too many sums to try.
+/// Whether a subset of the increments in `kinds` (delta to count) has this sum; none if there are too many sums to try.
 pub(super) fn can_sum_to(sum: i128, kinds: &BTreeMap<i128, usize>) -> Option<bool> {
     let totals = || kinds.iter().map(|(&delta, &count)| delta * count as i128);
     let (low, high) = (totals().filter(|&total| total < 0).sum(), totals().filter(|&total| total > 0).sum());
@@ -271,7 +269,7 @@ mod tests {
         }
     }
 
-    /// The addition of 3 was begun while somebody looked, and may happen after all of the gap.
+    /// The increment of 3 began during a read, and may take effect after the whole gap.
     #[test]
     fn what_began_under_a_look_may_come_last() {
         let add = |delta, call, ret| job(CounterOp::Add { delta, observed: None }, call, ret, true);

@@ -1,9 +1,9 @@
-//! What a store could have done wrong with a counter, one thing at a time.
+//! The single faults that can be injected into a counter's history.
 //!
-//! | kind | the fault | a place |
+//! | kind | fault | injected at |
 //! |---|---|---|
-//! | `lost-write` | an addition was acknowledged, and whoever asks after that finds the sum without it | each acknowledged addition |
-//! | `stale-read` | a read misses the addition that had been acknowledged last | each strong read after one |
+//! | `lost-write` | later operations do not see an acknowledged increment | each acknowledged increment |
+//! | `stale-read` | a read misses the last acknowledged increment | each strong read after one |
 
 use serde_json::Value;
 
@@ -12,7 +12,7 @@ use super::whole;
 use crate::anomaly::{LOST_WRITE, STALE_READ};
 use crate::history::{Event, Operation, Outcome};
 
-/// All places in a counter's history.
+/// All faults that can be injected into a counter's history.
 pub(super) fn places(operations: &[Operation<'_>]) -> Vec<SingleFault> {
     let is_addition =
         |operation: &Operation<'_>| operation.f() == "add" && operation.outcome() != Outcome::Fail;
@@ -45,7 +45,7 @@ pub(super) fn places(operations: &[Operation<'_>]) -> Vec<SingleFault> {
     places
 }
 
-/// What an operation of the object is answered then.
+/// Rewrites an operation's completion to reflect the fault.
 pub(super) fn answer(
     fault: SingleFault,
     operations: &[Operation<'_>],

@@ -1,9 +1,9 @@
 //! Looks for an order of a counter that only grows.
 //!
-//! The responses are then ordered by the sums that they show, and what remains is to fill each difference with increments.
-//! A depth-first search takes the increment that ends first, and an indeterminate one last. It does not return to a place
-//! that differs only in which indeterminate increments were used, so it may miss an order: it proves validity, never a
-//! violation.
+//! Sorting the responses by their sums fixes their order, so it remains to fill each difference with increments. For
+//! example, if reads of 2 and 3 overlap a +1 and a +2, the order is +2, read 2, +1, read 3. A depth-first search tries the
+//! increment that ends first, and indeterminate ones last. It skips states that differ only in which indeterminate
+//! increments were used, so it may miss an order: it proves validity, never a violation.
 
 use std::cmp::Reverse;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -19,14 +19,14 @@ use crate::provenance::causes::counter::bounds::{Span, observations};
 /// The steps that the search may take for each operation.
 const STEPS_EACH: u64 = 60;
 
-/// Increments that differ only in their intervals, by their ends.
+/// Increments that differ only in their intervals, sorted by end time.
 struct Lane {
     delta: i128,
     must: bool,
     jobs: Vec<usize>,
-    /// The earliest invocation from each place on.
+    /// The earliest invocation in each suffix of `jobs`.
     first_call: Vec<Moment>,
-    /// All before this place are placed or over.
+    /// All jobs before this index are placed or have expired.
     front: usize,
 }
 
@@ -41,7 +41,7 @@ struct Prefix {
     hash: u64,
 }
 
-/// A place to come back to.
+/// A backtracking point.
 struct Frame {
     prefix: Prefix,
     /// The increments left to try, the best last.
@@ -53,18 +53,18 @@ struct Frame {
 
 struct Search<'j> {
     jobs: &'j [Job<CounterOp>],
-    /// By their sums.
+    /// Sorted by sum.
     observations: Vec<Span>,
-    /// The earliest response from each of them on.
+    /// The earliest response in each suffix of `observations`.
     deadlines: Vec<Moment>,
     lanes: Vec<Lane>,
     is_placed: Vec<bool>,
-    /// Lanes and their earlier fronts.
+    /// An undo log of lanes and their previous fronts.
     moved: Vec<(usize, usize)>,
     steps: u64,
 }
 
-/// Whether an order was found within so many steps, and how many it took.
+/// Whether an order was found within `steps`, and the steps used.
 pub(super) fn find(jobs: &[Job<CounterOp>], steps: u64) -> (bool, u64) {
     let mut adds = Vec::new();
     for (at, job) in jobs.iter().enumerate() {

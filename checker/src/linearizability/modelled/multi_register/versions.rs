@@ -1,9 +1,10 @@
 //! Decides registers whose read values were each written once.
 //!
-//! Every read then names its writer. A transaction can come next if its writers are placed and it overwrites no version
+//! Every read then identifies its writer. A transaction can come next if its writers are placed and it overwrites no version
 //! that has readers left, so what can follow depends only on the set of placed transactions (Biswas and Enea, "On the
 //! complexity of checking transactional consistency", 2019). A depth-first search visits each such set once. It places a
-//! transaction whose writes nobody reads as soon as it can, since that prevents nothing.
+//! transaction whose writes are never read as soon as it can, since that prevents nothing. For example, of three concurrent
+//! transactions that write x = 1, write x = 2 and read x = 1, it places the write of 2, the write of 1, and then the read.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +16,7 @@ use crate::history::Moment;
 use crate::model::multi_register::{Txn, TxnStep};
 use crate::model::register::{ABSENT, Symbol};
 
-/// About how many bytes a set that leads nowhere takes.
+/// The approximate size of one memoised dead end.
 const BYTES_EACH: u64 = 200;
 
 /// A value of a register.
@@ -29,7 +30,7 @@ struct Version {
     is_written: bool,
 }
 
-/// A transaction that must be placed. The versions of register n begin with n, its absence.
+/// A transaction that must be placed. Reads and writes are version indexes; version n is the absence of register n.
 struct Transaction {
     call: Moment,
     ret: Moment,
@@ -37,7 +38,7 @@ struct Transaction {
     writes: SmallVec<[usize; 4]>,
 }
 
-/// A place to come back to.
+/// A backtracking point.
 struct Frame {
     /// The transactions that are invoked and not placed, by their ends. With `called`, it identifies the placed set.
     open: Vec<usize>,
@@ -57,7 +58,7 @@ pub(super) struct Search {
     writers: Vec<BTreeSet<(Moment, usize)>>,
 }
 
-/// What a transaction reads from others and leaves for them; none if it contradicts itself.
+/// A transaction's external reads and final writes. A transaction that contradicts itself has no footprint.
 type Footprint = [SmallVec<[(Symbol, Symbol); 4]>; 2];
 
 fn footprint(txn: &Txn) -> Option<Footprint> {
@@ -136,7 +137,7 @@ impl Search {
         Some(Self { transactions: placed, versions, current: (0..registers as usize).collect(), writers })
     }
 
-    /// The answer, and the steps that it took.
+    /// The result, and the steps used.
     pub(super) fn run(mut self, limits: Limits) -> (Answer, u64) {
         let (mut steps, mut furthest) = (0, Moment::START);
         let mut dead: FxHashSet<(usize, Vec<usize>)> = FxHashSet::default();

@@ -1,11 +1,11 @@
-//! Elements that nobody can tell apart, counted.
+//! Counts interchangeable elements of a set instead of tracking each.
 //!
-//! Take elements that are added once each, never removed, and shown by the same reads. In a run, let two of
-//! them change places: no read lies between that shows the one and not the other, so it is still a run. So
-//! of a group only the number matters that is in, and a read needs all of it, or nothing.
+//! A *group* is the elements that are added once, never removed, and shown by the same reads. Swapping two of them in a
+//! valid run gives a valid run, so only the number added matters, and a read needs all of a group or none.
 //!
-//! Nothing is taken out of a group. So where a read shows all of one group and nothing of another, the first
-//! must be in completely before the second begins: a set in which it is otherwise leads nowhere.
+//! If a read shows one group but not another, the first must be complete before the second begins, and other states are
+//! pruned. For example, the reads {1, 2} and {1, 2, 3} make the groups {1, 2} and {3}, and 3 is added only after both
+//! others.
 
 use std::collections::HashMap;
 
@@ -14,9 +14,9 @@ use crate::model::Model;
 use crate::model::register::Symbol;
 use crate::model::set::{Elements, Set, SetOp};
 
-/// Names each add of an element that is added `once` after the first element of its group.
+/// Relabels each add of an element that is added `once` with the first element of its group.
 pub(super) fn form(jobs: &mut [Job<SetOp>], once: impl Fn(Symbol) -> bool) {
-    // Elements are in one group as long as no read has told them apart.
+    // Partition refinement: each read splits the groups.
     let mut group_of: HashMap<Symbol, usize> = HashMap::new();
     for job in jobs.iter() {
         if let SetOp::Add(element) = job.op
@@ -49,13 +49,13 @@ pub(super) fn form(jobs: &mut [Job<SetOp>], once: impl Fn(Symbol) -> bool) {
 
 /// A set that counts the elements of each group.
 pub(super) struct Grouped {
-    /// The place of each group, by its first element.
+    /// The index of each group, by its first element.
     places: HashMap<Symbol, usize>,
     /// The first element of each group, and how many there are.
     groups: Vec<(Symbol, u32)>,
-    /// The groups that must be in completely before each.
+    /// For each group, the groups that must be complete before it begins.
     before: Vec<Vec<usize>>,
-    /// The elements that reads show and no operation puts in or takes out by itself.
+    /// The elements that reads show and that no operation adds or removes individually.
     grouped: Elements,
 }
 
@@ -106,7 +106,7 @@ impl Grouped {
 }
 
 impl Model for Grouped {
-    /// The elements that are told apart, and how many of each group.
+    /// The ungrouped elements, and the count of each group.
     type State = (Elements, Vec<u32>);
     type Op = SetOp;
 

@@ -1,9 +1,11 @@
 //! Orders the reads of a set and the first appearances of its elements, without a search.
 //!
 //! An element that is never removed appears after every read that lacks it and before every read that shows it. These
-//! precedences form a graph, and an order exists exactly if the graph has no cycle and no path leads from an invocation to
-//! a response that came before it. A topological sort by earliest moment decides both, in time linear in the reads' sizes
-//! but for the heap. Removed elements are left to [`super::removals`].
+//! precedences form a graph, and an order exists exactly if the graph has no cycle and no path leads from an invocation to a
+//! response that came before it. For example, the reads {1} and {2} form a cycle: each element must appear before the other.
+//!
+//! A topological sort by earliest moment decides both conditions, in time linear in the reads' sizes apart from the heap.
+//! Removed elements are left to [`super::removals`].
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -136,7 +138,7 @@ impl<'j> Precedence<'j> {
         self.cycle()
     }
 
-    /// Lets an element appear after the last read that lacks it. Whether that is in time.
+    /// Places an element's appearance after the last read that lacks it. Returns false if that is too late.
     fn appear(&mut self, symbol: Symbol, after: Option<usize>) -> bool {
         let element = &mut self.elements[symbol as usize];
         let call = element.first.map_or(END, |add| self.jobs[add].call);

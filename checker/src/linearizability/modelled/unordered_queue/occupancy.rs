@@ -1,12 +1,11 @@
-//! When was each element inside, and when can the queue have been empty?
+//! Computes when each element was in the queue, and when the queue can have been empty.
 //!
-//! **Taken too often.** Of each element, the nth dequeue to end needs an nth enqueue that was called by then. That is all
-//! that dequeues ask for: where it holds, enqueues can come as early, and dequeues as late, as they may.
+//! **Taken too often.** For each element, the nth dequeue to end needs an nth enqueue that was called by then. Dequeues need
+//! nothing more, since enqueues can take effect as early as possible and dequeues as late as possible.
 //!
-//! **Never empty.** An element that is put in once *stays* from the return of its enqueue to the call of its dequeue, and
-//! need not be inside at any other moment: where the two overlap it goes in and out at once. So all elements can be inside
-//! for as short as possible at the same time, and the queue can be empty at exactly those moments at which none of them
-//! stays.
+//! **Never empty.** An element that is enqueued once *stays* from the return of its enqueue to the call of its dequeue. It
+//! need not be in the queue at any other moment: if the two overlap, it enters and leaves at once. All elements can have
+//! their shortest stays together, so the queue can be empty exactly when none stays.
 //!
 //! ```text
 //! enqueue 1   |--|
@@ -17,13 +16,12 @@
 //! dequeue → null           |-|        possible?  no: always one of the two is inside
 //! ```
 //!
-//! Of elements that nobody says to have taken, those who were never answered may have taken some: as many as were called
-//! by that moment. If at a moment no more such elements are inside than there are such dequeues, the queue can be empty
-//! then; and if that holds for each moment at which it was found empty, one assignment serves them all, since an earlier
-//! moment asks for a part of what a later one does.
+//! Each indeterminate dequeue called by a moment may have removed one element that no dequeue returned. The queue can be
+//! empty then if those dequeues are at least as many as those elements. If that holds whenever it was found empty, one
+//! assignment serves all those moments, since an earlier one needs a subset of what a later one needs.
 //!
-//! This is exact where no element is put in twice, or nobody found the queue empty. Elsewhere it refutes rightly, and what
-//! it cannot decide is searched: the elements that are put in several times, and those that stay while somebody looks.
+//! This is exact if no element is enqueued twice, or the queue was never found empty. Otherwise it is sound but incomplete,
+//! and the search gets the repeated elements and those that stay while the queue may have been found empty.
 
 mod fifo;
 
@@ -35,7 +33,7 @@ use crate::history::Moment;
 
 type Job = general::Job<UnorderedQueueOp>;
 
-/// So many elements can a drain have taken that was never answered.
+/// The number of elements that an indeterminate drain may have taken: in effect, all.
 const ALL: i64 = 1 << 32;
 
 /// An operation on an element.
@@ -47,32 +45,32 @@ struct Mark {
     job: usize,
 }
 
-/// The time in which an element is certainly inside: after one moment, and before another.
+/// The open interval in which an element is definitely in the queue.
 #[derive(Debug, Clone, Copy)]
 struct Stay {
     from: Moment,
-    /// [`END`] where nobody says that it was taken.
+    /// [`END`] if no dequeue returned it.
     to: Moment,
     put: usize,
     taken: Option<usize>,
 }
 
 /// The elements of a queue, and when they were inside.
-pub(in super::super) struct Moments<'j> {
+pub(in super::super) struct Occupancy<'j> {
     jobs: &'j [Job],
-    /// What was put in, for certain or perhaps.
+    /// All enqueues, required or optional.
     puts: Vec<Mark>,
-    /// What was certainly taken.
+    /// The required dequeues.
     takes: Vec<Mark>,
-    /// Of each element, whether somebody may have taken it at any moment.
+    /// For each element, whether a weakened dequeue may take it at any moment.
     is_free: Vec<bool>,
-    /// Who certainly found nothing, those first that ended first.
+    /// The required jobs that found the queue empty, sorted by end time.
     found_empty: Vec<usize>,
-    /// Who may have taken anything: the calls, and how many elements.
+    /// Indeterminate dequeues and drains: the call, and how many elements each may take.
     takers: Vec<(Moment, i64)>,
 }
 
-impl<'j> Moments<'j> {
+impl<'j> Occupancy<'j> {
     pub(in super::super) fn of(jobs: &'j [Job]) -> Self {
         let (puts, takes, is_free) = (Vec::new(), Vec::new(), Vec::new());
         let mut known = Self { jobs, puts, takes, is_free, found_empty: Vec::new(), takers: Vec::new() };
@@ -128,12 +126,12 @@ impl<'j> Moments<'j> {
         };
         let (take, nth, others) = self.elements().filter_map(too_much).min_by_key(|(take, ..)| take.at)?;
         let why = "An element was dequeued more often than it had been enqueued";
-        // Who took what nobody had put in is told by where values come from.
+        // Provenance diagnoses an element that was never enqueued.
         let fault = (nth > 0).then_some(Fault { kind: anomaly::DOUBLE_DEQUEUE, why, denied: take.job });
         Some(Unexplained { job: take.job, others, fault })
     }
 
-    /// When the elements that are put in once stay, in order of time.
+    /// The stays of the elements that are enqueued once, in order of time.
     fn stays(&self) -> Vec<Stay> {
         let stay = |(puts, takes): (&[Mark], &[Mark])| {
             let &[Mark { element, job: put, .. }] = puts else { return None };
@@ -153,7 +151,7 @@ impl<'j> Moments<'j> {
         stays
     }
 
-    /// The first who found the queue empty while it cannot have been.
+    /// The first job that found the queue empty when it cannot have been.
     pub(in super::super) fn never_empty(&self) -> Option<Unexplained> {
         if self.found_empty.is_empty() {
             return None;
@@ -170,8 +168,8 @@ impl<'j> Moments<'j> {
 
     /// The first and the last moment of each time in which the queue can have been empty.
     fn gaps(&self, stays: &[Stay]) -> Vec<(Moment, Moment)> {
-        // What changes at each moment: the elements inside that are taken later, and those that must have been taken by
-        // somebody who was never answered, less those who may have.
+        // The changes at each moment in two counts: elements that are dequeued later, and elements that are never returned
+        // minus those that indeterminate dequeues may have taken.
         let mut changes: Vec<(Moment, i64, i64)> = Vec::with_capacity(2 * stays.len() + self.takers.len());
         for stay in stays {
             match stay.taken {
@@ -201,8 +199,8 @@ impl<'j> Moments<'j> {
         gaps
     }
 
-    /// What proves that the queue was not empty while this job looked: elements that were taken later, if they are enough;
-    /// else those that nobody took; else both.
+    /// Proves that the queue was not empty during this job: by elements that were dequeued later if they suffice, else by
+    /// elements that were never dequeued, else by both.
     fn filled(&self, job: usize, stays: &[Stay]) -> Unexplained {
         let (taken, left): (Vec<&Stay>, Vec<&Stay>) = stays.iter().partition(|stay| stay.taken.is_some());
         let (later, never) = (taken.as_slice(), left.as_slice());
@@ -231,9 +229,9 @@ impl<'j> Moments<'j> {
         Unexplained { job, others, fault: Some(fault) }
     }
 
-    /// Fills the time in which a job looked: at each moment with the element that is taken last, or, where there is none,
-    /// with one more of those that are left than can have been taken without an answer. The jobs of the former, and the
-    /// latter; none where there is a gap.
+    /// Covers the interval of `look` with stays. At each moment it uses the element that is dequeued last or, if there is
+    /// none, one more of `left` than indeterminate dequeues can have taken. Returns the jobs of the former and the stays of
+    /// the latter; none if a moment is uncovered.
     fn cover<'s>(
         &self,
         look: &Job,
@@ -260,7 +258,7 @@ impl<'j> Moments<'j> {
         Some((jobs, &left[..lost]))
     }
 
-    /// What is left to be searched where nothing is refuted.
+    /// The jobs that still need a search when no violation was found.
     pub(super) fn undecided(&self) -> Vec<Job> {
         let is_repeated = |puts: &[Mark]| puts.len() > 1;
         if self.found_empty.is_empty() || !self.elements().any(|(puts, _)| is_repeated(puts)) {
@@ -294,7 +292,7 @@ impl<'j> Moments<'j> {
         };
         let single = |job: &Job| -> Vec<Job> {
             let ops = match job.op {
-                // That many dequeues can it have been.
+                // It can have taken at most `kept` elements.
                 UnorderedQueueOp::TakeAny { several: true } => {
                     vec![UnorderedQueueOp::TakeAny { several: false }; kept]
                 }

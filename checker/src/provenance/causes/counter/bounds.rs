@@ -1,8 +1,9 @@
 //! The least and the greatest sum that a response can show.
 //!
-//! A response includes every increment acknowledged before its invocation, and at most those invoked before it came. These
-//! are the bounds of Jepsen's counter check. The same holds of the difference between two successive responses, which is
-//! sharper after indeterminate increments, and has a counterexample of a few operations however long the history is.
+//! A response includes every increment acknowledged before its invocation, and at most those invoked before it completed.
+//! These are the bounds of Jepsen's counter check: with +2 acknowledged and +3 concurrent, a read must be in 2..=5. The same
+//! holds for the difference between two successive responses, which is tighter after indeterminate increments, and gives a
+//! counterexample of a few operations however long the history is.
 
 use std::cmp::Reverse;
 use std::iter::Peekable;
@@ -109,7 +110,7 @@ impl Floor {
         self.raised[1].before(seen.call) > 0
     }
 
-    /// As few of the increments between two responses as keep the bound above the second.
+    /// The earlier response, and the fewest increments since then that keep the bound above `seen`.
     pub(crate) fn needed(&self, seen: &Span, Shortfall { earlier, mut amount }: Shortfall) -> Vec<usize> {
         let from = earlier.map_or(Moment::START, |earlier| earlier.ret);
         let since = &self.raises[self.raises.partition_point(|add| add.call <= from)..];
@@ -154,7 +155,7 @@ impl<'f> Sweep<'f> {
         }
     }
 
-    /// Takes in a response that has ended, and is right.
+    /// Records a completed, correct response as a source of bounds.
     pub(crate) fn believe(&mut self, seen: Span) {
         let (floor, [latest, greatest, sharpest]) = (self.floor, &mut self.earlier);
         let after = |span: &Span| floor.sign * (span.value + span.delta);
@@ -164,7 +165,7 @@ impl<'f> Sweep<'f> {
             sharpest.filter(|known| floor.least_excess(known) > floor.least_excess(&seen)).or(Some(seen));
     }
 
-    /// Forgets all so far, after a fault that changed the counter for good.
+    /// Discards all earlier bounds, after a fault that changed the counter permanently.
     pub(super) fn restart(&mut self) {
         (self.earlier, self.from_start) = ([None; 3], false);
     }

@@ -186,7 +186,7 @@ impl<'o, 'h> Increments<'o, 'h> {
         invoked.iter().rev().copied().filter(move |&(add, _)| add != seen.job)
     }
 
-    /// The faults that would change the counter by this much for good.
+    /// The faults that would permanently change the counter by this much.
     pub(super) fn permanent(&self, gap: &Gap) -> Option<Culprits> {
         let &Gap { seen, since, sign, .. } = gap;
         let select = |list: usize, sign: i128, is_loss: bool| {
@@ -211,7 +211,7 @@ impl<'o, 'h> Increments<'o, 'h> {
             };
             let several =
                 || if is_loss { selection(all(), gap) } else { selection(recent.iter().copied(), gap) };
-            // A late effect is likelier than several faults, but for a loss, which takes the latest increments.
+            // One late effect is likelier than several faults, except for a loss, which takes the latest increments.
             match one(recent.clone()) {
                 None if is_loss => several().or_else(|| one(older.clone())),
                 None => one(older.clone()).or_else(several),
@@ -234,7 +234,7 @@ impl<'o, 'h> Increments<'o, 'h> {
     }
 }
 
-/// Some of these increments, the first if possible, whose sizes add up to a gap.
+/// A subset of these increments, preferring the first, whose sizes add up to the gap.
 fn selection(increments: impl Iterator<Item = Increment> + Clone, gap: &Gap) -> Option<Vec<usize>> {
     let largest = increments.clone().map(|(_, size)| size).max()?;
     let (mut increments, mut chosen, mut total) = (increments, Vec::new(), 0);

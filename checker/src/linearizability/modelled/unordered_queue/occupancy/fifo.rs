@@ -1,4 +1,5 @@
-//! What a FIFO queue adds to an unordered one: no element overtakes another.
+//! The rule that a FIFO queue adds to an unordered one: no element overtakes another. For example, in the sequence enqueue
+//! 1, enqueue 2, dequeue 2, dequeue 1, element 2 overtakes 1.
 //!
 //! An element overtakes if its enqueue was invoked while another element stayed in the queue, and its dequeue returned
 //! before that stay ended. Indeterminate dequeues may have removed elements that nobody returned, one each, oldest first.
@@ -8,9 +9,9 @@
 //! 2015). Real time orders enqueues and dequeues as two interval orders, and their union has a cycle only if it has one of
 //! two elements.
 
-use super::{Fault, Moments, Stay, Unexplained, anomaly};
+use super::{Fault, Occupancy, Stay, Unexplained, anomaly};
 
-impl Moments<'_> {
+impl Occupancy<'_> {
     /// The first dequeue to return an element that overtook another.
     pub(in super::super::super) fn overtaken(&self) -> Option<Unexplained> {
         let (mut taken, left): (Vec<Stay>, Vec<Stay>) =
