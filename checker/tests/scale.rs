@@ -126,6 +126,8 @@ fn a_refusal_of_what_was_in_force_all_the_time_is_found_on_one_key() {
         ("write", json!(-1), EventType::Ok, json!(-1)),
         ("cas", json!([-1, -2]), EventType::Fail, json!([-1, -2])),
         ("read", Value::Null, EventType::Ok, json!(-1)),
+        // One read alone could be stale, after an indeterminate write that explains the rejection.
+        ("read", Value::Null, EventType::Ok, json!(-1)),
     ] {
         add(EventType::Invoke, f, argument);
         add(kind, f, answer);
