@@ -80,7 +80,7 @@ impl FinalPlacement {
         match &self.error {
             Some(why) => report = Report::undecided(format!("the placement could not be read: {why}")),
             None if self.cells.is_empty() => {
-                report.unchecked = Some("the cluster gives no placement".to_owned())
+                report.unchecked = Some("the cluster gives no placement".to_owned());
             }
             None => (),
         }

@@ -1,4 +1,4 @@
-//! The facts of a counterexample that no scan of [`crate::provenance::causes`] explains.
+//! The facts of a counterexample that no scan of [`mod@crate::provenance::causes`] explains.
 
 use serde_json::Value;
 

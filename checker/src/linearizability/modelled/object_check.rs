@@ -1,6 +1,6 @@
 //! Checks one object of any model completely: after each finding, it checks again without what that finding explains.
 //!
-//! Once an object is found invalid, provenance and the scans of [`crate::provenance::causes`] identify what causes they can.
+//! Once an object is found invalid, provenance and the scans of [`mod@crate::provenance::causes`] identify what causes they can.
 //! Each listed cause gets a certificate, and what it explains is excluded.
 //!
 //! The rest works as for registers ([`crate::linearizability::register_check`]), except that a model does not separate an

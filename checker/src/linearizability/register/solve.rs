@@ -1,7 +1,7 @@
 //! Solves a problem with the cheapest algorithm that can decide it.
 //!
 //! It tries the [item] algorithm, which needs unique written values, then the
-//! [precheck](crate::linearizability::precheck), then the [general] engine on the [reduced](super::reduce) problem.
+//! [precheck], then the [general] engine on the [reduced](super::reduce) problem.
 //!
 //! Opaque refusals ("the value was not e at some moment") defeat the reductions, and make the problem NP-complete even
 //! with unique values: any indeterminate write, even an unobserved one, may explain a refusal. Usually none is needed, so

@@ -15,7 +15,7 @@ pub(super) fn add(input: &mut VerdictInput, aftermaths: &[Aftermath]) -> Option<
         match aftermath {
             Aftermath::Returned(after_ns) => returns.push(*after_ns),
             Aftermath::Metastable(facts, why) => {
-                failures.push(run_finding(METASTABLE_FAILURE, facts.clone(), why.clone()))
+                failures.push(run_finding(METASTABLE_FAILURE, facts.clone(), why.clone()));
             }
             Aftermath::Doubtful(why) => doubts.push(why),
             Aftermath::Unobserved(why) => unobserved.push(why),

@@ -40,7 +40,7 @@ fn plain(out: &mut String, value: &Value) {
         }
         // An integer beyond 64 bits is held as EDN spells it.
         Value::String(word) if unmarked(word).is_some_and(|given| !given.ends_with('N')) => {
-            out.push_str(word)
+            out.push_str(word);
         }
         Value::String(word) => text(out, unmarked(word).unwrap_or(word)),
         Value::Array(items) => sequence(out, items, plain),
