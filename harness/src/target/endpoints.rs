@@ -169,7 +169,10 @@ mod tests {
 
     #[tokio::test]
     async fn only_a_refusal_shows_that_nobody_is_there() {
-        let free = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        // A socket that is bound but never listens refuses connections, and keeps the port from other tests.
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let free = socket.local_addr().unwrap();
         assert!(is_refusal(&find(&format!("http://{free}")).await.unwrap_err()));
         for errno in [nix::errno::Errno::EMFILE, nix::errno::Errno::ETIMEDOUT] {
             let e = anyhow::Error::new(std::io::Error::from(errno)).context("n1").context("cannot reach it");
