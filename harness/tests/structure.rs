@@ -23,9 +23,9 @@ fn modules(source: &Path) -> BTreeMap<Module, BTreeSet<Module>> {
                 folders.push(path);
             } else if path.extension().is_some_and(|end| end == "rs") {
                 let module = module_of(path.strip_prefix(source).unwrap());
-                // `deprecated` is re-exported at old paths by the very modules that it wraps.
+                // `compat` is re-exported at old paths by the very modules that it wraps.
                 if !module.iter().any(|name| name == "tests")
-                    && !matches!(module[0].as_str(), "lib" | "main" | "deprecated")
+                    && !matches!(module[0].as_str(), "lib" | "main" | "compat")
                 {
                     let named = named(&std::fs::read_to_string(&path).unwrap(), &module);
                     found.insert(module, named);
