@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""Compare the public Rust API of the working tree with a release. Exits with 1 if a caller could break.
+"""Compare the public Rust API of the working tree with the releases. Exits with 1 if a caller could break.
 
     cargo install cargo-public-api --version 0.52.0 --locked
     tools/releases/api.py [COMMIT]
 
-COMMIT is any release, by default the newest. The releases are the commits that have fixtures.
+COMMIT is any release; by default all are compared. The releases are the commits that have fixtures.
+Items that are hidden from the docs count too, except those in the `internal` modules.
 A break is a removed or changed item, a new required trait item, or a new field or variant in an exhaustive type.
 The catalogues and returned records in may-grow.txt may gain fields and variants.
 """
@@ -27,9 +28,11 @@ ROOT = HERE.parents[1]
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve()
 CRATES = ["growler", *(f"growler_{name}" for name in ("checker", "workloads", "nemesis", "results", "store"))]
 # JSON output is unstable. Enabling it for rustdoc alone lets cargo reuse what `cargo check` has built.
-RUSTDOC = '#!/bin/sh\nRUSTC_BOOTSTRAP=1 exec rustdoc -Z unstable-options --output-format json --cap-lints allow "$@"\n'
+RUSTDOC = """#!/bin/sh
+RUSTC_BOOTSTRAP=1 exec rustdoc -Z unstable-options --output-format json --document-hidden-items --cap-lints allow "$@"
+"""
 # Not part of the API, or not relied on by callers.
-IGNORED = re.compile(r"^impl.*( !core::|UnwindSafe|Freeze|UnsafeUnpin|StructuralPartialEq)")
+IGNORED = re.compile(r"^impl.*( !core::|UnwindSafe|Freeze|UnsafeUnpin|StructuralPartialEq)|\bgrowler\w*::internal\b")
 
 
 class Api(TypedDict):
@@ -89,13 +92,6 @@ def describe(source: Path) -> dict[str, Api]:
     }
 
 
-def newest_release() -> str:
-    """The most recent commit that has fixtures."""
-    releases = [directory.name for directory in FIXTURES.iterdir()]
-    log = ["git", "log", "--no-walk=sorted", "--abbrev=7", "--format=%h", *releases]
-    return subprocess.check_output(log, cwd=ROOT, text=True).split()[0]
-
-
 def released(revision: str) -> dict[str, Api]:
     """The API at a commit, cached for each compiler version."""
     commit = subprocess.check_output(["git", "rev-parse", "--short=7", revision], cwd=ROOT, text=True).strip()
@@ -145,15 +141,18 @@ def main() -> None:
     """Print the breaks."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("commit", nargs="?")
-    commit = parser.parse_args().commit or newest_release()
+    chosen = parser.parse_args().commit
     if not shutil.which("cargo-public-api"):
         parser.error("cargo-public-api is not installed; see --help")
     (TARGET / "api").mkdir(parents=True, exist_ok=True)
     may_grow = set(re.sub(r"#.*", "", (HERE / "may-grow.txt").read_text()).split())
-    old, new = released(commit), describe(ROOT)
-    found = [line for crate in CRATES for line in breaks(old[crate], new[crate], may_grow)]
-    print(*found, f"{len(found)} breaks in {sum(len(api['items']) for api in old.values())} items of {commit}", sep="\n")
-    sys.exit(bool(found))
+    new, is_broken = describe(ROOT), False
+    for commit in [chosen] if chosen else sorted(directory.name for directory in FIXTURES.iterdir()):
+        old = released(commit)
+        found = [line for crate in CRATES for line in breaks(old[crate], new[crate], may_grow)]
+        print(*found, f"{len(found)} breaks in {sum(len(api['items']) for api in old.values())} items of {commit}", sep="\n")
+        is_broken |= bool(found)
+    sys.exit(is_broken)
 
 
 if __name__ == "__main__":
