@@ -9,7 +9,7 @@ use growler_results::test_file::TestFile;
 use super::values::{a_share, duration};
 
 /// Bounds that a run must keep.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Args)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Args, serde::Serialize)]
 pub(crate) struct Bounds {
     /// Fail if a read misses a write acknowledged more than this long before it
     ///
