@@ -5,6 +5,7 @@
 //! common. Whether a node really follows its page is for the node to say: [`ClockPages`] asks it for its
 //! wall-clock time.
 
+#[doc(hidden)]
 pub mod page;
 #[cfg(target_os = "linux")]
 pub mod process;

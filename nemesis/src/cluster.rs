@@ -7,7 +7,6 @@
 
 mod disks;
 mod impairment;
-mod load;
 mod shape;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,7 +17,6 @@ use serde_json::Value;
 
 pub use disks::{Corruption, DiskErrors, DiskEvent, Disks};
 pub use impairment::{Impairment, Impairments};
-pub use load::LoadControl;
 pub use shape::{Membership, PlacedPartition, Placement, Placements, Splits};
 
 /// The name of a node. [`CLIENTS`] stands for all workers together: links between clients and nodes can be
@@ -378,6 +376,18 @@ pub trait Clocks: Send + Sync {
     /// # Errors
     /// When the node does not answer.
     async fn reported_offset_ns(&self, node: &str) -> Result<i64, ClusterError>;
+}
+
+/// Control of the clients' load, for the `surge` fault. No method may block.
+pub trait LoadControl: Send + Sync {
+    /// Multiplies the normal load by `factor`; 1 ends a surge. The nemesis never overlaps surges.
+    fn set_factor(&self, factor: u32);
+
+    /// How many operations the clients have started since the run began, those of surges included.
+    fn offered(&self) -> u64;
+
+    /// How many of those a surge added.
+    fn added(&self) -> u64;
 }
 
 /// Knowledge of roles.

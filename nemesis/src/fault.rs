@@ -1,17 +1,36 @@
-//! The kinds of fault, each in a module of its own, and what they have in common.
+//! The kinds of fault, and the descriptor that each has beside its code.
 //!
-//! A [`Fault`] is one fault of one plan. It is *injected*, asked for *evidence* while it is in force, and
-//! *healed*. It acts on the cluster only through a [`Stage`], so that faults can overlap. What it needs to
-//! know stands in the plan: `targets`, and `detail`, whose fields `docs/contract.md#plans` has.
+//! A [`Fault`] is one entry of a plan. It is injected, polled for evidence while it is active, and healed. It acts on the
+//! cluster only through a [`Stage`], so that faults can overlap. Its parameters are the entry's `targets` and `detail`; see
+//! `docs/contract.md#plans`.
 
 mod clock;
 mod custom;
-pub(crate) mod disk;
+pub(crate) mod properties;
+pub(crate) mod disk {
+    pub(super) mod corrupt;
+    mod counters;
+    pub(super) mod errors;
+    pub(crate) mod power_loss;
+}
 mod domain;
 mod membership;
-pub(crate) mod network;
-pub(crate) mod process;
-mod region;
+mod network {
+    pub(super) mod connection;
+    mod degraded_links;
+    pub(super) mod delay;
+    pub(super) mod packet;
+    pub(super) mod partition;
+    pub(super) mod request;
+    mod traffic;
+}
+mod process {
+    pub(super) mod kill;
+    pub(super) mod pause;
+    pub(super) mod restart;
+    pub(super) mod stutter;
+    pub(super) mod upgrade;
+}
 mod split;
 mod surge;
 mod targets;
@@ -21,25 +40,13 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
+pub(crate) use self::properties::{Effects, OnData, OnLinks, OnProcesses, Property, TrialSite};
 use crate::cluster::{ClusterError, NodeName};
+#[allow(deprecated)]
+pub use crate::compat::FaultDescription;
+use crate::draw::{Draw, Drawn};
 use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Stage};
-use disk::corrupt;
-use disk::errors;
-use disk::power_loss;
-use network::connection;
-use network::delay;
-use network::packet;
-use network::partition;
-use network::request;
-use process::kill;
-use process::pause;
-use process::restart;
-use process::stutter;
-use process::upgrade;
-
-#[allow(deprecated)]
-pub use crate::deprecated::FaultDescription;
 
 /// One fault of a plan.
 #[async_trait]
@@ -97,12 +104,10 @@ pub struct Evidence {
     pub missing: &'static str,
 }
 
-/// A kind of fault: all that is known of it apart from any plan.
+/// The descriptor of a kind of fault. Lists, `doctor`, the planner and the checks of options derive from it.
 ///
-/// To add one, write a module with its [`Fault`] and its kind, and put that into [`KINDS`]. That is all for a fault of links,
-/// processes, clocks or disks. What a cluster cannot be asked for yet is first a trait in `cluster.rs`, which
-/// `harness/src/target/bundled.rs` implements, and a `Capability` in `stage.rs`. A fault that a node's log could blame on the
-/// machine must also be known to `harness/src/target/shortage.rs`.
+/// To add a kind, write a module with its [`Fault`] and its descriptor, and list that in [`KINDS`]. A fault that needs a new
+/// mechanism also needs a trait in `cluster.rs` and a [`Capability`].
 #[derive(Debug, Clone, Copy, Serialize)]
 pub struct FaultKind {
     /// Its name, as `--faults` takes it, and the event with which it begins.
@@ -113,54 +118,31 @@ pub struct FaultKind {
     pub about: &'static str,
     /// What a cluster must be capable of; where something is missing, the fault is skipped.
     pub needs: &'static [Capability],
-    /// What a random plan chooses of it.
+    /// What it does to processes, links and data.
     #[serde(skip)]
-    pub(crate) draws: Draws,
-    /// Reads a line of a plan.
+    pub(crate) effects: Effects,
+    /// Draws its targets and detail for a random plan.
+    #[serde(skip)]
+    pub(crate) draw: fn(&mut Draw) -> Drawn,
+    /// The detail of each fault that `growler doctor --cluster` injects to try it.
+    #[serde(skip)]
+    pub(crate) trials: fn(&TrialSite) -> Vec<Value>,
+    /// Reads an entry of a plan.
     #[serde(skip)]
     build: Build,
 }
 
-/// Reads a line of a plan, or says what is wrong with it.
+/// Reads an entry of a plan, or says what is wrong with it.
 type Build = fn(FaultId, &PlannedFault) -> Result<Box<dyn Fault>, String>;
 
-/// What the planner draws for a fault: see `planner::draw`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Draws {
-    /// A grudge, or a leader to cut off.
-    Partition,
-    /// Nodes whose processes it meets.
-    Processes,
-    /// How far the clocks of which nodes are off.
-    Clocks,
-    /// Slow links, and how slow they are.
-    Delay,
-    /// Links whose packets go wrong, and how.
-    Packets,
-    /// Links whose connections break, and how.
-    Connections,
-    /// Nodes whose requests go wrong, and how.
-    Requests,
-    /// Nodes as for [`Draws::Processes`], and whether writes are torn.
-    PowerLoss,
-    /// Nodes as for [`Draws::Processes`], and how their disks fail.
-    DiskError,
-    /// Nodes of the run's fixed minority, and how their files are damaged.
-    Corruption,
-    /// All nodes.
-    Upgrade,
-    /// One of those that the cluster has of its own.
-    Custom,
-    /// A join. `planner::membership` plans whole sequences.
-    Membership,
-    /// A number, by which the fault chooses its target when it begins.
-    Pick,
-    /// As [`Draws::Pick`], and a delay.
-    RegionDelay,
-    /// As [`Draws::Pick`], and a clock offset.
-    RegionClock,
-    /// A load factor.
-    Surge,
+/// The trial of a fault that needs only a target.
+fn one_trial(_: &TrialSite) -> Vec<Value> {
+    vec![Value::Null]
+}
+
+/// For a fault that needs a load or regions, or changes the cluster for good.
+fn no_trial(_: &TrialSite) -> Vec<Value> {
+    Vec::new()
 }
 
 impl PartialEq for FaultKind {
@@ -171,46 +153,43 @@ impl PartialEq for FaultKind {
 
 /// All kinds.
 const KINDS: &[FaultKind] = &[
-    partition::KIND,
-    kill::KIND,
-    pause::KIND,
+    network::partition::KIND,
+    process::kill::KIND,
+    process::pause::KIND,
     clock::KIND,
-    delay::KIND,
-    connection::KIND,
-    packet::KIND,
-    restart::KIND,
-    stutter::KIND,
-    request::KIND,
-    upgrade::KIND,
+    network::delay::KIND,
+    network::connection::KIND,
+    network::packet::KIND,
+    process::restart::KIND,
+    process::stutter::KIND,
+    network::request::KIND,
+    process::upgrade::KIND,
     custom::KIND,
     surge::KIND,
     domain::ZONE,
     domain::CELL,
-    region::LOSS,
-    region::PARTITION,
-    region::DELAY,
-    region::CLOCK,
+    domain::REGION,
+    domain::REGION_PARTITION,
+    domain::REGION_DELAY,
+    domain::REGION_CLOCK,
     split::KIND,
     membership::KIND,
     membership::REPLACE,
-    power_loss::KIND,
-    errors::FULL,
-    errors::ERROR,
+    disk::power_loss::KIND,
+    disk::errors::FULL,
+    disk::errors::ERROR,
     // Last: `doctor` tries them in this order, and the node may not come back.
-    corrupt::KIND,
+    disk::corrupt::KIND,
 ];
 
-/// Kinds that others single out.
+/// The kinds that the defaults, the planner and `doctor` name.
 pub(crate) mod kinds {
     pub(crate) use super::clock::KIND as CLOCK;
-    pub(crate) use super::disk::corrupt::KIND as CORRUPT;
     pub(crate) use super::membership::KIND as MEMBERSHIP;
     pub(crate) use super::network::delay::KIND as DELAY;
     pub(crate) use super::network::partition::KIND as PARTITION;
     pub(crate) use super::process::kill::KIND as KILL;
     pub(crate) use super::process::pause::KIND as PAUSE;
-    pub(crate) use super::region::CLOCK as REGION_CLOCK;
-    pub(crate) use super::surge::FACTOR as SURGE_FACTOR;
 }
 
 /// The kinds that a test uses when it is not told which.
@@ -228,9 +207,14 @@ pub fn faults() -> &'static [FaultKind] {
 /// # Errors
 /// A sentence that says what is wrong with the line.
 pub fn build(id: FaultId, planned: &PlannedFault) -> Result<(&'static FaultKind, Box<dyn Fault>), String> {
-    let kind = KINDS.iter().find(|kind| kind.name == planned.fault);
-    let kind = kind.ok_or_else(|| format!("unknown fault `{}`; available: {}", planned.fault, known()))?;
+    let unknown = || format!("unknown fault `{}`; available: {}", planned.fault, known());
+    let kind = find(&planned.fault).ok_or_else(unknown)?;
     Ok((kind, (kind.build)(id, planned)?))
+}
+
+/// The kind of this name.
+pub(crate) fn find(name: &str) -> Option<&'static FaultKind> {
+    KINDS.iter().find(|kind| kind.name == name)
 }
 
 /// The names of all kinds, for messages.

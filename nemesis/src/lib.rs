@@ -1,23 +1,48 @@
-//! What growler breaks, when, and the proof that it was broken.
+//! Injects faults into a cluster on a schedule, collects evidence that each took effect, and heals them.
 //!
-//! ```text
-//! plan ──► Nemesis ──► Fault ──► Stage ──► Cluster (Processes, Network, Clocks, Roles)
-//!             │           └─► evidence          └─ LocalProcesses, ProxyNetwork, ClockPages
-//!             └─► events, faults in force, the plan with what really happened
+//! ```
+//! use growler_nemesis::{Capabilities, Plan, PlanRequest};
+//!
+//! const SECOND: u64 = 1_000_000_000;
+//! let request = PlanRequest {
+//!     seed: 7,
+//!     kinds: vec!["partition".into(), "kill".into()],
+//!     nodes: vec!["n1".into(), "n2".into(), "n3".into()],
+//!     window: [0, 60 * SECOND],
+//!     min_window_ns: 2 * SECOND,
+//!     cover: 0.4,
+//!     can: Capabilities { roles: false, peer_links: true, most_away: 1 },
+//!     custom: Vec::new(),
+//!     zones: Vec::new(),
+//! };
+//! let plan = Plan::random(&request)?;
+//! assert!(plan.faults.iter().any(|fault| fault.fault == "kill"));
+//! assert_eq!(plan, Plan::random(&request)?);
+//! # Ok::<(), growler_nemesis::PlanError>(())
 //! ```
 //!
-//! A [`Plan`] says which faults are in force when; it comes from a seed ([`Plan::random`]) or from a file. A
-//! [`Nemesis`] carries it out on a [`cluster::Cluster`], asks each fault for evidence that it took effect,
-//! and heals whatever it broke, also when it is stopped early. Nothing here knows what the system under test
-//! is: it is nodes with names, links, processes and clocks.
+//! A [`Plan`] says which faults are active when. It comes from a seed or from a file. A [`Nemesis`] executes it on a
+//! [`cluster::Cluster`] and heals every fault, also when it is stopped early. The crate knows the system under test only as
+//! named nodes with links, processes, clocks and disks; [`ProxyNetwork`] and [`LocalProcesses`] provide the first two.
+//!
+//! ```text
+//! plan ──► Nemesis ──► Fault ──► Stage ──► Cluster (Processes, Network, Clocks, Disks, Roles)
+//!             │           └─► evidence
+//!             └─► events, active faults, the plan with its outcomes
+//! ```
 
 pub mod clock;
 pub mod cluster;
-mod deprecated;
+mod compat;
 #[cfg(target_os = "linux")]
 pub mod disk;
+#[doc(hidden)]
 pub mod doctor;
+mod draw;
+#[doc(hidden)]
 pub mod fault;
+#[doc(hidden)]
+pub mod internal;
 #[cfg(target_os = "linux")]
 pub mod namespace;
 pub mod network;
@@ -26,6 +51,7 @@ pub mod planner;
 pub mod process;
 mod roster;
 pub mod run;
+#[doc(hidden)]
 pub mod stage;
 
 pub use clock::{ClockPages, MAX_DRIFT_PPM, WallClockReport};
@@ -37,6 +63,7 @@ pub use planner::{Capabilities, PlanError, PlanRequest};
 pub use process::{Exit, LocalProcesses, NodeCommand};
 pub use roster::{Roster, Standing};
 pub use run::{ActiveFault, NOT_REACHED, Nemesis, NemesisReport};
+pub use stage::{Capability, FaultId};
 
 #[allow(deprecated)]
-pub use deprecated::FaultDescription;
+pub use compat::FaultDescription;

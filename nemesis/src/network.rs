@@ -5,6 +5,7 @@
 //! trait, [`crate::cluster::Network`].
 
 pub mod grudge;
+#[doc(hidden)]
 pub mod proxy;
 #[cfg(target_os = "linux")]
 pub mod switch;

@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::cluster::NodeName;
 
 #[allow(deprecated)]
-pub use crate::deprecated::{Capabilities, PlanError, PlanRequest};
+pub use crate::compat::{Capabilities, PlanError, PlanRequest};
 
 /// The faults of a run.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]

@@ -1,77 +1,15 @@
-//! Random plans: what a seed makes of the kinds of fault, the nodes and the time that there are.
+//! Generates plans from a seed: at random, or from a named recipe. The same request gives the same plan on every machine.
 //!
-//! [`schedule`] decides when something is in force, [`draw`] what that is, whom it meets, and how hard. [`recipes`] are sequences of
-//! faults that have a name. The same request gives the same plan, on every machine.
+//! [`schedule`] decides when faults are active. Each kind of fault draws its own targets and detail.
 
-mod disks;
-mod draw;
 mod leader_pauses;
 mod membership;
-mod packets;
 pub mod recipes;
 mod schedule;
 mod skew;
-mod strobes;
 
-use rand::RngExt;
-use rand::rngs::ChaCha8Rng;
-use rand::seq::SliceRandom;
-use serde_json::{Value, json};
-
-use crate::cluster::NodeName;
+pub use crate::draw::{Capabilities, PlanRequest};
 use crate::plan::Plan;
-
-/// What a cluster is capable of, as a planner needs to know it. Kinds that a cluster cannot bear are planned
-/// all the same, and skipped with the reason when their time comes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Capabilities {
-    /// It is known which node leads: some faults are aimed at a leader.
-    pub roles: bool,
-    /// Links between nodes can be cut. If not (endpoints that growler does not run), only links between
-    /// clients and nodes are.
-    pub peer_links: bool,
-    /// So many nodes may be down or stopped at a time.
-    pub most_away: usize,
-}
-
-/// What a random plan is to look like.
-#[derive(Debug, Clone)]
-pub struct PlanRequest {
-    /// All choices follow from it.
-    pub seed: u64,
-    /// The kinds of fault, each a name from [`crate::faults`]; every one is planned at least once.
-    pub kinds: Vec<String>,
-    /// The nodes, in order.
-    pub nodes: Vec<NodeName>,
-    /// The main phase, in nanoseconds since the run began: no fault is planned outside.
-    pub window: [u64; 2],
-    /// The least time for which a fault is in force, in nanoseconds: three election timeouts.
-    pub min_window_ns: u64,
-    /// The least share of the main phase during which some fault is in force, 0.0 to 0.9.
-    pub cover: f64,
-    /// What the cluster is capable of.
-    pub can: Capabilities,
-    /// The names of the faults that it has of its own.
-    pub custom: Vec<String>,
-    /// Which nodes stand together, where that is known.
-    pub zones: Vec<Vec<NodeName>>,
-}
-
-impl PlanRequest {
-    /// The nodes in a random order.
-    fn shuffled(&self, rng: &mut ChaCha8Rng) -> Vec<NodeName> {
-        let mut nodes = self.nodes.clone();
-        nodes.shuffle(rng);
-        nodes
-    }
-}
-
-/// The detail of a fault that is aimed at whoever leads when its time comes.
-fn at_leader(mut detail: Value, rng: &mut ChaCha8Rng) -> Value {
-    detail["role"] = json!("leader");
-    detail["pick"] = json!(rng.random_range(0..1000));
-    detail
-}
 
 /// Why no plan can be made.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]

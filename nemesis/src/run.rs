@@ -6,8 +6,6 @@
 //! to the tasks, what the stage holds is given back in the end; if the nemesis is dropped in the middle of
 //! its run, it still tries to.
 
-mod observer;
-
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -17,9 +15,8 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-pub use self::observer::{Observer, Outage};
-use crate::cluster::{Cluster, ClusterError, LoadControl, NemesisEvent, NodeName};
-use crate::fault::{Evidence, Fault, build};
+use crate::cluster::{CLIENTS, Cluster, ClusterError, Grudge, LoadControl, NemesisEvent, NodeName};
+use crate::fault::{Evidence, Fault, OnLinks, OnProcesses, build, find};
 use crate::plan::{Condition, Outcome, Plan, PlannedFault};
 use crate::roster::Roster;
 pub use crate::stage::RunClock;
@@ -60,6 +57,59 @@ pub struct NemesisReport {
     /// Nodes that died without being asked (action `watch`), or did not start again after a kill (action
     /// `start`).
     pub crashed: Vec<ClusterError>,
+}
+
+/// How a fault takes nodes out of their cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Outage {
+    /// Stopped: requests wait until the heal.
+    Paused,
+    /// Cut off from their peers, but not from clients.
+    CutOff,
+    /// Dead, or cut off from clients: requests do not arrive.
+    Unreachable,
+}
+
+impl Outage {
+    /// The outage that a fault causes for its whole duration, if any.
+    #[must_use]
+    pub fn of(fault: &PlannedFault) -> Option<Self> {
+        let effects = find(&fault.fault)?.effects;
+        match (effects.processes, effects.links) {
+            (OnProcesses::Paused, _) => Some(Self::Paused),
+            (OnProcesses::Down, _) => Some(Self::Unreachable),
+            (_, OnLinks::Cut) if cuts_clients(fault) => Some(Self::Unreachable),
+            (_, OnLinks::Cut) => Some(Self::CutOff),
+            _ => None,
+        }
+    }
+}
+
+fn cuts_clients(fault: &PlannedFault) -> bool {
+    let grudge: Grudge = serde_json::from_value(fault.detail["grudge"].clone()).unwrap_or_default();
+    grudge.iter().any(|(to, from)| to == CLIENTS || from.iter().any(|from| from == CLIENTS))
+}
+
+/// Follows the outages of a run, so that a load can aim at the moments when nodes leave and return. No method may block.
+pub trait Observer: Send + Sync {
+    /// A fault has taken these nodes out.
+    fn outage_begins(&self, fault: FaultId, outage: Outage, nodes: &[NodeName]);
+
+    /// How long before a heal [`Observer::heal_is_near`] is called. The nemesis grants 250 ms at most.
+    fn notice(&self) -> Duration;
+
+    /// The outage is about to end. Not called if the run is stopped, nor for unreachable nodes.
+    fn heal_is_near(&self, fault: FaultId);
+
+    /// How many operations were sent on that notice and are still open, for the plan's evidence. Called just before the heal.
+    fn waiting(&self, fault: FaultId) -> Option<u64>;
+
+    /// The fault is healed.
+    fn outage_ends(&self, fault: FaultId);
+
+    /// A step of a fault, such as a rolling restart, has started this node again.
+    fn restarted(&self, node: &str);
 }
 
 /// Where events for the history go.

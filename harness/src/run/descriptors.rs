@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use growler_nemesis::Plan;
+use growler_nemesis::internal::Property;
 use growler_store::node::besides_clients;
 use growler_workloads::probe::KEYS_TRIED;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
@@ -163,9 +164,7 @@ fn total(parts: &[(String, u64)]) -> u64 {
 
 /// The longest time for which a fault keeps endings of connections from those who should hear of them.
 fn longest_hold(plan: &Plan) -> Duration {
-    let holds = plan.faults.iter().filter(|fault| {
-        matches!(fault.fault.as_str(), "partition" | "pause" | "delay" | "region-partition" | "region-delay")
-    });
+    let holds = plan.faults.iter().filter(|fault| Property::HoldsConnections.holds_for(&fault.fault));
     Duration::from_nanos(holds.map(|f| f.planned[1].saturating_sub(f.planned[0])).max().unwrap_or_default())
 }
 

@@ -1,6 +1,7 @@
 //! From the spec to the plan of faults.
 
 use growler_nemesis::cluster::Cluster;
+use growler_nemesis::internal::Property;
 use growler_nemesis::{Plan, PlanRequest};
 
 use crate::clock::nanoseconds;
@@ -43,7 +44,7 @@ pub(crate) fn plan_for(
         custom: spec.target.own_faults(),
         zones: spec.target.zones(),
     };
-    if let Some(cluster) = cluster.filter(|_| request.kinds.iter().any(|kind| kind == "membership")) {
+    if let Some(cluster) = cluster.filter(|_| Property::UsesSpares.holds_for_any(&request.kinds)) {
         return Ok(Plan::random_for(&request, cluster)?);
     }
     Ok(match (spec.faults.recipe, &spec.target) {

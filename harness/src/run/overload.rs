@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::history::{Event, EventType, Name, Process};
+use growler_nemesis::internal::Property;
 use growler_workloads::dynamodb::outcome::Seen;
 use growler_workloads::neighbours::is_noisy;
 use serde_json::Value;
@@ -134,7 +135,7 @@ impl<'a> Faults<'a> {
                     self.active.insert(fault);
                 }
                 self.any = true;
-                self.may_throttle |= matches!(event.f.as_str(), "surge" | "request");
+                self.may_throttle |= Property::Throttles.holds_for(event.f.as_str());
                 self.recovered.clear();
                 self.undisturbed.clear();
             }

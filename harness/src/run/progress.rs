@@ -9,14 +9,15 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use growler_nemesis::ActiveFault;
 use growler_nemesis::stage::Capability;
-use growler_nemesis::{ActiveFault, faults};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use super::load::Load;
 use crate::clock::RunClock;
+use crate::spec::needs;
 use crate::terminal::{is_watched, say};
 
 /// Time between two plain lines, where standard error is not a terminal.
@@ -161,10 +162,8 @@ impl News {
     }
 
     fn describe(&self, fault: &ActiveFault) -> String {
-        let is_of_links = || {
-            faults().iter().any(|kind| kind.name == fault.fault && kind.needs.contains(&Capability::Network))
-        };
-        let reach = if self.client_links && is_of_links() { " (client links only)" } else { "" };
+        let is_of_links = needs(&fault.fault).contains(&Capability::Network);
+        let reach = if self.client_links && is_of_links { " (client links only)" } else { "" };
         format!("{} {}{reach}", fault.fault, fault.targets.join("+"))
     }
 }

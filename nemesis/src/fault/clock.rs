@@ -2,15 +2,20 @@
 //! be; under a strobe, in both phases.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
+use rand::rngs::ChaCha8Rng;
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Draws, Evidence, Fault, FaultKind, Injected, parse};
+use super::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, parse};
 use crate::clock::{MAX_DRIFT_PPM, Strobe};
 use crate::cluster::{ClockSetting, ClusterError, NodeName};
+use crate::draw::{Draw, Drawn};
 use crate::plan::PlannedFault;
 use crate::stage::{Capability, ClockReading, FaultId, Stage};
 
@@ -19,12 +24,26 @@ pub(crate) const KIND: FaultKind = FaultKind {
     heal: "reset-clock",
     about: "skews clocks on one, several or all nodes: jumps, strobes, and drift of up to 50,000 ppm",
     needs: &[Capability::Clocks],
-    draws: Draws::Clocks,
+    effects: Effects { processes: OnProcesses::None, links: OnLinks::None, data: OnData::None },
+    draw,
+    trials: |site| vec![json!({ "clocks": { &site.node: TRIAL_SKEW } })],
     build: |id, planned| Ok(Box::new(Clock::new(id, planned)?)),
 };
 
 /// The shortest period of a strobe. Timers have a resolution of one millisecond.
 const MIN_PERIOD_MS: u64 = 2;
+/// The jump that `doctor` tries.
+const TRIAL_SKEW: ClockSetting = ClockSetting { offset_ns: 30_000_000_000, drift_ppm: 0 };
+/// The range of random jumps, in milliseconds.
+const JUMP_MS: [f64; 2] = [100.0, 60_000.0];
+/// A jump while the leader is cut off is longer than any lease.
+const LONG_JUMP_MS: [f64; 2] = [5_000.0, 60_000.0];
+/// The weakest drift that can still be measured within the shortest window.
+const MIN_DRIFT_PPM: i64 = 20_000;
+/// The fraction of random clock faults that also strobe.
+const STROBING: f64 = 0.25;
+const STROBE_PERIOD_MS: RangeInclusive<u64> = 10..=100;
+const STROBE_OFFSET_MS: RangeInclusive<i64> = 200..=5_000;
 
 #[derive(Debug, Deserialize)]
 struct Fields {
@@ -151,4 +170,82 @@ impl Fault for Clock {
         let resets = self.targets().into_iter().map(|node| stage.straighten(self.id, node));
         join_all(resets).await.into_iter().filter_map(Result::err).collect()
     }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Shape {
+    Jump,
+    Drift,
+    JumpAndDrift,
+    JumpAll,
+    DriftAll,
+}
+
+fn draw(draw: &mut Draw) -> Drawn {
+    let nodes = draw.shuffled();
+    let some = &nodes[..draw.rng.random_range(1..=nodes.len().div_ceil(2))];
+    if draw.pair.is_some() {
+        let clocks =
+            settings(&nodes, || ClockSetting { offset_ns: -jump(LONG_JUMP_MS, &mut draw.rng), drift_ppm: 0 });
+        return (draw.request.nodes.clone(), json!({ "shape": "jump-back-all", "clocks": clocks }));
+    }
+    let shape =
+        draw.deal(&[Shape::Jump, Shape::Drift, Shape::JumpAndDrift, Shape::JumpAll, Shape::DriftAll], None);
+    let rng = &mut draw.rng;
+    let (name, clocks) = match shape {
+        Shape::Jump => ("jump", jumps(some, rng)),
+        Shape::Drift => ("drift", drifts(some, rng)),
+        Shape::JumpAll => ("jump-all", jumps(&nodes, rng)),
+        Shape::DriftAll => ("drift-all", drifts(&nodes, rng)),
+        Shape::JumpAndDrift => {
+            let mut clocks = jumps(some, rng);
+            for (setting, drift) in clocks.values_mut().zip(drifts(some, rng).values()) {
+                setting.drift_ppm = drift.drift_ppm;
+            }
+            ("jump-and-drift", clocks)
+        }
+    };
+    let targets: Vec<_> = clocks.keys().cloned().collect();
+    let detail = with_strobes(json!({ "shape": name, "clocks": clocks }), &targets, rng);
+    (targets, detail)
+}
+
+type Settings = BTreeMap<NodeName, ClockSetting>;
+
+fn settings(nodes: &[NodeName], mut setting: impl FnMut() -> ClockSetting) -> Settings {
+    nodes.iter().map(|node| (node.clone(), setting())).collect()
+}
+
+fn jumps(nodes: &[NodeName], rng: &mut ChaCha8Rng) -> Settings {
+    settings(nodes, || ClockSetting { offset_ns: sign(rng) * jump(JUMP_MS, rng), drift_ppm: 0 })
+}
+
+fn drifts(nodes: &[NodeName], rng: &mut ChaCha8Rng) -> Settings {
+    let mut drift = || sign(rng) * rng.random_range(MIN_DRIFT_PPM..=MAX_DRIFT_PPM);
+    settings(nodes, || ClockSetting { offset_ns: 0, drift_ppm: drift() })
+}
+
+/// A log-uniform number of whole milliseconds in this range, as nanoseconds.
+pub(super) fn jump([least, most]: [f64; 2], rng: &mut ChaCha8Rng) -> i64 {
+    let ms = (rng.random_range(least.ln()..most.ln())).exp().round();
+    ms as i64 * 1_000_000
+}
+
+pub(super) fn sign(rng: &mut ChaCha8Rng) -> i64 {
+    *[-1, 1].choose(rng).unwrap_or(&1)
+}
+
+/// Sometimes adds strobes to a detail. They come from a random stream of their own, so they do not change the rest of a seed's plan.
+fn with_strobes(mut detail: Value, targets: &[NodeName], plan: &ChaCha8Rng) -> Value {
+    let mut rng = ChaCha8Rng::from_seed(plan.get_seed());
+    rng.set_stream(plan.get_word_pos() as u64 + 1);
+    if rng.random_bool(STROBING) {
+        let strobe = |node| {
+            let sign = if rng.random_bool(0.5) { 1 } else { -1 };
+            let offset_ns = sign * rng.random_range(STROBE_OFFSET_MS) * 1_000_000;
+            (node, Strobe { offset_ns, period_ms: rng.random_range(STROBE_PERIOD_MS) })
+        };
+        detail["strobes"] = json!(targets.iter().map(strobe).collect::<BTreeMap<_, _>>());
+    }
+    detail
 }

@@ -1,10 +1,11 @@
 //! Faults that the user knows how to make: a split, a failover, a deployment. Evidence: what the user's own proof says.
 
 use async_trait::async_trait;
+use rand::seq::IndexedRandom;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{Draws, Evidence, Fault, FaultKind, Injected, parse};
+use super::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, parse};
 use crate::cluster::{ClusterError, CustomFaults};
 use crate::plan::PlannedFault;
 use crate::stage::{Capability, Stage};
@@ -14,7 +15,9 @@ pub(crate) const KIND: FaultKind = FaultKind {
     heal: "end-custom",
     about: "runs the faults defined in a cluster file (--cluster)",
     needs: &[Capability::Custom],
-    draws: Draws::Custom,
+    effects: Effects { processes: OnProcesses::None, links: OnLinks::None, data: OnData::None },
+    draw: |draw| (Vec::new(), json!({ "name": draw.request.custom.choose(&mut draw.rng) })),
+    trials: |site| site.custom.iter().map(|name| json!({ "name": name })).collect(),
     build: |_, planned| {
         let Fields { name } = parse(planned)?;
         Ok(Box::new(Custom { name, planned: planned.clone(), shows: false, has_begun: false }))

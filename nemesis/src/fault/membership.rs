@@ -4,8 +4,6 @@
 //! Changes run one at a time. Each is a sequence of steps, and a step is repeated while other faults block it. The heal
 //! undoes nothing: it waits until the change is complete.
 
-mod admission;
-
 use std::collections::VecDeque;
 use std::time::Duration;
 
@@ -13,11 +11,11 @@ use async_trait::async_trait;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::OwnedMutexGuard;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use self::admission::{choose, is_fully_replicated};
-use super::{Draws, Evidence, Fault, FaultKind, Injected, parse};
-use crate::cluster::{ClusterError, Membership, NodeName};
+use super::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, no_trial, parse};
+use crate::cluster::{ClusterError, Membership, NodeName, Placement};
+use crate::draw::Draw;
 use crate::plan::PlannedFault;
 use crate::roster::Standing;
 use crate::stage::{Capability, Stage};
@@ -27,7 +25,10 @@ pub(crate) const KIND: FaultKind = FaultKind {
     heal: "end-membership",
     about: "adds the spare nodes one by one, then removes nodes, founders included; the changes last",
     needs: &[Capability::Membership, Capability::Processes],
-    draws: Draws::Membership,
+    effects: Effects { processes: OnProcesses::Retired, links: OnLinks::None, data: OnData::None },
+    // `planner::membership` plans whole sequences of changes.
+    draw: |_| (Vec::new(), json!({ "change": "join" })),
+    trials: no_trial,
     build: |_, planned| {
         let Named { change } = parse(planned)?;
         Ok(Box::new(MembershipChange::new(change, planned)?))
@@ -39,7 +40,9 @@ pub(crate) const REPLACE: FaultKind = FaultKind {
     heal: "end-replace",
     about: "kills a node, erases its data and adds it again; waits for full replication before the next",
     needs: &[Capability::Replacement, Capability::Processes],
-    draws: Draws::Pick,
+    effects: Effects { processes: OnProcesses::Retired, links: OnLinks::None, data: OnData::Lost },
+    draw: Draw::pick,
+    trials: no_trial,
     build: |_, planned| Ok(Box::new(MembershipChange::new(Change::Replace, planned)?)),
 };
 
@@ -47,6 +50,8 @@ pub(crate) const REPLACE: FaultKind = FaultKind {
 const RETRY: Duration = Duration::from_millis(200);
 /// Time for a departing node's open requests to complete.
 const DRAIN: Duration = Duration::from_millis(200);
+/// With fewer replicas, one lost disk is not a minority.
+const FEWEST_REPLICAS: usize = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -261,4 +266,69 @@ impl Fault for MembershipChange {
         self.turn = None;
         Vec::new()
     }
+}
+
+/// The node to change, or why the change is skipped. The harness must never cause the loss that it reports.
+async fn choose(
+    stage: &Stage,
+    change: Change,
+    target: Option<&str>,
+    pick: usize,
+) -> Result<NodeName, String> {
+    let (roster, cluster) = (stage.roster(), stage.cluster());
+    let membership = cluster.membership().ok_or("the cluster's membership cannot change")?;
+    if let Some(node) = roster.with(&[Standing::Joining, Standing::Leaving]).first() {
+        return Err(format!("the earlier change of {node} did not finish"));
+    }
+    let (standing, what) =
+        if change == Change::Join { (Standing::Spare, "spare") } else { (Standing::Member, "member") };
+    let candidates = roster.with(&[standing]);
+    let node = match target {
+        Some(node) if candidates.iter().any(|candidate| candidate == node) => node.to_owned(),
+        Some(node) => return Err(format!("{node} is not a {what}")),
+        None if candidates.is_empty() => return Err(format!("there is no {what}")),
+        None => candidates[pick % candidates.len()].clone(),
+    };
+    let cells = cluster.cells();
+    let size = roster.serving().iter().filter(|other| cells.get(*other) == cells.get(&node)).count();
+    match change {
+        Change::Leave if size <= membership.minimum() => {
+            Err(format!("without {node}, fewer than {} members would remain", membership.minimum()))
+        }
+        Change::Replace if size < FEWEST_REPLICAS => {
+            Err(format!("{node} is not a minority of {size} members"))
+        }
+        Change::Replace => {
+            let waited = timeout(membership.deadline(), await_redundancy(stage)).await;
+            waited.map_err(|_| "the cluster was not fully replicated, so no disk was erased")??;
+            Ok(node)
+        }
+        Change::Join | Change::Leave => Ok(node),
+    }
+}
+
+/// Waits until every partition can lose a replica.
+async fn await_redundancy(stage: &Stage) -> Result<(), String> {
+    let Some(placements) = stage.cluster().placements() else { return Ok(()) };
+    loop {
+        let cells = placements.placement().await.unwrap_or_default();
+        if let Some(cell) = cells.iter().find(|cell| cell.replication_factor < FEWEST_REPLICAS) {
+            return Err(format!("one of {} replicas is not a minority", cell.replication_factor));
+        }
+        if !cells.is_empty() && cells.iter().all(is_whole) {
+            return Ok(());
+        }
+        sleep(RETRY).await;
+    }
+}
+
+/// True also if the cluster gives no placement.
+async fn is_fully_replicated(stage: &Stage) -> Result<bool, ClusterError> {
+    let Some(placements) = stage.cluster().placements() else { return Ok(true) };
+    Ok(placements.placement().await?.iter().all(is_whole))
+}
+
+fn is_whole(cell: &Placement) -> bool {
+    let wanted = cell.replication_factor.min(cell.nodes.len());
+    !cell.is_changing && cell.partitions.iter().all(|partition| partition.replicas.len() >= wanted)
 }

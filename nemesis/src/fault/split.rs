@@ -7,8 +7,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
-use super::{Draws, Evidence, Fault, FaultKind, Injected, parse};
+use super::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, no_trial, parse};
 use crate::cluster::ClusterError;
+use crate::draw::Draw;
 use crate::stage::{Capability, Stage};
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -16,7 +17,9 @@ pub(crate) const KIND: FaultKind = FaultKind {
     heal: "end-split",
     about: "asks the cluster to split a partition; the split lasts",
     needs: &[Capability::Splits],
-    draws: Draws::Pick,
+    effects: Effects { processes: OnProcesses::None, links: OnLinks::None, data: OnData::None },
+    draw: Draw::pick,
+    trials: no_trial,
     build: |_, planned| {
         let Fields { pick } = parse(planned)?;
         Ok(Box::new(Split { pick, detail: planned.detail.clone(), ..Split::default() }))

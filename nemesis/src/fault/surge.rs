@@ -5,7 +5,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::OwnedMutexGuard;
 
-use super::{Draws, Evidence, Fault, FaultKind, Injected, parse, with};
+use super::{
+    Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, no_trial, parse, with,
+};
 use crate::cluster::ClusterError;
 use crate::stage::{Capability, Stage};
 
@@ -14,7 +16,9 @@ pub(crate) const KIND: FaultKind = FaultKind {
     heal: "end-surge",
     about: "raises the load tenfold; goodput must return afterwards",
     needs: &[Capability::Load],
-    draws: Draws::Surge,
+    effects: Effects { processes: OnProcesses::None, links: OnLinks::None, data: OnData::None },
+    draw: |_| (Vec::new(), json!({ "factor": FACTOR })),
+    trials: no_trial,
     build: |_, planned| {
         let factor = parse::<Fields>(planned)?.factor.unwrap_or(FACTOR);
         if !(2..=MAX_FACTOR).contains(&factor) {
@@ -26,7 +30,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
 };
 
 /// The factor of a random plan, and of one that gives none.
-pub(crate) const FACTOR: u32 = 10;
+const FACTOR: u32 = 10;
 const MAX_FACTOR: u32 = 100;
 
 #[derive(Debug, Deserialize)]

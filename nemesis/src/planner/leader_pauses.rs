@@ -7,7 +7,7 @@ use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 use serde_json::json;
 
-use super::{PlanRequest, at_leader};
+use crate::draw::{PlanRequest, at_leader};
 use crate::fault::kinds::PAUSE;
 use crate::plan::{Plan, PlannedFault};
 

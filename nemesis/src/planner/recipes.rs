@@ -9,8 +9,10 @@ use rand::rngs::ChaCha8Rng;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{PlanError, PlanRequest, at_leader, disks};
+use super::{PlanError, PlanRequest};
 use crate::cluster::{CLIENTS, Grudge, NodeName};
+use crate::draw::at_leader;
+use crate::fault::disk::power_loss;
 use crate::network::grudge::{complete, halves, isolate, majorities_ring, one_way};
 use crate::plan::{Plan, PlannedFault};
 
@@ -95,7 +97,7 @@ const RECIPES: &[Recipe] = &[
         round: |round| {
             let most = round.request.can.most_away.clamp(1, round.request.nodes.len());
             let all = (round.request.nodes[..most].to_vec(), json!({ "shape": "all" }));
-            let (targets, detail) = disks::power_loss(all, round.rng);
+            let (targets, detail) = power_loss::with_tear(all, round.rng);
             // Only what was written just before is at risk, so the cluster first gets time to serve again.
             round.add("power-loss", targets, detail, [1.0, 1.5]);
         },

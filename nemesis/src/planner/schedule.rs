@@ -2,17 +2,18 @@
 //!
 //! How many episodes there are and how long they last follows from the length of the main phase: about half
 //! of it, or as much as was asked for, is spent in episodes; between two episodes nothing is in force for at
-//! least one least window, as far as the time allows. What happens in each is drawn by [`super::draw`].
+//! least one least window, as far as the time allows.
 
 use rand::rngs::ChaCha8Rng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 
-use super::draw::Draw;
 use super::{PlanError, PlanRequest};
 use crate::cluster::NodeName;
-use crate::fault::{FaultKind, faults, kinds, known};
+use crate::draw::Draw;
+use crate::fault::{FaultKind, Property, find, kinds, known};
 use crate::plan::{Plan, PlannedFault};
+use crate::stage::minority;
 
 /// The largest part of the least window that passes before the next fault of an episode joins in: 3/10.
 const STAGGER: [u64; 2] = [3, 10];
@@ -58,25 +59,39 @@ pub(super) fn random(
     if kinds.is_empty() {
         return Ok(Plan { seed: request.seed, faults: Vec::new() });
     }
-    let request = &super::disks::allow_for_corruption(request)?;
+    let request = allow_for_corruption(request, &kinds)?;
     let mut rng = ChaCha8Rng::seed_from_u64(request.seed);
-    let schedule = Schedule::make(request, &kinds, &mut rng)?;
-    let mut draw = Draw::new(request);
+    let schedule = Schedule::make(&request, &kinds, &mut rng)?;
+    let mut draw = Draw::new(request, rng);
     let mut faults = Vec::new();
     for (episode, begin, end) in schedule.episodes {
         draw.among(members([begin, end]));
-        faults.extend(fill(&episode, [begin, end], schedule.window, &mut draw, &mut rng));
+        faults.extend(fill(&episode, [begin, end], schedule.window, &mut draw));
     }
     faults.sort_by_key(|fault: &PlannedFault| fault.planned);
-    Ok(Plan { seed: request.seed, faults })
+    Ok(Plan { seed: draw.request.seed, faults })
+}
+
+/// The request for the other faults: a corrupted node may stay down, so it counts against `most_away`. They keep at least one node.
+fn allow_for_corruption(request: &PlanRequest, kinds: &[&FaultKind]) -> Result<PlanRequest, PlanError> {
+    let mut request = request.clone();
+    if let Some(kind) = kinds.iter().find(|kind| kind.has(Property::Corrupts)) {
+        let nodes = request.nodes.len();
+        if minority(nodes) == 0 {
+            return Err(PlanError::TooFewNodes { recipe: kind.name, needed: 3, nodes });
+        }
+        if (2..nodes).contains(&request.can.most_away) {
+            request.can.most_away -= 1;
+        }
+    }
+    Ok(request)
 }
 
 fn asked_for(request: &PlanRequest) -> Result<Vec<&'static FaultKind>, PlanError> {
     let mut kinds = Vec::new();
     for name in &request.kinds {
-        let kind = faults().iter().find(|fault| fault.name == name);
         let unknown = || PlanError::UnknownFault { name: name.clone(), known: known() };
-        let kind = kind.ok_or_else(unknown)?;
+        let kind = find(name).ok_or_else(unknown)?;
         if !kinds.contains(&kind) {
             kinds.push(kind);
         }
@@ -223,24 +238,21 @@ fn share(amount: u64, parts: usize, rng: &mut ChaCha8Rng) -> Vec<u64> {
 
 /// The faults of one episode. The first is in force from its beginning, at least one until its end, and each
 /// joins while those before it are still in force.
-fn fill(
-    episode: &Episode,
-    [begin, end]: [u64; 2],
-    window: u64,
-    draw: &mut Draw,
-    rng: &mut ChaCha8Rng,
-) -> Vec<PlannedFault> {
-    let mut faults = Vec::new();
+fn fill(episode: &Episode, [begin, end]: [u64; 2], window: u64, draw: &mut Draw) -> Vec<PlannedFault> {
+    let mut faults: Vec<PlannedFault> = Vec::new();
     // What opens a pair lasts as long as the episode: what joins is to meet it in force.
-    let lasting = if episode.composed { 0 } else { rng.random_range(0..episode.kinds.len()) };
+    let lasting = if episode.composed { 0 } else { draw.rng.random_range(0..episode.kinds.len()) };
     let mut joins = begin;
     for (i, kind) in episode.kinds.iter().enumerate() {
         if i > 0 {
-            joins += rng.random_range(stagger(window) / 3..=stagger(window));
+            joins += draw.rng.random_range(stagger(window) / 3..=stagger(window));
         }
-        let ends = if i == lasting { end } else { rng.random_range(joins + window..=end) };
-        let what = draw.fault(kind, episode.composed.then_some(&*faults), rng);
-        faults.push(PlannedFault { planned: [joins, ends], ..what });
+        let ends = if i == lasting { end } else { draw.rng.random_range(joins + window..=end) };
+        draw.kind = Some(kind.name);
+        draw.pair = episode.composed.then(|| faults.iter().flat_map(|fault| fault.targets.clone()).collect());
+        let (targets, detail) = (kind.draw)(draw);
+        let fault = kind.name.to_owned();
+        faults.push(PlannedFault { fault, targets, detail, planned: [joins, ends], ..Default::default() });
     }
     faults
 }

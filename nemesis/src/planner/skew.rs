@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::fault::kinds::{CLOCK, REGION_CLOCK};
+use crate::fault::Property;
 use crate::plan::{Plan, PlannedFault};
 
 /// Faults that are this close may overlap in a run, since a heal can be late.
@@ -14,7 +14,7 @@ impl Plan {
     /// An upper bound on how far these faults move any node's wall clock from the host's.
     #[must_use]
     pub fn largest_skew(&self) -> Duration {
-        let moves_clocks = |fault: &&PlannedFault| [CLOCK.name, REGION_CLOCK.name].contains(&&*fault.fault);
+        let moves_clocks = |fault: &&PlannedFault| Property::MovesClocks.holds_for(&fault.fault);
         let mut faults: Vec<_> = self.faults.iter().filter(moves_clocks).collect();
         faults.sort_by_key(|fault| fault.planned);
         let (mut largest, mut sum, mut end) = (0, 0_u64, 0);

@@ -5,11 +5,10 @@ use std::time::Duration;
 
 use growler_nemesis::Plan;
 use growler_nemesis::cluster::LoadControl;
+use growler_nemesis::internal::Property;
 
 use super::{Crowd, Load};
 use crate::spec::TestSpec;
-
-const SURGE: &str = "surge";
 
 /// What a surge adds, in multiples of the normal load. Clients are set aside for that much.
 pub(crate) const ADDED: usize = 9;
@@ -27,7 +26,7 @@ pub(crate) fn clients(spec: &TestSpec) -> usize {
     let open = |rate: f64| (ADDED as f64 * rate * load.timeout.as_secs_f64() * 1.25).ceil() as usize;
     let clients = load.rate.map_or(closed, |rate| open(rate).clamp(ADDED, closed.max(OPEN_LOOP_CLIENTS)));
     match spec.client {
-        _ if !spec.faults.kinds.iter().any(|kind| kind == SURGE) => 0,
+        _ if !Property::RaisesLoad.holds_for_any(&spec.faults.kinds) => 0,
         Some(_) => clients.min(EXTERNAL_CLIENTS),
         None => clients,
     }
@@ -37,7 +36,7 @@ pub(crate) fn clients(spec: &TestSpec) -> usize {
 pub(crate) fn windows(plan: &Plan) -> impl Iterator<Item = [Duration; 2]> {
     plan.faults
         .iter()
-        .filter(|fault| fault.fault == SURGE)
+        .filter(|fault| Property::RaisesLoad.holds_for(&fault.fault))
         .map(|fault| fault.planned.map(Duration::from_nanos))
 }
 

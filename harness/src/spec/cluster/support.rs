@@ -1,6 +1,7 @@
 //! Which faults a cluster can take: what a fault needs, against what the file grants and the machine allows.
 
 use growler_nemesis::cluster::Unavailable;
+use growler_nemesis::internal::Property;
 use growler_nemesis::stage::Capability;
 
 use super::{ClusterFile, Kept};
@@ -40,14 +41,16 @@ impl ClusterFile {
             return (!self.uses(mechanism)).then(|| format!("the fault {kind} needs `{setting}`{nodes}"));
         }
         match need {
-            Capability::Processes => self.lacks_process_control(matches!(kind, "pause" | "stutter")),
+            Capability::Processes => self.lacks_process_control(Property::Pauses.holds_for(kind)),
             Capability::Upgrades => {
                 let (name, _) = self.nodes.iter().find(|(_, node)| node.upgrade.is_none())?;
                 Some(format!("the node {name} has no `upgrade`"))
             }
             Capability::Custom => self.faults.is_empty().then(|| "there is no [faults.NAME]".to_owned()),
-            Capability::Network if kind == "connection" && self.uses(Mechanism::Namespaces) => {
-                Some("the fault connection needs proxies; namespaces have the fault packet".to_owned())
+            Capability::Network
+                if Property::NeedsProxies.holds_for(kind) && self.uses(Mechanism::Namespaces) =>
+            {
+                Some(format!("the fault {kind} needs proxies; namespaces have the fault packet"))
             }
             _ => self.lacks_for_shape(need).map(|needed| format!("the fault {kind} needs {needed}")),
         }

@@ -4,11 +4,12 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use growler_nemesis::cluster::{CLIENTS, ClockSetting, Cluster, NodeName};
+use growler_nemesis::cluster::{CLIENTS, Cluster, NodeName};
+use growler_nemesis::internal::{Property, TrialSite};
 use growler_nemesis::network::grudge::{complete, isolate, merge};
 use growler_nemesis::stage::Capability;
 use growler_nemesis::{Nemesis, Outcome, Plan, PlannedFault, faults};
-use serde_json::{Value, json};
+use serde_json::Value;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
@@ -18,9 +19,6 @@ use crate::target::endpoints::resolve;
 
 /// Between two requests of those who show that a link is cut.
 const ASK_EVERY: Duration = Duration::from_millis(50);
-
-/// The jump of the trial of clocks.
-const SKEW: ClockSetting = ClockSetting { offset_ns: 30_000_000_000, drift_ppm: 0 };
 
 /// A write that a full or failing disk must reject. An idle node may make none.
 const WRITE: &str = "cd {{ data }} && echo probe > .growler-probe; rm -f {{ data }}/.growler-probe";
@@ -45,29 +43,19 @@ impl OwnCluster {
         let mut trials = Vec::new();
         let nodes: Vec<NodeName> = file.nodes.keys().cloned().collect();
         let first = &nodes[..1];
-        let mut cut = complete(&[first, &[CLIENTS.to_owned()]]);
+        let mut links = complete(&[first, &[CLIENTS.to_owned()]]);
         if file.has_peer_links() {
-            cut = merge([&isolate(&nodes[0], &nodes), &cut]);
+            links = merge([&isolate(&nodes[0], &nodes), &links]);
         }
-        let details = faults().iter().flat_map(|kind| match kind.name {
-            // A surge needs a load, and the others would change the cluster for good.
-            "surge" | "membership" | "replace" | "split" => Vec::new(),
-            // Only the bundled store has regions.
-            _ if kind.needs.contains(&Capability::Regions) => Vec::new(),
-            "partition" => vec![(kind.name, json!({ "grudge": cut }))],
-            "delay" => vec![(kind.name, json!({ "links": cut, "delay_ms": 20 }))],
-            "connection" => vec![(kind.name, json!({ "links": cut, "flaw": "reset" }))],
-            "packet" => vec![(kind.name, json!({ "links": cut, "loss": 0.5 }))],
-            "clock" => vec![(kind.name, json!({ "clocks": { &nodes[0]: SKEW } }))],
-            "custom" => file.faults.keys().map(|name| (kind.name, json!({ "name": name }))).collect(),
-            _ => vec![(kind.name, Value::Null)],
-        });
+        let site = TrialSite { node: nodes[0].clone(), links, custom: file.faults.keys().cloned().collect() };
+        let details =
+            faults().iter().flat_map(|kind| site.details(kind).into_iter().map(|detail| (kind.name, detail)));
         // Before the trials' own writes are counted.
         let unused_disk = self.unused_disk(&nodes[0]);
         for (kind, detail) in details {
             let name =
                 detail["name"].as_str().map_or_else(|| kind.to_owned(), |name| format!("{kind} {name}"));
-            if kind == "request" {
+            if needs(kind).contains(&Capability::Requests) {
                 let works = file.client.is_none();
                 let reason = match works {
                     true => "growler's own clients make it, whatever the cluster is",
@@ -96,7 +84,7 @@ impl OwnCluster {
     async fn provoke(&self, kind: &str, node: &str) -> Infallible {
         let client = crate::target::probe_client::direct();
         loop {
-            if let (true, Ok(place)) = (matches!(kind, "disk-full" | "disk-error"), self.nodes.place(node)) {
+            if let (true, Ok(place)) = (Property::FailsDiskCalls.holds_for(kind), self.nodes.place(node)) {
                 let _ = self.nodes.orders.run(kind, place, WRITE).await;
             }
             for endpoint in &self.endpoints {

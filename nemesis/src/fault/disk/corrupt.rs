@@ -4,12 +4,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use async_trait::async_trait;
+use rand::rngs::ChaCha8Rng;
+use rand::seq::{IndexedRandom, SliceRandom};
+use rand::{RngExt, SeedableRng};
 use serde::Deserialize;
+use serde_json::json;
 
 use crate::cluster::{ClusterError, Corruption, NodeName};
+use crate::draw::{Draw, Drawn, PlanRequest};
 use crate::fault::process::kill::Kill;
 use crate::fault::targets::Aim;
-use crate::fault::{Draws, Evidence, Fault, FaultKind, Injected, parse, with};
+use crate::fault::{
+    Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial, parse, with,
+};
 use crate::plan::{Plan, PlannedFault};
 use crate::stage::{Capability, FaultId, Stage, minority};
 
@@ -19,9 +26,14 @@ pub(crate) const KIND: FaultKind = FaultKind {
     about: "kills nodes of one fixed minority, flips bits in their files or truncates them, and restarts \
             them; needs `disks` in the cluster file",
     needs: &[Capability::Processes, Capability::Disks],
-    draws: Draws::Corruption,
+    effects: Effects { processes: OnProcesses::Down, links: OnLinks::None, data: OnData::Corrupted },
+    draw,
+    trials: one_trial,
     build: |id, planned| Ok(Box::new(Corrupt::new(id, planned)?)),
 };
+
+/// Sets the choice of the minority apart from the plan's other random numbers.
+const VICTIMS_STREAM: u64 = 1;
 
 #[derive(Debug, Deserialize)]
 struct Fields {
@@ -104,4 +116,26 @@ impl Plan {
             minority(nodes)
         ))
     }
+}
+
+fn draw(Draw { request, rng, .. }: &mut Draw) -> Drawn {
+    let mut targets = victims(request);
+    targets.shuffle(rng);
+    targets.truncate(rng.random_range(1..=targets.len()));
+    let damage = [Corruption::BitFlip, Corruption::Truncate].choose(rng);
+    (targets, json!({ "damage": damage, "seed": rng.random::<u32>() }))
+}
+
+/// The minority that a seed corrupts: a single node where `most_away` sets a limit, and within one zone, since a write's replicas
+/// may be one in each.
+fn victims(request: &PlanRequest) -> Vec<NodeName> {
+    let mut rng = ChaCha8Rng::seed_from_u64(request.seed);
+    rng.set_stream(VICTIMS_STREAM);
+    let mut nodes = request.shuffled(&mut rng);
+    let most = if request.can.most_away < nodes.len() { 1 } else { minority(nodes.len()) };
+    if let Some(zone) = request.zones.iter().find(|zone| zone.contains(&nodes[0])) {
+        nodes.retain(|node| zone.contains(node));
+    }
+    nodes.truncate(most);
+    nodes
 }

@@ -5,13 +5,18 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
+use rand::RngExt;
+use rand::seq::IndexedRandom;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::counters::{self, Counts};
 use crate::cluster::{ClusterError, DiskErrors, NodeName, ProcessState};
+use crate::draw::{Draw, Drawn};
 use crate::fault::targets::Aim;
-use crate::fault::{Draws, Evidence, Fault, FaultKind, Injected, parse};
+use crate::fault::{
+    Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial, parse,
+};
 use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Stage};
 
@@ -21,7 +26,9 @@ pub(crate) const FULL: FaultKind = FaultKind {
     about: "fails writes that need space with ENOSPC, then restarts the nodes that got one; needs `disks` in \
             the cluster file",
     needs: &[Capability::Processes, Capability::Disks],
-    draws: Draws::Processes,
+    effects: Effects { processes: OnProcesses::Restarted, links: OnLinks::None, data: OnData::Failing },
+    draw: Draw::processes,
+    trials: one_trial,
     build: |id, planned| BadDisk::build(id, planned, DiskErrors { full: true, ..DiskErrors::default() }),
 };
 
@@ -31,12 +38,18 @@ pub(crate) const ERROR: FaultKind = FaultKind {
     about: "delays fsync, or fails disk I/O with EIO and then restarts the nodes that got one; needs `disks` \
             in the cluster file",
     needs: &[Capability::Processes, Capability::Disks],
-    draws: Draws::DiskError,
+    effects: Effects { processes: OnProcesses::Restarted, links: OnLinks::None, data: OnData::Failing },
+    draw: draw_error,
+    trials: one_trial,
     build: |id, planned| BadDisk::build(id, planned, parse::<Fields>(planned)?.errors()?),
 };
 
 /// A process cannot be killed during a delayed sync, so the delay stays below the time that a kill may take.
 const MAX_SYNC_DELAY_MS: u64 = 5_000;
+/// One call in so many fails: all of them, or so few that a node that survives the first gets on with its work.
+const EIO_EVERY: [u64; 4] = [1, 3, 10, 30];
+/// How long a slow sync takes, in milliseconds.
+const SYNC_DELAY_MS: std::ops::RangeInclusive<u64> = 50..=1_500;
 
 #[derive(Debug, Deserialize)]
 struct Fields {
@@ -130,4 +143,14 @@ impl Fault for BadDisk {
         });
         join_all(repairs).await.into_iter().filter_map(Result::err).collect()
     }
+}
+
+fn draw_error(draw: &mut Draw) -> Drawn {
+    let (targets, mut detail) = draw.processes();
+    if draw.rng.random_bool(0.5) {
+        detail["eio_every"] = json!(EIO_EVERY.choose(&mut draw.rng));
+    } else {
+        detail["sync_delay_ms"] = json!(draw.rng.random_range(SYNC_DELAY_MS));
+    }
+    (targets, detail)
 }

@@ -5,12 +5,18 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
+use rand::RngExt;
+use rand::rngs::ChaCha8Rng;
 use serde::Deserialize;
+use serde_json::json;
 
 use super::counters::{self, Counts};
 use crate::cluster::{ClusterError, NodeName};
+use crate::draw::Drawn;
 use crate::fault::process::kill::Kill;
-use crate::fault::{Draws, Evidence, Fault, FaultKind, Injected, parse, with};
+use crate::fault::{
+    Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial, parse, with,
+};
 use crate::stage::{Capability, Stage};
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -19,7 +25,9 @@ pub(crate) const KIND: FaultKind = FaultKind {
     about: "kills nodes, discards or tears their unsynced writes, and restarts them; needs `disks` in the \
             cluster file",
     needs: &[Capability::Processes, Capability::Disks],
-    draws: Draws::PowerLoss,
+    effects: Effects { processes: OnProcesses::Down, links: OnLinks::None, data: OnData::Lost },
+    draw: |draw| with_tear(draw.processes(), &mut draw.rng),
+    trials: one_trial,
     build: |id, planned| {
         let Fields { tear } = parse(planned)?;
         Ok(Box::new(PowerLoss { kill: Kill::new(id, planned)?, tear, disks: BTreeMap::new() }))
@@ -76,4 +84,12 @@ impl Fault for PowerLoss {
     async fn heal(&mut self, stage: &Stage) -> Vec<ClusterError> {
         self.kill.heal(stage).await
     }
+}
+
+/// Makes half of the power losses tear writes.
+pub(crate) fn with_tear((targets, mut detail): Drawn, rng: &mut ChaCha8Rng) -> Drawn {
+    if rng.random_bool(0.5) {
+        detail["tear"] = json!(rng.random::<u32>());
+    }
+    (targets, detail)
 }

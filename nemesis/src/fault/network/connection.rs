@@ -1,10 +1,13 @@
 //! Connections that break one by one, while the link as a whole goes on. Evidence: how many did.
 
+use rand::seq::SliceRandom;
 use serde::Deserialize;
+use serde_json::json;
 
 use super::degraded_links::{Worse, WorseLinks};
 use crate::cluster::{Flaw, Grudge};
-use crate::fault::{Draws, FaultKind, parse};
+use crate::draw::{Draw, Drawn};
+use crate::fault::{Effects, FaultKind, OnData, OnLinks, OnProcesses, parse};
 use crate::stage::Capability;
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -13,7 +16,9 @@ pub(crate) const KIND: FaultKind = FaultKind {
     about: "breaks individual connections of a node: they are reset, become half-open, stall, close slowly \
          or trickle",
     needs: &[Capability::Network],
-    draws: Draws::Connections,
+    effects: Effects { processes: OnProcesses::None, links: OnLinks::Connections, data: OnData::None },
+    draw,
+    trials: |site| vec![json!({ "links": site.links, "flaw": "reset" })],
     build: |id, planned| {
         let Fields { links, flaw } = parse(planned)?;
         Ok(WorseLinks::fault(id, planned, links, Worse::Flawed(flaw)))
@@ -24,4 +29,17 @@ pub(crate) const KIND: FaultKind = FaultKind {
 struct Fields {
     links: Grudge,
     flaw: Flaw,
+}
+
+fn draw(draw: &mut Draw) -> Drawn {
+    let (targets, links) = draw.links();
+    if draw.flaws.is_empty() {
+        let mut mild = [Flaw::Drip, Flaw::Stall, Flaw::SlowClose];
+        let mut hard = [Flaw::Reset, Flaw::HalfOpen];
+        mild.shuffle(&mut draw.rng);
+        hard.shuffle(&mut draw.rng);
+        // The hard ones find the most bugs, so they are dealt first.
+        draw.flaws = mild.into_iter().chain(hard).collect();
+    }
+    (targets, json!({ "links": links, "flaw": draw.flaws.pop() }))
 }

@@ -1,10 +1,12 @@
 //! Links that are slow. Evidence: bytes that were late.
 
+use rand::RngExt;
 use serde::Deserialize;
+use serde_json::json;
 
 use super::degraded_links::{Worse, WorseLinks};
 use crate::cluster::Grudge;
-use crate::fault::{Draws, FaultKind, parse};
+use crate::fault::{Effects, FaultKind, OnData, OnLinks, OnProcesses, parse};
 use crate::stage::Capability;
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -12,12 +14,20 @@ pub(crate) const KIND: FaultKind = FaultKind {
     heal: "heal-delay",
     about: "delays every byte on the links of one or several nodes",
     needs: &[Capability::Network],
-    draws: Draws::Delay,
+    effects: Effects { processes: OnProcesses::None, links: OnLinks::Delayed, data: OnData::None },
+    draw: |draw| {
+        let (targets, links) = draw.links();
+        (targets, json!({ "links": links, "delay_ms": draw.rng.random_range(DELAY_MS) }))
+    },
+    trials: |site| vec![json!({ "links": site.links, "delay_ms": 20 })],
     build: |id, planned| {
         let Fields { links, delay_ms } = parse(planned)?;
         Ok(WorseLinks::fault(id, planned, links, Worse::Late(delay_ms)))
     },
 };
+
+/// The delay in a random plan, in milliseconds.
+const DELAY_MS: std::ops::RangeInclusive<u64> = 20..=300;
 
 #[derive(Debug, Deserialize)]
 struct Fields {

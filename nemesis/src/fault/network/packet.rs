@@ -1,10 +1,14 @@
 //! Links that lose, delay, reorder and duplicate packets. Evidence: how many packets that happened to.
 
+use rand::RngExt;
+use rand::seq::SliceRandom;
 use serde::Deserialize;
+use serde_json::json;
 
 use super::degraded_links::{Worse, WorseLinks};
 use crate::cluster::{Grudge, Impairment};
-use crate::fault::{Draws, FaultKind, parse};
+use crate::draw::{Draw, Drawn};
+use crate::fault::{Effects, FaultKind, OnData, OnLinks, OnProcesses, parse};
 use crate::network::grudge::directions;
 use crate::stage::Capability;
 
@@ -13,7 +17,9 @@ pub(crate) const KIND: FaultKind = FaultKind {
     heal: "heal-packet",
     about: "loses, delays, reorders or duplicates packets on the links of one or several nodes",
     needs: &[Capability::Packets],
-    draws: Draws::Packets,
+    effects: Effects { processes: OnProcesses::None, links: OnLinks::Packets, data: OnData::None },
+    draw,
+    trials: |site| vec![json!({ "links": site.links, "loss": 0.5 })],
     build: |id, planned| {
         let (Fields { links }, impairment) = (parse(planned)?, parse(planned)?);
         check(&links, impairment).map_err(|e| format!("invalid detail for the packet fault: {e}"))?;
@@ -42,4 +48,25 @@ fn check(links: &Grudge, impairment: Impairment) -> Result<(), String> {
         return Err("`links` names no link".to_owned());
     }
     Ok(())
+}
+
+/// Draws one to three impairments.
+fn draw(draw: &mut Draw) -> Drawn {
+    let (targets, links) = draw.links();
+    let rng = &mut draw.rng;
+    let mut percent = |most: u32| json!(f64::from(rng.random_range(5..=most)) / 100.0);
+    let mut fields = vec![
+        // With more loss TCP all but stops, which `partition` covers.
+        ("loss", percent(30)),
+        ("reorder", percent(50)),
+        ("duplicate", percent(50)),
+        ("jitter_ms", json!(rng.random_range(10..=100))),
+        ("delay_ms", json!(rng.random_range(10..=100))),
+    ];
+    fields.shuffle(rng);
+    // A delay alone is the `delay` fault, and a quiet link may have no packet that overtakes another.
+    let least = if matches!(fields[0].0, "delay_ms" | "reorder") { 2 } else { 1 };
+    fields.truncate(rng.random_range(least..=3));
+    fields.push(("links", json!(links)));
+    (targets, fields.into_iter().collect())
 }

@@ -2,14 +2,19 @@
 //! are cut, it must come from those.
 
 use async_trait::async_trait;
+use rand::RngExt;
+use rand::seq::IndexedRandom;
 use serde::Deserialize;
 use serde_json::json;
 
 use super::traffic::{Tally, Traffic};
 use crate::cluster::{CLIENTS, ClusterError, Grudge};
+use crate::draw::{Draw, Drawn, at_leader};
 use crate::fault::targets::Aim;
-use crate::fault::{Draws, Evidence, Fault, FaultKind, Injected, parse, with};
-use crate::network::grudge::{complete, isolate, merge};
+use crate::fault::{
+    Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, parse, with,
+};
+use crate::network::grudge::{bridge, complete, halves, isolate, majorities_ring, merge, one_way};
 use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Stage};
 
@@ -19,7 +24,9 @@ pub(crate) const KIND: FaultKind = FaultKind {
     about: "silently drops traffic between nodes: one node, halves, a ring of majorities, a bridge, one way \
          or the leader; sometimes clients are cut off from that side too",
     needs: &[Capability::Network],
-    draws: Draws::Partition,
+    effects: Effects { processes: OnProcesses::None, links: OnLinks::Cut, data: OnData::None },
+    draw,
+    trials: |site| vec![json!({ "grudge": site.links })],
     build: |id, planned| Ok(Box::new(Partition::new(id, planned)?)),
 };
 
@@ -99,4 +106,82 @@ impl Fault for Partition {
         self.traffic.finish(stage);
         stage.uncut(self.id).await.err().into_iter().collect()
     }
+}
+
+/// The probability that a random partition cuts off the clients too.
+const CUT_CLIENTS: f64 = 0.2;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Shape {
+    One,
+    OneWay,
+    Leader,
+    Zone,
+    Halves,
+    Bridge,
+    Ring,
+}
+
+fn draw(draw: &mut Draw) -> Drawn {
+    if draw.request.nodes.len() < 2 || !draw.request.can.peer_links {
+        return draw_client_links(draw);
+    }
+    let shape = draw_shape(draw);
+    // Only clients can observe stale data on the cut-off side, so they stay connected: always to a leader, and mostly to others.
+    if shape == Shape::Leader {
+        return (Vec::new(), at_leader(json!({ "shape": "isolate", "clients": false }), &mut draw.rng));
+    }
+    if shape == Shape::Zone
+        && let Some(zone) = draw.request.zones_up_to(usize::MAX).choose(&mut draw.rng)
+    {
+        let rest: Vec<_> = draw.request.nodes.iter().filter(|node| !zone.contains(node)).cloned().collect();
+        return (zone.to_vec(), json!({ "shape": "zone", "grudge": complete(&[zone, &rest]) }));
+    }
+    let cuts_clients = draw.rng.random_bool(CUT_CLIENTS);
+    let nodes = draw.shuffled();
+    let (first, rest) = nodes.split_at(1);
+    let half = &nodes[..nodes.len() / 2];
+    let (name, targets, mut grudge) = match shape {
+        Shape::Halves => ("halves", half, halves(&nodes)),
+        Shape::Bridge => ("bridge", half, bridge(&nodes)),
+        Shape::Ring => ("majorities-ring", &nodes[..], majorities_ring(&nodes)),
+        Shape::OneWay if draw.rng.random_bool(0.5) => ("one-way-out", first, one_way(first, rest)),
+        Shape::OneWay => ("one-way-in", first, one_way(rest, first)),
+        Shape::One | Shape::Leader | Shape::Zone => ("isolate", first, isolate(&nodes[0], &nodes)),
+    };
+    if cuts_clients && matches!(shape, Shape::One | Shape::Halves) {
+        grudge = merge([&grudge, &complete(&[targets, &[CLIENTS.to_owned()]])]);
+    }
+    (targets.to_vec(), json!({ "shape": name, "grudge": grudge }))
+}
+
+fn draw_shape(draw: &mut Draw) -> Shape {
+    let request = &draw.request;
+    if draw.pair.is_some() {
+        return if request.can.roles { Shape::Leader } else { Shape::One };
+    }
+    let mut shapes = vec![Shape::One, Shape::OneWay];
+    shapes.extend(request.can.roles.then_some(Shape::Leader));
+    shapes.extend((!request.zones_up_to(usize::MAX).is_empty()).then_some(Shape::Zone));
+    if request.nodes.len() >= 3 {
+        shapes.extend([Shape::Halves, Shape::Bridge]);
+    }
+    shapes.extend((request.nodes.len() >= 4).then_some(Shape::Ring));
+    // An isolated leader finds the most bugs.
+    draw.deal(&shapes, Some(Shape::Leader))
+}
+
+/// A partition between the clients and one node or all.
+fn draw_client_links(draw: &mut Draw) -> Drawn {
+    let mut targets = draw.shuffled();
+    if draw.rng.random_bool(0.5) {
+        targets.truncate(1);
+    }
+    let clients = [CLIENTS.to_owned()];
+    let (shape, grudge) = match draw.rng.random_range(0..3) {
+        0 => ("clients-one-way-in", one_way(&clients, &targets)),
+        1 => ("clients-one-way-out", one_way(&targets, &clients)),
+        _ => ("clients", complete(&[&targets, &clients])),
+    };
+    (targets, json!({ "shape": shape, "grudge": grudge }))
 }

@@ -4,11 +4,14 @@
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
+use rand::RngExt;
+use rand::seq::SliceRandom;
 use serde::Deserialize;
 use serde_json::json;
 
 use crate::cluster::{ClusterError, Mishap, Mishaps};
-use crate::fault::{Draws, Evidence, Fault, FaultKind, Injected, parse};
+use crate::draw::{Draw, Drawn};
+use crate::fault::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, parse};
 use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Stage};
 
@@ -17,7 +20,9 @@ pub(crate) const KIND: FaultKind = FaultKind {
     heal: "end-request",
     about: "drops responses, delays or duplicates requests, or injects errors",
     needs: &[Capability::Requests],
-    draws: Draws::Requests,
+    effects: Effects { processes: OnProcesses::None, links: OnLinks::None, data: OnData::None },
+    draw,
+    trials: |_| vec![json!({ "mishaps": [Mishap::AnswerLost], "every": 1 })],
     build: |id, planned| {
         let fields = parse(planned)?;
         let (before, met) = (BTreeMap::new(), BTreeMap::new());
@@ -82,4 +87,18 @@ impl Fault for Request {
         self.in_force = false;
         stage.let_pass(self.id).await.err().into_iter().collect()
     }
+}
+
+fn draw(draw: &mut Draw) -> Drawn {
+    let mut targets = draw.shuffled();
+    let rng = &mut draw.rng;
+    targets.truncate(rng.random_range(1..=targets.len()));
+    let mut mishaps = vec![Mishap::Late, Mishap::Twice, Mishap::Error, Mishap::Throttled];
+    mishaps.shuffle(rng);
+    mishaps.truncate(rng.random_range(0..=2));
+    // Any request can lose its response. Without that, a load of writes alone might be unaffected.
+    mishaps.push(Mishap::AnswerLost);
+    let every: u64 = rng.random_range(2..=10);
+    let delay_ms: u64 = rng.random_range(10..=1_000);
+    (targets, json!({ "mishaps": mishaps, "every": every, "delay_ms": delay_ms }))
 }

@@ -9,8 +9,9 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::cluster::{ClusterError, NodeName, ProcessState};
+use crate::draw::Draw;
 use crate::fault::targets::Aim;
-use crate::fault::{Draws, Evidence, Fault, FaultKind, Injected};
+use crate::fault::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial};
 use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Hold, Stage};
 
@@ -19,7 +20,9 @@ pub(crate) const KIND: FaultKind = FaultKind {
     heal: "start",
     about: "kills nodes with SIGKILL and restarts them: one, the leader, a minority, a majority or all",
     needs: &[Capability::Processes],
-    draws: Draws::Processes,
+    effects: Effects { processes: OnProcesses::Down, links: OnLinks::None, data: OnData::None },
+    draw: Draw::processes,
+    trials: one_trial,
     build: |id, planned| Ok(Box::new(Kill::new(id, planned)?)),
 };
 

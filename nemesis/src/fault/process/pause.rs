@@ -7,8 +7,9 @@ use futures_util::future::join_all;
 use serde_json::json;
 
 use crate::cluster::{ClusterError, NodeName, ProcessState};
+use crate::draw::Draw;
 use crate::fault::targets::Aim;
-use crate::fault::{Draws, Evidence, Fault, FaultKind, Injected};
+use crate::fault::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial};
 use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Hold, Stage};
 
@@ -17,7 +18,9 @@ pub(crate) const KIND: FaultKind = FaultKind {
     heal: "resume",
     about: "pauses nodes with SIGSTOP and resumes them: one, the leader, a minority, a majority or all",
     needs: &[Capability::Processes],
-    draws: Draws::Processes,
+    effects: Effects { processes: OnProcesses::Paused, links: OnLinks::None, data: OnData::None },
+    draw: Draw::processes,
+    trials: one_trial,
     build: |id, planned| Ok(Box::new(Pause::new(id, planned)?)),
 };
 

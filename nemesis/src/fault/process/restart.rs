@@ -5,8 +5,9 @@ use async_trait::async_trait;
 use serde_json::json;
 
 use crate::cluster::{ClusterError, NodeName, ProcessState};
+use crate::draw::Draw;
 use crate::fault::targets::Aim;
-use crate::fault::{Draws, Evidence, Fault, FaultKind, Injected};
+use crate::fault::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial};
 use crate::stage::{Capability, FaultId, Hold, Stage};
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -14,7 +15,9 @@ pub(crate) const KIND: FaultKind = FaultKind {
     heal: "end-restart",
     about: "restarts nodes repeatedly: a rolling restart, or a crash loop of one node",
     needs: &[Capability::Processes],
-    draws: Draws::Processes,
+    effects: Effects { processes: OnProcesses::Restarted, links: OnLinks::None, data: OnData::None },
+    draw: Draw::processes,
+    trials: one_trial,
     build: |id, planned| {
         Ok(Box::new(Restart { id, aim: Aim::new(planned)?, nodes: Vec::new(), turn: 0, restarts: 0 }))
     },

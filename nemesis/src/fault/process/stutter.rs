@@ -8,8 +8,9 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use crate::cluster::{ClusterError, NodeName};
+use crate::draw::Draw;
 use crate::fault::targets::Aim;
-use crate::fault::{Draws, Evidence, Fault, FaultKind, Injected};
+use crate::fault::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial};
 use crate::stage::{Capability, FaultId, Hold, Stage};
 
 /// How long they are stopped, and how long they run.
@@ -22,7 +23,9 @@ pub(crate) const KIND: FaultKind = FaultKind {
     heal: "end-stutter",
     about: "pauses and resumes nodes several times a second: one, the leader, a minority, a majority or all",
     needs: &[Capability::Processes],
-    draws: Draws::Processes,
+    effects: Effects { processes: OnProcesses::Stuttering, links: OnLinks::None, data: OnData::None },
+    draw: Draw::processes,
+    trials: one_trial,
     build: |id, planned| Ok(Box::new(Stutter { id, aim: Aim::new(planned)?, nodes: Vec::new(), stops: 0 })),
 };
 

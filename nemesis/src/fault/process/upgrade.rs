@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::cluster::{ClusterError, NodeName};
 use crate::fault::targets::Aim;
-use crate::fault::{Draws, Evidence, Fault, FaultKind, Injected};
+use crate::fault::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial};
 use crate::stage::{Capability, FaultId, Hold, Stage};
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -14,7 +14,9 @@ pub(crate) const KIND: FaultKind = FaultKind {
     heal: "end-upgrade",
     about: "performs a rolling upgrade and rollback; needs `upgrade` in the cluster file",
     needs: &[Capability::Processes, Capability::Upgrades],
-    draws: Draws::Upgrade,
+    effects: Effects { processes: OnProcesses::Restarted, links: OnLinks::None, data: OnData::None },
+    draw: |draw| (draw.request.nodes.clone(), json!({ "shape": "rolling" })),
+    trials: one_trial,
     build: |id, planned| {
         Ok(Box::new(Upgrade {
             id,

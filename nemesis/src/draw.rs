@@ -1,0 +1,202 @@
+//! The request for a random plan, and the random choices that several kinds of fault share.
+//!
+//! Each kind draws its own targets and detail from a [`Draw`]. Its variants are dealt from a shuffled deck, so that a plan
+//! shows all of them before it repeats one. The order of random calls is part of what a seed means: do not change it.
+
+use std::any::Any;
+use std::collections::BTreeMap;
+
+use rand::RngExt;
+use rand::rngs::ChaCha8Rng;
+use rand::seq::{IndexedRandom, SliceRandom};
+use serde_json::{Value, json};
+
+use crate::cluster::{CLIENTS, Flaw, Grudge, NodeName};
+use crate::network::grudge::{complete, isolate, merge};
+
+/// The probability that a fault of one process hits a majority instead.
+const MAJORITY: f64 = 0.25;
+
+/// What a cluster is capable of, as a planner needs to know it. Kinds that a cluster cannot bear are planned
+/// all the same, and skipped with the reason when their time comes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Capabilities {
+    /// It is known which node leads: some faults are aimed at a leader.
+    pub roles: bool,
+    /// Links between nodes can be cut. If not (endpoints that growler does not run), only links between
+    /// clients and nodes are.
+    pub peer_links: bool,
+    /// So many nodes may be down or stopped at a time.
+    pub most_away: usize,
+}
+
+/// What a random plan is to look like.
+#[derive(Debug, Clone)]
+pub struct PlanRequest {
+    /// All choices follow from it.
+    pub seed: u64,
+    /// The kinds of fault, each a name from [`crate::faults`]; every one is planned at least once.
+    pub kinds: Vec<String>,
+    /// The nodes, in order.
+    pub nodes: Vec<NodeName>,
+    /// The main phase, in nanoseconds since the run began: no fault is planned outside.
+    pub window: [u64; 2],
+    /// The least time for which a fault is in force, in nanoseconds: three election timeouts.
+    pub min_window_ns: u64,
+    /// The least share of the main phase during which some fault is in force, 0.0 to 0.9.
+    pub cover: f64,
+    /// What the cluster is capable of.
+    pub can: Capabilities,
+    /// The names of the faults that it has of its own.
+    pub custom: Vec<String>,
+    /// Which nodes stand together, where that is known.
+    pub zones: Vec<Vec<NodeName>>,
+}
+
+impl PlanRequest {
+    /// The nodes in a random order.
+    pub(crate) fn shuffled(&self, rng: &mut ChaCha8Rng) -> Vec<NodeName> {
+        let mut nodes = self.nodes.clone();
+        nodes.shuffle(rng);
+        nodes
+    }
+
+    /// The zones of at most `size` nodes. None if there is only one zone.
+    pub(crate) fn zones_up_to(&self, size: usize) -> Vec<&[NodeName]> {
+        let zones = self.zones.iter().filter(|zone| self.zones.len() > 1 && zone.len() <= size);
+        zones.map(Vec::as_slice).collect()
+    }
+}
+
+/// The targets and the detail of a planned fault.
+pub(crate) type Drawn = (Vec<NodeName>, Value);
+
+/// The nodes whose processes a fault hits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    One,
+    Leader,
+    Zone,
+    All,
+    Minority,
+}
+
+/// The state of a random plan while its faults are drawn.
+pub(crate) struct Draw {
+    /// The request, limited to the nodes that are members at the fault's time.
+    pub(crate) request: PlanRequest,
+    pub(crate) rng: ChaCha8Rng,
+    /// The name of the kind that is being drawn.
+    pub(crate) kind: Option<&'static str>,
+    /// If the fault is one of a deliberate pair: the targets that the pair has so far.
+    pub(crate) pair: Option<Vec<NodeName>>,
+    /// The deck of connection flaws. Unlike the others, it outlasts a node's departure.
+    pub(crate) flaws: Vec<Flaw>,
+    /// The remaining variants of each kind: a `Vec` of the kind's own type.
+    decks: BTreeMap<Option<&'static str>, Box<dyn Any>>,
+    /// The zones with all their nodes, members or not.
+    zones: Vec<Vec<NodeName>>,
+}
+
+impl Draw {
+    pub(crate) fn new(request: PlanRequest, rng: ChaCha8Rng) -> Self {
+        let zones = request.zones.clone();
+        Self { request, rng, kind: None, pair: None, flaws: Vec::new(), decks: BTreeMap::new(), zones }
+    }
+
+    /// Targets only these nodes from now on.
+    pub(crate) fn among(&mut self, members: Vec<NodeName>) {
+        let present =
+            |zone: &Vec<NodeName>| zone.iter().filter(|node| members.contains(node)).cloned().collect();
+        self.request.zones =
+            self.zones.iter().map(present).filter(|zone: &Vec<_>| !zone.is_empty()).collect();
+        if members.len() < self.request.nodes.len() {
+            // They may hold variants that need more nodes.
+            self.decks.clear();
+        }
+        self.request.nodes = members;
+    }
+
+    /// The nodes in a random order.
+    pub(crate) fn shuffled(&mut self) -> Vec<NodeName> {
+        self.request.shuffled(&mut self.rng)
+    }
+
+    /// Deals the kind's next variant. An empty deck is refilled with `all`, and `early` is then among its first two.
+    pub(crate) fn deal<V: Copy + PartialEq + 'static>(&mut self, all: &[V], early: Option<V>) -> V {
+        let kept = self.decks.remove(&self.kind).and_then(|deck| deck.downcast::<Vec<V>>().ok());
+        let mut deck = kept.unwrap_or_default();
+        if deck.is_empty() {
+            deck.extend_from_slice(all);
+            deck.shuffle(&mut self.rng);
+            if let Some(at) = deck.iter().position(|variant| Some(*variant) == early) {
+                let top = deck.len() - 1 - self.rng.random_range(0..2.min(deck.len()));
+                deck.swap(at, top);
+            }
+        }
+        let variant = deck.pop().unwrap_or(all[0]);
+        self.decks.insert(self.kind, deck);
+        variant
+    }
+
+    /// No targets, and a number by which the fault chooses them when it begins.
+    pub(crate) fn pick(&mut self) -> Drawn {
+        (Vec::new(), json!({ "pick": pick(&mut self.rng) }))
+    }
+
+    /// Nodes whose processes a fault hits: one, the leader, a zone, a minority, a majority or all.
+    pub(crate) fn processes(&mut self) -> Drawn {
+        let nodes = self.shuffled();
+        let one = |node: &NodeName| (vec![node.clone()], json!({ "shape": "one" }));
+        if let Some(taken) = &self.pair {
+            // A kill during a pause hits another node, if there is one.
+            return one(nodes.iter().find(|node| !taken.contains(node)).unwrap_or(&nodes[0]));
+        }
+        let (count, most) = (nodes.len(), self.request.can.most_away);
+        let mut scopes = vec![Scope::One];
+        scopes.extend((self.request.can.roles && count > 1).then_some(Scope::Leader));
+        scopes.extend((!self.request.zones_up_to(most).is_empty()).then_some(Scope::Zone));
+        scopes.extend((count >= 2 && most >= count).then_some(Scope::All));
+        scopes.extend((count >= 5 && most >= (count - 1) / 2).then_some(Scope::Minority));
+        // The loss of all nodes at once finds the most bugs.
+        match self.deal(&scopes, Some(Scope::All)) {
+            Scope::Leader => (Vec::new(), at_leader(json!({ "shape": "one" }), &mut self.rng)),
+            Scope::All => (self.request.nodes.clone(), json!({ "shape": "all" })),
+            Scope::Minority => (nodes[..(count - 1) / 2].to_vec(), json!({ "shape": "minority" })),
+            Scope::Zone => {
+                let zones = self.request.zones_up_to(most);
+                let zone = zones.choose(&mut self.rng).map_or(&nodes[..1], |zone| zone);
+                (zone.to_vec(), json!({ "shape": "zone" }))
+            }
+            Scope::One if most > count / 2 && count >= 3 && self.rng.random_bool(MAJORITY) => {
+                (nodes[..=count / 2].to_vec(), json!({ "shape": "majority" }))
+            }
+            Scope::One => one(&nodes[0]),
+        }
+    }
+
+    /// Up to half of the nodes, and all their links.
+    pub(crate) fn links(&mut self) -> (Vec<NodeName>, Grudge) {
+        let mut targets = self.shuffled();
+        targets.truncate(self.rng.random_range(1..=self.request.nodes.len().div_ceil(2)));
+        let mut links = complete(&[&targets, &[CLIENTS.to_owned()]]);
+        if self.request.can.peer_links {
+            for target in &targets {
+                links = merge([&links, &isolate(target, &self.request.nodes)]);
+            }
+        }
+        (targets, links)
+    }
+}
+
+/// Aims a fault at whichever node leads when it begins.
+pub(crate) fn at_leader(mut detail: Value, rng: &mut ChaCha8Rng) -> Value {
+    detail["role"] = json!("leader");
+    detail["pick"] = json!(pick(rng));
+    detail
+}
+
+/// The `pick` of a detail.
+pub(crate) fn pick(rng: &mut ChaCha8Rng) -> i32 {
+    rng.random_range(0..1000)
+}
