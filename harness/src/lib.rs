@@ -10,6 +10,7 @@ mod campaign;
 mod clean;
 mod cli;
 mod clock;
+mod compat;
 mod error;
 mod interrupt;
 mod judge;

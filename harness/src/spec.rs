@@ -6,6 +6,7 @@
 //!
 //! Nothing here may start or send anything.
 
+mod arguments;
 mod aws;
 mod bounds;
 mod client;
@@ -31,6 +32,7 @@ use growler_nemesis::{Plan, Recipe};
 use growler_results::objective::Objective;
 use growler_workloads::workload::Description;
 
+pub(crate) use arguments::{Arguments, stored, stored_text};
 pub(crate) use aws::AwsOptions;
 pub(crate) use bounds::Bounds;
 pub(crate) use client::ClientCommand;
@@ -77,6 +79,10 @@ pub(crate) struct TestSpec {
     pub(crate) seeds: Seeds,
     /// Where runs are kept.
     pub(crate) out: PathBuf,
+    /// The options that it was resolved from. An option that needs no resolving is read here.
+    pub(crate) options: TestOptions,
+    /// The arguments of `growler test` as they were typed, without secrets. None: `test.json` derives them from `options`.
+    pub(crate) typed_command: Option<Vec<String>>,
 }
 
 /// The kinds of fault of a run.
@@ -86,8 +92,6 @@ pub(crate) struct Faults {
     pub(crate) kinds: Vec<String>,
     /// Those that were asked for and that the target cannot take: a sentence each. None without `--skip-impossible`.
     pub(crate) skipped: Vec<String>,
-    /// Whether `skipped` may have any.
-    pub(crate) skip_impossible: bool,
     /// The least time for which a fault is in force.
     pub(crate) window: Duration,
     /// The faults themselves, where they are not drawn from the seed.

@@ -7,7 +7,6 @@
 //! `growler replay` runs the [`original`] as it is. The [`search`] of `growler shrink` knows only an oracle, so it is
 //! tested without processes.
 
-mod arguments;
 mod candidate;
 mod original;
 mod search;

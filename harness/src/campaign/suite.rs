@@ -32,16 +32,16 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
-use anyhow::Context;
+use anyhow::{Context, anyhow};
+use growler_results::Results;
 use growler_results::suite::{Row, Run, Shard, SuiteFile};
-use growler_results::verdict::Verdict;
 
 pub(crate) use file::Seeds;
 pub(crate) use merge::merge;
 pub(crate) use reports::Reports;
 pub(crate) use run::{resume, run};
 
-use crate::spec::TestSpec;
+use crate::spec::{Arguments, TestSpec};
 
 /// The longest file of a suite.
 const BYTES_MAX: u64 = 1 << 20;
@@ -52,9 +52,9 @@ pub(crate) struct Ready {
     /// Its record, without a single run.
     pub(crate) suite: SuiteFile,
     /// The arguments of `growler test` of each row, without seed and place.
-    pub(crate) arguments: Vec<Vec<String>>,
-    /// How the progress lines name the result of a run.
-    pub(crate) label: fn(&Run, &Path) -> &'static str,
+    pub(crate) arguments: Vec<Arguments>,
+    /// What the progress lines call a run with these results, if not by its verdict.
+    pub(crate) label: fn(&Results) -> Option<&'static str>,
 }
 
 impl Ready {
@@ -63,7 +63,9 @@ impl Ready {
     /// # Errors
     /// None but of a defect: every row was checked.
     pub(crate) fn specs(&self) -> anyhow::Result<Vec<TestSpec>> {
-        self.arguments.iter().map(|arguments| arguments::spec(arguments)).collect()
+        let spec =
+            |arguments: &Arguments| TestSpec::of(&arguments.options()?).map_err(|e| anyhow!(e.describe()));
+        self.arguments.iter().map(spec).collect()
     }
 
     /// Drops the runs of other shards. Every row stays, so that a merge can compare the suites.
@@ -145,7 +147,7 @@ pub(crate) fn parse(
         map: file.map,
         ..SuiteFile::default()
     };
-    Ok(Ready { suite, arguments, label: |run, _| run.verdict.map_or("none", Verdict::name) })
+    Ok(Ready { suite, arguments, label: |_| None })
 }
 
 #[cfg(test)]

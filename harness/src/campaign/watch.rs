@@ -105,15 +105,14 @@ async fn windows(
     let began = Instant::now();
     let left = || settings.total.map_or(Duration::MAX, |total| total.saturating_sub(began.elapsed()));
     for number in 1.. {
-        let (mut spec, command) = settings.window(number);
+        let mut spec = settings.window(number);
         spec.load.caps = tokio::select! {
             biased;
             () = interrupt.wait() => break,
             caps = budget.grant(spec.load.caps) => caps,
             () = tokio::time::sleep(left()) => break,
         };
-        let window =
-            session.window(number, spec, command).await.inspect_err(|e| reporter.stopped(e.describe()))?;
+        let window = session.window(number, spec).await.inspect_err(|e| reporter.stopped(e.describe()))?;
         let [requests, write_units, read_units] = window.spent;
         // Without caps the client counts nothing.
         let operations = reporter.take_operations();

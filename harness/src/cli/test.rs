@@ -5,7 +5,7 @@ use growler_results::schema::Versioned;
 use growler_results::verdict::Verdict;
 
 use crate::error::{Blame, CommandError};
-use crate::run::{outlook, run_test};
+use crate::run::{arguments, outlook, run_test};
 use crate::spec::{TestOptions, TestSpec};
 
 const EXAMPLES: &str = "Examples:
@@ -28,7 +28,7 @@ pub(crate) struct TestCommand {
 
 impl TestCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
-        let spec = TestSpec::of(&self.options)?;
+        let spec = TestSpec { typed_command: Some(arguments()), ..TestSpec::of(&self.options)? };
         if let Some(warning) = crate::run::memory_warning(&spec) {
             crate::terminal::warn(&warning);
         }

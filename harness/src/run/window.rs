@@ -68,17 +68,11 @@ impl Session {
         }
     }
 
-    /// Runs window `number`, counted from 1. `command` is the `growler test` that is most like it.
-    pub(crate) async fn window(
-        &self,
-        number: u64,
-        spec: TestSpec,
-        command: Vec<String>,
-    ) -> Result<Unchecked, CommandError> {
+    /// Runs window `number`, counted from 1.
+    pub(crate) async fn window(&self, number: u64, spec: TestSpec) -> Result<Unchecked, CommandError> {
         let connector = Some(Arc::clone(&self.connector));
         let mut run = Run::begin(spec, connector, self.interrupt.clone(), Progress::silent())?;
         run.window = Some((number, Arc::clone(&self.tenancy)));
-        run.test.command = command;
         run.write_test();
         self.tenancy.health.listener.window_begins(number, run.folder.path());
 

@@ -1,9 +1,10 @@
 //! The options that select AWS credentials and endpoints.
 
 use clap::Args;
+use serde::Serialize;
 
 /// AWS settings of commands that have an `--endpoint`.
-#[derive(Debug, Clone, Default, Args)]
+#[derive(Debug, Clone, Default, Args, Serialize)]
 pub(crate) struct AwsOptions {
     /// Take credentials and settings from this AWS profile: see docs/aws.md
     #[arg(long, value_name = "NAME", requires = "theirs", hide_short_help = true)]

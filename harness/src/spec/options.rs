@@ -1,6 +1,8 @@
 //! The options of a test as a person writes them: on the command line, or in a row of a suite.
 //!
-//! A field's comment is the text of `growler test --help`; `-h` shows its first paragraph.
+//! A field's comment is the text of `growler test --help`; `-h` shows its first paragraph. Its declaration is all that
+//! suites, `test.json`, `replay`, `shrink` and `watch` need of it ([`super::arguments`]). A value named `COMMAND` or `URL`
+//! is searched for secrets.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -8,10 +10,13 @@ use std::time::Duration;
 use clap::Args;
 use growler_results::objective::Objective;
 use growler_store::node::Style;
+use serde::Serialize;
 
 use super::aws::AwsOptions;
 use super::bounds::Bounds;
-use super::values::{KeyPopularity, a_share, duration, key_value};
+use super::values::{
+    KeyPopularity, a_share, as_optional_path, as_path, as_table, as_text, as_texts, duration, key_value,
+};
 use super::waits::Waits;
 
 const TARGET: &str = "Target (default: the bundled store)";
@@ -20,8 +25,19 @@ const FAULTS: &str = "Faults";
 const VERDICT: &str = "Verdict";
 const OUTPUT: &str = "Output";
 
+/// The options that, when a replay overrides them, displace the recorded options that are declared to conflict with them,
+/// and these.
+pub(super) const DISPLACES: [(&str, &[&str]); 6] = [
+    ("endpoint", &["bug", "streams-endpoint"]),
+    ("cluster", &["wait", "table", "cacert", "bug", "streams-endpoint"]),
+    ("store", &["wait", "table", "cacert", "profile", "region", "streams-endpoint"]),
+    ("workload", &["promise"]),
+    ("faults", &[]),
+    ("plan", &[]),
+];
+
 /// Options of a test run.
-#[derive(Debug, Clone, Args)]
+#[derive(Debug, Clone, Args, Serialize)]
 pub(crate) struct TestOptions {
     /// Test this DynamoDB-compatible endpoint
     ///
@@ -35,6 +51,7 @@ pub(crate) struct TestOptions {
     /// See docs/clusters.md.
     #[arg(long, value_name = "FILE.toml", conflicts_with = "endpoint", group = "theirs")]
     #[arg(help_heading = TARGET)]
+    #[serde(serialize_with = "as_optional_path")]
     pub(crate) cluster: Option<PathBuf>,
 
     /// Send operations through this external client: see docs/clients.md
@@ -66,14 +83,17 @@ pub(crate) struct TestOptions {
     /// Trust this PEM CA certificate for an https endpoint
     #[arg(long, value_name = "FILE", requires = "endpoint")]
     #[arg(help_heading = TARGET, hide_short_help = true)]
+    #[serde(serialize_with = "as_optional_path")]
     pub(crate) cacert: Option<PathBuf>,
 
     #[command(flatten, next_help_heading = TARGET)]
+    #[serde(flatten)]
     pub(crate) aws: AwsOptions,
 
     /// Bundled store mode: `leader` or `quorum`
     #[arg(long, default_value_t, value_name = "MODE", conflicts_with_all = ["endpoint", "cluster"])]
     #[arg(help_heading = TARGET)]
+    #[serde(serialize_with = "as_text")]
     pub(crate) store: Style,
 
     /// Bundled store nodes, in each cell or region [default: 3, or 5 for quorum]
@@ -104,6 +124,7 @@ pub(crate) struct TestOptions {
     /// Bundled store setting: see `growler list settings`
     #[arg(long, value_name = "KEY=VALUE", value_parser = key_value, conflicts_with_all = ["endpoint", "cluster"])]
     #[arg(help_heading = TARGET)]
+    #[serde(serialize_with = "as_table")]
     pub(crate) set: Vec<(String, String)>,
 
     /// Enable a planted bug: see `growler list bugs`
@@ -152,6 +173,7 @@ pub(crate) struct TestOptions {
     /// Key distribution: `uniform`, `zipf`, `zipf:EXPONENT`, `hot` or `hot:SHARE`
     #[arg(long, default_value = "zipf", value_name = "HOW")]
     #[arg(help_heading = LOAD, hide_short_help = true)]
+    #[serde(serialize_with = "as_text")]
     pub(crate) key_popularity: KeyPopularity,
 
     /// Operations on a key before it is replaced by a fresh one
@@ -192,6 +214,7 @@ pub(crate) struct TestOptions {
     /// Also accepts the `plan.json` of an earlier run, or one you wrote, and injects its faults at its times.
     #[arg(long, value_name = "NAME|FILE.json", conflicts_with = "faults")]
     #[arg(help_heading = FAULTS)]
+    #[serde(serialize_with = "as_optional_path")]
     pub(crate) plan: Option<PathBuf>,
 
     /// Skip faults that the target does not support, with a note, instead of rejecting them
@@ -229,6 +252,7 @@ pub(crate) struct TestOptions {
     /// availability, recovery. Too few samples make the run vacuous. A miss is the anomaly `slo-missed`.
     #[arg(long, value_name = "OBJECTIVE")]
     #[arg(help_heading = VERDICT)]
+    #[serde(serialize_with = "as_texts")]
     pub(crate) slo: Vec<Objective>,
 
     /// Stop as soon as a violation is certain
@@ -285,18 +309,29 @@ pub(crate) struct TestOptions {
     pub(crate) restore_transactions: bool,
 
     #[command(flatten, next_help_heading = VERDICT)]
+    #[serde(flatten, with = "BoundsFields")]
     pub(crate) bounds: Bounds,
 
     #[command(flatten, next_help_heading = "Waiting")]
+    #[serde(flatten)]
     pub(crate) waits: Waits,
 
     /// Output directory
     #[arg(long, default_value = "runs", value_name = "DIR")]
     #[arg(help_heading = OUTPUT)]
+    #[serde(serialize_with = "as_path")]
     pub(crate) out: PathBuf,
 
     /// Print only the verdict, as JSON
     #[arg(long)]
     #[arg(help_heading = OUTPUT)]
     pub(crate) json: bool,
+}
+
+#[derive(Serialize)]
+#[serde(remote = "Bounds")]
+struct BoundsFields {
+    max_staleness: Option<Duration>,
+    min_availability: Option<f64>,
+    strict_indexes: bool,
 }

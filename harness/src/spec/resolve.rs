@@ -78,7 +78,6 @@ fn resolve(options: &TestOptions) -> anyhow::Result<TestSpec> {
     let promise = find_promise(options, workload, &target, &kinds, has_client)?;
     options.bounds.check(workload.model, &promise, workload.lags)?;
     let window = options.fault_window.unwrap_or_else(|| fault_window(&target, options.timeout));
-    let skip_impossible = options.skip_impossible;
     Ok(TestSpec {
         deadlines: options.waits.resolve(&target, options.recovery, options.bounds.max_staleness),
         restores: Restores::resolve(options, workload, &target)?,
@@ -86,12 +85,14 @@ fn resolve(options: &TestOptions) -> anyhow::Result<TestSpec> {
         workload,
         client,
         promise,
-        faults: Faults { kinds, skipped, skip_impossible, window, plan, main_start_ns, recipe },
+        faults: Faults { kinds, skipped, window, plan, main_start_ns, recipe },
         load: load(options),
         recovery: options.recovery,
         demands: demands(options),
         seeds: Seeds::new(options.seed.unwrap_or_else(any_seed)),
         out: options.out.clone(),
+        options: options.clone(),
+        typed_command: None,
     })
 }
 

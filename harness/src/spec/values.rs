@@ -1,9 +1,12 @@
-//! Values of options as they are written: times, shares, pairs, the popularity of keys.
+//! Parses and serialises the values of options: times, shares, pairs, paths, the popularity of keys.
 
+use std::fmt::Display;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
 
 use growler_workloads::workload::Popularity;
+use serde::{Serialize, Serializer};
 
 /// `--key-popularity`.
 #[derive(Debug, Clone, PartialEq)]
@@ -33,7 +36,7 @@ impl FromStr for KeyPopularity {
     }
 }
 
-impl std::fmt::Display for KeyPopularity {
+impl Display for KeyPopularity {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self.0 {
             Popularity::Uniform => f.write_str("uniform"),
@@ -61,4 +64,28 @@ pub(crate) fn key_value(s: &str) -> Result<(String, String), String> {
         Some((k, v)) if !k.is_empty() => Ok((k.to_owned(), v.to_owned())),
         _ => Err("expected KEY=VALUE".to_owned()),
     }
+}
+
+pub(super) fn as_text<S: Serializer>(value: &impl Display, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_str(value)
+}
+
+pub(super) fn as_texts<S: Serializer>(values: &[impl Display], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(values.iter().map(ToString::to_string))
+}
+
+pub(super) fn as_table<S: Serializer>(pairs: &[(String, String)], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_map(pairs.iter().cloned())
+}
+
+/// Serde rejects a path that is not UTF-8.
+pub(super) fn as_path<S: Serializer>(path: &Path, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_str(&path.display())
+}
+
+pub(super) fn as_optional_path<S: Serializer>(
+    path: &Option<PathBuf>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    path.as_deref().map(Path::to_string_lossy).serialize(serializer)
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use growler_workloads::tables::TABLE_WAIT;
 use growler_workloads::workload::Deadline;
+use serde::Serialize;
 
 use super::target::Target;
 use super::values::duration;
@@ -29,7 +30,7 @@ const CATCH_UP_HELP: &str =
     "Wait this long after the last write for a stream, global index or region to catch up";
 
 /// The waits as they were written.
-#[derive(Debug, Clone, Copy, Default, Args)]
+#[derive(Debug, Clone, Copy, Default, Args, Serialize)]
 pub(crate) struct Waits {
     #[arg(help = TABLE_WAIT_HELP, long_help = format!("{TABLE_WAIT_HELP}\n\n[default: {TABLE_WAIT_DEFAULT}]"))]
     #[arg(long, value_parser = duration, value_name = "TIME", hide_short_help = true)]

@@ -13,7 +13,7 @@ use serde_json::{Map, Value};
 
 use crate::history::timestamp;
 use crate::series::percentile;
-use crate::text::visible::without_secrets;
+use crate::text::secrets::redacted;
 use crate::verdict::figures::Metric;
 use crate::verdict::{Expectations, FinalPlacement, RunEnd};
 
@@ -245,13 +245,10 @@ fn write() -> String {
 }
 
 impl SystemUnderTest {
-    /// Describes a system. What endpoints carry of user names, passwords and queries is left out.
+    /// Describes a system. What endpoints carry of user names, passwords, tokens and queries is left out.
     #[must_use]
     pub fn new(description: impl Into<String>, endpoints: &[String]) -> Self {
-        Self {
-            description: description.into(),
-            endpoints: endpoints.iter().map(|e| without_secrets(e)).collect(),
-        }
+        Self { description: description.into(), endpoints: endpoints.iter().map(|e| redacted(e)).collect() }
     }
 }
 

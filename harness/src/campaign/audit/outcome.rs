@@ -2,14 +2,17 @@
 
 use std::path::Path;
 
+use anyhow::Context;
 use growler_checker::finding;
 use growler_checker::history::History;
-use growler_results::Results;
 use growler_results::audit::Answer;
 use growler_results::history::read_history;
 use growler_results::suite::Run;
 use growler_results::verdict::{Limitation, Verdict};
-use growler_workloads::audit::{self, Attribution, Evidence, Guarantee, attribute};
+use growler_results::{Results, RunFolder};
+use growler_workloads::audit::{Attribution, Evidence, Guarantee, attribute};
+
+use crate::compat;
 
 /// One run of an audit.
 pub(super) struct Outcome {
@@ -88,27 +91,20 @@ impl Outcome {
 }
 
 fn read_results(run: &Path) -> anyhow::Result<Results> {
-    Ok(serde_json::from_slice(&std::fs::read(run.join("results.json"))?)?)
+    let folder = RunFolder::open(run)?;
+    folder.read_json(&folder.results_json())?.context("it has no results.json")
 }
 
 fn limitation(results: &Results) -> Option<Limitation> {
-    // An audit may resume one that an earlier release began. Those runs have only sentences.
-    let untyped = results.reasons.iter().filter(|_| results.typed_reasons.is_empty());
-    let earlier = untyped.filter_map(|reason| audit::Limitation::of(reason)).map(|earlier| match earlier {
-        audit::Limitation::NotOffered => Limitation::NotOffered,
-        _ => Limitation::Untestable,
-    });
-    results.limitation.into_iter().chain(earlier).next().filter(|_| results.verdict == Verdict::Usage)
+    results.limitation.or_else(|| compat::limitation(results)).filter(|_| results.verdict == Verdict::Usage)
 }
 
-/// How the progress lines name the result of a run of the suite in `directory`.
-pub(super) fn label(run: &Run, directory: &Path) -> &'static str {
-    let results = run.run.as_ref().and_then(|run| read_results(&directory.join(run)).ok());
-    match results.as_ref().and_then(limitation) {
-        Some(Limitation::NotOffered) => Answer::NotOffered.words(),
-        Some(_) => Answer::NotShown.words(),
-        None => run.verdict.map_or("none", Verdict::name),
-    }
+/// What the progress lines call a run that a limitation kept from starting its load.
+pub(super) fn label(results: &Results) -> Option<&'static str> {
+    limitation(results).map(|limitation| match limitation {
+        Limitation::NotOffered => Answer::NotOffered.words(),
+        _ => Answer::NotShown.words(),
+    })
 }
 
 /// The findings of all runs.

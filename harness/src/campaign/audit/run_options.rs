@@ -1,6 +1,6 @@
 //! The options of `growler test` that `growler audit` passes on to its runs.
 //!
-//! Their definitions come from `growler test`, so one more option is one more line in [`PASSED`].
+//! An audit chooses most options itself. [`PASSED`] selects those that it offers, and [`TestOptions`] defines them.
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
@@ -71,19 +71,18 @@ impl RunOptions {
 }
 
 /// Each option as `growler test` defines it.
-fn definitions() -> impl Iterator<Item = (&'static str, Sharing, Arg)> {
-    let test = TestOptions::augment_args(Command::new("test"));
-    PASSED.iter().filter_map(move |&(name, sharing)| {
-        let argument = test.get_arguments().find(|argument| argument.get_long() == Some(name))?;
-        Some((name, sharing, argument.clone()))
-    })
+fn definitions() -> impl Iterator<Item = (&'static str, Sharing, &'static Arg)> {
+    PASSED.iter().filter_map(|&(name, sharing)| Some((name, sharing, TestOptions::definition(name)?)))
 }
 
 impl Args for RunOptions {
     fn augment_args(command: Command) -> Command {
         command.args(definitions().map(|(_, sharing, argument)| {
-            let argument =
-                argument.help_heading("As for `growler test`").display_order(None).hide_short_help(false);
+            let argument = argument
+                .clone()
+                .help_heading("As for `growler test`")
+                .display_order(None)
+                .hide_short_help(false);
             match sharing {
                 Sharing::Cap(unit) => argument
                     .help(format!(

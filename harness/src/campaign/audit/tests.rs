@@ -44,6 +44,7 @@ impl Runs {
         self.suite.notes.insert(workload.to_owned(), names(notes));
         let path = self.directory.path().join(workload);
         std::fs::create_dir_all(&path).unwrap();
+        std::fs::write(path.join("test.json"), "{}").unwrap();
         std::fs::write(path.join("results.json"), results.to_string()).unwrap();
     }
 

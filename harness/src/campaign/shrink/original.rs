@@ -11,21 +11,16 @@ use growler_checker::anomaly::admits;
 use growler_checker::verdict::Anomaly;
 use growler_nemesis::{Plan, PlannedFault, TOLD};
 use growler_results::run::read_json;
-use growler_results::secrets::REDACTED;
 use growler_results::suite::SuiteFile;
-use growler_results::test_file::without_output;
 use growler_results::verdict::Verdict;
 use growler_results::{Results, RunFolder, TestFile, read_history};
 use serde_json::Value;
 
-use super::arguments::{Arguments, default, is_verbosity};
 use super::candidate::{Candidate, select};
+use crate::compat;
 use crate::error::{Blame, CommandError};
-use crate::spec::{TestSpec, What};
+use crate::spec::{Arguments, TestSpec, What};
 use crate::terminal::{say, warn};
-
-/// Options whose recorded value is passed if it is no longer the default.
-const PINNED: [&str; 7] = ["workload", "time", "concurrency", "keys", "ops-per-key", "timeout", "recovery"];
 
 /// The options that `growler replay` and `growler shrink` share.
 #[derive(Debug, Args)]
@@ -110,7 +105,8 @@ impl Original {
             );
         }
         let plan = plan.filter(|_| keeps_faults);
-        let mut arguments = recorded(&test).usage()?;
+        let mut arguments = Arguments::recorded(&test).usage()?;
+        arguments.remove("allow-remote");
         for name in source.without.iter().map(|name| name.trim_start_matches('-')) {
             if !arguments.has(name) {
                 return Err(anyhow!("--without {name}: the run was not given that option")).usage();
@@ -129,7 +125,7 @@ impl Original {
         if source.allow_remote && (arguments.has("endpoint") || arguments.has("cluster")) {
             arguments.enable("allow-remote");
         }
-        let spec = arguments.spec()?;
+        let spec = TestSpec::of(&arguments.options().usage()?)?;
         if arguments.has("allow-remote") {
             say("note: every run may cost money, and the caps apply to each run separately");
         }
@@ -210,40 +206,9 @@ fn open(path: &Path) -> anyhow::Result<RunFolder> {
     bail!("{} is a suite or an audit: pass one of its runs, such as {}", path.display(), named.join(" or "))
 }
 
-/// The recorded options, with the seed and the consistency model, and without consent to remote endpoints.
-fn recorded(test: &TestFile) -> anyhow::Result<Arguments> {
-    let mut words = without_output(&test.command);
-    words.retain(|word| !is_verbosity(word));
-    let mut arguments = match words.split_first() {
-        Some((command, options)) if command == "test" => Arguments::parse(options).context("test.json")?,
-        Some((command, _)) => {
-            bail!("the run is of `growler {command}`; only those of `growler test` can be repeated")
-        }
-        None => bail!("the run's test.json records no command"),
-    };
-    arguments.remove("allow-remote");
-    for name in PINNED {
-        let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        if let Some(value) = test.options.get(name).filter(|value| !value.is_null()).map(text)
-            && !arguments.has(name)
-            && default(name).as_ref() != Some(&value)
-        {
-            arguments.set(name, &value);
-        }
-    }
-    arguments.set("seed", &test.seed);
-    // The default model depends on the kinds of fault.
-    if !test.promise.is_empty() {
-        arguments.set("promise", &test.promise);
-    }
-    Ok(arguments)
-}
-
 fn check_secrets(arguments: &Arguments, test: &TestFile) -> anyhow::Result<()> {
     let listed = test.options.get("redacted").and_then(Value::as_array).into_iter().flatten();
-    // Earlier releases kept no list.
-    let marked =
-        arguments.get("client").is_some_and(|command| command.contains(REDACTED)).then_some("client");
+    let marked = compat::redacted_option(arguments);
     match listed.filter_map(Value::as_str).chain(marked).find(|name| arguments.has(name)) {
         Some(name) => bail!(
             "the run's --{name} held a secret, which was not stored; give it again after the other options: \
@@ -258,10 +223,9 @@ fn locate_files(arguments: &mut Arguments, test: &TestFile, run: &Path) {
     let here = std::env::current_dir().unwrap_or_default();
     let then = test.host.get("directory").and_then(Value::as_str).map(Path::new).filter(|path| path.is_dir());
     let run = here.join(run);
-    for name in ["cluster", "cacert", "plan"] {
+    for name in arguments.paths() {
         let Some(file) = arguments.get(name) else { continue };
-        // Earlier releases recorded no directory, but runs are usually stored below it.
-        let places = then.into_iter().chain([&*here]).chain(run.ancestors());
+        let places = then.into_iter().chain([&*here]).chain(compat::working_directories(&run));
         if let Some(found) = places.map(|place| place.join(file)).find(|path| path.is_file()) {
             arguments.set(name, &found.display());
         }

@@ -8,13 +8,13 @@ use growler_results::schema::Versioned;
 use serde_json::json;
 use tokio::runtime::Runtime;
 
-use super::arguments::Arguments;
 use super::candidate::Candidate;
 use super::original::Original;
 use crate::campaign::suite::single::{self, Tested};
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
 use crate::run::storable;
+use crate::spec::{Arguments, TestSpec};
 
 /// Runs variants of a recorded run.
 pub(crate) struct Session {
@@ -93,7 +93,7 @@ impl Session {
 
 /// Whether `growler test` would accept these arguments.
 pub(super) fn check(arguments: &Arguments) -> Result<(), CommandError> {
-    crate::run::check(&arguments.spec()?).map(drop)
+    crate::run::check(&TestSpec::of(&arguments.options().usage()?)?).map(drop)
 }
 
 pub(super) fn remove(directory: &Path) {

@@ -11,6 +11,7 @@ use growler_results::verdict::Verdict;
 use serde_json::Value;
 
 use super::file::{File, Options, Test};
+use crate::spec::stored;
 use crate::spec::toml_file::line_of;
 
 /// Runs of one suite. More are a slip of the pen.
@@ -72,15 +73,6 @@ pub(super) fn nested(options: &Flat) -> serde_json::Map<String, Value> {
         nested.insert("set".to_owned(), Value::Object(settings));
     }
     nested
-}
-
-/// An option's value without secrets.
-fn stored(option: &str, value: &Value) -> Value {
-    match value {
-        Value::String(text) if ["client", "endpoint"].contains(&option) => crate::spec::redacted(text).into(),
-        Value::Array(values) => values.iter().map(|value| stored(option, value)).collect(),
-        _ => value.clone(),
-    }
 }
 
 /// One option of the file.

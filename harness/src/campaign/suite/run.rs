@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use futures_util::future::join_all;
+use growler_results::Results;
 use growler_results::suite::{Measured, Run, SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
 use serde_json::{Value, json};
@@ -21,6 +22,7 @@ use super::resume::{Earlier, find, lock};
 use super::{Ready, record, salvage};
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
+use crate::spec::Arguments;
 use crate::terminal::{say, warn};
 
 /// Runs a suite, whose reports are then to be published. An error is one that came before there was a folder.
@@ -84,10 +86,10 @@ struct Going {
     /// The time that it took before it was resumed.
     earlier_ms: u64,
     is_resumed: bool,
-    arguments: Vec<Vec<String>>,
+    arguments: Vec<Arguments>,
     /// The runs that are yet to start.
     jobs: RefCell<VecDeque<Job>>,
-    label: fn(&Run, &Path) -> &'static str,
+    label: fn(&Results) -> Option<&'static str>,
     reports: RefCell<Reports>,
 }
 
@@ -157,12 +159,13 @@ impl Going {
                 continue;
             }
             say(&format!("begin {}", job.called));
-            let run = self.done(&job).await;
-            let verdict = (self.label)(&run, self.folder.path());
-            let took = run.took_ms.unwrap_or_default() as f64 / 1000.0;
-            say(&format!("end   {}: {verdict} ({took:.1} s)", job.called));
-            self.store(&job, run);
+            self.run_job(&job).await;
         }
+    }
+
+    fn label(&self, outcome: &Outcome) -> &'static str {
+        let label = outcome.results.as_ref().and_then(|(results, _)| (self.label)(results));
+        label.unwrap_or(outcome.verdict.name())
     }
 
     fn store(&self, job: &Job, run: Run) {
@@ -193,24 +196,27 @@ impl Going {
         if let Err(e) = salvage::complete(&directory, &outcome) {
             self.add_notes(job.row, [format!("seed {} has no report: {e:#}", job.seed)]);
         }
+        let label = self.label(&outcome);
         let run = Run { took_ms: recorded.took_ms, ..self.recorded(job, outcome, Some(directory)).await };
-        say(&format!("kept  {}: {}", job.called, (self.label)(&run, self.folder.path())));
+        say(&format!("kept  {}: {label}", job.called));
         self.store(job, run);
         true
     }
 
-    /// Runs it, and holds its history to whatever else is to be measured.
-    async fn done(&self, job: &Job) -> Run {
+    /// Runs a job and its measurements, and stores the result.
+    async fn run_job(&self, job: &Job) {
         let log = salvage::log_of(&self.folder, &job.stem);
-        let mut arguments = vec!["test".to_owned()];
-        arguments.extend(self.arguments[job.row].iter().cloned());
-        arguments.push(format!("--seed={}", job.seed));
-        arguments.push(format!("--out={}", self.folder.runs().display()));
-        arguments.push("--json".to_owned());
-        let (outcome, took_ms) = self.child(&arguments, &log, OnInterrupt::Ask).await;
+        let mut arguments = self.arguments[job.row].clone();
+        arguments.set("seed", &job.seed);
+        arguments.set("out", &self.folder.runs().display());
+        arguments.enable("json");
+        let (outcome, took_ms) = self.child(&arguments.words(), &log, OnInterrupt::Ask).await;
         let directory =
             outcome.results.as_ref().and_then(|(results, _)| results.run.as_ref().map(PathBuf::from));
-        Run { took_ms: Some(took_ms), ..self.recorded(job, outcome, directory).await }
+        let label = self.label(&outcome);
+        let run = Run { took_ms: Some(took_ms), ..self.recorded(job, outcome, directory).await };
+        say(&format!("end   {}: {label} ({:.1} s)", job.called, took_ms as f64 / 1000.0));
+        self.store(job, run);
     }
 
     /// The record of a run that has ended, with its measurements and figures.

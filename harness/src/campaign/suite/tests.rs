@@ -74,7 +74,10 @@ fn a_suite_is_read_with_defaults_options_and_matrix() {
     let plain = &suite.rows[0];
     assert_eq!((plain.judge, plain.expect_verdict, plain.verdict), (true, Some(Verdict::Vacuous), None));
     assert_eq!(plain.runs.iter().map(|run| run.seed).collect::<Vec<_>>(), [7, 3]);
-    assert_eq!(ready.arguments[0], ["--set=election-timeout-ms=400", "--set=partitions=2", "--time=11s"]);
+    assert_eq!(
+        ready.arguments[0].words()[1..],
+        ["--set=election-timeout-ms=400", "--set=partitions=2", "--time=11s"]
+    );
     let last = &suite.rows[4];
     assert_eq!((last.judge, last.measure.as_slice()), (false, &["linearizable".to_owned()][..]));
     let options = json!({
@@ -83,7 +86,7 @@ fn a_suite_is_read_with_defaults_options_and_matrix() {
     });
     assert_eq!(json!(last.options), options);
     assert_eq!(
-        ready.arguments[4],
+        ready.arguments[4].words()[1..],
         [
             "--fail-fast",
             "--faults=kill",
@@ -95,6 +98,19 @@ fn a_suite_is_read_with_defaults_options_and_matrix() {
             "--workload=cas-register"
         ]
     );
+}
+
+#[test]
+fn every_option_is_accepted_in_a_row() {
+    for (name, arguments) in crate::spec::Arguments::samples() {
+        let value = &arguments.options().unwrap().to_json()[name];
+        // TOML reads other JSON values as the same.
+        let value = if value.is_object() { value.to_string().replace(':', "=") } else { value.to_string() };
+        let written = arguments::written(&planned(&format!("{HEAD}options.{name} = {value}"))[0].options);
+        if arguments::RESERVED.iter().all(|(reserved, _)| *reserved != name) {
+            assert_eq!(written.unwrap().words().last(), arguments.words().last());
+        }
+    }
 }
 
 #[test]

@@ -12,7 +12,7 @@ use super::budget::BudgetOptions;
 use super::metrics::MetricsOptions;
 use super::retention::RetentionOptions;
 use crate::error::{Blame, CommandError};
-use crate::run::{arguments, can_monitor};
+use crate::run::can_monitor;
 use crate::spec::{Seeds, TestOptions, TestSpec, duration};
 
 /// Operations per second against an endpoint.
@@ -21,8 +21,6 @@ const CANARY_RATE: f64 = 10.0;
 const OWN_TABLE: [&str; 4] = ["index", "noisy-neighbour", "stream", "ttl"];
 /// Workloads whose histories can hold the carried registers.
 const CARRYING: [&str; 2] = ["register", "cas-register"];
-/// Options of `growler test` that each window sets for itself.
-const PER_WINDOW: [&str; 5] = ["time", "seed", "rate", "min-ok", "min-exposure"];
 
 /// The options that `growler test` does not have.
 #[derive(Debug, Args)]
@@ -105,49 +103,16 @@ impl Settings {
         format!("watching {name} at {rate} in windows of {window:?}, faults {faults}, seed {seed}{late}")
     }
 
-    /// The spec of a window, and the arguments of a `growler test` with the same load and faults.
-    pub(super) fn window(&self, number: u64) -> (TestSpec, Vec<String>) {
+    /// The spec of a window. It is recorded as the `growler test` with the same load and faults, so the watch's own
+    /// options, whose alarm command may hold a token, stay out of files.
+    pub(super) fn window(&self, number: u64) -> TestSpec {
         let mut spec = self.spec.clone();
         if number > 1 {
             spec.seeds = Seeds::new(spec.seeds.stream(&format!("window {number}")) % 1_000_000_000);
         }
-        let mut command = as_test(arguments());
-        let values = [
-            Some(format!("{}ms", spec.load.time.as_millis())),
-            Some(spec.seeds.root().to_string()),
-            spec.load.rate.map(|rate| rate.to_string()),
-            Some(spec.demands.min_ok.to_string()),
-            Some(spec.demands.min_exposure.to_string()),
-        ];
-        for (name, value) in PER_WINDOW.into_iter().zip(values) {
-            command.extend(value.into_iter().flat_map(|value| [format!("--{name}"), value]));
-        }
-        (spec, command)
+        spec.options.seed = Some(spec.seeds.root());
+        spec
     }
-}
-
-/// A watch's arguments as those of `growler test`. This also keeps the alarm command, which may hold a token, out of files.
-fn as_test(arguments: Vec<String>) -> Vec<String> {
-    let own = WatchOptions::augment_args(clap::Command::new("watch"));
-    let (mut kept, mut arguments) = (Vec::new(), arguments.into_iter());
-    while let Some(argument) = arguments.next() {
-        let name = argument.strip_prefix("--").and_then(|flag| flag.split('=').next());
-        let takes_value = match own.get_arguments().find(|flag| name.is_some() && flag.get_long() == name) {
-            Some(flag) => flag.get_action().takes_values(),
-            None if name.is_some_and(|name| PER_WINDOW.contains(&name)) => true,
-            None => {
-                kept.push(argument);
-                continue;
-            }
-        };
-        if takes_value && !argument.contains('=') {
-            arguments.next();
-        }
-    }
-    if let Some(subcommand) = kept.iter_mut().find(|argument| *argument == "watch") {
-        "test".clone_into(subcommand);
-    }
-    kept
 }
 
 /// Rejects what cannot be watched soundly.

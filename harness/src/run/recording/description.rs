@@ -1,13 +1,15 @@
 //! The first half of `test.json`: what is tested, and with which options.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use growler_results::test_file::{SystemUnderTest, TestFile, Timings, without_output};
-use growler_results::visible::without_secrets;
+use growler_results::test_file::{TestFile, Timings, without_output};
 use serde_json::{Map, Value, json};
 
-use crate::spec::{Endpoints, Target, TestSpec, redacted};
+use crate::spec::{TestSpec, stored, stored_text};
+
+/// Options that concern one invocation, not the test. `plan.json` holds the faults of `--plan`.
+const NOT_SETTINGS: [&str; 6] = ["wait", "allow-remote", "cacert", "plan", "out", "json"];
 
 /// What is known before anything has been started.
 pub(crate) fn test_file(spec: &TestSpec, started: jiff::Timestamp) -> TestFile {
@@ -27,78 +29,52 @@ pub(crate) fn test_file(spec: &TestSpec, started: jiff::Timestamp) -> TestFile {
     }
 }
 
-/// The whole spec, by the names of the options on the command line.
+/// The options by their long names, after defaults and without secrets. `redacted` lists those that lost one, because a
+/// URL shows no trace of that.
 fn options(spec: &TestSpec) -> Map<String, Value> {
-    let TestSpec { target, faults, load, demands, .. } = spec;
-    let (store, endpoints) = (target.store(), target.endpoints());
-    let urls = endpoints.map(Endpoints::values).unwrap_or_default();
-    let aws = target.access().map(|access| &access.aws);
-    let [max_requests, max_write_units, max_read_units] = load.caps;
-    let mut options = json!({
-        "workload": spec.workload.name,
-        "faults": faults.kinds,
-        "skip-impossible": faults.skip_impossible,
-        "fault-window": time(faults.window),
-        "store": store.map(|store| store.style.name()),
-        "nodes": store.map(|store| store.nodes),
-        "set": store.map(|store| &store.settings),
-        "endpoint": SystemUnderTest::new("", &urls).endpoints,
-        "cluster": match target {
-            Target::Cluster(file) => Some(file.path.display().to_string()),
-            Target::Bundled(_) | Target::Endpoints(_) => None,
-        },
-        "table": target.access().and_then(|access| access.table.as_ref()),
-        "profile": aws.and_then(|aws| aws.profile.as_ref()),
-        "region": aws.and_then(|aws| aws.region.as_ref()),
-        "streams-endpoint": aws.and_then(|aws| aws.streams_endpoint.as_ref()),
-        "promise": spec.promise,
-        "time": time(load.time),
-        "warm-up": time(load.warm_up),
-        "concurrency": load.concurrency,
-        "rate": load.rate,
-        "keys": load.keys,
-        "key-popularity": load.popularity.to_string(),
-        "ops-per-key": load.ops_per_key,
-        "timeout": time(load.timeout),
-        "recovery": time(spec.recovery),
-        "table-wait": time(spec.deadlines.tables),
-        "catch-up": time(spec.deadlines.catch_up.wait),
-        "max-lag": spec.deadlines.catch_up.is_bound.then(|| time(spec.deadlines.catch_up.wait)),
-        "seed": spec.seeds.root(),
-        "bug": store.map_or(&[][..], |store| &store.bugs),
-        "allow": demands.allow,
-        "expect": demands.expect,
-        "min-ok": demands.min_ok,
-        "fail-fast": demands.fail_fast,
-        "check-time": demands.check_time.map(time),
-        "min-exposure": demands.min_exposure,
-        "min-sensitivity": demands.min_sensitivity,
-        "max-staleness": demands.bounds.max_staleness.map(time),
-        "min-availability": demands.bounds.min_availability,
-        "strict-indexes": demands.bounds.strict_indexes,
-        "max-requests": max_requests,
-        "max-write-units": max_write_units,
-        "max-read-units": max_read_units,
-    });
-    options["client"] = json!(spec.client.as_ref().map(|client| redacted(&client.command)));
-    options["zones"] = json!(store.and_then(|store| store.topology.zones));
-    options["cells"] = json!(store.and_then(|store| store.topology.cells));
-    options["regions"] = json!(store.and_then(|store| store.topology.regions));
-    if spec.workload.needs_archive() {
-        options["restore-tolerance"] = json!(time(spec.restores.tolerance));
-        options["restore-transactions"] = json!(spec.restores.transactions);
+    let mut options = spec.options.to_json();
+    options.retain(|name, _| !NOT_SETTINGS.contains(&name.as_str()));
+    let has_secret = options.iter().filter(|(name, value)| stored(name, value) != **value);
+    let redacted: Vec<_> = has_secret.map(|(name, _)| name.clone()).collect();
+    if !redacted.is_empty() {
+        options.insert("redacted".to_owned(), json!(redacted));
     }
-    options["spare-nodes"] = json!(store.map(|store| store.topology.spares));
-    options["slo"] = demands.objectives.iter().map(ToString::to_string).collect();
-    let given = given();
-    let incomplete = redacted_options(&given);
-    if !incomplete.is_empty() {
-        options["redacted"] = json!(incomplete);
+    options.extend(resolved(spec).into_iter().map(|(name, value)| (name.to_owned(), value)));
+    if !spec.workload.needs_archive() {
+        options.retain(|name, _| !matches!(name.as_str(), "restore-tolerance" | "restore-transactions"));
     }
-    match options {
-        Value::Object(map) => map,
-        _ => Map::new(),
-    }
+    options.iter().map(|(name, value)| (name.clone(), stored(name, value))).collect()
+}
+
+/// The values that depend on the target or on other options, and those that a watch chooses for each window.
+fn resolved(spec: &TestSpec) -> Vec<(&'static str, Value)> {
+    let store = spec.target.store();
+    let catch_up = spec.deadlines.catch_up;
+    let [max_requests, max_write_units, max_read_units] = spec.load.caps;
+    vec![
+        ("workload", json!(spec.workload.name)),
+        ("client", json!(spec.client.as_ref().map(|client| &client.command))),
+        ("table", json!(spec.target.access().and_then(|access| access.table.as_ref()))),
+        ("store", json!(store.map(|store| store.style.name()))),
+        ("nodes", json!(store.map(|store| store.nodes))),
+        ("regions", json!(store.and_then(|store| store.topology.regions))),
+        ("spare-nodes", json!(store.map(|store| store.topology.spares))),
+        ("set", json!(store.map(|store| &store.settings))),
+        ("faults", json!(spec.faults.kinds)),
+        ("fault-window", json!(time(spec.faults.window))),
+        ("promise", json!(spec.promise)),
+        ("seed", json!(spec.seeds.root())),
+        ("warm-up", json!(time(spec.load.warm_up))),
+        ("table-wait", json!(time(spec.deadlines.tables))),
+        ("catch-up", json!(time(catch_up.wait))),
+        ("max-lag", json!(catch_up.is_bound.then(|| time(catch_up.wait)))),
+        ("restore-tolerance", json!(time(spec.restores.tolerance))),
+        ("restore-transactions", json!(spec.restores.transactions)),
+        ("fail-fast", json!(spec.demands.fail_fast)),
+        ("max-requests", json!(max_requests)),
+        ("max-write-units", json!(max_write_units)),
+        ("max-read-units", json!(max_read_units)),
+    ]
 }
 
 /// As it would be written on the command line.
@@ -108,41 +84,34 @@ fn time(time: Duration) -> String {
 
 /// This process's own arguments, as far as they may be kept and repeated.
 pub(crate) fn arguments() -> Vec<String> {
-    without_output(&storable(&given()))
-}
-
-fn given() -> Vec<String> {
     let arguments = std::env::args_os().skip(1).map(|argument| argument.to_string_lossy().into_owned());
-    arguments.skip_while(|argument| argument.starts_with(crate::status_file::OPTION)).collect()
+    let given = arguments.skip_while(|argument| argument.starts_with(crate::status_file::OPTION));
+    without_output(&storable(&given.collect::<Vec<_>>()))
 }
 
 /// These arguments without their secrets.
 pub(crate) fn storable(arguments: &[String]) -> Vec<String> {
-    let mut follows_client = false;
-    let keep = |argument: &String| {
-        let is_command = std::mem::replace(&mut follows_client, argument == "--client");
-        if is_command || argument.starts_with("--client=") {
-            redacted(argument)
-        } else {
-            without_secrets(argument)
-        }
-    };
-    arguments.iter().map(keep).collect()
+    let mut kept = Vec::new();
+    let mut option = "";
+    for argument in arguments {
+        option = argument.strip_prefix("--").and_then(|word| word.split('=').next()).unwrap_or(option);
+        kept.push(stored_text(option, argument));
+    }
+    kept
 }
 
-/// The options whose values lose a secret when they are stored. A URL shows no trace of that.
-fn redacted_options(arguments: &[String]) -> BTreeSet<&str> {
-    let (mut names, mut name) = (BTreeSet::new(), None);
-    for (argument, stored) in arguments.iter().zip(storable(arguments)) {
-        name = argument.strip_prefix("--").and_then(|option| option.split('=').next()).or(name);
-        names.extend(name.filter(|_| *argument != stored));
-    }
-    names
+/// The arguments of a test that was not started by `growler test`, as a person would type them.
+fn derived_command(spec: &TestSpec) -> Vec<String> {
+    let split = |word: &String| match word.split_once('=') {
+        Some((name, value)) if !value.starts_with('-') => vec![name.to_owned(), value.to_owned()],
+        _ => vec![word.clone()],
+    };
+    without_output(&storable(&spec.options.arguments().words())).iter().flat_map(split).collect()
 }
 
 /// The arguments that run this test again: those that were given, and the seed.
 fn command(spec: &TestSpec) -> Vec<String> {
-    let mut given = arguments();
+    let mut given = spec.typed_command.clone().unwrap_or_else(|| derived_command(spec));
     // A shrunk plan may still name the spares, without the fault that brings them by default.
     let spares = spec.target.store().map_or(0, |store| store.topology.spares);
     if spares > 0 && !given.iter().any(|argument| argument.starts_with("--spare-nodes")) {
@@ -166,11 +135,51 @@ fn host(spec: &TestSpec) -> BTreeMap<String, Value> {
         facts.insert("machine".to_owned(), text(name.machine()));
     }
     // `growler replay` resolves relative paths and client commands against it.
-    let has_cacert = spec.target.access().is_some_and(|access| access.cacert.is_some());
-    if (has_cacert || spec.client.is_some() || spec.target.cluster().is_some())
+    let has_path = spec.options.arguments().paths().iter().any(|name| !matches!(*name, "plan" | "out"));
+    if (has_path || spec.client.is_some())
         && let Ok(directory) = std::env::current_dir()
     {
         facts.insert("directory".to_owned(), json!(directory.to_string_lossy()));
     }
     facts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::spec::{Arguments, Seeds};
+
+    fn recorded(spec: &TestSpec) -> TestFile {
+        serde_json::from_value(json!(test_file(spec, jiff::Timestamp::UNIX_EPOCH))).unwrap()
+    }
+
+    #[test]
+    fn every_option_is_recorded_and_replayed() {
+        let restore = TestSpec::of(&Arguments::of("--workload restore").unwrap().options().unwrap()).unwrap();
+        for (name, arguments) in Arguments::samples() {
+            let options = arguments.options().unwrap();
+            let mut spec = TestSpec { options: options.clone(), ..restore.clone() };
+            spec.promise = options.promise.clone().unwrap_or_default();
+            spec.seeds = Seeds::new(options.seed.unwrap_or_default());
+            let test = recorded(&spec);
+            let given = &options.to_json()[name];
+            let is_resolved = resolved(&spec).iter().any(|(resolved, _)| *resolved == name);
+            assert!(is_resolved || NOT_SETTINGS.contains(&name) || test.options[name] == *given, "--{name}");
+            let replayed = Arguments::recorded(&test).unwrap().options().unwrap().to_json();
+            assert_eq!(replayed[name] == *given, !matches!(name, "out" | "json"), "--{name}");
+        }
+    }
+
+    #[test]
+    fn secrets_are_not_recorded() {
+        let text = "--endpoint kv://me:hunter2@127.0.0.1:1/;token=hunter3 --client PASSWORD=hunter4";
+        let arguments = Arguments::of(text).unwrap();
+        let test = recorded(&TestSpec::of(&arguments.options().unwrap()).unwrap());
+        assert_eq!(test.options["redacted"], json!(["client", "endpoint"]));
+        let typed = storable(&text.split(' ').map(String::from).collect::<Vec<_>>());
+        let all = json!([test, typed, storable(&arguments.words())]).to_string();
+        assert!(!all.contains("hunter"), "{all}");
+        let setting = ["--set", "token-window=1m"].map(String::from);
+        assert_eq!(storable(&setting), setting);
+    }
 }
