@@ -1,9 +1,8 @@
-//! Node clocks.
+//! Node clocks. The nemesis never changes the host's clock.
 //!
-//! The nemesis never touches the host's clock. Unmodified programs get a patched vDSO (`process`). A node that takes part reads a *clock page*, a small file
-//! that says how its clock differs from the host's ([`page`]); the format is the seam, there is no code in
-//! common. Whether a node really follows its page is for the node to say: [`ClockPages`] asks it for its
-//! wall-clock time.
+//! Unmodified programs get a patched vDSO (`process`). A cooperating node reads a *clock page*, a small file that says how its
+//! clock differs from the host's; the two sides share only its format. [`ClockPages`] writes the pages, and queries a node's wall
+//! clock to verify that it follows its page.
 
 #[doc(hidden)]
 pub mod page;
@@ -12,11 +11,9 @@ pub mod process;
 
 pub use page::ClockPages;
 
-/// The strongest drift that a nemesis makes, in parts per million either way: a clock gains or loses up to
-/// 50 ms in a second.
+/// The largest drift that a nemesis injects, in parts per million either way: 50 ms per second.
 ///
-/// A store whose leases are to hold under a nemesis must reckon with two clocks of which one is this much
-/// too fast and the other this much too slow.
+/// Leases must tolerate one clock that is this much too fast and another that is this much too slow.
 pub const MAX_DRIFT_PPM: i64 = 50_000;
 
 /// A wall clock that jumps back and forth: it is off by `offset_ns` for the first half of each period.
@@ -32,7 +29,7 @@ impl Strobe {
     }
 }
 
-/// Asks a node, by its name, for its wall-clock time in nanoseconds since 1970, or why it does not answer.
+/// Queries the wall clock of the named node, in nanoseconds since 1970.
 pub type WallClockReport = std::sync::Arc<
     dyn Fn(crate::cluster::NodeName) -> futures_util::future::BoxFuture<'static, Result<i64, String>>
         + Send

@@ -1,9 +1,7 @@
-//! What a nemesis may ask of a cluster.
+//! The traits through which a nemesis controls a cluster.
 //!
-//! A cluster has nodes, known by name, and optional capabilities. A fault names the capabilities that it
-//! needs; where one is missing, the fault is *skipped*, with the reason, and never silently so. The nemesis
-//! knows clusters only through these traits: the bundled store, a cluster of the user's own and a bare
-//! endpoint all look alike from here.
+//! A cluster has named nodes and optional capabilities. A fault whose capabilities are missing is skipped, and the plan records
+//! why. The bundled store, a user's cluster and a bare endpoint all implement these traits.
 
 mod disks;
 mod impairment;
@@ -19,15 +17,13 @@ pub use disks::{Corruption, DiskErrors, DiskEvent, Disks};
 pub use impairment::{Impairment, Impairments};
 pub use shape::{Membership, PlacedPartition, Placement, Placements, Splits};
 
-/// The name of a node. [`CLIENTS`] stands for all workers together: links between clients and nodes can be
-/// cut like any other.
+/// The name of a node. [`CLIENTS`] names all workers together, so that client links can be cut like any other.
 pub type NodeName = String;
 
 /// The name under which the workers appear in a grudge.
 pub const CLIENTS: &str = "clients";
 
-/// Which nodes refuse bytes from which: `grudge[a]` holds the nodes whose bytes to `a` are swallowed. A
-/// symmetric cut names both directions.
+/// The cut links: `grudge[a]` holds the nodes whose traffic to `a` is dropped. A symmetric cut names both directions.
 pub type Grudge = BTreeMap<NodeName, BTreeSet<NodeName>>;
 
 /// A system under test, as faults see it.
@@ -65,7 +61,7 @@ pub trait Cluster: Send + Sync {
         None
     }
 
-    /// Knowledge of where the replicas are.
+    /// Lookup of replica placement.
     fn placements(&self) -> Option<&dyn Placements> {
         None
     }
@@ -90,12 +86,12 @@ pub trait Cluster: Send + Sync {
         None
     }
 
-    /// Knowledge of who leads what.
+    /// Lookup of leaders.
     fn roles(&self) -> Option<&dyn Roles> {
         None
     }
 
-    /// What becomes of the requests that clients send.
+    /// Faults of client requests.
     fn requests(&self) -> Option<&dyn Requests> {
         None
     }
@@ -142,7 +138,7 @@ impl Unavailable {
     }
 }
 
-/// What the operating system says of a node's process.
+/// The state of a node's process, according to the operating system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProcessState {
@@ -157,31 +153,31 @@ pub enum ProcessState {
 /// Control of node processes.
 #[async_trait]
 pub trait Processes: Send + Sync {
-    /// SIGKILL, and waits until the process is gone.
+    /// Sends SIGKILL, and waits until the process is gone.
     ///
     /// # Errors
     /// When the process could not be killed.
     async fn kill(&self, node: &str) -> Result<(), ClusterError>;
 
-    /// Starts a dead node again from its data folder, and waits until it listens. No-op if it runs.
+    /// Restarts a dead node from its data directory, and waits until it listens. No-op if it runs.
     ///
     /// # Errors
     /// When it does not start.
     async fn start(&self, node: &str) -> Result<(), ClusterError>;
 
-    /// SIGSTOP, and waits until the process is stopped.
+    /// Sends SIGSTOP, and waits until the process is stopped.
     ///
     /// # Errors
     /// When the process could not be stopped.
     async fn pause(&self, node: &str) -> Result<(), ClusterError>;
 
-    /// SIGCONT. No-op if it runs.
+    /// Sends SIGCONT. No-op if it runs.
     ///
     /// # Errors
     /// When the process could not be resumed.
     async fn resume(&self, node: &str) -> Result<(), ClusterError>;
 
-    /// What the operating system says.
+    /// The state of the node's process.
     fn state(&self, node: &str) -> ProcessState;
 
     /// The process id of a node that is not dead, where there is one.
@@ -190,12 +186,12 @@ pub trait Processes: Send + Sync {
         None
     }
 
-    /// Whether each node has another program, which can take the place of the one that it runs.
+    /// Whether every node has a second program to upgrade to.
     fn can_upgrade(&self) -> bool {
         false
     }
 
-    /// Lets the node's next start run its other program, or the first one again.
+    /// Selects the upgraded or the original program for the node's next start.
     ///
     /// # Errors
     /// When it has none.
@@ -208,34 +204,34 @@ pub trait Processes: Send + Sync {
         })
     }
 
-    /// Whether it is a child of this process. If it is not, one that does not start again may be whoever's fault, and is no finding.
+    /// Whether the node is a child of this process. Any other node may fail to start for external reasons, so that is no finding.
     fn is_ours(&self, node: &str) -> bool {
         let _ = node;
         true
     }
 
-    /// Tells whoever watches the node for crashes what a disk fault excuses.
+    /// Tells the crash detector which failures of the node a disk fault excuses.
     fn note_disk(&self, node: &str, event: DiskEvent) {
         let _ = (node, event);
     }
 }
 
-/// Faults that somebody else makes when told to.
+/// Faults that the user defines.
 #[async_trait]
 pub trait CustomFaults: Send + Sync {
-    /// Begins the fault of this name.
+    /// Begins the fault of this name. It is ended later even if this fails.
     ///
     /// # Errors
-    /// When that failed. It is ended all the same.
+    /// When the fault could not begin.
     async fn begin(&self, name: &str) -> Result<(), ClusterError>;
 
-    /// Ends it. May be called again.
+    /// Ends the fault of this name. May be called repeatedly.
     ///
     /// # Errors
     /// When that failed.
     async fn end(&self, name: &str) -> Result<(), ClusterError>;
 
-    /// Whether it shows that it took effect.
+    /// Whether there is evidence that the fault took effect.
     async fn shows(&self, name: &str) -> bool;
 }
 
@@ -245,36 +241,33 @@ pub trait CustomFaults: Send + Sync {
 pub enum Flaw {
     /// Both sides get an RST in the middle of a message.
     Reset,
-    /// From some message on nothing arrives, and neither side is ever told, also not when the fault is over: as where a router has forgotten
-    /// the connection. Only who watches for silence gets rid of it.
+    /// The connection silently drops everything, even after the heal, as if a router had forgotten it. Only a timeout detects that.
     HalfOpen,
-    /// A few bytes at a time, and not many a second over all connections together.
+    /// Bytes trickle through, at a low rate that all connections share.
     Drip,
-    /// Now and then everything waits for a second, and then goes on.
+    /// The connection occasionally stalls for a second.
     Stall,
-    /// One side is told that the other has hung up, which goes on for a second as if nothing were.
+    /// One side sees the connection close, while the other continues for a second.
     SlowClose,
 }
 
 /// Control of links.
 #[async_trait]
 pub trait Network: Send + Sync {
-    /// Replaces what is cut by this grudge: bytes on the named directions are swallowed, without FIN or RST.
-    /// Links that lost bytes and are no longer cut are reset, unless the network sees packets.
+    /// Replaces the cut links. Bytes in the named directions are dropped, without FIN or RST. Connections that lost bytes and are
+    /// no longer cut are reset, unless the network forwards packets.
     ///
     /// # Errors
     /// When a link could not be switched.
     async fn set_grudge(&self, grudge: &Grudge) -> Result<(), ClusterError>;
 
-    /// Delays every byte on the directions named by the grudge by this many milliseconds; an empty grudge
-    /// ends it.
+    /// Delays every byte in the named directions. An empty grudge ends the delay.
     ///
     /// # Errors
     /// When a link could not be switched.
     async fn set_delay(&self, on: &Grudge, delay_ms: u64) -> Result<(), ClusterError>;
 
-    /// Lets single connections break in this way that use the directions named by the grudge; `None` ends it. Those that
-    /// have fallen silent stay so.
+    /// Breaks single connections that use the named directions; `None` ends that. Half-open connections stay half-open.
     ///
     /// # Errors
     /// When a link could not be switched, or this network cannot do it.
@@ -287,7 +280,7 @@ pub trait Network: Send + Sync {
         })
     }
 
-    /// Replaces what happens to single packets; directions that are not named are healed.
+    /// Replaces the packet impairments. Directions that are not named are healed.
     ///
     /// # Errors
     /// When a link could not be switched, or this network cannot do it.
@@ -310,46 +303,46 @@ pub trait Network: Send + Sync {
     fn counters(&self) -> BTreeMap<String, BTreeMap<String, u64>>;
 }
 
-/// How a request goes wrong between a client and its node, as gateways and broken connections have it.
+/// A fault of one request between a client and its node, as a gateway or a broken connection would cause.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Mishap {
-    /// It is carried out, and the answer is lost.
+    /// The request is applied, and the response is lost.
     AnswerLost,
-    /// The client is told that its connection broke, and a write arrives nonetheless, later.
+    /// The client sees a broken connection, and the write arrives later.
     Late,
-    /// A copy arrives as well, later: of a read, or of a transaction, since its token makes one of both.
+    /// A duplicate arrives later. Only for reads, and for transactions, which their token makes idempotent.
     Twice,
-    /// It never arrives, and the client hears of an internal error.
+    /// The request is dropped, and the client gets an internal error.
     Error,
-    /// It never arrives, and the client hears that there is too much to do.
+    /// The request is dropped, and the client gets a throttling error.
     Throttled,
 }
 
-/// Which requests go wrong, and how.
+/// Which requests fail, and how.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mishaps {
-    /// Those to these nodes.
+    /// Requests to these nodes are affected.
     pub nodes: BTreeSet<NodeName>,
-    /// What happens to them, in turn; what cannot happen to a request is passed over.
+    /// Applied in turn, skipping those that do not apply to a request.
     pub mishaps: Vec<Mishap>,
-    /// One in so many.
+    /// One request in this many is affected.
     pub every: u64,
-    /// How much later something arrives that is late, in milliseconds.
+    /// The delay of late and duplicate requests, in milliseconds.
     pub delay_ms: u64,
 }
 
 /// Control of the requests that clients send.
 #[async_trait]
 pub trait Requests: Send + Sync {
-    /// Replaces all that goes wrong by this. The first that means a request decides. Once nothing goes wrong any more, it waits until all
-    /// has arrived that was late.
+    /// Replaces all request faults. The first entry that matches a request applies. With an empty list, waits until all delayed
+    /// requests have arrived.
     ///
     /// # Errors
-    /// When something is still on its way after a long time.
+    /// When a delayed request is still pending after a long time.
     async fn set_mishaps(&self, all: Vec<Mishaps>) -> Result<(), ClusterError>;
 
-    /// Requests since the start to which this happened.
+    /// How many requests this mishap has affected since the start.
     fn met(&self, mishap: Mishap) -> u64;
 }
 
@@ -371,10 +364,10 @@ pub trait Clocks: Send + Sync {
     /// When the clock could not be set.
     async fn set(&self, node: &str, setting: ClockSetting) -> Result<(), ClusterError>;
 
-    /// How far the node itself says that its wall clock is from the host's, in nanoseconds.
+    /// The offset from the host's wall clock that the node reports, in nanoseconds.
     ///
     /// # Errors
-    /// When the node does not answer.
+    /// When the node does not respond.
     async fn reported_offset_ns(&self, node: &str) -> Result<i64, ClusterError>;
 }
 
@@ -390,14 +383,14 @@ pub trait LoadControl: Send + Sync {
     fn added(&self) -> u64;
 }
 
-/// Knowledge of roles.
+/// Lookup of leaders.
 #[async_trait]
 pub trait Roles: Send + Sync {
-    /// The node that leads each partition, as far as anyone knows.
+    /// The leader of each partition, where it is known.
     async fn leaders(&self) -> BTreeMap<String, Option<NodeName>>;
 }
 
-/// Something that happened to the system, for the history: a `nemesis` event.
+/// A `nemesis` event for the history.
 #[derive(Debug, Clone, PartialEq)]
 pub struct NemesisEvent {
     /// The fault, and whether it begins or ends: `partition`, `heal-partition`, `kill`, `start`, …

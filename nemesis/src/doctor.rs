@@ -1,6 +1,6 @@
-//! What works on this machine: every means by which faults are made is tried out once, on things of our own.
+//! Probes which fault mechanisms work on this machine.
 //!
-//! A finding is the result of a trial and never of a guess from the system's name or version. Trials take a
+//! Each mechanism is tried on growler's own sockets and processes, never inferred from the system's name or version. Trials take a
 //! fraction of a second and leave nothing behind.
 
 use std::collections::BTreeMap;
@@ -28,22 +28,22 @@ const MIN_FILE_HANDLES: u64 = 1024;
 /// The node of a trial.
 const NODE: &str = "n1";
 
-/// Whether a kind of fault works here, by which means.
+/// Whether a kind of fault works here with one backend.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Finding {
-    /// The kind of fault; `clean-up` for what makes sure that nothing is left behind.
+    /// The kind of fault, or `clean-up` for the mechanism that kills leftover nodes.
     pub fault: &'static str,
-    /// The means by which it is made.
+    /// The mechanism that injects it.
     pub backend: &'static str,
     /// Whether it works here.
     pub works: bool,
     /// What was tried and seen, or why it does not work.
     pub reason: String,
-    /// What to do so that it does.
+    /// How to enable it.
     pub unlock: Option<String>,
 }
 
-/// Tries out what the faults need. Needs a tokio runtime.
+/// Probes the mechanisms. Needs a tokio runtime.
 pub async fn probe() -> Vec<Finding> {
     let loopback = "let growler listen on 127.0.0.1 (a sandbox or a firewall forbids it)";
     let handles = format!("raise the limit of open files: ulimit -n {}", 4 * MIN_FILE_HANDLES);
@@ -80,15 +80,15 @@ async fn trial<T>(what: impl Future<Output = Result<T, String>>) -> Result<T, St
     timeout(TRIAL, what).await.unwrap_or_else(|_| Err(format!("no result within {TRIAL:?}")))
 }
 
-/// A node that is a listener of our own, behind a proxy, and a connection to it from a client.
-struct Line {
+/// A client connection through a proxy to a local listener, which acts as the node.
+struct ProxiedConnection {
     network: ProxyNetwork,
     client: TcpStream,
     node: TcpStream,
 }
 
-impl Line {
-    async fn lay() -> Result<Self, String> {
+impl ProxiedConnection {
+    async fn open() -> Result<Self, String> {
         let words = |e: io::Error| format!("cannot use a loopback port: {e}");
         let listener = TcpListener::bind("127.0.0.1:0").await.map_err(words)?;
         let target = listener.local_addr().map_err(words)?;
@@ -99,16 +99,16 @@ impl Line {
         let client = TcpStream::connect(address).await.map_err(words)?;
         let (node, _) = listener.accept().await.map_err(words)?;
         let mut line = Self { network, client, node };
-        line.say().await?;
+        line.send().await?;
         line.node.read_exact(&mut [0; 4]).await.map_err(words)?;
         Ok(line)
     }
 
-    async fn say(&mut self) -> Result<(), String> {
+    async fn send(&mut self) -> Result<(), String> {
         self.client.write_all(b"test").await.map_err(|e| format!("cannot send: {e}"))
     }
 
-    /// Waits until the counter of what the client sends has risen.
+    /// Waits until this counter of the client's direction is above zero.
     async fn counts(&self, counter: &str) {
         let direction = format!("{CLIENTS}->{NODE}");
         while self.network.counters()[&direction][counter] == 0 {
@@ -122,17 +122,17 @@ fn towards_node() -> Grudge {
 }
 
 async fn cut() -> Result<String, String> {
-    let mut line = Line::lay().await?;
+    let mut line = ProxiedConnection::open().await?;
     line.network.set_grudge(&towards_node()).await.map_err(|e| e.to_string())?;
-    line.say().await?;
+    line.send().await?;
     line.counts("bytes_dropped").await;
     Ok("a cut link dropped the bytes sent through a proxy".to_owned())
 }
 
 async fn slow() -> Result<String, String> {
-    let mut line = Line::lay().await?;
+    let mut line = ProxiedConnection::open().await?;
     line.network.set_delay(&towards_node(), 1).await.map_err(|e| e.to_string())?;
-    line.say().await?;
+    line.send().await?;
     line.counts("bytes_delayed").await;
     Ok("a proxy delayed the bytes sent through it".to_owned())
 }
@@ -147,7 +147,7 @@ fn file_handles() -> Result<String, String> {
     Ok(format!("a process may open {soft} files"))
 }
 
-/// A process that sleeps. We listen in its place, so that it counts as ready.
+/// Starts a `sleep` process as a node. The listener makes it count as ready.
 async fn sleeper() -> Result<(LocalProcesses, TcpListener), String> {
     let listener = TcpListener::bind("127.0.0.1:0").await.map_err(|e| e.to_string())?;
     let command = NodeCommand {
@@ -187,7 +187,7 @@ fn expect(processes: &LocalProcesses, state: ProcessState, seen: &str) -> Result
 }
 
 fn clock_page() -> Result<String, String> {
-    // A fresh folder for us alone: what others put among the temporary files is never followed.
+    // A new private directory, so that no link that another user planted is followed.
     let folder = mkdtemp(&std::env::temp_dir().join("growler-doctor-XXXXXX")).map_err(|e| e.to_string())?;
     let path = folder.join("clock");
     let no_node = Arc::new(|_| Box::pin(async { Err("no node".to_owned()) }) as _);

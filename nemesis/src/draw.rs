@@ -17,23 +17,22 @@ use crate::network::grudge::{complete, isolate, merge};
 /// The probability that a fault of one process hits a majority instead.
 const MAJORITY: f64 = 0.25;
 
-/// What a cluster is capable of, as a planner needs to know it. Kinds that a cluster cannot bear are planned
-/// all the same, and skipped with the reason when their time comes.
+/// What the planner needs to know about a cluster. Kinds that the cluster does not support are still planned, and are skipped with
+/// a reason when they are due.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Capabilities {
-    /// It is known which node leads: some faults are aimed at a leader.
+    /// The leaders are known, so some faults target one.
     pub roles: bool,
-    /// Links between nodes can be cut. If not (endpoints that growler does not run), only links between
-    /// clients and nodes are.
+    /// Links between nodes can be cut. Otherwise, as on an endpoint, only client links are.
     pub peer_links: bool,
-    /// So many nodes may be down or stopped at a time.
+    /// The most nodes that may be down or paused at a time.
     pub most_away: usize,
 }
 
-/// What a random plan is to look like.
+/// The parameters of a random plan.
 #[derive(Debug, Clone)]
 pub struct PlanRequest {
-    /// All choices follow from it.
+    /// Determines all choices.
     pub seed: u64,
     /// The kinds of fault, each a name from [`crate::faults`]; every one is planned at least once.
     pub kinds: Vec<String>,
@@ -41,15 +40,15 @@ pub struct PlanRequest {
     pub nodes: Vec<NodeName>,
     /// The main phase, in nanoseconds since the run began: no fault is planned outside.
     pub window: [u64; 2],
-    /// The least time for which a fault is in force, in nanoseconds: three election timeouts.
+    /// The minimum duration of a fault, in nanoseconds: three election timeouts.
     pub min_window_ns: u64,
-    /// The least share of the main phase during which some fault is in force, 0.0 to 0.9.
+    /// The minimum fraction of the main phase with an active fault, from 0.0 to 0.9.
     pub cover: f64,
     /// What the cluster is capable of.
     pub can: Capabilities,
-    /// The names of the faults that it has of its own.
+    /// The names of the cluster's custom faults.
     pub custom: Vec<String>,
-    /// Which nodes stand together, where that is known.
+    /// The nodes of each zone, if known.
     pub zones: Vec<Vec<NodeName>>,
 }
 

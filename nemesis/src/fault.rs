@@ -51,7 +51,7 @@ use crate::stage::{Capability, FaultId, Stage};
 /// One fault of a plan.
 #[async_trait]
 pub trait Fault: Send {
-    /// Waits until it may be injected. May be given up half-way.
+    /// Waits until the fault may be injected. May be cancelled.
     ///
     /// # Errors
     /// Why it is skipped.
@@ -60,47 +60,46 @@ pub trait Fault: Send {
         Ok(())
     }
 
-    /// Finds its targets and breaks them.
+    /// Resolves the targets and injects the fault.
     ///
     /// # Errors
-    /// When something could not be broken. What was broken nonetheless is healed as usual.
+    /// When the injection failed. A partial injection is healed as usual.
     async fn inject(&mut self, stage: &Stage) -> Result<Injected, ClusterError>;
 
-    /// One more step of a fault that goes on doing something while it is in force. It is awaited to its end, also after the fault's own,
-    /// and so must be short.
+    /// Runs the next step of a fault that keeps acting while it is active. A step is never cancelled, even at the fault's end, so
+    /// it must be short.
     ///
     /// # Errors
-    /// When something could not be done: that was the last step.
+    /// When the step failed. No further step runs.
     async fn go_on(&mut self, stage: &Stage) -> Result<(), ClusterError> {
         let _ = stage;
         Ok(())
     }
 
-    /// What shows up to now that it took effect. Asked again and again while it is in force, and once after
-    /// the heal. Being given up half-way must lose nothing.
+    /// The evidence so far. Polled while the fault is active, and once after the heal. Must be cancellation-safe.
     async fn evidence(&mut self, stage: &Stage) -> Evidence;
 
-    /// Undoes it. May be called at any time and any number of times.
+    /// Undoes the fault. May be called at any time, and repeatedly.
     async fn heal(&mut self, stage: &Stage) -> Vec<ClusterError>;
 }
 
-/// What an injected fault met.
+/// The result of an injection.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Injected {
-    /// The nodes.
+    /// The affected nodes.
     pub targets: Vec<NodeName>,
-    /// What exactly was done, in the plan's terms.
+    /// The detail to record in the plan.
     pub detail: Value,
 }
 
-/// What shows that a fault took effect.
+/// Evidence that a fault took effect.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Evidence {
-    /// Whether it shows at all.
+    /// Whether it suffices.
     pub shows: bool,
     /// What was measured.
     pub value: Value,
-    /// What was looked for, for the reader of a plan in which it does not show.
+    /// The reason to record if it does not suffice.
     pub missing: &'static str,
 }
 
@@ -114,9 +113,9 @@ pub struct FaultKind {
     pub name: &'static str,
     /// The event with which it ends.
     pub heal: &'static str,
-    /// What it does, for people.
+    /// A description for users.
     pub about: &'static str,
-    /// What a cluster must be capable of; where something is missing, the fault is skipped.
+    /// The capabilities that it needs. If the cluster lacks one, the fault is skipped.
     pub needs: &'static [Capability],
     /// What it does to processes, links and data.
     #[serde(skip)]
@@ -192,7 +191,7 @@ pub(crate) mod kinds {
     pub(crate) use super::process::pause::KIND as PAUSE;
 }
 
-/// The kinds that a test uses when it is not told which.
+/// The kinds that a test uses by default.
 pub const DEFAULT_FAULTS: [&str; 4] =
     [kinds::PARTITION.name, kinds::KILL.name, kinds::PAUSE.name, kinds::CLOCK.name];
 
@@ -202,10 +201,10 @@ pub fn faults() -> &'static [FaultKind] {
     KINDS
 }
 
-/// The fault that a line of a plan describes, and its kind.
+/// Builds the fault of a plan entry, and returns it with its kind.
 ///
 /// # Errors
-/// A sentence that says what is wrong with the line.
+/// What is wrong with the entry.
 pub fn build(id: FaultId, planned: &PlannedFault) -> Result<(&'static FaultKind, Box<dyn Fault>), String> {
     let unknown = || format!("unknown fault `{}`; available: {}", planned.fault, known());
     let kind = find(&planned.fault).ok_or_else(unknown)?;
@@ -222,7 +221,7 @@ pub(crate) fn known() -> String {
     faults().iter().map(|f| f.name).collect::<Vec<_>>().join(", ")
 }
 
-/// Reads a fault's own fields out of `detail`; no detail is an empty one.
+/// Parses a fault's fields from its `detail`. A null detail counts as empty.
 fn parse<D: DeserializeOwned>(planned: &PlannedFault) -> Result<D, String> {
     let detail = if planned.detail.is_null() { json!({}) } else { planned.detail.clone() };
     serde_json::from_value(detail).map_err(|e| format!("invalid detail for the {} fault: {e}", planned.fault))

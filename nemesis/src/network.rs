@@ -1,8 +1,7 @@
 //! Links between nodes, and between clients and nodes.
 //!
-//! [`grudge`] says what shapes a partition can have; [`proxy`] is the backend that works for any user on any
-//! system: our own TCP proxies. Backends inside the kernel stand behind the same
-//! trait, [`crate::cluster::Network`].
+//! [`grudge`] builds the shapes of partitions. Two backends implement [`crate::cluster::Network`]: [`ProxyNetwork`], whose TCP
+//! proxies need no privileges, and the packet switch between Linux namespaces.
 
 pub mod grudge;
 #[doc(hidden)]

@@ -1,9 +1,8 @@
-//! Which faults are in force when: the plan of a run, as `plan.json` keeps it.
+//! The fault schedule of a run, as stored in `plan.json`.
 //!
-//! A plan is made before the run, from a seed ([`crate::planner`]) or from a file, and is filled in while the
-//! run goes on: which nodes a fault met, when it really began and ended, and what shows that it took effect.
-//! A plan that was filled in can be carried out again. It must never hold anything that is not needed to
-//! understand or to repeat what was done to the system.
+//! A plan is generated from a seed ([`crate::planner`]) or read from a file. The run fills in each fault's targets, actual times
+//! and evidence, and the completed plan can be executed again. It must contain only what is needed to understand or repeat the
+//! faults.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -64,7 +63,7 @@ pub enum Condition {
     Leads(NodeName),
 }
 
-/// A fault that somebody else made, and told of: how the plan calls it, and its event in the history.
+/// The kind and event name of an external fault that `growler mark` reported.
 pub const TOLD: &str = "told";
 
 /// What became of a planned fault.

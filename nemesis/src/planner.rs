@@ -14,7 +14,7 @@ use crate::plan::Plan;
 /// Why no plan can be made.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum PlanError {
-    /// The main phase is too short for the kinds that were asked for.
+    /// The main phase is too short for the requested kinds.
     #[error(
         "the main phase of {main_s:.1} s is too short for the faults {kinds}: they need at least \
          {needed_s:.1} s; give the test more --time, or fewer --faults"
@@ -30,7 +30,7 @@ pub enum PlanError {
     /// There is no such kind of fault.
     #[error("unknown fault `{name}`; available: {known}")]
     UnknownFault {
-        /// What was asked for.
+        /// The requested name.
         name: String,
         /// The kinds that exist, separated by commas.
         known: String,
@@ -45,7 +45,7 @@ pub enum PlanError {
         /// How many there are.
         nodes: usize,
     },
-    /// A recipe cuts links that are not growler's to cut.
+    /// A recipe cuts links that growler does not control.
     #[error(
         "`{recipe}` cuts links between nodes, but growler controls only the client links here: nodes must \
          connect through the `peers` addresses of a cluster file"
@@ -57,19 +57,19 @@ pub enum PlanError {
     /// There is nothing to break.
     #[error("faults were requested, but the cluster has no node")]
     NoNodes,
-    /// A share that leaves no time to recover, or is no share at all.
+    /// The cover is negative, or leaves no time to recover.
     #[error("a cover of {cover} is not between 0 and 0.9")]
     BadCover {
-        /// What was asked for.
+        /// The requested cover.
         cover: f64,
     },
 }
 
 impl PlanError {
-    /// A main phase of so many nanoseconds is too short for these kinds, which need more.
+    /// The error for kinds that need a longer main phase.
     fn too_short(kinds: String, main_ns: u64, needed_ns: u64) -> Self {
         let seconds = |ns: u64| ns as f64 / 1e9;
-        // A tenth more than is displayed, so that rounding never asks for too little.
+        // Rounded up to the displayed precision, so that the suggested time suffices.
         Self::TooShort {
             kinds,
             main_s: seconds(main_ns),
@@ -79,12 +79,11 @@ impl PlanError {
 }
 
 impl Plan {
-    /// A plan with random faults at random times, all from the request's seed.
+    /// Generates a random plan from the request's seed.
     ///
-    /// The main phase is a row of *episodes* with calm in between, in which nothing is in force and recovery
-    /// can be seen. In an episode one fault is in force, or two or three that overlap. Some pairs go together
-    /// on purpose, once at least where both kinds are asked for: a leader that is cut off and soon after
-    /// all clocks jump back; a node that is paused and soon after another that is killed.
+    /// The main phase is a sequence of *episodes*, separated by quiet periods in which recovery can be observed. An episode has one
+    /// to three overlapping faults. Two deliberate pairs occur at least once if both their kinds are requested: a leader is cut off
+    /// and then all clocks jump back; a node is paused and then another is killed.
     ///
     /// # Errors
     /// When a kind is unknown, there is no node, or the main phase is too short.

@@ -1,13 +1,11 @@
 //! Node processes on this machine.
 //!
-//! Each node is a child in a process group of its own, so that a Ctrl-C on the terminal reaches only growler,
-//! and signals reach whatever a node started. What a node prints is appended to its log. Nothing may be left
-//! behind: children are killed and reaped by [`LocalProcesses::shutdown`] and on drop, and the kernel kills
-//! them when this process dies of anything at all, also of `kill -9` and also while they are stopped
-//! ([`parent_death`]). Only a PID namespace ([`container`]) also holds processes that detach themselves.
+//! Each node is a child in its own process group, so that Ctrl-C reaches only growler, and signals reach whatever the node started.
+//! Its output is appended to its log. No process may be left behind: [`LocalProcesses::shutdown`] and drop kill and reap the
+//! children, and the kernel kills them, even while paused, if this process dies in any way ([`parent_death`]). Only a PID namespace
+//! ([`container`]) also catches processes that detach themselves.
 //!
-//! A node that ends without being asked is remembered ([`LocalProcesses::unexpected_exits`]) and never
-//! started again on its own account.
+//! A crash is recorded ([`LocalProcesses::unexpected_exits`]), and the node is never restarted automatically.
 
 #[cfg(target_os = "linux")]
 mod container;
@@ -36,9 +34,9 @@ use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 pub use self::parent_death::die_with_parent;
-use self::process_tree::Family;
+use self::process_tree::ProcessTree;
 use self::slot::{Ended, Slot};
-use self::spawner::{Spawner, put_down};
+use self::spawner::{Spawner, kill_and_reap};
 use crate::cluster::{ClusterError, NodeName, ProcessState, Processes};
 use crate::network::ProxyNetwork;
 #[cfg(target_os = "linux")]
@@ -46,7 +44,7 @@ use crate::network::switch::SwitchNetwork;
 
 /// How long the kernel may take to end, stop or resume a process.
 const SIGNAL_TIMEOUT: Duration = Duration::from_secs(10);
-/// Time between two looks at a process or a port.
+/// The interval between polls of a process or a port.
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 
 /// How a node is started.
@@ -68,12 +66,12 @@ pub struct NodeCommand {
     pub start_timeout: Duration,
 }
 
-/// A process that ended without being asked.
+/// A process that exited unexpectedly.
 #[derive(Debug, Clone)]
 pub struct Exit {
     /// The node.
     pub node: NodeName,
-    /// How it ended; its `Display` says it in words.
+    /// Its exit status.
     pub status: ExitStatus,
     /// When.
     pub time: Instant,
@@ -128,8 +126,7 @@ impl fmt::Debug for LocalProcesses {
 }
 
 impl LocalProcesses {
-    /// Nothing runs until [`Processes::start`]. `on_up` is called when a node listens, `on_down` when its
-    /// process has ended, asked or not.
+    /// Nothing runs until [`Processes::start`]. `on_up` is called when a node listens, and `on_down` whenever its process exits.
     ///
     /// # Errors
     /// When the thread that starts processes could not be started.
@@ -187,8 +184,7 @@ impl LocalProcesses {
         Ok(processes)
     }
 
-    /// Processes that ended without being asked, so far. One that ends before it listens is not among them:
-    /// the error of its start tells of it.
+    /// The unexpected exits so far. An exit before the node listens is reported as the error of its start instead.
     #[must_use]
     pub fn unexpected_exits(&self) -> Vec<Exit> {
         self.exits.lock().clone()
@@ -203,12 +199,12 @@ impl LocalProcesses {
         let slot = self.slot(node, "start")?;
         let _one = slot.starting.lock().await;
         if let Some(mut ended) = slot.dying() {
-            // Whoever killed it did not wait for its end.
+            // The caller that killed it did not wait for its exit.
             let _ = ended.wait_for(Option::is_some).await;
         }
         let mut ended = match slot.living() {
             Some((_, true)) => return Ok(()),
-            // A start before this one was given up while it waited.
+            // An earlier start was cancelled while it waited.
             Some((ended, false)) => ended,
             None => {
                 slot.settled().await;
@@ -228,7 +224,7 @@ impl LocalProcesses {
         };
         match outcome {
             Ok(()) => {
-                slot.is_up();
+                slot.mark_listening();
                 (self.on_up)(node);
                 Ok(())
             }
@@ -252,7 +248,7 @@ impl LocalProcesses {
         self.slots.get(node).ok_or_else(|| error(action, node, "there is no such node"))
     }
 
-    /// Sends a signal, and waits until it shows.
+    /// Sends a signal, and waits for the expected state.
     async fn signal(
         &self,
         node: &str,
@@ -302,7 +298,7 @@ impl LocalProcesses {
     }
 
     #[cfg_attr(not(target_os = "linux"), allow(unused_variables))]
-    async fn launch(&self, node: &str, mut command: Command) -> io::Result<(Child, Family)> {
+    async fn launch(&self, node: &str, mut command: Command) -> io::Result<(Child, ProcessTree)> {
         #[cfg(target_os = "linux")]
         if let Some(switch) = &self.switch {
             switch.run_on(node, &mut command);
@@ -310,8 +306,8 @@ impl LocalProcesses {
         }
         die_with_parent(&mut command);
         let child = self.spawner.spawn(command).await?;
-        let family = Family::new(&child, None);
-        Ok((child, family))
+        let tree = ProcessTree::new(&child, None);
+        Ok((child, tree))
     }
 
     /// Waits until a connection is accepted.
@@ -324,7 +320,7 @@ impl LocalProcesses {
     async fn connect(&self, address: SocketAddr) -> io::Result<TcpStream> {
         #[cfg(target_os = "linux")]
         if self.switch.is_some() {
-            // A node may be started while it is cut off. TCP would repeat an unanswered SYN only after a second.
+            // A node may be started while it is cut off. TCP would retransmit a dropped SYN only after a second.
             let socket = tokio::net::TcpSocket::new_v4()?;
             socket.bind((SwitchNetwork::CONTROL, 0).into())?;
             return timeout(Duration::from_millis(250), socket.connect(address)).await?;
@@ -391,7 +387,7 @@ fn build(node: &NodeCommand) -> io::Result<Command> {
     Ok(command)
 }
 
-/// Tries out whether a child dies when the thread that forked it ends, as it does when this process dies.
+/// Probes whether a child dies when the thread that forked it ends, as it does when this process dies.
 pub(crate) async fn nodes_die_with_us() -> Result<(), String> {
     if !cfg!(target_os = "linux") {
         return Err("this system does not kill the children of a process that dies".to_owned());
@@ -408,7 +404,7 @@ pub(crate) async fn nodes_die_with_us() -> Result<(), String> {
             Ok(Some(_)) => return Ok(()),
             Ok(None) if Instant::now() < deadline => sleep(LOOK_EVERY).await,
             _ => {
-                put_down(&mut child);
+                kill_and_reap(&mut child);
                 return Err("a child outlived the thread that had forked it".to_owned());
             }
         }

@@ -1,10 +1,9 @@
-//! Carries a plan out: injects each fault at its time, collects its evidence, heals it at its time or as soon
-//! as the run is stopped, and writes down what really happened.
+//! Executes a plan: injects each fault on time, collects its evidence, heals it on time or when the run stops, and records the
+//! outcome.
 //!
-//! Every fault runs in a task of its own, on one common [`Stage`]. A fault counts as *in force* from just
-//! before its injection until its heal is complete, so that "nothing in force" means healed. Whatever happens
-//! to the tasks, what the stage holds is given back in the end; if the nemesis is dropped in the middle of
-//! its run, it still tries to.
+//! Each fault runs in its own task, on a shared [`Stage`]. It counts as active from just before its injection until its heal is
+//! complete, so no active faults means healed. The stage's holds are released at the end, whatever happens to the tasks. A nemesis
+//! that is dropped during its run still tries to release them.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -22,22 +21,22 @@ use crate::roster::Roster;
 pub use crate::stage::RunClock;
 use crate::stage::{FaultId, Stage};
 
-/// Time between two looks for evidence.
+/// The interval between polls for evidence.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// The longest notice of a heal that an [`Observer`] gets.
 const LONGEST_NOTICE: Duration = Duration::from_millis(250);
 
-/// Why a fault was skipped whose time had not come when the run was stopped.
+/// The reason for skipping a fault that was not yet due when the run stopped.
 pub const NOT_REACHED: &str = "the run was stopped early, before its time had come";
 
-/// Why a fault was skipped that was still waiting for its turn.
+/// The reason for skipping a fault that was still waiting for its turn.
 const NOT_ADMITTED: &str = "the run ended while it waited for an earlier change to finish";
 
-/// A fault that is in force now, or is just being injected or healed.
+/// A fault that is active, or is being injected or healed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ActiveFault {
-    /// Its place in the plan.
+    /// Its index in the plan.
     pub index: FaultId,
     /// The kind.
     pub fault: String,
@@ -52,10 +51,9 @@ pub struct ActiveFault {
 pub struct NemesisReport {
     /// The plan, filled in.
     pub plan: Plan,
-    /// Faults of growler's own that it could not undo.
+    /// The faults that could not be healed.
     pub heal_errors: Vec<ClusterError>,
-    /// Nodes that died without being asked (action `watch`), or did not start again after a kill (action
-    /// `start`).
+    /// Nodes that crashed (action `watch`), or did not restart after a kill (action `start`).
     pub crashed: Vec<ClusterError>,
 }
 
@@ -115,14 +113,14 @@ pub trait Observer: Send + Sync {
 /// Where events for the history go.
 pub type EventSink = Arc<dyn Fn(NemesisEvent) + Send + Sync>;
 
-/// Carries one plan out on one cluster.
+/// Executes one plan on one cluster.
 pub struct Nemesis {
     plan: Plan,
-    scene: Arc<Scene>,
+    executor: Arc<Executor>,
 }
 
 /// What all tasks share.
-struct Scene {
+struct Executor {
     stage: Stage,
     sink: EventSink,
     in_force: watch::Sender<Vec<ActiveFault>>,
@@ -153,45 +151,45 @@ impl Nemesis {
         sink: EventSink,
     ) -> Self {
         let (stage, in_force) = (Stage::with_roster(cluster, roster, clock), watch::Sender::new(Vec::new()));
-        Self { plan, scene: Arc::new(Scene { stage, sink, in_force, observer: OnceLock::new() }) }
+        Self { plan, executor: Arc::new(Executor { stage, sink, in_force, observer: OnceLock::new() }) }
     }
 
     /// The same nemesis, which reports its outages to `observer`. A nemesis keeps its first observer.
     #[must_use]
     pub fn observed_by(self, observer: Arc<dyn Observer>) -> Self {
-        self.scene.observer.get_or_init(|| observer);
+        self.executor.observer.get_or_init(|| observer);
         self
     }
 
     /// The same nemesis, whose `surge` faults raise this load. A nemesis keeps its first load.
     #[must_use]
     pub fn controlling(self, load: Arc<dyn LoadControl>) -> Self {
-        self.scene.stage.load.get_or_init(|| load);
+        self.executor.stage.load.get_or_init(|| load);
         self
     }
 
-    /// The faults in force, from now on. Empty means healed.
+    /// Subscribes to the active faults. An empty list means healed.
     #[must_use]
     pub fn in_force(&self) -> watch::Receiver<Vec<ActiveFault>> {
-        self.scene.in_force.subscribe()
+        self.executor.in_force.subscribe()
     }
 
-    /// Carries the plan out. Ends when its last fault is healed; early, with everything healed, once `stop`
-    /// turns true or its sender is gone.
+    /// Executes the plan, and returns when its last fault is healed. If `stop` turns true or its sender is dropped, heals
+    /// everything and returns early.
     pub async fn run(self, stop: watch::Receiver<bool>) -> NemesisReport {
-        let Self { mut plan, scene } = self;
-        let _guard = Guard(Arc::clone(&scene));
+        let Self { mut plan, executor } = self;
+        let _guard = Guard(Arc::clone(&executor));
         let mut heal_errors = Vec::new();
-        if let Some(disks) = scene.stage.cluster().disks() {
+        if let Some(disks) = executor.stage.cluster().disks() {
             // As on a system that has been up for a while. Otherwise a power loss would undo its installation and its tables.
-            for node in scene.stage.cluster().nodes() {
+            for node in executor.stage.cluster().nodes() {
                 heal_errors.extend(disks.sync(&node).await.err());
             }
         }
         let mut tasks = JoinSet::new();
         for (index, fault) in plan.faults.iter().enumerate() {
-            let (scene, fault, stop) = (Arc::clone(&scene), fault.clone(), stop.clone());
-            tasks.spawn(async move { scene.carry_out(index, fault, stop).await });
+            let (executor, fault, stop) = (Arc::clone(&executor), fault.clone(), stop.clone());
+            tasks.spawn(async move { executor.execute(index, fault, stop).await });
         }
         while let Some(done) = tasks.join_next().await {
             match done {
@@ -202,24 +200,24 @@ impl Nemesis {
                 Err(e) => tracing::error!("a fault's task ended early: {e}"),
             }
         }
-        heal_errors.extend(scene.stage.release_all().await);
-        scene.in_force.send_replace(Vec::new());
-        scene.stage.look_for_deaths().await;
-        NemesisReport { plan, heal_errors, crashed: scene.stage.take_crashed() }
+        heal_errors.extend(executor.stage.release_all().await);
+        executor.in_force.send_replace(Vec::new());
+        executor.stage.look_for_deaths().await;
+        NemesisReport { plan, heal_errors, crashed: executor.stage.take_crashed() }
     }
 }
 
 /// Heals as far as possible when a run is dropped half-way.
-struct Guard(Arc<Scene>);
+struct Guard(Arc<Executor>);
 
 impl Drop for Guard {
     fn drop(&mut self) {
         if self.0.stage.holds_anything()
             && let Ok(runtime) = Handle::try_current()
         {
-            let scene = Arc::clone(&self.0);
+            let executor = Arc::clone(&self.0);
             runtime.spawn(async move {
-                for error in scene.stage.release_all().await {
+                for error in executor.stage.release_all().await {
                     tracing::error!("cannot heal: {error}");
                 }
             });
@@ -227,15 +225,15 @@ impl Drop for Guard {
     }
 }
 
-impl Scene {
-    /// One fault from beginning to end.
-    async fn carry_out(
+impl Executor {
+    /// Executes one fault, from waiting for its start to recording its outcome.
+    async fn execute(
         &self,
         index: FaultId,
         mut planned: PlannedFault,
         mut stop: watch::Receiver<bool>,
     ) -> (FaultId, PlannedFault, Vec<ClusterError>) {
-        // What an earlier run wrote down is not what happens in this one.
+        // Clear the results of an earlier run of this plan.
         (planned.actual, planned.outcome, planned.reason, planned.evidence) = (None, None, None, Value::Null);
         let skip = |mut planned: PlannedFault, reason: String| {
             (planned.outcome, planned.reason) = (Some(Outcome::Skipped), Some(reason));
@@ -255,7 +253,7 @@ impl Scene {
             return skip(planned, format!("this cluster gives growler no control of its {lacking}"));
         }
         if let Some(Condition::Leads(node)) = planned.when.clone() {
-            match self.comes_to_lead(&node, planned.planned[1], &mut stop).await {
+            match self.await_leadership(&node, planned.planned[1], &mut stop).await {
                 Some(true) => (),
                 Some(false) => {
                     return skip(planned, format!("{node} was not the leader during the fault's window"));
@@ -278,9 +276,9 @@ impl Scene {
         match &injected {
             Ok(found) => {
                 (planned.targets, planned.detail) = (found.targets.clone(), found.detail.clone());
-                self.stage.note_met(index, &found.targets);
-                self.aims_at(index, &found.targets);
-                self.tell(kind.name, index, &planned);
+                self.stage.record_targets(index, &found.targets);
+                self.set_targets(index, &found.targets);
+                self.emit(kind.name, index, &planned);
                 waiting = self.until_heal(index, &mut *fault, &planned, &mut stop).await;
             }
             Err(e) => tracing::warn!("cannot inject {}: {e}", planned.fault),
@@ -295,15 +293,15 @@ impl Scene {
         }
         planned.actual = Some([begun, self.stage.now()]);
         if injected.is_ok() {
-            self.tell(kind.heal, index, &planned);
+            self.emit(kind.heal, index, &planned);
         }
-        judge(&mut planned, injected.err(), evidence);
+        record_outcome(&mut planned, injected.err(), evidence);
         self.ends(index);
         (index, planned, errors)
     }
 
     /// Waits until a node leads, at most until this time, and returns whether it does. None if the run is stopped first.
-    async fn comes_to_lead(
+    async fn await_leadership(
         &self,
         node: &NodeName,
         end: u64,
@@ -348,7 +346,7 @@ impl Scene {
         observer.waiting(index)
     }
 
-    /// One step of a fault. The observer is told of the nodes that have a new process after it.
+    /// Runs one step of a fault, and tells the observer which nodes it restarted.
     async fn step(&self, fault: &mut dyn Fault) -> Result<(), ClusterError> {
         let Some((observer, processes)) = self.observer.get().zip(self.stage.cluster().processes()) else {
             return fault.go_on(&self.stage).await;
@@ -364,7 +362,7 @@ impl Scene {
         Ok(())
     }
 
-    /// Looks for evidence until the fault's time is over, or the run is stopped.
+    /// Runs the fault's steps and polls for evidence until `end`, or until the run stops.
     async fn watch(&self, fault: &mut dyn Fault, end: u64, stop: &mut watch::Receiver<bool>) {
         // Slow commands, such as kubectl's, may use up the window. Look once in any case.
         tokio::select! {
@@ -374,7 +372,7 @@ impl Scene {
         }
         let mut goes_on = true;
         loop {
-            // To its end: a process that is just being stopped or killed cannot be left alone.
+            // Never cancelled: that could leave a process half stopped or half killed.
             if goes_on && let Err(e) = self.step(fault).await {
                 tracing::warn!("a fault cannot continue: {e}");
                 goes_on = false;
@@ -414,7 +412,7 @@ impl Scene {
         self.in_force.send_modify(|all| all.push(ActiveFault { index, fault, targets, since }));
     }
 
-    fn aims_at(&self, index: FaultId, targets: &[NodeName]) {
+    fn set_targets(&self, index: FaultId, targets: &[NodeName]) {
         self.in_force.send_modify(|all| {
             for fault in all.iter_mut().filter(|fault| fault.index == index) {
                 fault.targets = targets.to_vec();
@@ -426,8 +424,8 @@ impl Scene {
         self.in_force.send_modify(|all| all.retain(|fault| fault.index != index));
     }
 
-    /// An event for the history: the detail, with the targets, and the number of the fault.
-    fn tell(&self, f: &str, index: FaultId, planned: &PlannedFault) {
+    /// Records a history event with the fault's detail, targets and index.
+    fn emit(&self, f: &str, index: FaultId, planned: &PlannedFault) {
         let mut value = if planned.detail.is_object() { planned.detail.clone() } else { json!({}) };
         value["targets"] = json!(planned.targets);
         value["fault"] = json!(index);
@@ -435,8 +433,8 @@ impl Scene {
     }
 }
 
-/// Writes down what became of a fault that was injected.
-fn judge(planned: &mut PlannedFault, error: Option<ClusterError>, evidence: Evidence) {
+/// Records the outcome of an injected fault.
+fn record_outcome(planned: &mut PlannedFault, error: Option<ClusterError>, evidence: Evidence) {
     planned.evidence = evidence.value;
     let (outcome, reason) = match error {
         Some(e) => (Outcome::Indeterminate, Some(e.to_string())),

@@ -1,13 +1,11 @@
-//! What all faults of a run do to the cluster, taken together.
+//! Combines the effects of overlapping faults on the cluster.
 //!
-//! Faults overlap: two partitions at once, a kill of a node that another fault paused, a drift under a jump.
-//! If each of them acted on the cluster by itself, the first to heal would undo the others' work, or restart
-//! what must stay dead. So no fault acts by itself: it tells the stage what it *holds* (these directions
-//! cut, this node down, this clock bent by so much), and the stage brings the cluster to what all holds
-//! together ask for. Giving back a hold that one does not have does nothing, so every heal can be repeated.
+//! Faults overlap: two partitions at once, a kill of a paused node, a drift during a jump. If each acted on the cluster directly,
+//! the first heal would undo the others, or restart a node that must stay dead. So a fault registers *holds* (these links cut, this
+//! node down, this clock skewed), and the stage applies the combination of all holds. Releasing a hold that does not exist does
+//! nothing, so every heal can be repeated.
 //!
-//! The stage also notices nodes that died although no fault held them down, and never starts those again, unless a bad
-//! disk excuses the death.
+//! The stage also detects nodes that died without a hold. It never restarts those, unless a disk fault excuses the crash.
 
 mod clocks;
 mod disks;
@@ -24,26 +22,26 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::Serialize;
 
-use self::clocks::Bent;
+use self::clocks::ClockHolds;
 pub use self::clocks::ClockReading;
 use self::disks::DiskHolds;
 pub(crate) use self::disks::minority;
-use self::links::Links;
+use self::links::LinkHolds;
 pub use self::processes::Hold;
-use self::processes::Life;
+use self::processes::ProcessHolds;
 use crate::cluster::{Cluster, ClusterError, LoadControl, Membership, Mishaps, Network, NodeName, Processes};
 use crate::roster::Roster;
 
-/// How long the cluster may take to say who leads, before a fault that wants to know does without.
+/// How long a fault waits to learn the leaders, before it continues without.
 const LEADERS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Time since the run began, in nanoseconds.
 pub type RunClock = Arc<dyn Fn() -> u64 + Send + Sync>;
 
-/// A fault of the run, by its place in the plan.
+/// A fault's index in the plan.
 pub type FaultId = usize;
 
-/// Something that a cluster may be capable of, and a fault may need.
+/// A feature of a cluster that a fault may need.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Capability {
@@ -53,11 +51,11 @@ pub enum Capability {
     Network,
     /// Clocks can be set.
     Clocks,
-    /// Requests of clients can go wrong on their way.
+    /// Client requests can be dropped, delayed, duplicated or rejected.
     Requests,
-    /// Its nodes have another program to run.
+    /// Its nodes can be upgraded to another program.
     Upgrades,
-    /// It has faults of its own.
+    /// It has custom faults.
     Custom,
     /// Single packets can be lost, delayed, reordered and duplicated.
     Packets,
@@ -109,13 +107,13 @@ impl fmt::Display for Capability {
     }
 }
 
-/// A cluster, and what all faults in force hold of it.
+/// A cluster, and the holds of all active faults.
 pub struct Stage {
     cluster: Arc<dyn Cluster>,
     clock: RunClock,
-    links: tokio::sync::Mutex<Links>,
-    lives: BTreeMap<NodeName, tokio::sync::Mutex<Life>>,
-    clocks: BTreeMap<NodeName, Arc<tokio::sync::Mutex<Bent>>>,
+    links: tokio::sync::Mutex<LinkHolds>,
+    lives: BTreeMap<NodeName, tokio::sync::Mutex<ProcessHolds>>,
+    clocks: BTreeMap<NodeName, Arc<tokio::sync::Mutex<ClockHolds>>>,
     requests: tokio::sync::Mutex<BTreeMap<FaultId, Mishaps>>,
     disks: DiskHolds,
     roster: Roster,
@@ -124,7 +122,7 @@ pub struct Stage {
     /// Held for the length of a surge.
     pub(crate) surging: Arc<tokio::sync::Mutex<()>>,
     pub(crate) load: OnceLock<Arc<dyn LoadControl>>,
-    /// Whom each fault met that was injected.
+    /// The targets of each injected fault.
     met: Mutex<BTreeMap<FaultId, Vec<NodeName>>>,
     crashed: Mutex<Vec<ClusterError>>,
 }
@@ -145,7 +143,7 @@ impl Stage {
 
     pub(crate) fn with_roster(cluster: Arc<dyn Cluster>, roster: Roster, clock: RunClock) -> Self {
         let (nodes, serving) = (cluster.nodes(), roster.serving());
-        let life = |node| tokio::sync::Mutex::new(Life::new(!serving.contains(node)));
+        let life = |node| tokio::sync::Mutex::new(ProcessHolds::new(!serving.contains(node)));
         Self {
             cluster,
             clock,
@@ -197,18 +195,18 @@ impl Stage {
         })
     }
 
-    /// Notes whom a fault met.
-    pub(crate) fn note_met(&self, id: FaultId, nodes: &[NodeName]) {
+    /// Records the targets of an injected fault.
+    pub(crate) fn record_targets(&self, id: FaultId, nodes: &[NodeName]) {
         self.met.lock().insert(id, nodes.to_vec());
     }
 
-    /// Whom a fault met, if it has been injected.
+    /// The targets of a fault, if it has been injected.
     #[must_use]
     pub fn met(&self, id: FaultId) -> Option<Vec<NodeName>> {
         self.met.lock().get(&id).cloned()
     }
 
-    /// The nodes that lead a partition, in order; none if nobody knows of any.
+    /// The known leaders of all partitions, sorted.
     pub async fn leaders(&self) -> Vec<NodeName> {
         let Some(roles) = self.cluster.roles() else { return Vec::new() };
         let leaders = tokio::time::timeout(LEADERS_TIMEOUT, roles.leaders()).await.unwrap_or_default();
@@ -218,14 +216,14 @@ impl Stage {
         leaders.into_iter().filter(|leader| serving.contains(leader)).collect()
     }
 
-    /// One of the nodes that lead a partition, picked by this number; `None` if nobody knows of any.
+    /// The leader that `pick` selects, if any is known.
     pub async fn leader(&self, pick: u64) -> Option<NodeName> {
         let leaders = self.leaders().await;
         let count = u64::try_from(leaders.len()).unwrap_or(1).max(1);
         leaders.into_iter().nth(usize::try_from(pick % count).unwrap_or(0))
     }
 
-    /// Nodes that died unasked or did not start again, noticed since the last call.
+    /// The nodes that crashed or did not restart since the last call.
     #[must_use]
     pub fn take_crashed(&self) -> Vec<ClusterError> {
         std::mem::take(&mut self.crashed.lock())
@@ -241,7 +239,7 @@ impl Stage {
             || self.clocks.values().any(|clock| clock.try_lock().map_or(true, |clock| !clock.is_free()))
     }
 
-    /// Gives back everything that is still held, whoever holds it.
+    /// Releases all remaining holds.
     pub async fn release_all(&self) -> Vec<ClusterError> {
         let mut errors = Vec::new();
         if let Some(load) = self.load.get() {

@@ -42,10 +42,10 @@ pub const MAGIC: u64 = 0x0001_6b6c_6177_6f72;
 
 /// The length of a page in bytes.
 const LENGTH: usize = 64;
-/// Where the sequence number stands.
+/// The offset of the sequence number.
 const SEQUENCE_AT: usize = 8;
 
-/// What a page says.
+/// The contents of a page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 struct Page {
     offset_ns: i64,
@@ -98,7 +98,7 @@ impl Writer {
         Ok(writer)
     }
 
-    /// Brings a setting into force at this host time.
+    /// Applies a setting from this host time on.
     fn set(&mut self, setting: ClockSetting, host_ns: u64) -> io::Result<()> {
         let gain_ns = self.page.gain_at(host_ns);
         let base_ns =
@@ -172,8 +172,7 @@ impl Clocks for ClockPages {
             node: node.to_owned(),
             reason,
         })?;
-        // The node looked at its clock somewhere between the two: half the time is the likeliest, and the
-        // most that it can be wrong by.
+        // The node read its clock between the two host readings. The midpoint minimises the worst error.
         let host = before + (host_wall_ns() - before) / 2;
         Ok(i64::try_from(i128::from(reported) - host).unwrap_or(i64::MAX))
     }

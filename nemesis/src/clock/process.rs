@@ -86,7 +86,7 @@ impl ProcessClocks {
         Ok(Self { state, follower: follower.thread().clone() })
     }
 
-    /// Says whose clocks these are.
+    /// Sets the processes whose clocks are controlled.
     pub fn follow(&self, processes: &Arc<LocalProcesses>) {
         self.state.lock().processes = Arc::downgrade(processes);
     }

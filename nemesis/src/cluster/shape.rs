@@ -71,7 +71,7 @@ pub trait Splits: Send + Sync {
     async fn split(&self, pick: u64) -> Result<(), ClusterError>;
 }
 
-/// Knowledge of where the replicas are.
+/// Lookup of replica placement.
 #[async_trait]
 pub trait Placements: Send + Sync {
     /// The newest placement that a running member knows: one for each cell, or a single one without cells.

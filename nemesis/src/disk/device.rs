@@ -33,8 +33,8 @@ pub(super) struct Device {
     pub(super) counters: BTreeMap<&'static str, u64>,
     /// How often files were changed without the kernel.
     epoch: u64,
-    /// Whether `syncfs` was called since the last power loss. The kernel writes mapped pages back after we hear of the call, so those
-    /// are then durable when they arrive.
+    /// Whether `syncfs` was called since the last power loss. The kernel writes mapped pages back after reporting the call, so
+    /// those are durable when they arrive.
     syncs_mapped_pages: bool,
     /// Chooses what fails. A fixed period could always hit the same step of a write-and-sync loop.
     rng: ChaCha8Rng,
@@ -130,7 +130,7 @@ impl Device {
             Err(_) if mapped => return Ok(()),
             id => id?,
         };
-        // The kernel drops a page whose writeback failed, and the program may never hear of it.
+        // The kernel drops a page whose writeback failed, and the program may never see the error.
         if !mapped {
             self.claim_range(id, offset, offset + bytes.len() as u64)?;
             self.inject_eio()?;

@@ -29,7 +29,7 @@ const ATTRIBUTES_TTL: Duration = Duration::from_secs(3600);
 const NAMES_TTL: Duration = Duration::ZERO;
 const OPEN: FopenFlags = FopenFlags::FOPEN_KEEP_CACHE.union(FopenFlags::FOPEN_NOFLUSH);
 
-/// What the server shares with those who inject faults.
+/// The state that the server shares with the faults.
 #[derive(Debug)]
 pub(super) struct Shared {
     /// `None` once it is unmounted.

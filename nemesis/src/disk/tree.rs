@@ -57,7 +57,7 @@ impl Inode {
     }
 }
 
-/// A name in a directory, and the inode that it stands for, if any.
+/// A name in a directory, and its inode, if any.
 #[derive(Debug)]
 pub(super) struct Entry {
     pub(super) directory: u64,

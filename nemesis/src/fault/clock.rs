@@ -1,5 +1,4 @@
-//! Clocks that jump, drift or strobe. Evidence: the node itself says that its wall clock is off by what it should
-//! be; under a strobe, in both phases.
+//! Clocks that jump, drift or strobe. Evidence: the node reports the expected offset; under a strobe, in both phases.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -140,7 +139,7 @@ impl Fault for Clock {
                 .keys()
                 .filter(|node| !self.readings.get(*node).is_some_and(ClockReading::shows_the_fault));
             let asked = open.map(|node| async move { (node.clone(), stage.read_clock(node).await) });
-            // A node that does not answer may be dead or paused at the moment: it is asked again.
+            // A node that does not respond may be dead or paused for now, so the next poll retries it.
             for (node, reading) in join_all(asked).await {
                 match reading {
                     Ok(reading) => _ = self.readings.insert(node, reading),

@@ -1,4 +1,4 @@
-//! Faults that the user knows how to make: a split, a failover, a deployment. Evidence: what the user's own proof says.
+//! Faults that the user defines, such as a failover or a deployment. Evidence: the user's `proof` probe succeeds.
 
 use async_trait::async_trait;
 use rand::seq::IndexedRandom;
@@ -44,7 +44,7 @@ fn faults(stage: &Stage) -> Result<&dyn CustomFaults, ClusterError> {
 #[async_trait]
 impl Fault for Custom {
     async fn inject(&mut self, stage: &Stage) -> Result<Injected, ClusterError> {
-        // Also one that fails half-way has to be ended.
+        // A fault that fails partway must be ended too.
         self.has_begun = true;
         faults(stage)?.begin(&self.name).await?;
         Ok(Injected { targets: self.planned.targets.clone(), detail: self.planned.detail.clone() })

@@ -109,7 +109,7 @@ const ZONES: Level = Level { noun: "zone", labels: |cluster| cluster.zones() };
 const CELLS: Level = Level { noun: "cell", labels: |cluster| cluster.cells() };
 const REGIONS: Level = Level { noun: "region", labels: |cluster| cluster.regions() };
 
-/// Makes the fault that hits the plan's targets, given the nodes outside their domain.
+/// Builds the inner fault for the domain's nodes, given the nodes outside the domain.
 type BuildInner = fn(FaultId, &PlannedFault, &[NodeName]) -> Result<Box<dyn Fault>, String>;
 
 fn kill(id: FaultId, planned: &PlannedFault, _outside: &[NodeName]) -> Result<Box<dyn Fault>, String> {
@@ -153,7 +153,7 @@ struct DomainFault {
     fields: Fields,
     level: Level,
     inner: BuildInner,
-    /// Made again once the domain is known.
+    /// Rebuilt once the domain is known.
     fault: Box<dyn Fault>,
 }
 

@@ -1,4 +1,4 @@
-//! Whom a fault is aimed at: nodes by name, or, looked up when the fault is injected, a role or whom another fault met.
+//! Resolves a fault's targets: named nodes, or at injection the holder of a role or the targets of another fault.
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -20,13 +20,13 @@ struct Fields {
     role: Option<Role>,
     #[serde(default)]
     pick: u64,
-    /// The fault that met those who are meant, by its place in the plan.
+    /// The plan index of the fault whose targets this one shares.
     like: Option<FaultId>,
 }
 
-/// Whom a fault is aimed at.
+/// How a fault chooses its targets.
 #[derive(Debug)]
-pub(crate) struct Aim {
+pub(crate) struct Selector {
     fields: Fields,
     targets: Vec<NodeName>,
     detail: Value,
@@ -34,7 +34,7 @@ pub(crate) struct Aim {
     fixed: bool,
 }
 
-impl Aim {
+impl Selector {
     pub(crate) fn new(planned: &PlannedFault) -> Result<Self, String> {
         let fields: Fields = parse(planned)?;
         Ok(Self { fields, targets: planned.targets.clone(), detail: planned.detail.clone(), fixed: false })
@@ -45,8 +45,8 @@ impl Aim {
         Self { fixed: true, ..self }
     }
 
-    /// Whether only the injection tells whom it meets.
-    pub(crate) fn is_open(&self) -> bool {
+    /// Whether the targets are known only at injection.
+    pub(crate) fn is_dynamic(&self) -> bool {
         self.fields.role.is_some() || self.fields.like.is_some()
     }
 
@@ -55,9 +55,9 @@ impl Aim {
         Injected { targets: self.targets.clone(), detail: self.detail.clone() }
     }
 
-    /// Finds the nodes. Where nobody knows of a leader, `pick` chooses among all nodes, and the detail says
-    /// so. Nodes that are not members now are left out. If none remains, or all were lost to corruption, the fault would touch
-    /// nothing, so it moves to another node; the detail says that too.
+    /// Resolves the targets. If no leader is known, `pick` chooses among all nodes. Nodes that are not current members are left
+    /// out. If none remains, or all were lost to corruption, the fault moves to another node. The detail records both
+    /// substitutions.
     pub(crate) async fn find(&self, stage: &Stage) -> Result<Injected, ClusterError> {
         let found = self.resolve(stage).await?;
         let serving = stage.roster().serving();

@@ -1,8 +1,7 @@
-//! Constructors of grudges: who swallows whose bytes. Pure, so that every shape of partition can be tested
-//! without a network.
+//! Builds grudges, which say whose traffic each node drops. Pure, so that every shape can be tested without a network.
 //!
-//! The shapes and their names are Jepsen's (`jepsen/nemesis.clj`: complete grudge, bridge, majorities ring),
-//! save that [`majorities_ring`] is symmetric here: a TCP connection needs both directions.
+//! The shapes and their names are Jepsen's (`jepsen/nemesis.clj`: complete grudge, bridge, majorities ring), except that
+//! [`majorities_ring`] is symmetric here: a TCP connection needs both directions.
 
 use std::collections::BTreeSet;
 
@@ -47,8 +46,8 @@ pub fn bridge(nodes: &[NodeName]) -> Grudge {
     complete(&[&nodes[..middle], &nodes[(middle + 1).min(nodes.len())..]])
 }
 
-/// Every node reaches a majority, and no two the same one: the nodes stand in a ring, and each reaches only
-/// its neighbours. With fewer than four nodes nothing can be cut without taking someone's majority.
+/// Every node reaches a different majority: the nodes form a ring, and each reaches only its neighbours. With fewer than four nodes
+/// nothing can be cut without taking a node's majority.
 #[must_use]
 pub fn majorities_ring(nodes: &[NodeName]) -> Grudge {
     let n = nodes.len();
@@ -65,7 +64,7 @@ pub fn majorities_ring(nodes: &[NodeName]) -> Grudge {
     grudge
 }
 
-/// Bytes from any of `from` to any of `to` are swallowed, and those in the other direction arrive.
+/// Drops traffic from any of `from` to any of `to`, but not in the other direction.
 #[must_use]
 pub fn one_way(from: &[NodeName], to: &[NodeName]) -> Grudge {
     let mut grudge = Grudge::new();

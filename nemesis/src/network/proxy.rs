@@ -1,15 +1,13 @@
-//! A network of our own TCP proxies, one for each thing that one party reaches of another: the backend that needs no rights and no kernel
-//! feature.
+//! A TCP proxy for each link: the backend that needs no privileges and no kernel features.
 //!
-//! Every party that opens connections (a node, or the clients together) reaches each node under an address
-//! of its own, which stays the same for the whole run. A connection has two *directions*, each shared with
-//! all other connections between the same two parties; a cut or a delay is a property of a direction. What
-//! exactly a cut does to a connection is written at the head of [`connection`].
+//! Each party that opens connections (a node, or all clients together) reaches each node at its own proxy address, which is fixed
+//! for the run. A connection has two *directions*, shared by all connections between the same two parties. Cuts and delays apply to
+//! directions; [`connection`] describes what a cut does to a connection.
 //!
-//! A proxy listens exactly while its node does: [`ProxyNetwork::node_down`] and [`ProxyNetwork::node_up`]
-//! tell it. A paused node goes on listening, as its kernel does.
+//! A proxy listens exactly while its node does, as [`ProxyNetwork::node_down`] and [`ProxyNetwork::node_up`] report. A paused node
+//! keeps listening, as its kernel does.
 //!
-//! It must never change, reorder or invent a byte, and never let a stream with a hole in it go on.
+//! A proxy must never change, reorder or invent a byte, and never continue a stream that has lost bytes.
 
 mod connection;
 mod direction;
@@ -27,7 +25,7 @@ use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 
-use self::connection::{Connection, Lanes, serve};
+use self::connection::{Connection, Duplex, serve};
 use self::direction::Direction;
 use self::port::{Port, stop_listening};
 use super::grudge::directions;
@@ -47,27 +45,27 @@ pub struct Link {
 /// Why the proxies could not be set up.
 #[derive(Debug, thiserror::Error)]
 pub enum ProxyError {
-    /// No port could be had.
+    /// No port could be reserved.
     #[error("cannot reserve a loopback port for the link {from} -> {to}: {source}")]
     Bind {
-        /// Who connects.
+        /// The connecting party.
         from: NodeName,
-        /// The node behind.
+        /// The listening node.
         to: NodeName,
-        /// What the system said.
+        /// The system's error.
         source: std::io::Error,
     },
 }
 
 type Pair = (NodeName, NodeName);
 
-/// A pair, and what the one reaches of the other.
-type Way = (NodeName, NodeName, SocketAddr);
+/// A pair, and the address at which the second party listens.
+type Route = (NodeName, NodeName, SocketAddr);
 
 /// Proxies for a set of links. Dropping it resets all connections and frees all ports.
 #[derive(Debug)]
 pub struct ProxyNetwork {
-    links: BTreeMap<Way, Arc<Proxy>>,
+    links: BTreeMap<Route, Arc<Proxy>>,
     directions: BTreeMap<Pair, Arc<Direction>>,
     runtime: Handle,
     /// One change at a time.
@@ -93,11 +91,11 @@ struct Listening {
 }
 
 impl ProxyNetwork {
-    /// Reserves a port for every link. Nothing listens until [`ProxyNetwork::node_up`] says that the node
-    /// behind does. Must be called within a tokio runtime, on which the proxies then run.
+    /// Reserves a port for every link. A proxy listens only after [`ProxyNetwork::node_up`] for its node. Must be called within a
+    /// tokio runtime, on which the proxies then run.
     ///
     /// # Errors
-    /// When a port could not be had.
+    /// When a port could not be reserved.
     #[allow(clippy::unused_async, reason = "async tells that a runtime is needed")]
     pub async fn bind(links: Vec<Link>) -> Result<Self, ProxyError> {
         let mut network = Self {
@@ -120,22 +118,21 @@ impl ProxyNetwork {
         Ok(network)
     }
 
-    /// Where `from` reaches `to`, which listens once; the same for the whole run. `None` if there is no such link.
+    /// The fixed proxy address at which `from` reaches `to`, for a node with one listener. `None` if there is no such link.
     #[must_use]
     pub fn address(&self, from: &str, to: &str) -> Option<SocketAddr> {
         let mut links = self.links.values();
         links.find(|proxy| proxy.link.from == from && proxy.link.to == to).map(|proxy| proxy.port.address())
     }
 
-    /// Where `from` reaches what of `to` listens here.
+    /// The proxy address at which `from` reaches the listener `target` of `to`.
     #[must_use]
     pub fn way(&self, from: &str, to: &str, target: SocketAddr) -> Option<SocketAddr> {
         self.links.get(&(from.to_owned(), to.to_owned(), target)).map(|proxy| proxy.port.address())
     }
 
-    /// The node does not listen any more: connects towards it are refused once this returns, and its
-    /// connections are reset, as the kernel does it for a process that was killed. Connections of a cut link
-    /// are reset at the heal.
+    /// Reports that a node has stopped listening. Once this returns, connection attempts are refused, and its connections are
+    /// reset, as the kernel does for a killed process. Connections on a cut link are reset at the heal.
     pub fn node_down(&self, node: &str) {
         let _one = self.changing.lock();
         for proxy in self.links.values() {
@@ -148,7 +145,7 @@ impl ProxyNetwork {
         }
     }
 
-    /// The node listens (again).
+    /// Reports that a node listens.
     ///
     /// # Errors
     /// When a port could not be listened on.
@@ -158,7 +155,7 @@ impl ProxyNetwork {
         self.links.values().filter(|proxy| proxy.link.to == node).try_for_each(Proxy::listen)
     }
 
-    /// The direction between two parties, made when it is first asked for.
+    /// The direction between two parties, created on first use.
     fn direction(&mut self, from: &str, to: &str) -> Arc<Direction> {
         Arc::clone(self.directions.entry((from.to_owned(), to.to_owned())).or_default())
     }
@@ -227,8 +224,8 @@ impl Proxy {
         Self { link, port, up, down, listening, open, next: AtomicU64::new(0) }
     }
 
-    fn lanes(&self) -> Lanes<'_> {
-        Lanes { up: &self.up, down: &self.down }
+    fn duplex(&self) -> Duplex<'_> {
+        Duplex { up: &self.up, down: &self.down }
     }
 
     fn listen(self: &Arc<Self>) -> Result<(), ClusterError> {
@@ -260,7 +257,7 @@ impl Proxy {
                 Ok((client, _)) => self.open(client),
                 Err(e) => {
                     tracing::debug!("accepting for {}: {e}", self.link.to);
-                    // Out of file handles, or a connection that was gone again: it passes.
+                    // Out of file descriptors, or the connection is already gone. Both are transient.
                     tokio::time::sleep(Duration::from_millis(10)).await;
                 }
             }
@@ -273,14 +270,14 @@ impl Proxy {
         let connection = Arc::new(Connection::default());
         self.open.lock().insert(id, Arc::clone(&connection));
         tokio::spawn(async move {
-            serve(client, proxy.link.target, proxy.lanes(), &connection).await;
+            serve(client, proxy.link.target, proxy.duplex(), &connection).await;
             proxy.open.lock().remove(&id);
         });
     }
 
-    /// Resets every connection that cannot go on, unless the link is still cut.
+    /// Resets every connection that lost bytes or its node, unless the link is still cut.
     fn reset_doomed(&self) {
-        if self.lanes().whole() {
+        if self.duplex().whole() {
             self.open.lock().values().filter(|c| c.is_doomed()).for_each(|c| c.reset());
         }
     }

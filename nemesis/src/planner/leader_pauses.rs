@@ -35,7 +35,7 @@ impl Plan {
     }
 }
 
-/// Groups faults that overlap. They are in the order of their beginnings.
+/// Groups overlapping faults, which must be sorted by their start.
 fn episodes(faults: Vec<PlannedFault>) -> Vec<Vec<PlannedFault>> {
     let mut episodes: Vec<Vec<PlannedFault>> = Vec::new();
     for fault in faults {

@@ -14,7 +14,7 @@ use crate::cluster::{Cluster, Membership, NodeName};
 use crate::fault::kinds::MEMBERSHIP;
 use crate::plan::{Plan, PlannedFault};
 
-/// Sets these choices apart from the plan's other random numbers.
+/// The random stream of these choices, separate from the rest of the plan.
 const STREAM: u64 = 2;
 
 impl Plan {

@@ -1,8 +1,7 @@
-//! Plans by name: sequences of faults that have caught real systems, and that random plans seldom meet.
+//! Named fault schedules: sequences that have found bugs in real systems, and that random plans seldom produce.
 //!
-//! A recipe is a *round* of faults, whose times are counted in the least windows of the cluster, so that there is time for each to show.
-//! Rounds follow one another, with a window of calm in between, as often as the main phase has room. Whom they meet is drawn from the
-//! seed.
+//! A recipe defines one *round* of faults. Its times are multiples of the minimum fault window, so that each fault can take effect.
+//! Rounds repeat, one quiet window apart, while the main phase has room. Targets are drawn from the seed.
 
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
@@ -21,19 +20,19 @@ use crate::plan::{Plan, PlannedFault};
 pub struct Recipe {
     /// Its name, as `--plan` takes it.
     pub name: &'static str,
-    /// What happens, for people.
+    /// A description for users.
     pub about: &'static str,
     /// The kinds of fault that it is made of.
     pub faults: &'static [&'static str],
     /// How many nodes it needs.
     pub nodes: usize,
-    /// Whether links between nodes have to be cut; without any, others cut off clients.
+    /// Whether it must cut links between nodes. Where those cannot be cut, the other recipes cut client links instead.
     pub links: bool,
     #[serde(skip)]
     round: fn(&mut Round<'_>),
 }
 
-/// All recipes: first single faults, which come again and again, then sequences.
+/// All recipes: first repeated single faults, then sequences.
 const RECIPES: &[Recipe] = &[
     Recipe {
         name: "halves",
@@ -175,18 +174,18 @@ pub fn recipes() -> &'static [Recipe] {
     RECIPES
 }
 
-/// One round in the making.
+/// Builds one round.
 struct Round<'a> {
     request: &'a PlanRequest,
     rng: &'a mut ChaCha8Rng,
-    /// The place in the plan of its first fault.
+    /// The plan index of its first fault.
     first: usize,
-    /// In the order in which they begin, at times from the round's beginning.
+    /// Sorted by start. Times count from the start of the round.
     faults: Vec<PlannedFault>,
 }
 
 impl Round<'_> {
-    /// Adds a fault, from and to so many windows after the round's beginning: its place in the plan.
+    /// Adds a fault and returns its plan index. `times` are in windows since the start of the round.
     fn add(&mut self, fault: &str, targets: Vec<NodeName>, detail: Value, times: [f64; 2]) -> usize {
         let planned = times.map(|windows| (windows * self.request.min_window_ns as f64) as u64);
         self.faults.push(PlannedFault {
@@ -199,13 +198,13 @@ impl Round<'_> {
         self.first + self.faults.len() - 1
     }
 
-    /// A fault that meets whoever leads then.
+    /// Adds a fault that targets the leader at its start.
     fn leader(&mut self, fault: &str, detail: Value, times: [f64; 2]) -> usize {
         let detail = at_leader(detail, self.rng);
         self.add(fault, Vec::new(), detail, times)
     }
 
-    /// Cuts links between nodes. Where growler holds none of these, the targets are cut off from their clients.
+    /// Cuts links between nodes. If growler controls none, cuts the targets off from their clients instead.
     fn cut(&mut self, targets: &[NodeName], grudge: Grudge, times: [f64; 2]) {
         let between_nodes = self.request.can.peer_links;
         let grudge = if between_nodes { grudge } else { complete(&[targets, &[CLIENTS.to_owned()]]) };
@@ -217,7 +216,7 @@ impl Round<'_> {
     }
 }
 
-/// Named by those who first tested FoundationDB with it.
+/// The name comes from FoundationDB's tests.
 fn swizzle_clog(round: &mut Round<'_>) {
     let (nodes, back) = (round.shuffled(), round.shuffled());
     let all = 0.4 * nodes.len() as f64;
@@ -237,7 +236,7 @@ fn flapping_link(round: &mut Round<'_>) {
 }
 
 impl Recipe {
-    /// The plan that this recipe gives for a cluster and the time that there is; the request's own kinds do not matter.
+    /// Generates the recipe's plan for the request's cluster and main phase. The request's kinds are ignored.
     ///
     /// # Errors
     /// When there are too few nodes, no links between them that can be cut, or the main phase is too short for one round.

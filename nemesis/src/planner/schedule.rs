@@ -1,8 +1,7 @@
-//! When faults are in force: a row of episodes with calm in between.
+//! Schedules faults as a sequence of episodes, separated by quiet periods.
 //!
-//! How many episodes there are and how long they last follows from the length of the main phase: about half
-//! of it, or as much as was asked for, is spent in episodes; between two episodes nothing is in force for at
-//! least one least window, as far as the time allows.
+//! Episodes fill about half of the main phase, or the requested cover if that is more. A quiet period lasts at least one minimum
+//! window, if time allows.
 
 use rand::rngs::ChaCha8Rng;
 use rand::seq::SliceRandom;
@@ -15,36 +14,36 @@ use crate::fault::{FaultKind, Property, find, kinds, known};
 use crate::plan::{Plan, PlannedFault};
 use crate::stage::minority;
 
-/// The largest part of the least window that passes before the next fault of an episode joins in: 3/10.
+/// The longest delay between the starts of an episode's faults: 3/10 of the minimum window.
 const STAGGER: [u64; 2] = [3, 10];
-/// An episode and the calm behind it take this many least windows: 28/10.
+/// An episode and the quiet period after it take 28/10 minimum windows.
 const PERIOD: [u64; 2] = [28, 10];
-/// The least share of the main phase that is spent in episodes, if no more was asked for.
+/// The smallest fraction of the main phase that episodes fill.
 const BUSY: f64 = 0.5;
-/// How much above the least share it may be.
+/// The most that is randomly added to that fraction.
 const BUSY_SPREAD: f64 = 0.1;
-/// How often an episode beyond those that must be is a leader's partition under jumping clocks.
+/// The probability that an optional episode isolates a leader while the clocks jump.
 const LEADER_MEETS_JUMP: f64 = 0.2;
 
-/// What is in force together.
+/// Faults that overlap.
 #[derive(Debug, Clone)]
 struct Episode {
-    /// In the order in which they join.
+    /// In the order in which they start.
     kinds: Vec<&'static FaultKind>,
-    /// They are a pair that goes together on purpose.
-    composed: bool,
+    /// They are one of the [`PAIRS`].
+    paired: bool,
 }
 
 impl Episode {
-    fn composed(pair: [&'static FaultKind; 2]) -> Self {
-        Self { kinds: pair.to_vec(), composed: true }
+    fn paired(pair: [&'static FaultKind; 2]) -> Self {
+        Self { kinds: pair.to_vec(), paired: true }
     }
 
     fn of(kinds: Vec<&'static FaultKind>) -> Self {
-        Self { kinds, composed: false }
+        Self { kinds, paired: false }
     }
 
-    /// The least time that it takes.
+    /// Its minimum duration.
     fn shortest(&self, window: u64) -> u64 {
         window + (self.kinds.len() as u64 - 1) * stagger(window)
     }
@@ -120,7 +119,7 @@ impl Schedule {
         let window = request.min_window_ns.max(1_000_000);
         let [start, end] = request.window;
         let length = end.saturating_sub(start);
-        let mut episodes = musts(kinds);
+        let mut episodes = required_episodes(kinds);
         let needed: u64 = episodes.iter().map(|e| e.shortest(window)).sum();
         if needed > length {
             let kinds = kinds.iter().map(|kind| kind.name).collect::<Vec<_>>().join(", ");
@@ -129,7 +128,7 @@ impl Schedule {
         let busy = request.cover.max(BUSY) + rng.random_range(0.0..BUSY_SPREAD);
         let busy = ((length as f64 * busy).ceil() as u64).clamp(needed, length);
         let count = (length + window) * PERIOD[1] / (window * PERIOD[0]);
-        let mut extras = Extras::new(kinds);
+        let mut extras = OptionalEpisodes::new(kinds);
         while (episodes.len() as u64) < count {
             let extra = extras.next(rng);
             let all: u64 = episodes.iter().chain([&extra]).map(|e| e.shortest(window)).sum();
@@ -143,41 +142,41 @@ impl Schedule {
     }
 }
 
-/// The episodes that a plan must have: every kind is in one, and the pairs that go together are together.
-fn musts(kinds: &[&'static FaultKind]) -> Vec<Episode> {
+/// The episodes that a plan must have: one for each requested pair, and one for each remaining kind.
+fn required_episodes(kinds: &[&'static FaultKind]) -> Vec<Episode> {
     let mut left = kinds.to_vec();
     let mut episodes = Vec::new();
     for pair in PAIRS {
         if pair.iter().all(|kind| left.contains(kind)) {
             left.retain(|kind| !pair.contains(kind));
-            episodes.push(Episode::composed(pair));
+            episodes.push(Episode::paired(pair));
         }
     }
     episodes.extend(left.into_iter().map(|kind| Episode::of(vec![kind])));
     episodes
 }
 
-/// Kinds that go together, the one that opens the episode first.
+/// Kinds that deliberately overlap, in the order in which they start.
 const PAIRS: [[&FaultKind; 2]; 2] = [[&kinds::PARTITION, &kinds::CLOCK], [&kinds::PAUSE, &kinds::KILL]];
 
 fn stagger(window: u64) -> u64 {
     window * STAGGER[0] / STAGGER[1]
 }
 
-/// Episodes beyond those that must be. The kinds come round evenly.
-struct Extras {
+/// Generates the optional episodes. All kinds occur equally often.
+struct OptionalEpisodes {
     kinds: Vec<&'static FaultKind>,
     deck: Vec<&'static FaultKind>,
 }
 
-impl Extras {
+impl OptionalEpisodes {
     fn new(kinds: &[&'static FaultKind]) -> Self {
         Self { kinds: kinds.to_vec(), deck: Vec::new() }
     }
 
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Episode {
         if PAIRS[0].iter().all(|kind| self.kinds.contains(kind)) && rng.random_bool(LEADER_MEETS_JUMP) {
-            return Episode::composed(PAIRS[0]);
+            return Episode::paired(PAIRS[0]);
         }
         let size = match rng.random_range(0..100) {
             0..45 => 1,
@@ -199,7 +198,7 @@ impl Extras {
     }
 }
 
-/// Gives every episode its time: together as long as `busy`, with calm before, between and behind.
+/// Assigns times to the episodes. Together they last `busy`, with quiet periods before, between and after them.
 fn place(
     episodes: Vec<Episode>,
     main: [u64; 2],
@@ -223,7 +222,7 @@ fn place(
     placed
 }
 
-/// Splits an amount into so many random parts, none of which is more than three times another.
+/// Splits an amount into random parts, none of which is more than three times another.
 fn share(amount: u64, parts: usize, rng: &mut ChaCha8Rng) -> Vec<u64> {
     let weights: Vec<f64> = (0..parts).map(|_| rng.random_range(0.5..1.5)).collect();
     let total: f64 = weights.iter().sum();
@@ -236,12 +235,12 @@ fn share(amount: u64, parts: usize, rng: &mut ChaCha8Rng) -> Vec<u64> {
     shares
 }
 
-/// The faults of one episode. The first is in force from its beginning, at least one until its end, and each
-/// joins while those before it are still in force.
+/// Draws the faults of one episode. The first starts with the episode, at least one lasts until its end, and each starts while the
+/// earlier ones are still active.
 fn fill(episode: &Episode, [begin, end]: [u64; 2], window: u64, draw: &mut Draw) -> Vec<PlannedFault> {
     let mut faults: Vec<PlannedFault> = Vec::new();
-    // What opens a pair lasts as long as the episode: what joins is to meet it in force.
-    let lasting = if episode.composed { 0 } else { draw.rng.random_range(0..episode.kinds.len()) };
+    // The first of a pair lasts the whole episode, so that the second overlaps it.
+    let lasting = if episode.paired { 0 } else { draw.rng.random_range(0..episode.kinds.len()) };
     let mut joins = begin;
     for (i, kind) in episode.kinds.iter().enumerate() {
         if i > 0 {
@@ -249,7 +248,7 @@ fn fill(episode: &Episode, [begin, end]: [u64; 2], window: u64, draw: &mut Draw)
         }
         let ends = if i == lasting { end } else { draw.rng.random_range(joins + window..=end) };
         draw.kind = Some(kind.name);
-        draw.pair = episode.composed.then(|| faults.iter().flat_map(|fault| fault.targets.clone()).collect());
+        draw.pair = episode.paired.then(|| faults.iter().flat_map(|fault| fault.targets.clone()).collect());
         let (targets, detail) = (kind.draw)(draw);
         let fault = kind.name.to_owned();
         faults.push(PlannedFault { fault, targets, detail, planned: [joins, ends], ..Default::default() });

@@ -19,11 +19,11 @@ use nix::sys::stat::Mode;
 use nix::unistd::write;
 use tokio::sync::oneshot;
 
-use super::process_tree::Family;
+use super::process_tree::ProcessTree;
 use crate::namespace::refused;
 
 /// Starts the command, which must lead a process group.
-pub(super) async fn spawn(mut command: Command) -> io::Result<(Child, Family)> {
+pub(super) async fn spawn(mut command: Command) -> io::Result<(Child, ProcessTree)> {
     // SAFETY: between fork and exec, the hook only makes system calls; it neither allocates nor locks.
     unsafe {
         command.pre_exec(mount_proc);
@@ -31,21 +31,21 @@ pub(super) async fn spawn(mut command: Command) -> io::Result<(Child, Family)> {
     let (reply, answer) = oneshot::channel();
     // A thread can create only one PID namespace.
     thread::Builder::new().name("growler-spawner".to_owned()).spawn(move || {
-        if let Err(Ok((mut unwanted, family))) = reply.send(spawn_from_this_thread(&mut command)) {
-            family.put_down(&mut unwanted);
+        if let Err(Ok((mut unwanted, tree))) = reply.send(spawn_from_this_thread(&mut command)) {
+            tree.kill_and_reap(&mut unwanted);
         }
     })?;
     answer.await.map_err(io::Error::other)?
 }
 
-fn spawn_from_this_thread(command: &mut Command) -> io::Result<(Child, Family)> {
+fn spawn_from_this_thread(command: &mut Command) -> io::Result<(Child, ProcessTree)> {
     unshare(CloneFlags::CLONE_NEWPID).map_err(|e| io::Error::other(refused("create a PID namespace", e)))?;
     let mut init =
         init().spawn().map_err(|e| io::Error::other(format!("cannot run cat as its init: {e}")))?;
     match command.spawn() {
         Ok(child) => {
-            let family = Family::new(&child, Some(init));
-            Ok((child, family))
+            let tree = ProcessTree::new(&child, Some(init));
+            Ok((child, tree))
         }
         Err(e) => {
             // Waiting closes its pipe first.

@@ -1,9 +1,8 @@
-//! Children that die with this process, whatever it dies of.
+//! Makes children die with this process, however it dies.
 //!
-//! Linux sends a child the signal that it asked for with `PR_SET_PDEATHSIG` when the *thread* that forked it
-//! ends. So all children are forked from one thread that lives as long as they may ([`super::spawner`]).
-//! SIGKILL also ends a process that is stopped. Elsewhere children are only killed when their owner is
-//! dropped.
+//! Linux sends a child its `PR_SET_PDEATHSIG` signal when the *thread* that forked it ends. So one long-lived thread forks all
+//! children ([`super::spawner`]). SIGKILL also ends a stopped process. On other systems, children are killed only when their owner
+//! is dropped.
 
 use std::os::fd::OwnedFd;
 use std::process::Command;

@@ -21,14 +21,14 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The processes of one start of a node.
 #[derive(Debug)]
-pub(super) struct Family {
+pub(super) struct ProcessTree {
     leader: Pid,
     init: Option<Child>,
     killed: Vec<Pid>,
     _tripwire: Option<Tripwire>,
 }
 
-impl Family {
+impl ProcessTree {
     /// `leader` leads a process group; `init` is that of its PID namespace, if it has one.
     pub(super) fn new(leader: &Child, init: Option<Child>) -> Self {
         let leader = pid(leader);
@@ -85,7 +85,7 @@ impl Family {
         }
     }
 
-    /// Waits until the killed processes have let go of their ports and files. The leader must have been reaped.
+    /// Waits until the killed processes have released their ports and files. The leader must have been reaped.
     pub(super) fn wait(mut self) {
         if let Some(init) = &mut self.init {
             // An init ends only after everything else in its namespace.
@@ -101,8 +101,8 @@ impl Family {
         }
     }
 
-    /// Ends a node that nobody wants.
-    pub(super) fn put_down(mut self, leader: &mut Child) {
+    /// Kills and reaps a node that is no longer wanted.
+    pub(super) fn kill_and_reap(mut self, leader: &mut Child) {
         let _ = self.signal(Signal::SIGKILL);
         let _ = leader.wait();
         self.wait();

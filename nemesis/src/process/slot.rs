@@ -1,8 +1,7 @@
-//! The place of one node's process: at most one lives in it at a time.
+//! Holds at most one live process of a node.
 //!
-//! A thread waits for each process. It learns of the end without reaping (`WNOWAIT`), and reaps under the
-//! slot's lock; signals are sent under the same lock. So no signal ever meets a process id that was given to
-//! someone else.
+//! A thread waits for each process. It learns of the exit without reaping (`WNOWAIT`), and reaps under the slot's lock. Signals are
+//! sent under the same lock, so none can reach a reused process id.
 
 use std::process::{Child, ExitStatus};
 use std::sync::Arc;
@@ -15,27 +14,27 @@ use nix::unistd::Pid;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::process_tree::Family;
+use super::process_tree::ProcessTree;
 use super::{Exit, NodeCommand};
 use crate::cluster::ProcessState;
 
 /// How a process ended, once it has.
 pub(super) type Ended = watch::Receiver<Option<ExitStatus>>;
 
-/// One node's place.
+/// The slot of one node.
 #[derive(Debug)]
 pub(super) struct Slot {
     pub(super) command: NodeCommand,
     /// One start at a time.
     pub(super) starting: tokio::sync::Mutex<()>,
-    life: Mutex<Life>,
+    life: Mutex<State>,
 }
 
 #[derive(Debug, Default)]
-struct Life {
+struct State {
     running: Option<Running>,
     waiter: Option<JoinHandle<()>>,
-    /// The end of the latest process: set once everyone was told of it.
+    /// The exit of the latest process, set once its callbacks have run.
     latest: Option<Ended>,
     closed: bool,
 }
@@ -43,12 +42,12 @@ struct Life {
 #[derive(Debug)]
 struct Running {
     pid: Pid,
-    family: Family,
-    /// It has listened. Before, its end is the start's own failure.
+    tree: ProcessTree,
+    /// It has listened. An earlier exit is a failed start.
     up: bool,
-    /// We asked for its end.
+    /// Growler killed it.
     killed: bool,
-    /// Used where the kernel cannot be asked.
+    /// Used where the kernel cannot be queried.
     stopped: bool,
     ended: Ended,
 }
@@ -58,21 +57,21 @@ impl Slot {
         Self { command, starting: tokio::sync::Mutex::default(), life: Mutex::default() }
     }
 
-    /// Moves a fresh process in. Puts it down if the slot is closed.
+    /// Stores a new process. Kills it if the slot is closed.
     pub(super) fn occupy(
         self: &Arc<Self>,
-        (mut child, family): (Child, Family),
+        (mut child, tree): (Child, ProcessTree),
         ended: Arc<dyn Fn(Option<Exit>) + Send + Sync>,
     ) -> Option<Ended> {
         let mut life = self.life.lock();
         if life.closed {
-            family.put_down(&mut child);
+            tree.kill_and_reap(&mut child);
             return None;
         }
         let pid = Pid::from_raw(child.id().cast_signed());
         let (over, has_ended) = watch::channel(None);
         life.running =
-            Some(Running { pid, family, up: false, killed: false, stopped: false, ended: has_ended.clone() });
+            Some(Running { pid, tree, up: false, killed: false, stopped: false, ended: has_ended.clone() });
         life.latest = Some(has_ended.clone());
         let slot = Arc::clone(self);
         life.waiter = Some(thread::spawn(move || slot.wait_for(child, pid, &over, &*ended)));
@@ -91,7 +90,7 @@ impl Slot {
         let expected = running.as_ref().is_none_or(|r| r.killed || !r.up);
         ended((!expected).then(|| Exit { node: self.command.node.clone(), status, time }));
         if let Some(running) = running {
-            running.family.wait();
+            running.tree.wait();
         }
         over.send_replace(Some(status));
     }
@@ -105,9 +104,9 @@ impl Slot {
             thread::sleep(Duration::from_millis(1));
         }
         let mut life = self.life.lock();
-        // Whatever the node itself had started goes with it; until it is reaped its id is nobody else's.
+        // Kill the node's descendants now: its id cannot be reused until it is reaped.
         if let Some(running) = &mut life.running {
-            let _ = running.family.signal(Signal::SIGKILL);
+            let _ = running.tree.signal(Signal::SIGKILL);
         }
         (child.wait().unwrap_or_default(), life.running.take())
     }
@@ -125,19 +124,19 @@ impl Slot {
         }
     }
 
-    /// From now on its end is news.
-    pub(super) fn is_up(&self) {
+    /// Marks the process as listening. From now on its exit is a crash.
+    pub(super) fn mark_listening(&self) {
         if let Some(running) = &mut self.life.lock().running {
             running.up = true;
         }
     }
 
-    /// Its end to come, and whether it has listened; `None` if it is dead.
+    /// The future exit of the process, and whether it has listened. `None` if it is dead.
     pub(super) fn living(&self) -> Option<(Ended, bool)> {
         self.life.lock().running.as_ref().map(|r| (r.ended.clone(), r.up))
     }
 
-    /// The end to come of one that was killed.
+    /// The future exit of a process that was killed.
     pub(super) fn dying(&self) -> Option<Ended> {
         self.life
             .lock()
@@ -153,7 +152,7 @@ impl Slot {
         life.latest.clone().filter(|_| life.running.is_none())
     }
 
-    /// Waits until everyone was told of the end of the process before.
+    /// Waits until the exit callbacks of the previous process have run.
     pub(super) async fn settled(&self) {
         if let Some(mut ended) = self.latest() {
             let _ = ended.wait_for(Option::is_some).await;
@@ -164,7 +163,7 @@ impl Slot {
         self.life.lock().closed
     }
 
-    /// No process moves in any more.
+    /// Rejects all further processes.
     pub(super) fn close(&self) {
         self.life.lock().closed = true;
     }
@@ -178,13 +177,13 @@ impl Slot {
         let mut life = self.life.lock();
         let Some(running) = &mut life.running else { return Ok(None) };
         match signal {
-            // An end that is waiting to be reaped was not our doing.
+            // A process that has already exited was not killed by growler.
             Signal::SIGKILL if !has_ended(running.pid) => running.killed = true,
             Signal::SIGSTOP => running.stopped = true,
             Signal::SIGCONT => running.stopped = false,
             _ => (),
         }
-        running.family.signal(signal)?;
+        running.tree.signal(signal)?;
         Ok(Some(running.ended.clone()))
     }
 
@@ -195,7 +194,7 @@ impl Slot {
         }
     }
 
-    /// Waits, blocking, until the process is reaped and everyone was told.
+    /// Blocks until the process is reaped and its callbacks have run.
     pub(super) fn join(&self, at_most: Duration) {
         let waiter = self.life.lock().waiter.take();
         let Some(waiter) = waiter else { return };
@@ -223,8 +222,8 @@ fn has_ended(pid: Pid) -> bool {
     state(pid, false) == ProcessState::Dead
 }
 
-/// What the kernel says of this child. It is asked with a system call that needs nothing which may run out: where
-/// `/proc` is read, a lack of file descriptors looks like a death.
+/// The kernel's state of this child. Uses a system call that needs no resources: with `/proc`, a lack of file descriptors would
+/// look like a crash.
 #[cfg(target_os = "linux")]
 fn state(pid: Pid, _stopped: bool) -> ProcessState {
     use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};

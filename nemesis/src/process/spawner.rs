@@ -27,8 +27,8 @@ impl Spawner {
         thread::Builder::new().name("growler-spawner".to_owned()).spawn(move || {
             for mut job in waiting {
                 if let Err(Ok(mut unwanted)) = job.reply.send(job.command.spawn()) {
-                    // Whoever asked is gone: nobody would ever reap it.
-                    put_down(&mut unwanted);
+                    // The caller is gone, so nothing else would reap it.
+                    kill_and_reap(&mut unwanted);
                 }
             }
         })?;
@@ -43,8 +43,8 @@ impl Spawner {
     }
 }
 
-/// Ends a process that nobody wants, with whatever it started: it leads a group of its own.
-pub(super) fn put_down(child: &mut Child) {
+/// Kills an unwanted child's process group, and reaps the child.
+pub(super) fn kill_and_reap(child: &mut Child) {
     let _ = killpg(Pid::from_raw(child.id().cast_signed()), Signal::SIGKILL);
     let _ = child.wait();
 }

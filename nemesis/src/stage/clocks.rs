@@ -1,5 +1,5 @@
-//! Holds on clocks: offsets and drifts of all faults add up (drift up to [`MAX_DRIFT_PPM`]). Keeps account
-//! of what a clock should therefore show, so that what the node says of its clock can be judged.
+//! Holds on clocks. The offsets and drifts of all faults add up, drift to at most [`MAX_DRIFT_PPM`]. Tracks each clock's expected
+//! offset, to compare it with what the node reports.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,21 +11,21 @@ use super::{Capability, FaultId, Stage};
 use crate::clock::{MAX_DRIFT_PPM, Strobe};
 use crate::cluster::{ClockSetting, Clocks, ClusterError};
 
-/// How exactly a clock can be read at best, in nanoseconds: nodes may read their page a little late.
+/// The minimum error of a clock reading, in nanoseconds: nodes may read their page a little late.
 const READING_ERROR_NS: u64 = 2_000_000;
 
-/// Who bends a clock, and what it should show.
+/// The holds on one clock, and its expected offset.
 #[derive(Debug, Default)]
-pub(super) struct Bent {
+pub(super) struct ClockHolds {
     settings: BTreeMap<FaultId, ClockSetting>,
     strobes: BTreeMap<FaultId, Strobing>,
     in_force: ClockSetting,
-    /// When the drift in force began, and what the ones before it had gained.
+    /// When the current drift began. `gained_ns` is what earlier drifts had gained by then.
     since_ns: u64,
     gained_ns: i64,
 }
 
-/// A strobe in force. Its task flips it while it holds the clock's lock, so dropping this never interrupts a flip.
+/// An active strobe. Its task holds the clock's lock during a flip, so dropping this never interrupts one.
 #[derive(Debug)]
 struct Strobing {
     offset_ns: i64,
@@ -39,7 +39,7 @@ impl Drop for Strobing {
     }
 }
 
-impl Bent {
+impl ClockHolds {
     pub(super) fn is_free(&self) -> bool {
         self.settings.is_empty() && self.strobes.is_empty()
     }
@@ -65,7 +65,7 @@ impl Bent {
         self.in_force.offset_ns.saturating_add(self.gain_at(now))
     }
 
-    /// What the clock should have shown, and the strobe, if any, that has flipped since `reported` was read.
+    /// The expected offset nearest to `reported`, and the strobe, if any, that has flipped since that reading.
     fn nearest(&self, reported: i64, now: u64) -> (i64, Option<FaultId>) {
         let current = (self.expected_at(now), None);
         let flipped = self.strobes.iter().map(|(id, strobe)| {
@@ -86,19 +86,19 @@ impl Bent {
     }
 }
 
-/// What a node said of its wall clock, against the host's.
+/// The offset of a node's wall clock from the host's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct ClockReading {
-    /// What it said.
+    /// The offset that the node reported.
     pub reported_offset_ns: i64,
-    /// What it should say.
+    /// The offset that the active faults should cause.
     pub expected_offset_ns: i64,
-    /// How far both can be apart, because asking takes time.
+    /// The allowed difference between them, since the query takes time.
     pub tolerance_ns: u64,
 }
 
 impl ClockReading {
-    /// Whether the node follows: its clock is where it should be, and that is not where the host's is.
+    /// Whether the offset is as expected, and distinguishable from zero.
     #[must_use]
     pub fn shows_the_fault(&self) -> bool {
         self.is_as_expected() && self.reported_offset_ns.unsigned_abs() > self.tolerance_ns
@@ -110,7 +110,7 @@ impl ClockReading {
 }
 
 impl Stage {
-    /// Bends a clock, until [`Stage::straighten`]. The setting is relative to the host's clock.
+    /// Skews a clock, until [`Stage::straighten`]. The setting is relative to the host's clock.
     ///
     /// # Errors
     /// When the clock could not be set.
@@ -145,7 +145,7 @@ impl Stage {
         clock.apply(node, self.node_clocks(node)?, self.now()).await
     }
 
-    /// Gives back what this fault did to the clock.
+    /// Releases this fault's hold on the clock.
     ///
     /// # Errors
     /// When the clock could not be set.
@@ -169,10 +169,10 @@ impl Stage {
         clock.apply(node, self.node_clocks(node)?, self.now()).await
     }
 
-    /// Asks a node how far its clock is off.
+    /// Queries a node's clock offset.
     ///
     /// # Errors
-    /// When the node does not answer.
+    /// When the node does not respond.
     pub async fn read_clock(&self, node: &str) -> Result<ClockReading, ClusterError> {
         Ok(self.read_strobes(node).await?.0)
     }

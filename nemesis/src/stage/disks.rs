@@ -62,7 +62,7 @@ impl Damage {
     }
 }
 
-/// The most nodes of so many that are less than half.
+/// The largest minority of this many nodes.
 pub(crate) fn minority(nodes: usize) -> usize {
     nodes.saturating_sub(1) / 2
 }
@@ -102,13 +102,13 @@ impl Stage {
         self.replace_errors(id, node, errors).await.map(drop)
     }
 
-    /// Gives the hold back. Returns whether that killed or revived the node.
+    /// Releases the hold. Returns whether that killed or revived the node.
     pub(crate) async fn repair_disk(&self, id: FaultId, node: &str) -> Result<bool, ClusterError> {
         // Before the node's lock: a start that holds it may be waiting for a working disk.
         let Some(before) = self.replace_errors(id, node, DiskErrors::default()).await? else {
             return Ok(false);
         };
-        // A delayed sync may still be under way, and the node may yet give up on it.
+        // A delayed sync may still be under way, and may yet make the node fail.
         if before.sync_delay > Duration::ZERO {
             tokio::time::sleep(before.sync_delay).await;
         }

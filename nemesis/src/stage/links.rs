@@ -1,5 +1,5 @@
-//! Holds on links: what is cut is what any fault cuts; what is slow is as slow as the slowest fault asks; and
-//! connections break as the last fault wants that breaks any. Packets fare as the worst fault on their link asks.
+//! Holds on links. A link is cut if any fault cuts it. Delayed links get the longest delay of any fault, and flawed links the flaw
+//! of the last fault in the plan. Each link's packets get the worst impairment of any fault on that link.
 
 use std::collections::BTreeMap;
 
@@ -7,16 +7,16 @@ use super::{Capability, FaultId, Stage};
 use crate::cluster::{ClusterError, Flaw, Grudge, Impairment, Impairments, Network};
 use crate::network::grudge::{directions, merge};
 
-/// Who holds which directions.
+/// The holds on links, by fault.
 #[derive(Debug, Default)]
-pub(super) struct Links {
+pub(super) struct LinkHolds {
     cuts: BTreeMap<FaultId, Grudge>,
     delays: BTreeMap<FaultId, (Grudge, u64)>,
     flaws: BTreeMap<FaultId, (Grudge, Flaw)>,
     impairments: BTreeMap<FaultId, (Grudge, Impairment)>,
 }
 
-impl Links {
+impl LinkHolds {
     pub(super) fn is_free(&self) -> bool {
         self.cuts.is_empty() && self.delays.is_empty() && self.flaws.is_empty() && self.impairments.is_empty()
     }
@@ -25,7 +25,7 @@ impl Links {
         network.set_grudge(&merge(self.cuts.values())).await
     }
 
-    /// All directions break in the way of the last fault that wants any.
+    /// Applies the last fault's flaw to the links of all faults.
     async fn apply_flaws(&self, network: &dyn Network) -> Result<(), ClusterError> {
         let flaw = self.flaws.values().next_back().map(|(_, flaw)| *flaw);
         network.set_flaw(&merge(self.flaws.values().map(|(on, _)| on)), flaw).await
@@ -65,7 +65,7 @@ impl Stage {
         links.apply_cuts(network).await
     }
 
-    /// Gives back what this fault cut.
+    /// Releases this fault's cuts.
     ///
     /// # Errors
     /// When a link could not be switched.
@@ -88,7 +88,7 @@ impl Stage {
         links.apply_delays(network).await
     }
 
-    /// Gives back what this fault delayed.
+    /// Releases this fault's delays.
     ///
     /// # Errors
     /// When a link could not be switched.
@@ -100,7 +100,7 @@ impl Stage {
         }
     }
 
-    /// Lets connections in these directions break, until [`Stage::unspoil`].
+    /// Breaks connections in these directions, until [`Stage::unspoil`].
     ///
     /// # Errors
     /// When a link could not be switched.
@@ -111,7 +111,7 @@ impl Stage {
         links.apply_flaws(network).await
     }
 
-    /// Gives back what this fault spoiled.
+    /// Releases this fault's connection flaws.
     ///
     /// # Errors
     /// When a link could not be switched.
@@ -131,7 +131,7 @@ impl Stage {
         links.apply_impairments(network).await
     }
 
-    /// Gives back what this fault impaired.
+    /// Releases this fault's packet impairments.
     pub(crate) async fn unimpair(&self, id: FaultId) -> Result<(), ClusterError> {
         let mut links = self.links.lock().await;
         match links.impairments.remove(&id) {
@@ -146,7 +146,7 @@ impl Stage {
             return Ok(());
         }
         let (had_flaws, had_impairments) = (!links.flaws.is_empty(), !links.impairments.is_empty());
-        *links = Links::default();
+        *links = LinkHolds::default();
         if had_flaws {
             links.apply_flaws(self.network()?).await?;
         }

@@ -1,5 +1,4 @@
-//! Holds on processes. What a node should be follows from who holds it: dead if anyone wants it dead, else
-//! stopped if anyone wants it stopped, else running.
+//! Holds on processes. A node is dead if any fault holds it down, else stopped if any holds it paused, else running.
 
 use std::collections::BTreeSet;
 
@@ -19,9 +18,9 @@ pub enum Hold {
     Paused,
 }
 
-/// Who holds a node's process.
+/// The holds on one node's process, and its state.
 #[derive(Debug, Default)]
-pub(super) struct Life {
+pub(super) struct ProcessHolds {
     down: BTreeSet<FaultId>,
     paused: BTreeSet<FaultId>,
     /// It is dead because we killed it, or broke its disk.
@@ -35,7 +34,7 @@ pub(super) struct Life {
     pub(super) leaving: bool,
 }
 
-impl Life {
+impl ProcessHolds {
     pub(super) fn new(absent: bool) -> Self {
         Self { absent, ..Self::default() }
     }
@@ -61,10 +60,10 @@ impl Life {
 }
 
 impl Stage {
-    /// Holds a process down or stopped, until [`Stage::release`].
+    /// Holds a process down or paused, until [`Stage::release`].
     ///
     /// # Errors
-    /// When the process could not be brought there.
+    /// When the process could not be killed or paused.
     pub async fn hold(&self, id: FaultId, node: &str, hold: Hold) -> Result<(), ClusterError> {
         self.change(node, |life| {
             life.holders(hold).insert(id);
@@ -72,7 +71,7 @@ impl Stage {
         .await
     }
 
-    /// Gives the hold back; the process runs again unless another fault holds it.
+    /// Releases the hold. The process runs again unless another fault holds it.
     ///
     /// # Errors
     /// When the process could not be resumed. A node that does not start again is not an error of growler's:
@@ -84,7 +83,7 @@ impl Stage {
         .await
     }
 
-    /// Gives this hold back on each of these nodes, side by side: what went wrong.
+    /// Releases this hold on all these nodes concurrently, and returns the errors.
     pub async fn release_each<'n>(
         &self,
         id: FaultId,
@@ -108,7 +107,7 @@ impl Stage {
         }
     }
 
-    /// Notes the nodes that are dead although nobody killed them.
+    /// Records the nodes that have crashed.
     pub async fn look_for_deaths(&self) {
         let Some(processes) = self.cluster.processes() else { return };
         for (node, life) in &self.lives {
@@ -116,7 +115,7 @@ impl Stage {
         }
     }
 
-    async fn change(&self, node: &str, change: impl FnOnce(&mut Life)) -> Result<(), ClusterError> {
+    async fn change(&self, node: &str, change: impl FnOnce(&mut ProcessHolds)) -> Result<(), ClusterError> {
         let missing = || Self::missing("hold", node, Capability::Processes.name());
         let processes = self.cluster.processes().ok_or_else(missing)?;
         let mut life = self.life(node).await?;
@@ -124,14 +123,14 @@ impl Stage {
         self.reconcile(&mut life, node, processes).await
     }
 
-    pub(super) async fn life(&self, node: &str) -> Result<MutexGuard<'_, Life>, ClusterError> {
+    pub(super) async fn life(&self, node: &str) -> Result<MutexGuard<'_, ProcessHolds>, ClusterError> {
         Ok(self.lives.get(node).ok_or_else(|| Self::missing("hold", node, "such node"))?.lock().await)
     }
 
-    /// Brings the process to what all holds together ask for.
+    /// Brings the process to the state that its holds require.
     pub(super) async fn reconcile(
         &self,
-        life: &mut Life,
+        life: &mut ProcessHolds,
         node: &str,
         processes: &dyn Processes,
     ) -> Result<(), ClusterError> {
@@ -141,7 +140,7 @@ impl Stage {
         }
         let wanted = life.wanted();
         if wanted == ProcessState::Dead {
-            // Noted before: if this is given up half-way, the death is still ours.
+            // Recorded first, so that a cancelled kill does not count as a crash.
             life.killed = true;
             return if state == ProcessState::Dead { Ok(()) } else { processes.kill(node).await };
         }
@@ -174,7 +173,7 @@ impl Stage {
     }
 
     /// Whether the node has failed and is to be left alone. Reports that once, unless a disk fault excuses it.
-    pub(super) fn note_death(&self, life: &mut Life, node: &str, state: ProcessState) -> bool {
+    pub(super) fn note_death(&self, life: &mut ProcessHolds, node: &str, state: ProcessState) -> bool {
         if life.absent || (life.leaving && state == ProcessState::Dead && !life.killed) {
             return true;
         }

@@ -1,4 +1,4 @@
-//! Holds on requests: each goes wrong as the first fault wants that means it.
+//! Holds on requests. The first fault that matches a request decides what happens to it.
 
 use super::{Capability, FaultId, Stage};
 use crate::cluster::{ClusterError, Mishap, Mishaps, Requests};
@@ -9,7 +9,7 @@ impl Stage {
         self.cluster.requests().ok_or_else(missing)
     }
 
-    /// Lets requests go wrong, until [`Stage::let_pass`].
+    /// Injects request faults, until [`Stage::let_pass`].
     ///
     /// # Errors
     /// When the cluster has no control of them.
@@ -20,10 +20,10 @@ impl Stage {
         requests.set_mishaps(held.values().cloned().collect()).await
     }
 
-    /// Gives back what this fault held.
+    /// Releases this fault's hold on requests.
     ///
     /// # Errors
-    /// When something that was late has not arrived yet.
+    /// When a delayed request has not arrived yet.
     pub async fn let_pass(&self, id: FaultId) -> Result<(), ClusterError> {
         let mut held = self.requests.lock().await;
         match held.remove(&id) {
@@ -41,7 +41,7 @@ impl Stage {
         self.requests()?.set_mishaps(Vec::new()).await
     }
 
-    /// Requests so far to which this happened.
+    /// How many requests this mishap has affected so far.
     #[must_use]
     pub fn mishaps(&self, mishap: Mishap) -> u64 {
         self.cluster.requests().map_or(0, |requests| requests.met(mishap))

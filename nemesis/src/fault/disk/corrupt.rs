@@ -1,5 +1,5 @@
-//! Nodes that are killed and find their files damaged when they start again. Only one minority of the nodes is ever corrupted in a
-//! run: more could destroy every copy of a write, which no system survives. Evidence: the changes to the files.
+//! Kills nodes and damages their files before they restart. A run corrupts only one fixed minority: more could destroy every copy
+//! of a write, which no system survives. Evidence: the changes to the files.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use serde_json::json;
 use crate::cluster::{ClusterError, Corruption, NodeName};
 use crate::draw::{Draw, Drawn, PlanRequest};
 use crate::fault::process::kill::Kill;
-use crate::fault::targets::Aim;
+use crate::fault::targets::Selector;
 use crate::fault::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial, parse, with,
 };
@@ -32,7 +32,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     build: |id, planned| Ok(Box::new(Corrupt::new(id, planned)?)),
 };
 
-/// Sets the choice of the minority apart from the plan's other random numbers.
+/// The random stream that chooses the minority, separate from the rest of the plan.
 const VICTIMS_STREAM: u64 = 1;
 
 #[derive(Debug, Deserialize)]
@@ -53,14 +53,14 @@ struct Corrupt {
 impl Corrupt {
     fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
         let Fields { damage, seed } = parse(planned)?;
-        let aim = Aim::new(planned)?;
-        if aim.is_open() {
+        let selector = Selector::new(planned)?;
+        if selector.is_dynamic() {
             return Err(
                 "corrupt needs named targets: `role` and `like` could hit more than a minority".to_owned()
             );
         }
         Ok(Self {
-            kill: Kill::of(id, aim.fixed()),
+            kill: Kill::of(id, selector.fixed()),
             targets: planned.targets.clone(),
             damage: damage.unwrap_or(Corruption::BitFlip),
             seed,
@@ -97,7 +97,7 @@ impl Fault for Corrupt {
 }
 
 impl Plan {
-    /// Checks that its `corrupt` faults, taken together, name at most a minority of so many nodes.
+    /// Checks that the `corrupt` faults together target at most a minority of `nodes`.
     ///
     /// # Errors
     /// A sentence that says what is wrong.

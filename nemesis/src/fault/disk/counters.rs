@@ -1,4 +1,4 @@
-//! What a disk has counted since some moment: the evidence of disk faults.
+//! Reads a disk's counters, which are the evidence of disk faults.
 
 use std::collections::BTreeMap;
 

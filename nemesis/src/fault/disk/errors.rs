@@ -13,7 +13,7 @@ use serde_json::json;
 use super::counters::{self, Counts};
 use crate::cluster::{ClusterError, DiskErrors, NodeName, ProcessState};
 use crate::draw::{Draw, Drawn};
-use crate::fault::targets::Aim;
+use crate::fault::targets::Selector;
 use crate::fault::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial, parse,
 };
@@ -29,7 +29,7 @@ pub(crate) const FULL: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::Restarted, links: OnLinks::None, data: OnData::Failing },
     draw: Draw::processes,
     trials: one_trial,
-    build: |id, planned| BadDisk::build(id, planned, DiskErrors { full: true, ..DiskErrors::default() }),
+    build: |id, planned| FailingDisk::build(id, planned, DiskErrors { full: true, ..DiskErrors::default() }),
 };
 
 pub(crate) const ERROR: FaultKind = FaultKind {
@@ -41,12 +41,12 @@ pub(crate) const ERROR: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::Restarted, links: OnLinks::None, data: OnData::Failing },
     draw: draw_error,
     trials: one_trial,
-    build: |id, planned| BadDisk::build(id, planned, parse::<Fields>(planned)?.errors()?),
+    build: |id, planned| FailingDisk::build(id, planned, parse::<Fields>(planned)?.errors()?),
 };
 
 /// A process cannot be killed during a delayed sync, so the delay stays below the time that a kill may take.
 const MAX_SYNC_DELAY_MS: u64 = 5_000;
-/// One call in so many fails: all of them, or so few that a node that survives the first gets on with its work.
+/// One call in this many fails: every call, or so few that a node that survives the first error makes progress.
 const EIO_EVERY: [u64; 4] = [1, 3, 10, 30];
 /// How long a slow sync takes, in milliseconds.
 const SYNC_DELAY_MS: std::ops::RangeInclusive<u64> = 50..=1_500;
@@ -69,9 +69,9 @@ impl Fields {
     }
 }
 
-/// What was seen of one node.
+/// The evidence from one node.
 #[derive(Debug, Default, Serialize)]
-struct Seen {
+struct NodeEvidence {
     #[serde(skip)]
     before: Counts,
     #[serde(flatten)]
@@ -82,20 +82,26 @@ struct Seen {
     restarted: bool,
 }
 
-struct BadDisk {
+struct FailingDisk {
     id: FaultId,
-    aim: Aim,
+    selector: Selector,
     errors: DiskErrors,
-    seen: BTreeMap<NodeName, Seen>,
+    seen: BTreeMap<NodeName, NodeEvidence>,
     healed: bool,
 }
 
-impl BadDisk {
+impl FailingDisk {
     fn build(id: FaultId, planned: &PlannedFault, errors: DiskErrors) -> Result<Box<dyn Fault>, String> {
-        Ok(Box::new(Self { id, aim: Aim::new(planned)?, errors, seen: BTreeMap::new(), healed: false }))
+        Ok(Box::new(Self {
+            id,
+            selector: Selector::new(planned)?,
+            errors,
+            seen: BTreeMap::new(),
+            healed: false,
+        }))
     }
 
-    /// The counters that this fault moves. The others may be the work of an overlapping one.
+    /// The counters that this fault increments. An overlapping fault may increment the others.
     fn counters(&self) -> Vec<&'static str> {
         let DiskErrors { full, eio_every, sync_delay } = self.errors;
         let all = [("enospc", full), ("eio", eio_every > 0), ("syncs_delayed", !sync_delay.is_zero())];
@@ -112,12 +118,12 @@ impl BadDisk {
 }
 
 #[async_trait]
-impl Fault for BadDisk {
+impl Fault for FailingDisk {
     async fn inject(&mut self, stage: &Stage) -> Result<Injected, ClusterError> {
-        let found = self.aim.find(stage).await?;
+        let found = self.selector.find(stage).await?;
         for node in &found.targets {
             let before = counters::read(stage, node, &self.counters());
-            self.seen.insert(node.clone(), Seen { before, ..Seen::default() });
+            self.seen.insert(node.clone(), NodeEvidence { before, ..NodeEvidence::default() });
         }
         let breaks = found.targets.iter().map(|node| stage.break_disk(self.id, node, self.errors));
         join_all(breaks).await.into_iter().collect::<Result<(), _>>()?;

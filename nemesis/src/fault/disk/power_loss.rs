@@ -1,5 +1,5 @@
-//! Nodes that are killed and lose what they had not synced. Evidence: a process died whose disk had seen writes, or writes were
-//! lost. A program that syncs everything rightly loses 0 bytes.
+//! Kills nodes and discards their unsynced writes. Evidence: a process died after writing to its disk, or writes were lost. A
+//! program that syncs everything loses 0 bytes.
 
 use std::collections::BTreeMap;
 

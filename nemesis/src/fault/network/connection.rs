@@ -1,10 +1,10 @@
-//! Connections that break one by one, while the link as a whole goes on. Evidence: how many did.
+//! Breaks single connections, while the link keeps working. Evidence: the number of broken connections.
 
 use rand::seq::SliceRandom;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::degraded_links::{Worse, WorseLinks};
+use super::degraded_links::{Degradation, DegradedLinks};
 use crate::cluster::{Flaw, Grudge};
 use crate::draw::{Draw, Drawn};
 use crate::fault::{Effects, FaultKind, OnData, OnLinks, OnProcesses, parse};
@@ -21,7 +21,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     trials: |site| vec![json!({ "links": site.links, "flaw": "reset" })],
     build: |id, planned| {
         let Fields { links, flaw } = parse(planned)?;
-        Ok(WorseLinks::fault(id, planned, links, Worse::Flawed(flaw)))
+        Ok(DegradedLinks::fault(id, planned, links, Degradation::Flawed(flaw)))
     },
 };
 

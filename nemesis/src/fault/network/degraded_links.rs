@@ -1,4 +1,4 @@
-//! What the faults have in common under which links go on and serve worse: who is met, how much, and for how long.
+//! The shared implementation of the faults that degrade links without cutting them.
 
 use async_trait::async_trait;
 
@@ -8,19 +8,19 @@ use crate::fault::{Evidence, Fault, Injected};
 use crate::plan::PlannedFault;
 use crate::stage::{FaultId, Stage};
 
-/// How links serve worse.
+/// How links are degraded.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Worse {
-    /// Every byte is late by so many milliseconds.
+pub(crate) enum Degradation {
+    /// Every byte is delayed by this many milliseconds.
     Late(u64),
     /// Single connections break.
     Flawed(Flaw),
-    /// Single packets go wrong.
+    /// Single packets are lost, delayed, reordered or duplicated.
     Impaired(Impairment),
 }
 
-impl Worse {
-    /// What the network counts while it lasts, and what it means if all of that stays 0.
+impl Degradation {
+    /// The network counters that give evidence, and the reason to record if all stay 0.
     fn counters(self) -> (Vec<&'static str>, &'static str) {
         match self {
             Self::Late(_) => (vec!["bytes_delayed"], "no bytes were sent over a delayed link"),
@@ -39,30 +39,35 @@ impl Worse {
     }
 }
 
-/// One such fault.
-pub(crate) struct WorseLinks {
+/// A fault that degrades links.
+pub(crate) struct DegradedLinks {
     id: FaultId,
     links: Grudge,
-    how: Worse,
+    how: Degradation,
     planned: Injected,
     traffic: Traffic,
 }
 
-impl WorseLinks {
-    pub(crate) fn fault(id: FaultId, planned: &PlannedFault, links: Grudge, how: Worse) -> Box<dyn Fault> {
+impl DegradedLinks {
+    pub(crate) fn fault(
+        id: FaultId,
+        planned: &PlannedFault,
+        links: Grudge,
+        how: Degradation,
+    ) -> Box<dyn Fault> {
         let planned = Injected { targets: planned.targets.clone(), detail: planned.detail.clone() };
         Box::new(Self { id, links, how, planned, traffic: Traffic::default() })
     }
 }
 
 #[async_trait]
-impl Fault for WorseLinks {
+impl Fault for DegradedLinks {
     async fn inject(&mut self, stage: &Stage) -> Result<Injected, ClusterError> {
         self.traffic = Traffic::from_now(stage, &self.links);
         match self.how {
-            Worse::Late(delay_ms) => stage.slow(self.id, &self.links, delay_ms).await?,
-            Worse::Flawed(flaw) => stage.spoil(self.id, &self.links, flaw).await?,
-            Worse::Impaired(how) => stage.impair(self.id, &self.links, how).await?,
+            Degradation::Late(delay_ms) => stage.slow(self.id, &self.links, delay_ms).await?,
+            Degradation::Flawed(flaw) => stage.spoil(self.id, &self.links, flaw).await?,
+            Degradation::Impaired(how) => stage.impair(self.id, &self.links, how).await?,
         }
         Ok(self.planned.clone())
     }
@@ -70,12 +75,14 @@ impl Fault for WorseLinks {
     async fn evidence(&mut self, stage: &Stage) -> Evidence {
         self.traffic.look(stage);
         let (counters, missing) = self.how.counters();
-        let risen = counters.into_iter().map(|name| (name, self.traffic.all.risen(name)));
+        let increase = counters.into_iter().map(|name| (name, self.traffic.all.increase(name)));
         let mut evidence =
-            Evidence { shows: risen.clone().any(|(_, n)| n > 0), value: risen.collect(), missing };
-        // A delay meets every byte, so nodes that use their links show it. The others meet a sample, and may miss a quiet link.
-        if let (Worse::Late(_), Some(peers), true) = (self.how, &self.traffic.between_nodes, evidence.shows) {
-            evidence.shows = peers.risen("bytes_delayed") > 0;
+            Evidence { shows: increase.clone().any(|(_, n)| n > 0), value: increase.collect(), missing };
+        // A delay affects every byte, so nodes that use their links show it. The others affect a sample, and may miss a quiet link.
+        if let (Degradation::Late(_), Some(peers), true) =
+            (self.how, &self.traffic.between_nodes, evidence.shows)
+        {
+            evidence.shows = peers.increase("bytes_delayed") > 0;
             evidence.missing = "no bytes were sent over a delayed link between nodes: they were silent, or reach each other by another route";
         }
         evidence
@@ -84,9 +91,9 @@ impl Fault for WorseLinks {
     async fn heal(&mut self, stage: &Stage) -> Vec<ClusterError> {
         self.traffic.finish(stage);
         let healed = match self.how {
-            Worse::Late(_) => stage.speed_up(self.id).await,
-            Worse::Flawed(_) => stage.unspoil(self.id).await,
-            Worse::Impaired(_) => stage.unimpair(self.id).await,
+            Degradation::Late(_) => stage.speed_up(self.id).await,
+            Degradation::Flawed(_) => stage.unspoil(self.id).await,
+            Degradation::Impaired(_) => stage.unimpair(self.id).await,
         };
         healed.err().into_iter().collect()
     }

@@ -1,10 +1,10 @@
-//! Links that are slow. Evidence: bytes that were late.
+//! Delays every byte on some links. Evidence: the number of delayed bytes.
 
 use rand::RngExt;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::degraded_links::{Worse, WorseLinks};
+use super::degraded_links::{Degradation, DegradedLinks};
 use crate::cluster::Grudge;
 use crate::fault::{Effects, FaultKind, OnData, OnLinks, OnProcesses, parse};
 use crate::stage::Capability;
@@ -22,7 +22,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     trials: |site| vec![json!({ "links": site.links, "delay_ms": 20 })],
     build: |id, planned| {
         let Fields { links, delay_ms } = parse(planned)?;
-        Ok(WorseLinks::fault(id, planned, links, Worse::Late(delay_ms)))
+        Ok(DegradedLinks::fault(id, planned, links, Degradation::Late(delay_ms)))
     },
 };
 

@@ -1,11 +1,11 @@
-//! Links that lose, delay, reorder and duplicate packets. Evidence: how many packets that happened to.
+//! Loses, delays, reorders and duplicates packets on some links. Evidence: the number of affected packets.
 
 use rand::RngExt;
 use rand::seq::SliceRandom;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::degraded_links::{Worse, WorseLinks};
+use super::degraded_links::{Degradation, DegradedLinks};
 use crate::cluster::{Grudge, Impairment};
 use crate::draw::{Draw, Drawn};
 use crate::fault::{Effects, FaultKind, OnData, OnLinks, OnProcesses, parse};
@@ -23,7 +23,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     build: |id, planned| {
         let (Fields { links }, impairment) = (parse(planned)?, parse(planned)?);
         check(&links, impairment).map_err(|e| format!("invalid detail for the packet fault: {e}"))?;
-        Ok(WorseLinks::fault(id, planned, links, Worse::Impaired(impairment)))
+        Ok(DegradedLinks::fault(id, planned, links, Degradation::Impaired(impairment)))
     },
 };
 

@@ -1,5 +1,4 @@
-//! Links that swallow bytes. Evidence: bytes that were swallowed, connects that hung. Where links between nodes
-//! are cut, it must come from those.
+//! Cuts links. Evidence: dropped bytes or held connection attempts. If links between nodes are cut, it must come from those.
 
 use async_trait::async_trait;
 use rand::RngExt;
@@ -7,10 +6,10 @@ use rand::seq::IndexedRandom;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::traffic::{Tally, Traffic};
+use super::traffic::{LinkCounters, Traffic};
 use crate::cluster::{CLIENTS, ClusterError, Grudge};
 use crate::draw::{Draw, Drawn, at_leader};
-use crate::fault::targets::Aim;
+use crate::fault::targets::Selector;
 use crate::fault::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, parse, with,
 };
@@ -39,26 +38,26 @@ struct Fields {
 
 pub(crate) struct Partition {
     id: FaultId,
-    aim: Aim,
+    selector: Selector,
     fields: Fields,
     traffic: Traffic,
 }
 
 impl Partition {
     pub(crate) fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
-        let (aim, fields): (Aim, Fields) = (Aim::new(planned)?, parse(planned)?);
-        if fields.grudge.is_none() && !aim.is_open() {
+        let (selector, fields): (Selector, Fields) = (Selector::new(planned)?, parse(planned)?);
+        if fields.grudge.is_none() && !selector.is_dynamic() {
             return Err("the detail of the partition has neither a grudge nor a role".to_owned());
         }
-        Ok(Self { id, aim, fields, traffic: Traffic::default() })
+        Ok(Self { id, selector, fields, traffic: Traffic::default() })
     }
 
-    /// What to cut, and how the plan should tell of it.
+    /// The links to cut, and the targets and detail to record.
     async fn grudge(&self, stage: &Stage) -> Result<(Grudge, Injected), ClusterError> {
-        if let (Some(grudge), false) = (&self.fields.grudge, self.aim.is_open()) {
-            return Ok((grudge.clone(), self.aim.as_planned()));
+        if let (Some(grudge), false) = (&self.fields.grudge, self.selector.is_dynamic()) {
+            return Ok((grudge.clone(), self.selector.as_planned()));
         }
-        let mut found = self.aim.find(stage).await?;
+        let mut found = self.selector.find(stage).await?;
         let mut grudge = Grudge::new();
         for target in &found.targets {
             grudge = merge([&grudge, &isolate(target, &stage.cluster().nodes())]);
@@ -82,7 +81,9 @@ impl Fault for Partition {
 
     async fn evidence(&mut self, stage: &Stage) -> Evidence {
         self.traffic.look(stage);
-        let counts = |tally: &Tally| (tally.risen("bytes_dropped"), tally.risen("connects_held"));
+        let counts = |counters: &LinkCounters| {
+            (counters.increase("bytes_dropped"), counters.increase("connects_held"))
+        };
         let (dropped, held) = counts(&self.traffic.all);
         let mut evidence = Evidence {
             shows: dropped + held > 0,

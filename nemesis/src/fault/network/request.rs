@@ -1,5 +1,5 @@
-//! Requests that go wrong between the clients and their nodes. Nothing of the system under test is touched, so that it works with any
-//! endpoint. Evidence: how many did.
+//! Drops, delays, duplicates or rejects client requests. It leaves the system under test alone, so it works on any endpoint.
+//! Evidence: the number of affected requests.
 
 use std::collections::BTreeMap;
 

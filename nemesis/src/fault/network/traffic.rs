@@ -1,19 +1,19 @@
-//! What the network counted on a fault's links while it was in force.
+//! The network's counters for a fault's links while it is active.
 
 use std::collections::BTreeMap;
 
 use crate::cluster::{CLIENTS, Grudge};
 use crate::stage::Stage;
 
-/// The counters of some links, at the start and at the latest look.
+/// The counters of some links, at the start and at the latest poll.
 #[derive(Debug, Default)]
-pub(crate) struct Tally {
+pub(crate) struct LinkCounters {
     links: Grudge,
     before: BTreeMap<String, u64>,
     latest: BTreeMap<String, u64>,
 }
 
-impl Tally {
+impl LinkCounters {
     fn from_now(stage: &Stage, links: Grudge) -> Self {
         Self { before: stage.counters(&links), latest: BTreeMap::new(), links }
     }
@@ -22,7 +22,7 @@ impl Tally {
         self.before.get(counter).copied().unwrap_or(0)
     }
 
-    pub(crate) fn risen(&self, counter: &str) -> u64 {
+    pub(crate) fn increase(&self, counter: &str) -> u64 {
         self.latest.get(counter).map_or(0, |latest| latest.saturating_sub(self.before(counter)))
     }
 }
@@ -30,9 +30,9 @@ impl Tally {
 /// The traffic of one fault.
 #[derive(Debug, Default)]
 pub(crate) struct Traffic {
-    pub(crate) all: Tally,
+    pub(crate) all: LinkCounters,
     /// The links between nodes, if the fault has any. Clients always use their links, but nodes can go around a proxy.
-    pub(crate) between_nodes: Option<Tally>,
+    pub(crate) between_nodes: Option<LinkCounters>,
     in_force: bool,
 }
 
@@ -43,19 +43,19 @@ impl Traffic {
             senders.remove(CLIENTS);
             to != CLIENTS && !senders.is_empty()
         });
-        let between_nodes = (!peers.is_empty()).then(|| Tally::from_now(stage, peers));
-        Self { all: Tally::from_now(stage, links.clone()), between_nodes, in_force: true }
+        let between_nodes = (!peers.is_empty()).then(|| LinkCounters::from_now(stage, peers));
+        Self { all: LinkCounters::from_now(stage, links.clone()), between_nodes, in_force: true }
     }
 
     pub(crate) fn look(&mut self, stage: &Stage) {
         if self.in_force {
-            for tally in self.between_nodes.iter_mut().chain([&mut self.all]) {
-                tally.latest = stage.counters(&tally.links);
+            for counters in self.between_nodes.iter_mut().chain([&mut self.all]) {
+                counters.latest = stage.counters(&counters.links);
             }
         }
     }
 
-    /// The last look: what is counted later is another fault's.
+    /// Polls for the last time: later counts belong to other faults.
     pub(crate) fn finish(&mut self, stage: &Stage) {
         self.look(stage);
         self.in_force = false;

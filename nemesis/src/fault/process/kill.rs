@@ -1,5 +1,4 @@
-//! Processes that are killed, and started again at the heal. Evidence: a process that ran and then was dead,
-//! and the id of the one that took its place.
+//! Kills processes, and restarts them at the heal. Evidence: a process was alive and then dead; also its successor's id.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +9,7 @@ use serde_json::json;
 
 use crate::cluster::{ClusterError, NodeName, ProcessState};
 use crate::draw::Draw;
-use crate::fault::targets::Aim;
+use crate::fault::targets::Selector;
 use crate::fault::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial};
 use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Hold, Stage};
@@ -26,9 +25,9 @@ pub(crate) const KIND: FaultKind = FaultKind {
     build: |id, planned| Ok(Box::new(Kill::new(id, planned)?)),
 };
 
-/// What was seen of one node.
+/// The evidence from one node.
 #[derive(Debug, Default, Serialize)]
-struct Seen {
+struct NodeEvidence {
     pid_before: Option<u32>,
     /// It was alive before.
     alive_before: bool,
@@ -38,18 +37,18 @@ struct Seen {
 
 pub(crate) struct Kill {
     id: FaultId,
-    aim: Aim,
-    seen: BTreeMap<NodeName, Seen>,
+    selector: Selector,
+    seen: BTreeMap<NodeName, NodeEvidence>,
     healed: bool,
 }
 
 impl Kill {
     pub(crate) fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
-        Ok(Self::of(id, Aim::new(planned)?))
+        Ok(Self::of(id, Selector::new(planned)?))
     }
 
-    pub(crate) fn of(id: FaultId, aim: Aim) -> Self {
-        Self { id, aim, seen: BTreeMap::new(), healed: false }
+    pub(crate) fn of(id: FaultId, selector: Selector) -> Self {
+        Self { id, selector, seen: BTreeMap::new(), healed: false }
     }
 
     /// Whether the evidence so far shows this node alive before and dead after.
@@ -61,12 +60,12 @@ impl Kill {
 #[async_trait]
 impl Fault for Kill {
     async fn inject(&mut self, stage: &Stage) -> Result<Injected, ClusterError> {
-        let found = self.aim.find(stage).await?;
+        let found = self.selector.find(stage).await?;
         if let Some(processes) = stage.cluster().processes() {
             for node in &found.targets {
                 let pid_before = processes.pid(node);
                 let alive_before = processes.state(node) != ProcessState::Dead;
-                let seen = Seen { pid_before, alive_before, ..Seen::default() };
+                let seen = NodeEvidence { pid_before, alive_before, ..NodeEvidence::default() };
                 self.seen.insert(node.clone(), seen);
             }
         }

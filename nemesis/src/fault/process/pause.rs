@@ -1,4 +1,4 @@
-//! Processes that are stopped, and go on at the heal. Evidence: the operating system says `stopped`.
+//! Pauses processes, and resumes them at the heal. Evidence: the operating system reports them as stopped.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::cluster::{ClusterError, NodeName, ProcessState};
 use crate::draw::Draw;
-use crate::fault::targets::Aim;
+use crate::fault::targets::Selector;
 use crate::fault::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial};
 use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Hold, Stage};
@@ -26,22 +26,22 @@ pub(crate) const KIND: FaultKind = FaultKind {
 
 pub(crate) struct Pause {
     id: FaultId,
-    aim: Aim,
-    /// The targets, and in which state each was last seen while the fault was in force; `stopped` stays.
+    selector: Selector,
+    /// Each target's last state while the fault was active. `Stopped` is never overwritten.
     seen: BTreeMap<NodeName, ProcessState>,
     healed: bool,
 }
 
 impl Pause {
     pub(crate) fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
-        Ok(Self { id, aim: Aim::new(planned)?, seen: BTreeMap::new(), healed: false })
+        Ok(Self { id, selector: Selector::new(planned)?, seen: BTreeMap::new(), healed: false })
     }
 }
 
 #[async_trait]
 impl Fault for Pause {
     async fn inject(&mut self, stage: &Stage) -> Result<Injected, ClusterError> {
-        let found = self.aim.find(stage).await?;
+        let found = self.selector.find(stage).await?;
         self.seen.extend(found.targets.iter().map(|node| (node.clone(), ProcessState::Running)));
         let pauses = found.targets.iter().map(|node| stage.hold(self.id, node, Hold::Paused));
         join_all(pauses).await.into_iter().collect::<Result<(), _>>()?;

@@ -1,12 +1,12 @@
-//! Processes that are killed and started again, one after the other, without a pause: a rolling restart of several nodes, and a crash loop
-//! of a single one. Evidence: how often one was dead and then listened.
+//! Kills and restarts processes one after another: a rolling restart of several nodes, or a crash loop of one. Evidence: how often
+//! a node was dead and then listened again.
 
 use async_trait::async_trait;
 use serde_json::json;
 
 use crate::cluster::{ClusterError, NodeName, ProcessState};
 use crate::draw::Draw;
-use crate::fault::targets::Aim;
+use crate::fault::targets::Selector;
 use crate::fault::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial};
 use crate::stage::{Capability, FaultId, Hold, Stage};
 
@@ -19,15 +19,21 @@ pub(crate) const KIND: FaultKind = FaultKind {
     draw: Draw::processes,
     trials: one_trial,
     build: |id, planned| {
-        Ok(Box::new(Restart { id, aim: Aim::new(planned)?, nodes: Vec::new(), turn: 0, restarts: 0 }))
+        Ok(Box::new(Restart {
+            id,
+            selector: Selector::new(planned)?,
+            nodes: Vec::new(),
+            turn: 0,
+            restarts: 0,
+        }))
     },
 };
 
 struct Restart {
     id: FaultId,
-    aim: Aim,
+    selector: Selector,
     nodes: Vec<NodeName>,
-    /// Whose turn it is.
+    /// Selects the next node to restart.
     turn: usize,
     restarts: u64,
 }
@@ -35,7 +41,7 @@ struct Restart {
 #[async_trait]
 impl Fault for Restart {
     async fn inject(&mut self, stage: &Stage) -> Result<Injected, ClusterError> {
-        let found = self.aim.find(stage).await?;
+        let found = self.selector.find(stage).await?;
         self.nodes.clone_from(&found.targets);
         Ok(found)
     }

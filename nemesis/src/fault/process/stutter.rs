@@ -1,5 +1,4 @@
-//! Processes that are stopped for most of the time, and go on in between: a machine that has too much to do. Evidence: how often one was
-//! stopped.
+//! Pauses processes for most of the time, as on an overloaded machine. Evidence: the number of pauses.
 
 use std::time::Duration;
 
@@ -9,13 +8,13 @@ use tokio::time::sleep;
 
 use crate::cluster::{ClusterError, NodeName};
 use crate::draw::Draw;
-use crate::fault::targets::Aim;
+use crate::fault::targets::Selector;
 use crate::fault::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial};
 use crate::stage::{Capability, FaultId, Hold, Stage};
 
-/// How long they are stopped, and how long they run.
+/// The length of each pause.
 const STOPPED: Duration = Duration::from_millis(200);
-/// See [`STOPPED`].
+/// The time between two pauses.
 const RUNS: Duration = Duration::from_millis(60);
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -26,12 +25,14 @@ pub(crate) const KIND: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::Stuttering, links: OnLinks::None, data: OnData::None },
     draw: Draw::processes,
     trials: one_trial,
-    build: |id, planned| Ok(Box::new(Stutter { id, aim: Aim::new(planned)?, nodes: Vec::new(), stops: 0 })),
+    build: |id, planned| {
+        Ok(Box::new(Stutter { id, selector: Selector::new(planned)?, nodes: Vec::new(), stops: 0 }))
+    },
 };
 
 struct Stutter {
     id: FaultId,
-    aim: Aim,
+    selector: Selector,
     nodes: Vec<NodeName>,
     stops: u64,
 }
@@ -39,7 +40,7 @@ struct Stutter {
 #[async_trait]
 impl Fault for Stutter {
     async fn inject(&mut self, stage: &Stage) -> Result<Injected, ClusterError> {
-        let found = self.aim.find(stage).await?;
+        let found = self.selector.find(stage).await?;
         self.nodes.clone_from(&found.targets);
         Ok(found)
     }

@@ -1,11 +1,11 @@
-//! A rolling upgrade: nodes are stopped one after the other and go on with their other program, on the same data, so that for a while old
-//! and new ones serve side by side; at the heal they go back in the same way. Evidence: how many ran the other program.
+//! A rolling upgrade: restarts nodes one by one with their other program, on the same data, so that both versions serve together
+//! for a while. The heal rolls them back in the same way. Evidence: the number of upgraded nodes.
 
 use async_trait::async_trait;
 use serde_json::json;
 
 use crate::cluster::{ClusterError, NodeName};
-use crate::fault::targets::Aim;
+use crate::fault::targets::Selector;
 use crate::fault::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial};
 use crate::stage::{Capability, FaultId, Hold, Stage};
 
@@ -20,7 +20,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     build: |id, planned| {
         Ok(Box::new(Upgrade {
             id,
-            aim: Aim::new(planned)?,
+            selector: Selector::new(planned)?,
             nodes: Vec::new(),
             upgraded: Vec::new(),
             most: 0,
@@ -30,17 +30,17 @@ pub(crate) const KIND: FaultKind = FaultKind {
 
 struct Upgrade {
     id: FaultId,
-    aim: Aim,
-    /// Those that are still to come, the next one last.
+    selector: Selector,
+    /// The nodes still to upgrade, the next one last.
     nodes: Vec<NodeName>,
-    /// Those that run the other program.
+    /// The nodes that run the other program.
     upgraded: Vec<NodeName>,
-    /// How many did at a time.
+    /// The most nodes that were upgraded at a time.
     most: usize,
 }
 
 impl Upgrade {
-    /// Stops a node, and lets it go on with this program.
+    /// Restarts a node with its upgraded or its original program.
     async fn swap(&self, stage: &Stage, node: &str, upgraded: bool) -> Result<(), ClusterError> {
         let missing = || Stage::missing("upgrade", node, Capability::Processes.name());
         let processes = stage.cluster().processes().ok_or_else(missing)?;
@@ -54,14 +54,14 @@ impl Upgrade {
 #[async_trait]
 impl Fault for Upgrade {
     async fn inject(&mut self, stage: &Stage) -> Result<Injected, ClusterError> {
-        let found = self.aim.find(stage).await?;
+        let found = self.selector.find(stage).await?;
         self.nodes = found.targets.iter().rev().cloned().collect();
         Ok(found)
     }
 
     async fn go_on(&mut self, stage: &Stage) -> Result<(), ClusterError> {
         let Some(node) = self.nodes.pop() else { return Ok(()) };
-        // Noted before: if that fails half-way, it has to go back all the same.
+        // Recorded first, so that a node whose upgrade fails partway is rolled back too.
         self.upgraded.push(node.clone());
         self.swap(stage, &node, true).await?;
         self.most = self.most.max(self.upgraded.len());

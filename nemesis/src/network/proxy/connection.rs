@@ -1,18 +1,12 @@
-//! One proxied connection: two pumps in one task, and the rules of what a cut does to it.
+//! One proxied connection: two pumps in one task, and how faults affect them.
 //!
-//! *A cut swallows.* Bytes in a cut direction are read and forgotten, so that the sender notices nothing. A
-//! connection that lost bytes in a direction goes on losing them there: a stream with a hole must never be
-//! delivered. Once neither of its directions is cut, it is reset.
-//!
-//! *A cut hides endings.* A FIN or an RST travels in a direction like a byte, and waits while it is cut.
-//!
-//! *A cut holds connects.* They are accepted, but the node is not contacted before both directions pass; a
-//! client that gave up meanwhile is forgotten, since on a real network its first packet would never have
-//! arrived.
-//!
-//! *A flaw breaks single connections.* One that is reset ends in the middle of a message; one that is half open says nothing any
-//! more, whatever becomes of the flaw, until its speaker gives it up; one that closes slowly is over for one side, while the other goes on
-//! talking to nobody.
+//! - A cut drops bytes. They are read and discarded, so the sender notices nothing. A direction that has lost bytes keeps
+//!   dropping them, since a stream with a gap must never be delivered. Once neither direction is cut, the connection is reset.
+//! - A cut delays FIN and RST, until their direction is healed.
+//! - A cut holds connection attempts. They are accepted, but the node is contacted only when both directions pass. A client
+//!   that has given up by then is dropped, since on a real network its first packet would never have arrived.
+//! - A flaw breaks single connections. A reset ends one in the middle of a message. A half-open one delivers nothing, even
+//!   after the heal, until its sender closes it. A slow close ends it for one side, while the other keeps sending.
 
 use std::collections::VecDeque;
 use std::future::pending;
@@ -33,16 +27,16 @@ use crate::cluster::Flaw;
 
 /// What a pump reads at once.
 const BUFFER: usize = 16 * 1024;
-/// How often a held connect is looked after.
+/// The interval between polls of a held connection attempt.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// Bytes that come at a time where they come in drips.
+/// The chunk size under [`Flaw::Drip`].
 const DROP: usize = 64;
-/// How long a message stalls, and an ending where connections close slowly.
+/// The length of a stall, and the delay of a slow close.
 const STALLS: Duration = Duration::from_secs(1);
-/// How many bytes wait at most in a delayed direction before the sender is held back.
+/// The most bytes that a delayed direction buffers before it applies backpressure.
 const DELAYED_AT_MOST: usize = 4 * 1024 * 1024;
 
-/// What the outside must know of an open connection.
+/// The state of an open connection that its proxy shares.
 #[derive(Debug, Default)]
 pub(super) struct Connection {
     lost_up: AtomicBool,
@@ -56,7 +50,7 @@ impl Connection {
         self.reset.notify_one();
     }
 
-    /// Notes that the connection cannot go on once its directions pass again.
+    /// Marks the connection to be reset once its directions pass again.
     pub(super) fn doom(&self) {
         self.lost_up.store(true, Ordering::SeqCst);
         self.lost_down.store(true, Ordering::SeqCst);
@@ -70,12 +64,12 @@ impl Connection {
 
 /// The two directions of a link: `up` from the party that connects to the node that listens, `down` back.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Lanes<'a> {
+pub(super) struct Duplex<'a> {
     pub(super) up: &'a Direction,
     pub(super) down: &'a Direction,
 }
 
-impl Lanes<'_> {
+impl Duplex<'_> {
     /// Whether bytes pass both ways.
     pub(super) fn whole(self) -> bool {
         !self.up.is_cut() && !self.down.is_cut()
@@ -85,23 +79,23 @@ impl Lanes<'_> {
 /// The connection ended with an RST, not with two FINs.
 struct Broken;
 
-/// Carries one accepted connection until it ends.
-pub(super) async fn serve(mut client: TcpStream, target: SocketAddr, lanes: Lanes<'_>, state: &Connection) {
+/// Forwards one accepted connection until it ends.
+pub(super) async fn serve(mut client: TcpStream, target: SocketAddr, duplex: Duplex<'_>, state: &Connection) {
     let _ = client.set_nodelay(true);
     let node = select! {
         biased;
         () = state.reset.notified() => None,
-        connected = connect(&client, target, lanes) => connected,
+        connected = connect(&client, target, duplex) => connected,
     };
     let Some(mut node) = node else {
-        reset(&[&client], lanes);
+        reset(&[&client], duplex);
         return;
     };
     let broken = {
         let (client_reads, client_writes) = client.split();
         let (node_reads, node_writes) = node.split();
-        let up = Pump::new(lanes, lanes.up, lanes.down, &state.lost_up);
-        let down = Pump::new(lanes, lanes.down, lanes.up, &state.lost_down);
+        let up = Pump::new(duplex, duplex.up, duplex.down, &state.lost_up);
+        let down = Pump::new(duplex, duplex.down, duplex.up, &state.lost_down);
         select! {
             biased;
             () = state.reset.notified() => true,
@@ -111,41 +105,41 @@ pub(super) async fn serve(mut client: TcpStream, target: SocketAddr, lanes: Lane
         }
     };
     if broken {
-        reset(&[&client, &node], lanes);
+        reset(&[&client, &node], duplex);
     }
 }
 
 /// The sockets send an RST when they are dropped.
-fn reset(sockets: &[&TcpStream], lanes: Lanes<'_>) {
+fn reset(sockets: &[&TcpStream], duplex: Duplex<'_>) {
     for socket in sockets {
         let _ = socket.set_zero_linger();
     }
-    count(&lanes.up.connections_reset, 1);
+    count(&duplex.up.connections_reset, 1);
 }
 
 /// Connects to the node behind; `None` if the node refuses, or the client gave up while it was held.
-async fn connect(client: &TcpStream, target: SocketAddr, lanes: Lanes<'_>) -> Option<TcpStream> {
-    hold(client, lanes).await?;
+async fn connect(client: &TcpStream, target: SocketAddr, duplex: Duplex<'_>) -> Option<TcpStream> {
+    hold(client, duplex).await?;
     // A handshake needs one way there and one back.
-    tokio::time::sleep(lanes.up.delay() + lanes.down.delay()).await;
+    tokio::time::sleep(duplex.up.delay() + duplex.down.delay()).await;
     let node = TcpStream::connect(target).await.ok()?;
     let _ = node.set_nodelay(true);
-    hold(client, lanes).await?;
+    hold(client, duplex).await?;
     Some(node)
 }
 
 /// Waits until both directions pass.
-async fn hold(client: &TcpStream, lanes: Lanes<'_>) -> Option<()> {
-    if lanes.whole() {
+async fn hold(client: &TcpStream, duplex: Duplex<'_>) -> Option<()> {
+    if duplex.whole() {
         return Some(());
     }
-    count(&lanes.up.connects_held, 1);
-    while !lanes.whole() {
+    count(&duplex.up.connects_held, 1);
+    while !duplex.whole() {
         let healed = async {
-            lanes.up.until(false).await;
-            lanes.down.until(false).await;
+            duplex.up.until(false).await;
+            duplex.down.until(false).await;
         };
-        // One that gave up is let go of during the cut: else each attempt would hold a socket until the heal.
+        // Drop a client that gave up during the cut. Otherwise each attempt would hold a socket until the heal.
         if tokio::time::timeout(LOOK_EVERY, healed).await.is_err() && gave_up(client).await {
             return None;
         }
@@ -164,22 +158,22 @@ async fn gave_up(client: &TcpStream) -> bool {
     }
 }
 
-/// Carries bytes in one direction of one connection.
+/// Forwards bytes in one direction of one connection.
 struct Pump<'a> {
-    lanes: Lanes<'a>,
+    duplex: Duplex<'a>,
     /// The direction that is pumped.
     here: &'a Direction,
     /// The one in which an RST of the receiver travels.
     back: &'a Direction,
     lost: &'a AtomicBool,
     late: DelayLine,
-    /// It has fallen silent for good.
+    /// It delivers nothing any more.
     silent: bool,
 }
 
 impl<'a> Pump<'a> {
-    fn new(lanes: Lanes<'a>, here: &'a Direction, back: &'a Direction, lost: &'a AtomicBool) -> Self {
-        Self { lanes, here, back, lost, late: DelayLine::default(), silent: false }
+    fn new(duplex: Duplex<'a>, here: &'a Direction, back: &'a Direction, lost: &'a AtomicBool) -> Self {
+        Self { duplex, here, back, lost, late: DelayLine::default(), silent: false }
     }
 
     async fn run(mut self, mut source: ReadHalf<'_>, mut sink: WriteHalf<'_>) -> Result<(), Broken> {
@@ -206,10 +200,10 @@ impl<'a> Pump<'a> {
         }
     }
 
-    /// Takes what was just read.
+    /// Handles the bytes that were just read.
     async fn accept(&mut self, bytes: &[u8], sink: &mut WriteHalf<'_>) -> Result<(), Broken> {
         let mut delay = self.here.delay();
-        // Nothing may overtake what is late.
+        // Nothing may overtake delayed bytes.
         let flaw = if self.late.is_empty() { self.here.flaw() } else { None };
         match flaw {
             None => (),
@@ -246,7 +240,7 @@ impl<'a> Pump<'a> {
         Ok(())
     }
 
-    /// Delivers these bytes, or swallows them.
+    /// Delivers these bytes, or drops them.
     async fn pass(&self, bytes: &[u8], sink: &mut WriteHalf<'_>) -> Result<(), Broken> {
         if self.here.is_cut() || self.lost.load(Ordering::SeqCst) {
             return self.lose(bytes.len());
@@ -269,12 +263,12 @@ impl<'a> Pump<'a> {
         }
     }
 
-    /// Swallows. The heal clears `cut` and then looks for connections that lost bytes; this notes the loss
-    /// and then looks at `cut`. In whatever order the two run, one of them sees the other.
+    /// Drops bytes. The heal clears `cut` and then looks for connections that lost bytes; this records the loss and then reads
+    /// `cut`. In any interleaving, one of the two sees the other.
     fn lose(&self, bytes: usize) -> Result<(), Broken> {
         count(&self.here.bytes_dropped, bytes);
         self.lost.store(true, Ordering::SeqCst);
-        if self.lanes.whole() { Err(Broken) } else { Ok(()) }
+        if self.duplex.whole() { Err(Broken) } else { Ok(()) }
     }
 
     /// The receiver is gone; its RST reaches the sender as soon as the way back passes.
@@ -283,7 +277,7 @@ impl<'a> Pump<'a> {
         Err(Broken)
     }
 
-    /// The sender closed its side: delivers what is late, and then the FIN.
+    /// The sender closed its side: delivers the delayed bytes, and then the FIN.
     async fn finish(mut self, sink: &mut WriteHalf<'_>) -> Result<(), Broken> {
         let closes_slowly = [self.here, self.back].iter().any(|way| way.has(Flaw::SlowClose));
         let delay = self.here.delay() + if closes_slowly { STALLS } else { Duration::ZERO };
@@ -299,11 +293,11 @@ impl<'a> Pump<'a> {
         self.close(sink).await
     }
 
-    /// Tells the receiver that nothing more comes, as soon as that can pass.
+    /// Sends the FIN once the direction is not cut.
     async fn close(&self, sink: &mut WriteHalf<'_>) -> Result<(), Broken> {
         self.here.until(false).await;
         if self.lost.load(Ordering::SeqCst) {
-            if self.lanes.whole() {
+            if self.duplex.whole() {
                 return Err(Broken);
             }
             // The heal of the other direction resets the connection.
@@ -316,7 +310,7 @@ impl<'a> Pump<'a> {
     }
 }
 
-/// Bytes on their way in a slow direction, in order.
+/// The delayed bytes of one direction, in order.
 #[derive(Debug, Default)]
 struct DelayLine {
     queue: VecDeque<(Instant, Vec<u8>)>,
@@ -336,7 +330,7 @@ impl DelayLine {
         self.queue.push_back((due, bytes.to_vec()));
     }
 
-    /// Waits until the first bytes are due, and takes them. Loses nothing when it is dropped while it waits.
+    /// Waits until the first bytes are due, and takes them. Cancellation-safe.
     async fn next(&mut self) -> Vec<u8> {
         if let Some((due, _)) = self.queue.front() {
             tokio::time::sleep_until(*due).await;
@@ -351,12 +345,12 @@ impl DelayLine {
 mod tests {
     use super::*;
 
-    /// The race that a test over sockets hardly ever meets: the heal comes between a pump's look at `cut`
-    /// and its note of the loss, and so finds nothing to reset.
+    /// A race that tests over sockets rarely hit: the heal runs after a pump reads `cut` and before it records the loss, and so
+    /// finds nothing to reset.
     #[test]
     fn a_loss_that_the_heal_could_not_see_breaks_the_connection_itself() {
         let (up, down, lost) = (Direction::default(), Direction::default(), AtomicBool::new(false));
-        let pump = Pump::new(Lanes { up: &up, down: &down }, &up, &down, &lost);
+        let pump = Pump::new(Duplex { up: &up, down: &down }, &up, &down, &lost);
         for direction in [&up, &down] {
             direction.set_cut(true);
             assert!(pump.lose(4).is_ok(), "a heal to come will see it");

@@ -1,5 +1,4 @@
-//! One direction between two parties: whether bytes pass, how late, and what happened to them so far. All
-//! connections between the two share it, whoever opened them.
+//! The faults and counters of one direction between two parties. All their connections share it, whichever party opened them.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
@@ -11,13 +10,12 @@ use tokio::time::Instant;
 
 use crate::cluster::Flaw;
 
-/// The state and the counters of one direction. Read on the hot path, so nothing but atomics, save where there
-/// is a flaw.
+/// The state of one direction. It is read on the hot path, so only a flaw takes a lock.
 #[derive(Debug, Default)]
 pub(super) struct Direction {
     cut: AtomicBool,
     delay_ms: AtomicU64,
-    /// 0: none; else its place in [`FLAWS`], from 1.
+    /// The position in [`FLAWS`] counting from 1, or 0 for none.
     flaw: AtomicU8,
     changed: Notify,
     pub(super) bytes_dropped: AtomicU64,
@@ -27,20 +25,20 @@ pub(super) struct Direction {
     pub(super) flaws: AtomicU64,
     /// Messages while there was a flaw.
     messages: AtomicU64,
-    /// When all will have passed that is let through in drips.
+    /// When all trickling bytes will have passed.
     busy_until: Mutex<Option<Instant>>,
 }
 
 const FLAWS: [Flaw; 5] = [Flaw::Reset, Flaw::HalfOpen, Flaw::Drip, Flaw::Stall, Flaw::SlowClose];
 
-/// One message in so many breaks its connection.
+/// One message in this many breaks its connection.
 const BREAKS: u64 = 40;
 
-/// Bytes a second where they come in drips, of all connections together.
+/// The bytes per second that all connections share under [`Flaw::Drip`].
 const DRIPS: u32 = 256 * 1024;
 
 impl Direction {
-    /// Whether bytes are swallowed. Sequentially consistent, see `Connection::lose`.
+    /// Whether bytes are dropped. Sequentially consistent; see `Pump::lose`.
     pub(super) fn is_cut(&self) -> bool {
         self.cut.load(Ordering::SeqCst)
     }
@@ -65,7 +63,7 @@ impl Direction {
         self.changed.notify_waiters();
     }
 
-    /// Whether this flaw is in force.
+    /// Whether this flaw is active.
     pub(super) fn has(&self, flaw: Flaw) -> bool {
         self.in_force() == Some(flaw)
     }
@@ -74,7 +72,7 @@ impl Direction {
         FLAWS.get(usize::from(self.flaw.load(Ordering::SeqCst)).checked_sub(1)?).copied()
     }
 
-    /// What happens to the connection of the next message, if anything does.
+    /// The flaw that affects the next message, if any.
     pub(super) fn flaw(&self) -> Option<Flaw> {
         let flaw = self.in_force()?;
         let is_met =
@@ -85,7 +83,7 @@ impl Direction {
         })
     }
 
-    /// Waits until so many bytes have had their turn, where few pass at a time.
+    /// Waits until the trickle rate allows this many bytes.
     pub(super) async fn turn(&self, bytes: usize) {
         let takes = Duration::from_secs(bytes as u64) / DRIPS;
         let turn = {
@@ -97,7 +95,7 @@ impl Direction {
         tokio::time::sleep_until(turn).await;
     }
 
-    /// Waits until bytes are swallowed (`true`) or pass (`false`).
+    /// Waits until the direction is cut (`true`) or healed (`false`).
     pub(super) async fn until(&self, cut: bool) {
         loop {
             let changed = self.changed.notified();

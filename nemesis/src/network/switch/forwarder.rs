@@ -19,7 +19,7 @@ const MAX_DELAY_MS: u64 = 24 * 60 * 60 * 1000;
 const ETHERNET_HEADER: usize = 14;
 const IGMP: u8 = 2;
 
-/// What faults ask of one directed link.
+/// The faults of one directed link.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Rules {
     pub(super) cut: bool,

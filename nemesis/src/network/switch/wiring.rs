@@ -36,7 +36,7 @@ const SYSCTLS: [(&str, &str); 6] = [
     // TCP doubles its pause after each lost retransmission, so a connection could stay silent after a heal for as long as it was cut.
     // That would use up the calm between faults, and count as the system's recovery time. Linux 6.15 can cap the pause.
     ("ipv4/tcp_rto_max_ms", "1000"),
-    // With that cap, TCP would give up after 15 s. These keep its patience at minutes.
+    // With that cap, TCP would give up after 15 s. These keep its timeout at minutes.
     ("ipv4/tcp_retries2", "255"),
     ("ipv4/tcp_syn_retries", "127"),
     // New connections must not inherit the round-trip times of a fault that is over.
