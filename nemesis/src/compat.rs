@@ -1,5 +1,11 @@
-//! Names from earlier releases, re-exported at their old paths. See docs/upgrading.md.
+//! Released names that growler no longer uses, re-exported at their old paths. See docs/upgrading.md.
 
+use std::sync::Arc;
+
+use crate::cluster::{Cluster, Grudge, NodeName};
+use crate::network::grudge::add;
+use crate::roster::Roster;
+use crate::stage::{RunClock, Stage};
 use crate::{fault, planner};
 
 /// An entry of the fault catalogue.
@@ -17,3 +23,24 @@ pub type PlanRequest = planner::PlanRequest;
 /// Why no plan can be made.
 #[deprecated(note = "use `planner::PlanError`")]
 pub type PlanError = planner::PlanError;
+
+impl Stage {
+    /// A stage on which nothing is held yet. `clock` gives nanoseconds since the run began.
+    #[must_use]
+    pub fn new(cluster: Arc<dyn Cluster>, clock: RunClock) -> Self {
+        let roster = Roster::of(&*cluster);
+        Self::with_roster(cluster, roster, clock)
+    }
+}
+
+/// Everything that this grudge, among these nodes, does not cut.
+#[must_use]
+pub fn complement(grudge: &Grudge, nodes: &[NodeName]) -> Grudge {
+    let mut rest = Grudge::new();
+    for node in nodes {
+        let cut = grudge.get(node);
+        let kept = nodes.iter().filter(|other| *other != node && !cut.is_some_and(|c| c.contains(*other)));
+        add(&mut rest, node, kept);
+    }
+    rest
+}

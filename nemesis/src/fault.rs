@@ -227,6 +227,11 @@ fn parse<D: DeserializeOwned>(planned: &PlannedFault) -> Result<D, String> {
     serde_json::from_value(detail).map_err(|e| format!("invalid detail for the {} fault: {e}", planned.fault))
 }
 
+/// The targets and the detail of a plan entry, unchanged.
+fn as_planned(planned: &PlannedFault) -> Injected {
+    Injected { targets: planned.targets.clone(), detail: planned.detail.clone() }
+}
+
 /// Adds a field to a detail.
 fn with(detail: &Value, field: &str, value: &impl Serialize) -> Value {
     let mut detail = if detail.is_object() { detail.clone() } else { json!({}) };

@@ -134,13 +134,6 @@ impl fmt::Debug for Stage {
 }
 
 impl Stage {
-    /// A stage on which nothing is held yet. `clock` gives nanoseconds since the run began.
-    #[must_use]
-    pub fn new(cluster: Arc<dyn Cluster>, clock: RunClock) -> Self {
-        let roster = Roster::of(&*cluster);
-        Self::with_roster(cluster, roster, clock)
-    }
-
     pub(crate) fn with_roster(cluster: Arc<dyn Cluster>, roster: Roster, clock: RunClock) -> Self {
         let (nodes, serving) = (cluster.nodes(), roster.serving());
         let life = |node| tokio::sync::Mutex::new(ProcessHolds::new(!serving.contains(node)));

@@ -5,9 +5,8 @@ use rand::seq::IndexedRandom;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, parse};
+use super::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, as_planned, parse};
 use crate::cluster::{ClusterError, CustomFaults};
-use crate::plan::PlannedFault;
 use crate::stage::{Capability, Stage};
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -20,7 +19,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     trials: |site| site.custom.iter().map(|name| json!({ "name": name })).collect(),
     build: |_, planned| {
         let Fields { name } = parse(planned)?;
-        Ok(Box::new(Custom { name, planned: planned.clone(), shows: false, has_begun: false }))
+        Ok(Box::new(Custom { name, planned: as_planned(planned), shows: false, has_begun: false }))
     },
 };
 
@@ -31,7 +30,7 @@ struct Fields {
 
 struct Custom {
     name: String,
-    planned: PlannedFault,
+    planned: Injected,
     shows: bool,
     has_begun: bool,
 }
@@ -47,7 +46,7 @@ impl Fault for Custom {
         // A fault that fails partway must be ended too.
         self.has_begun = true;
         faults(stage)?.begin(&self.name).await?;
-        Ok(Injected { targets: self.planned.targets.clone(), detail: self.planned.detail.clone() })
+        Ok(self.planned.clone())
     }
 
     async fn evidence(&mut self, stage: &Stage) -> Evidence {

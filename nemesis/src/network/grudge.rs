@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use crate::cluster::{Grudge, NodeName};
+pub use crate::compat::complement;
 
 /// Every member of one group is cut off from every member of every other group. Nodes in no group are cut
 /// off from nobody.
@@ -74,18 +75,6 @@ pub fn one_way(from: &[NodeName], to: &[NodeName]) -> Grudge {
     grudge
 }
 
-/// Everything that this grudge, among these nodes, does not cut.
-#[must_use]
-pub fn complement(grudge: &Grudge, nodes: &[NodeName]) -> Grudge {
-    let mut rest = Grudge::new();
-    for node in nodes {
-        let cut = grudge.get(node);
-        let kept = nodes.iter().filter(|other| *other != node && !cut.is_some_and(|c| c.contains(*other)));
-        add(&mut rest, node, kept);
-    }
-    rest
-}
-
 /// All that any of these grudges cuts.
 #[must_use]
 pub fn merge<'a>(grudges: impl IntoIterator<Item = &'a Grudge>) -> Grudge {
@@ -103,7 +92,7 @@ pub fn directions(grudge: &Grudge) -> impl Iterator<Item = (&NodeName, &NodeName
     grudge.iter().flat_map(|(to, froms)| froms.iter().map(move |from| (from, to)))
 }
 
-fn add<'a>(grudge: &mut Grudge, node: &str, others: impl Iterator<Item = &'a NodeName>) {
+pub(crate) fn add<'a>(grudge: &mut Grudge, node: &str, others: impl Iterator<Item = &'a NodeName>) {
     let others: BTreeSet<NodeName> = others.cloned().collect();
     if !others.is_empty() {
         grudge.entry(node.to_owned()).or_default().extend(others);

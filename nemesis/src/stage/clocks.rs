@@ -111,9 +111,6 @@ impl ClockReading {
 
 impl Stage {
     /// Skews a clock, until [`Stage::straighten`]. The setting is relative to the host's clock.
-    ///
-    /// # Errors
-    /// When the clock could not be set.
     pub async fn bend(&self, id: FaultId, node: &str, setting: ClockSetting) -> Result<(), ClusterError> {
         let clock = self.clocks.get(node).ok_or_else(|| Self::missing("bend", node, "such node"))?;
         let mut clock = clock.lock().await;
@@ -146,9 +143,6 @@ impl Stage {
     }
 
     /// Releases this fault's hold on the clock.
-    ///
-    /// # Errors
-    /// When the clock could not be set.
     pub async fn straighten(&self, id: FaultId, node: &str) -> Result<(), ClusterError> {
         let Some(clock) = self.clocks.get(node) else { return Ok(()) };
         let mut clock = clock.lock().await;

@@ -55,9 +55,6 @@ impl Stage {
     }
 
     /// Cuts these directions, until [`Stage::uncut`].
-    ///
-    /// # Errors
-    /// When a link could not be switched.
     pub async fn cut(&self, id: FaultId, grudge: &Grudge) -> Result<(), ClusterError> {
         let network = self.network()?;
         let mut links = self.links.lock().await;
@@ -66,9 +63,6 @@ impl Stage {
     }
 
     /// Releases this fault's cuts.
-    ///
-    /// # Errors
-    /// When a link could not be switched.
     pub async fn uncut(&self, id: FaultId) -> Result<(), ClusterError> {
         let mut links = self.links.lock().await;
         match links.cuts.remove(&id) {
@@ -78,9 +72,6 @@ impl Stage {
     }
 
     /// Delays these directions, until [`Stage::speed_up`].
-    ///
-    /// # Errors
-    /// When a link could not be switched.
     pub async fn slow(&self, id: FaultId, on: &Grudge, delay_ms: u64) -> Result<(), ClusterError> {
         let network = self.network()?;
         let mut links = self.links.lock().await;
@@ -89,9 +80,6 @@ impl Stage {
     }
 
     /// Releases this fault's delays.
-    ///
-    /// # Errors
-    /// When a link could not be switched.
     pub async fn speed_up(&self, id: FaultId) -> Result<(), ClusterError> {
         let mut links = self.links.lock().await;
         match links.delays.remove(&id) {
@@ -101,9 +89,6 @@ impl Stage {
     }
 
     /// Breaks connections in these directions, until [`Stage::unspoil`].
-    ///
-    /// # Errors
-    /// When a link could not be switched.
     pub async fn spoil(&self, id: FaultId, on: &Grudge, flaw: Flaw) -> Result<(), ClusterError> {
         let network = self.network()?;
         let mut links = self.links.lock().await;
@@ -112,9 +97,6 @@ impl Stage {
     }
 
     /// Releases this fault's connection flaws.
-    ///
-    /// # Errors
-    /// When a link could not be switched.
     pub async fn unspoil(&self, id: FaultId) -> Result<(), ClusterError> {
         let mut links = self.links.lock().await;
         match links.flaws.remove(&id) {

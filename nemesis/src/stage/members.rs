@@ -1,7 +1,7 @@
 //! The processes of nodes that join and leave. An absent node is never started by a heal, and its death is no crash.
 
-use super::{Capability, Stage};
-use crate::cluster::{ClusterError, ProcessState, Processes};
+use super::Stage;
+use crate::cluster::{ClusterError, ProcessState};
 use crate::roster::Roster;
 
 impl Stage {
@@ -42,9 +42,5 @@ impl Stage {
         self.note_death(&mut life, node, state);
         life.absent = true;
         if state == ProcessState::Dead { Ok(()) } else { processes.kill(node).await }
-    }
-
-    fn process_control(&self, node: &str) -> Result<&dyn Processes, ClusterError> {
-        self.cluster.processes().ok_or_else(|| Self::missing("hold", node, Capability::Processes.name()))
     }
 }

@@ -116,11 +116,14 @@ impl Stage {
     }
 
     async fn change(&self, node: &str, change: impl FnOnce(&mut ProcessHolds)) -> Result<(), ClusterError> {
-        let missing = || Self::missing("hold", node, Capability::Processes.name());
-        let processes = self.cluster.processes().ok_or_else(missing)?;
+        let processes = self.process_control(node)?;
         let mut life = self.life(node).await?;
         change(&mut life);
         self.reconcile(&mut life, node, processes).await
+    }
+
+    pub(super) fn process_control(&self, node: &str) -> Result<&dyn Processes, ClusterError> {
+        self.cluster.processes().ok_or_else(|| Self::missing("hold", node, Capability::Processes.name()))
     }
 
     pub(super) async fn life(&self, node: &str) -> Result<MutexGuard<'_, ProcessHolds>, ClusterError> {

@@ -94,7 +94,15 @@ impl ClusterFile {
                 (can_lose_one(self.labels(|node| &node.cell)), "two cells, none above max-unavailable")
             }
             Capability::Regions => (false, "the regions of the bundled store"),
-            _ => return None,
+            Capability::Processes
+            | Capability::Network
+            | Capability::Clocks
+            | Capability::Requests
+            | Capability::Upgrades
+            | Capability::Custom
+            | Capability::Packets
+            | Capability::Disks
+            | Capability::Load => return None,
         };
         (!has).then_some(needed)
     }

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 
 use super::traffic::Traffic;
 use crate::cluster::{ClusterError, Flaw, Grudge, Impairment};
-use crate::fault::{Evidence, Fault, Injected};
+use crate::fault::{Evidence, Fault, Injected, as_planned};
 use crate::plan::PlannedFault;
 use crate::stage::{FaultId, Stage};
 
@@ -55,8 +55,7 @@ impl DegradedLinks {
         links: Grudge,
         how: Degradation,
     ) -> Box<dyn Fault> {
-        let planned = Injected { targets: planned.targets.clone(), detail: planned.detail.clone() };
-        Box::new(Self { id, links, how, planned, traffic: Traffic::default() })
+        Box::new(Self { id, links, how, planned: as_planned(planned), traffic: Traffic::default() })
     }
 }
 

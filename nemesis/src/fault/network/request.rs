@@ -11,8 +11,9 @@ use serde_json::json;
 
 use crate::cluster::{ClusterError, Mishap, Mishaps};
 use crate::draw::{Draw, Drawn};
-use crate::fault::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, parse};
-use crate::plan::PlannedFault;
+use crate::fault::{
+    Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, as_planned, parse,
+};
 use crate::stage::{Capability, FaultId, Stage};
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -26,11 +27,11 @@ pub(crate) const KIND: FaultKind = FaultKind {
     build: |id, planned| {
         let fields = parse(planned)?;
         let (before, met) = (BTreeMap::new(), BTreeMap::new());
-        Ok(Box::new(Request { id, fields, planned: planned.clone(), before, met, in_force: false }))
+        Ok(Box::new(Request { id, fields, planned: as_planned(planned), before, met, in_force: false }))
     },
 };
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Clone, Deserialize)]
 struct Fields {
     mishaps: Vec<Mishap>,
     every: u64,
@@ -41,7 +42,7 @@ struct Fields {
 struct Request {
     id: FaultId,
     fields: Fields,
-    planned: PlannedFault,
+    planned: Injected,
     before: BTreeMap<Mishap, u64>,
     met: BTreeMap<Mishap, u64>,
     in_force: bool,
@@ -63,14 +64,12 @@ impl Request {
 #[async_trait]
 impl Fault for Request {
     async fn inject(&mut self, stage: &Stage) -> Result<Injected, ClusterError> {
-        let Fields { mishaps, every, delay_ms } = &self.fields;
-        let (mishaps, every, delay_ms) = (mishaps.clone(), (*every).max(1), *delay_ms);
         self.before = self.count(stage);
         self.in_force = true;
-        let (targets, detail) = (self.planned.targets.clone(), self.planned.detail.clone());
-        let nodes = targets.iter().cloned().collect();
-        stage.interfere(self.id, Mishaps { nodes, mishaps, every, delay_ms }).await?;
-        Ok(Injected { targets, detail })
+        let Fields { mishaps, every, delay_ms } = self.fields.clone();
+        let nodes = self.planned.targets.iter().cloned().collect();
+        stage.interfere(self.id, Mishaps { nodes, mishaps, every: every.max(1), delay_ms }).await?;
+        Ok(self.planned.clone())
     }
 
     async fn evidence(&mut self, stage: &Stage) -> Evidence {

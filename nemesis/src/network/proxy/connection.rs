@@ -281,14 +281,13 @@ impl<'a> Pump<'a> {
     async fn finish(mut self, sink: &mut WriteHalf<'_>) -> Result<(), Broken> {
         let closes_slowly = [self.here, self.back].iter().any(|way| way.has(Flaw::SlowClose));
         let delay = self.here.delay() + if closes_slowly { STALLS } else { Duration::ZERO };
-        if !delay.is_zero() || !self.late.is_empty() {
-            self.late.push(&[], delay);
-        }
+        let due = Instant::now() + delay;
         while !self.late.is_empty() {
             let bytes = self.late.next().await;
-            if !bytes.is_empty() {
-                self.pass(&bytes, sink).await?;
-            }
+            self.pass(&bytes, sink).await?;
+        }
+        if !delay.is_zero() {
+            tokio::time::sleep_until(due).await;
         }
         self.close(sink).await
     }
