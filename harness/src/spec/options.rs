@@ -309,7 +309,7 @@ pub(crate) struct TestOptions {
     pub(crate) restore_transactions: bool,
 
     #[command(flatten, next_help_heading = VERDICT)]
-    #[serde(flatten, with = "BoundsFields")]
+    #[serde(flatten)]
     pub(crate) bounds: Bounds,
 
     #[command(flatten, next_help_heading = "Waiting")]
@@ -326,12 +326,4 @@ pub(crate) struct TestOptions {
     #[arg(long)]
     #[arg(help_heading = OUTPUT)]
     pub(crate) json: bool,
-}
-
-#[derive(Serialize)]
-#[serde(remote = "Bounds")]
-struct BoundsFields {
-    max_staleness: Option<Duration>,
-    min_availability: Option<f64>,
-    strict_indexes: bool,
 }
