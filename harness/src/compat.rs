@@ -1,9 +1,12 @@
 //! Reads the runs of earlier releases, which recorded less than today's.
 
+use std::fs::File;
+use std::io::{BufRead, BufReader};
 use std::path::Path;
 
 use growler_results::Results;
 use growler_results::secrets::REDACTED;
+use growler_results::suite::SuiteFolder;
 use growler_results::verdict::Limitation;
 use growler_workloads::audit;
 
@@ -26,4 +29,20 @@ pub(crate) fn limitation(results: &Results) -> Option<Limitation> {
         audit::Limitation::NotOffered => Limitation::NotOffered,
         _ => Limitation::Untestable,
     })
+}
+
+/// The directory of a run's last attempt in a suite of 32d22bc or earlier, which has no status files. Its runs logged
+/// `run DIRECTORY, seed N`.
+pub(crate) fn last_attempt(folder: &SuiteFolder, stem: &str) -> Option<String> {
+    let log = File::open(folder.file(&format!("logs/{stem}.log"))?).ok()?;
+    let lines = BufReader::new(log).split(b'\n').map_while(Result::ok);
+    let named = lines.filter_map(|line| {
+        let line = String::from_utf8_lossy(&line).into_owned();
+        let (path, _) = line.strip_prefix("run ")?.rsplit_once(", seed ")?;
+        // The suite may have moved since.
+        let mut parts = path.rsplit('/');
+        let (start, test) = (parts.next()?, parts.next()?);
+        Some(format!("runs/{test}/{start}"))
+    });
+    named.last()
 }

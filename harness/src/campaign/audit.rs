@@ -46,7 +46,7 @@ pub(crate) fn evaluate(
         let mut verdict = outcome.verdict(&findings);
         let is_undecided =
             matches!(verdict, Verdict::Unknown | Verdict::Vacuous | Verdict::Environment | Verdict::Usage);
-        // Gates from before these rows existed must stay green.
+        // CI gates from before the optional guarantees existed must keep passing.
         if verdict == Verdict::Pass || (is_undecided && selection.is_optional(&row.workload)) {
             verdict = expectation::enforce(&mut row, selection, earlier);
         }

@@ -4,15 +4,15 @@
 //! FILE.toml → file → matrix (rows) → arguments (checked) → run → child → outcome → suite.json, page, JUnit
 //! ```
 //!
-//! [`mod@file`] reads the file, [`matrix`] makes rows of it, [`arguments`] turns each row into arguments of
-//! `growler test` and checks them, all of them before the first run starts: a mistake in the last row costs no
-//! time. [`mod@run`] then starts the runs, some side by side, and keeps the record. Each run is a process of its
-//! own ([`child`]), so that one run can neither take memory from the next nor take it down, and what is tested
-//! here is what `growler test` tests. [`outcome`] makes a verdict of how a process ended; what it counts for is
-//! decided in [`growler_results::suite`], and [`reports`] writes every file from that one verdict.
+//! [`mod@file`] reads the file, [`matrix`] expands it into rows, and [`arguments`] turns each row into arguments of
+//! `growler test`. All rows are checked before the first run starts, so a mistake in the last row costs no time.
+//! [`mod@run`] then starts the runs, some concurrently, and updates the record. Each run is a [`child`] process, so it can
+//! neither leak memory into the next nor crash it, and tests exactly what `growler test` tests. [`outcome`] derives a
+//! verdict from the process's exit, [`growler_results::suite`] decides how that counts, and [`reports`] writes every file
+//! from the suite's one verdict.
 //!
 //! [`shard`] divides the runs among machines, and [`mod@merge`] joins their results. [`mod@resume`] finds a suite that
-//! was cut short, and [`salvage`] the results that it did not record. A red run is never run again.
+//! was cut short, and [`salvage`] the results that it did not record. A failed run is never repeated.
 
 mod arguments;
 mod child;
@@ -43,25 +43,25 @@ pub(crate) use run::{resume, run};
 
 use crate::spec::{Arguments, TestSpec};
 
-/// The longest file of a suite.
+/// The size limit of a suite file.
 const BYTES_MAX: u64 = 1 << 20;
 
 /// A suite that is ready to run: every row of it has been checked.
 #[derive(Debug)]
 pub(crate) struct Ready {
-    /// Its record, without a single run.
+    /// Its record, without results.
     pub(crate) suite: SuiteFile,
-    /// The arguments of `growler test` of each row, without seed and place.
+    /// The arguments of `growler test` of each row, without seed and output options.
     pub(crate) arguments: Vec<Arguments>,
     /// What the progress lines call a run with these results, if not by its verdict.
     pub(crate) label: fn(&Results) -> Option<&'static str>,
 }
 
 impl Ready {
-    /// What the run of each row is.
+    /// The spec of each row.
     ///
     /// # Errors
-    /// None but of a defect: every row was checked.
+    /// Only an internal error: every row was checked.
     pub(crate) fn specs(&self) -> anyhow::Result<Vec<TestSpec>> {
         let spec =
             |arguments: &Arguments| TestSpec::of(&arguments.options()?).map_err(|e| anyhow!(e.describe()));
@@ -84,10 +84,10 @@ impl Ready {
     }
 }
 
-/// How many rows a suite's file with this text has.
+/// Counts the rows of a suite file with this text.
 ///
 /// # Errors
-/// What is wrong in it, with the line.
+/// The first mistake in the file, with its line.
 pub fn rows_of_suite(text: &str) -> anyhow::Result<usize> {
     let file = file::File::parse("suite", text)?;
     let seeds = file.seeds.clone().unwrap_or_default().list();
@@ -97,7 +97,7 @@ pub fn rows_of_suite(text: &str) -> anyhow::Result<usize> {
 /// Reads a suite's file, and checks every row of it.
 ///
 /// # Errors
-/// Those of [`parse`], and that it cannot be read.
+/// Those of [`parse`], and I/O errors.
 pub(crate) fn read(path: &Path, seeds: Option<Seeds>, parallel: Option<usize>) -> anyhow::Result<Ready> {
     let name = path.display().to_string();
     let mut text = String::new();
@@ -107,10 +107,10 @@ pub(crate) fn read(path: &Path, seeds: Option<Seeds>, parallel: Option<usize>) -
     parse(&name, &text, seeds, parallel)
 }
 
-/// Reads the text of a suite's file, and checks every row of it. What was given on the command line wins over the file.
+/// Reads the text of a suite's file, and checks every row of it. `seeds` and `parallel` override the file's.
 ///
 /// # Errors
-/// A sentence with the file, the line and what is wrong there.
+/// The first mistake, with the file's name and the line.
 pub(crate) fn parse(
     name: &str,
     text: &str,

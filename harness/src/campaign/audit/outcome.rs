@@ -1,4 +1,4 @@
-//! What the run of one guarantee's workload left behind.
+//! Reads the results and the findings of an audit's runs.
 
 use std::path::Path;
 

@@ -22,17 +22,17 @@ const GUESSES: usize = 3;
 pub(crate) trait Oracle {
     /// Runs a candidate `count` times concurrently, and returns how many runs showed the anomaly. None: stop now.
     fn run(&mut self, candidate: &Candidate, count: u32) -> Option<u32>;
-    /// Learns the decision on the candidate that ran last.
+    /// Receives the decision on the candidate that ran last.
     fn decided(&mut self, candidate: &Candidate, tally: Tally, accepted: bool);
     /// The time since the search began.
     fn elapsed(&self) -> Duration;
     /// The expected duration of one run.
     fn cost(&self, candidate: &Candidate) -> Duration;
-    /// Learns that the search is over, and the measurement begins.
+    /// Called when the search is over and the measurement begins.
     fn measuring(&mut self, best: &Candidate);
 }
 
-/// How much may be spent.
+/// The limits on the search's time and runs.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Limits {
     pub(crate) budget: Duration,

@@ -10,7 +10,7 @@ use tokio::runtime::Runtime;
 
 use super::candidate::Candidate;
 use super::original::Original;
-use crate::campaign::suite::single::{self, Tested};
+use crate::campaign::suite::single::{self, TestOutcome};
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
 use crate::run::storable;
@@ -76,14 +76,14 @@ impl Session {
     }
 
     /// Runs the original once, as a new run in `out`.
-    pub(crate) fn replay(&self, out: &Path, number: u32) -> Tested {
+    pub(crate) fn replay(&self, out: &Path, number: u32) -> TestOutcome {
         let words = self.original.arguments(&self.original.candidate, &self.plan()).words();
         let log = self.directory.join(format!("{number}.log"));
         self.runtime.block_on(single::test(words, out, &log, &self.interrupt))
     }
 
     /// Runs a test in each of these directories, concurrently.
-    pub(super) fn run_in(&self, arguments: &Arguments, directories: &[PathBuf]) -> Vec<Tested> {
+    pub(super) fn run_in(&self, arguments: &Arguments, directories: &[PathBuf]) -> Vec<TestOutcome> {
         let run = async |out: &PathBuf| {
             single::test(arguments.words(), out, &out.join("log"), &self.interrupt).await
         };

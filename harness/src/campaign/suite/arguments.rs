@@ -3,7 +3,7 @@
 use anyhow::{Context, anyhow, bail};
 use serde_json::{Value, json};
 
-use super::matrix::{Flat, PlannedRow};
+use super::matrix::{FlatOptions, PlannedRow};
 use crate::spec::{Arguments, TestOptions, TestSpec, What, proposal};
 
 /// The options that the suite sets itself, and what to do instead.
@@ -29,7 +29,7 @@ pub(super) fn checked(row: &PlannedRow, seeds: &[u64]) -> anyhow::Result<Argumen
 }
 
 /// The arguments of these options, with only their names and JSON types checked.
-pub(super) fn written(options: &Flat) -> anyhow::Result<Arguments> {
+pub(super) fn written(options: &FlatOptions) -> anyhow::Result<Arguments> {
     let mut arguments = Arguments::default();
     for (name, value) in options {
         if let Some(setting) = name.strip_prefix("set.") {

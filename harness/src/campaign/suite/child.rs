@@ -1,8 +1,8 @@
-//! One process of growler, as a child of the suite.
+//! Runs growler as a child process of the suite.
 //!
-//! It has a process group of its own, so that a Ctrl-C on the terminal reaches only the suite, which passes it
-//! on: the first one ends the run in order, the second at once, as they do for `growler test`. It dies with the
-//! suite, whatever that dies of. It prints its results, and reports its directory and its warnings in a status
+//! The child has its own process group, so Ctrl-C on the terminal reaches only the suite, which forwards it. As for
+//! `growler test`, the first ends the run gracefully and the second at once. The child dies with the suite, whatever
+//! kills that. It prints its results, and reports its directory and its warnings in a status
 //! file. Its standard error is kept in a log, and is only ever quoted.
 
 use std::ffi::OsString;
@@ -24,19 +24,19 @@ use super::outcome::Exit;
 use crate::interrupt::Interrupt;
 use crate::status_file::{self, Record};
 
-/// So much of what a child said last is looked at.
-const SAID_BYTES: u64 = 4096;
-/// So many lines of it are told.
-const SAID_LINES: usize = 3;
-/// So many of its warnings are passed on. The rest are counted.
+/// How much of the end of a child's standard error is read.
+const TAIL_BYTES: u64 = 4096;
+/// How many lines of that are quoted.
+const TAIL_LINES: usize = 3;
+/// How many of a child's warnings are reported. The rest are counted.
 const WARNINGS_MAX: usize = 10;
 
 /// What an interruption means for a child.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum OnInterrupt {
-    /// It has something to heal and to keep: it is asked to end.
-    Ask,
-    /// It only reads: it is killed.
+    /// Send SIGINT: the child has faults to heal and a history to keep.
+    Forward,
+    /// Send SIGKILL: the child only reads.
     Kill,
 }
 
@@ -45,9 +45,9 @@ pub(super) enum OnInterrupt {
 pub(super) struct Ended {
     pub(super) exit: Exit,
     /// Its standard output.
-    pub(super) printed: Vec<u8>,
-    /// The last that it said on standard error, on one line.
-    pub(super) said: String,
+    pub(super) output: Vec<u8>,
+    /// The end of its standard error, on one line.
+    pub(super) stderr_tail: String,
     pub(super) took: Duration,
 }
 
@@ -57,14 +57,14 @@ pub(super) async fn run(
     arguments: &[String],
     log: &Path,
     interrupt: &Interrupt,
-    manner: OnInterrupt,
+    on_interrupt: OnInterrupt,
 ) -> anyhow::Result<Ended> {
     let program = std::env::current_exe().context("growler cannot find its own executable")?;
     let kept = OpenOptions::new().create(true).append(true).open(log);
     let kept = kept.with_context(|| format!("cannot write {}", log.display()))?;
     // The child inherits the lock, which tells `--resume` that it is alive. A file system without locks cannot resume.
     let _ = kept.try_lock_shared();
-    let said_from = kept.metadata()?.len();
+    let log_start = kept.metadata()?.len();
     let mut command = std::process::Command::new(program);
     let mut option = OsString::from(status_file::OPTION);
     option.push(status_file_of(log));
@@ -82,34 +82,34 @@ pub(super) async fn run(
     let mut command = Command::from(command);
     let mut child = command.kill_on_drop(true).spawn().context("cannot start a run")?;
     let stdout = child.stdout.take();
-    let (printed, exit) = tokio::join!(read_all(stdout), wait(&mut child, interrupt, manner));
-    let said = last_words(log, said_from).unwrap_or_default();
-    Ok(Ended { exit: exit?, printed: printed?, said, took: started.elapsed() })
+    let (output, exit) = tokio::join!(read_all(stdout), wait(&mut child, interrupt, on_interrupt));
+    let stderr_tail = log_tail(log, log_start).unwrap_or_default();
+    Ok(Ended { exit: exit?, output: output?, stderr_tail, took: started.elapsed() })
 }
 
 async fn read_all(stdout: Option<ChildStdout>) -> std::io::Result<Vec<u8>> {
-    let mut printed = Vec::new();
+    let mut output = Vec::new();
     if let Some(mut stdout) = stdout {
-        stdout.read_to_end(&mut printed).await?;
+        stdout.read_to_end(&mut output).await?;
     }
-    Ok(printed)
+    Ok(output)
 }
 
-/// Waits for the end, and passes interruptions on.
-async fn wait(child: &mut Child, interrupt: &Interrupt, manner: OnInterrupt) -> std::io::Result<Exit> {
-    let signal = match manner {
-        OnInterrupt::Ask => Signal::SIGINT,
+/// Waits for the child to exit, and forwards interruptions to it.
+async fn wait(child: &mut Child, interrupt: &Interrupt, on_interrupt: OnInterrupt) -> std::io::Result<Exit> {
+    let signal = match on_interrupt {
+        OnInterrupt::Forward => Signal::SIGINT,
         OnInterrupt::Kill => Signal::SIGKILL,
     };
-    let mut asked = 0;
+    let mut sent = 0;
     loop {
         tokio::select! {
-            status = child.wait() => return Ok(exit(status?, (asked > 0).then_some(signal))),
-            () = interrupt.wait(), if asked == 0 => (),
-            () = interrupt.wait_insisted(), if asked == 1 => (),
+            status = child.wait() => return Ok(exit(status?, (sent > 0).then_some(signal))),
+            () = interrupt.wait(), if sent == 0 => (),
+            () = interrupt.wait_insisted(), if sent == 1 => (),
         }
-        asked += 1;
-        // It has an id until it was reaped, which only the line above does.
+        sent += 1;
+        // The id is valid until `wait` above reaps the child.
         if let Some(pid) = child.id().and_then(|id| i32::try_from(id).ok()) {
             // One that has just ended needs no signal.
             let _ = kill(Pid::from_raw(pid), signal);
@@ -117,11 +117,11 @@ async fn wait(child: &mut Child, interrupt: &Interrupt, manner: OnInterrupt) -> 
     }
 }
 
-/// How it ended. A child that was asked too early, before it could heed that, dies of the asking.
-fn exit(status: ExitStatus, asked: Option<Signal>) -> Exit {
+/// Classifies an exit. A child that gets SIGINT before it has installed its handler dies of that signal.
+fn exit(status: ExitStatus, sent: Option<Signal>) -> Exit {
     match (status.code(), status.signal()) {
         (Some(code), _) => Exit::Code(code),
-        (None, Some(signal)) if asked.is_some_and(|asked| asked as i32 == signal) => Exit::GivenUp,
+        (None, Some(signal)) if sent.is_some_and(|sent| sent as i32 == signal) => Exit::Interrupted,
         (None, signal) => Exit::Signal(signal.unwrap_or_default()),
     }
 }
@@ -144,16 +144,16 @@ pub(super) fn warnings(log: &Path) -> Vec<String> {
     warnings
 }
 
-/// The last lines of a log that begins at `from`, as one.
-fn last_words(log: &Path, from: u64) -> std::io::Result<String> {
+/// The last lines of a log after the offset `from`, joined into one.
+fn log_tail(log: &Path, from: u64) -> std::io::Result<String> {
     let mut file = File::open(log)?;
     let length = file.metadata()?.len();
-    file.seek(SeekFrom::Start(from.max(length.saturating_sub(SAID_BYTES))))?;
+    file.seek(SeekFrom::Start(from.max(length.saturating_sub(TAIL_BYTES))))?;
     let mut bytes = Vec::new();
-    file.take(SAID_BYTES).read_to_end(&mut bytes)?;
+    file.take(TAIL_BYTES).read_to_end(&mut bytes)?;
     let text = String::from_utf8_lossy(&bytes);
     let lines: Vec<&str> = text.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
-    Ok(lines[lines.len().saturating_sub(SAID_LINES)..].join("; "))
+    Ok(lines[lines.len().saturating_sub(TAIL_LINES)..].join("; "))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! A suite's file: TOML, read strictly. A name that means nothing is a mistake, and is told with its line.
+//! Parses a suite file. An unknown key is an error, which is reported with its line.
 
 use std::fmt;
 
@@ -12,16 +12,16 @@ use toml::Spanned;
 
 use crate::spec::toml_file::{self, line_of};
 
-/// Seeds of one suite. More are a slip of the pen.
+/// The most seeds of a suite. More are probably a typo.
 const SEEDS_MAX: u64 = 10_000;
 
 /// The file as it is written.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct File {
-    /// The suite's name, and that of its folder.
+    /// The suite's name, and that of its directory.
     pub(super) name: Spanned<String>,
-    /// Runs side by side.
+    /// The number of concurrent runs.
     #[serde(default = "one")]
     pub(super) parallel: usize,
     /// The seeds of every row.
@@ -42,15 +42,15 @@ pub(super) struct File {
 pub(super) struct Test {
     /// Its name.
     pub(super) name: Spanned<String>,
-    /// Whether its answers count.
+    /// Whether its verdicts count towards the suite's.
     #[serde(default = "yes")]
     pub(super) judge: bool,
-    /// The verdict that is its pass.
+    /// The verdict that counts as a pass.
     pub(super) expect_verdict: Option<Verdict>,
-    /// Further promises that its histories are held to, for the table only.
+    /// Further consistency models that its histories are checked against, for the table only.
     #[serde(default)]
     pub(super) measure: Vec<String>,
-    /// In what is measured, eventually consistent reads count as reads too (`growler check --all-reads`).
+    /// Whether `measure` also checks eventually consistent reads (`growler check --all-reads`).
     #[serde(default)]
     pub(super) all_reads: bool,
     /// Options of `growler test`.
@@ -65,12 +65,12 @@ pub(super) struct Test {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Options(pub(super) Vec<(Spanned<String>, Value)>);
 
-/// Which seeds: as many as a number says, or these.
+/// The seeds of a suite.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Seeds {
-    /// 1, 2, … to this one.
+    /// The seeds from 1 to this one.
     First(u64),
-    /// These.
+    /// The listed seeds.
     These(Vec<u64>),
 }
 
@@ -90,7 +90,7 @@ impl File {
         Ok(file)
     }
 
-    /// What the types alone do not say.
+    /// Checks the rules that the types do not enforce.
     fn check(&self, name: &str, text: &str) -> anyhow::Result<()> {
         growler_results::run::check_name(self.name.get_ref()).with_context(|| {
             format!("{name}:{}: name = {:?}", line_of(text, &self.name), self.name.get_ref())
@@ -117,7 +117,7 @@ impl File {
     }
 }
 
-/// Figures that can be told apart.
+/// Checks that the map has figures, with distinct labels.
 fn check_map(map: &Map, name: &str) -> anyhow::Result<()> {
     if map.figures.is_empty() {
         bail!("{name}: [map] has no figures: name at least one, for instance \"checks.linearizable.valid\"");

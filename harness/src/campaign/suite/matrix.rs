@@ -1,5 +1,5 @@
-//! From a suite's file to its rows: every combination of a test's matrix is one, in the order of the file, the
-//! last option of the matrix changing fastest.
+//! Expands a suite file into rows: one for each combination of a test's matrix, in the order of the file, with the last
+//! option of the matrix changing fastest.
 //!
 //! A row's options are those of `[defaults]`, overridden by those of the test, and those of its combination.
 //! Settings of the store are merged one by one, and named `set.NAME` here.
@@ -14,25 +14,25 @@ use super::file::{File, Options, Test};
 use crate::spec::stored;
 use crate::spec::toml_file::line_of;
 
-/// Runs of one suite. More are a slip of the pen.
+/// The most runs of a suite. More are probably a typo.
 pub(super) const RUNS_MAX: usize = 10_000;
 
 /// Bytes of options that all rows of a test may hold together.
 const COPIES_MAX: usize = 64 << 20;
 
 /// Options by their long names, settings of the store as `set.NAME`.
-pub(super) type Flat = BTreeMap<String, Value>;
+pub(super) type FlatOptions = BTreeMap<String, Value>;
 
-/// A row that nobody has checked yet.
+/// A row whose options are not checked yet.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct PlannedRow {
-    /// The test's name and what tells this row from its neighbours.
+    /// The test's name and this row's values from the matrix.
     pub(super) name: String,
     /// The test's name.
     pub(super) test: String,
-    /// Where the test stands in the file.
+    /// The test's line in the file.
     pub(super) line: usize,
-    pub(super) options: Flat,
+    pub(super) options: FlatOptions,
     pub(super) judge: bool,
     pub(super) expect: Option<Verdict>,
     pub(super) measure: Vec<String>,
@@ -41,12 +41,13 @@ pub(super) struct PlannedRow {
 
 /// The rows of a file called `name`, each of which will run `seeds` times.
 pub(super) fn rows(file: &File, name: &str, text: &str, seeds: usize) -> anyhow::Result<Vec<PlannedRow>> {
-    let place = Place { name, text };
-    let defaults: Flat = place.flat(&file.defaults)?.into_iter().map(|e| (e.option, e.value)).collect();
+    let source = Source { name, text };
+    let defaults: FlatOptions =
+        source.flat(&file.defaults)?.into_iter().map(|e| (e.option, e.value)).collect();
     let mut rows: Vec<PlannedRow> = Vec::new();
     let mut names = BTreeSet::new();
     for test in &file.test {
-        for row in place.rows_of(test, &defaults, RUNS_MAX / seeds.max(1))? {
+        for row in source.rows_of(test, &defaults, RUNS_MAX / seeds.max(1))? {
             if !names.insert(row.name.clone()) {
                 bail!("{name}:{}: a second row is called `{}`: row names must be unique", row.line, row.name);
             }
@@ -60,7 +61,7 @@ pub(super) fn rows(file: &File, name: &str, text: &str, seeds: usize) -> anyhow:
 }
 
 /// Options with settings under `set`, as `suite.json` shows them.
-pub(super) fn nested(options: &Flat) -> serde_json::Map<String, Value> {
+pub(super) fn nested(options: &FlatOptions) -> serde_json::Map<String, Value> {
     let mut nested = serde_json::Map::new();
     let mut settings = serde_json::Map::new();
     for (name, value) in options {
@@ -82,13 +83,13 @@ struct Entry {
     line: usize,
 }
 
-/// The file that errors name.
-struct Place<'a> {
+/// The suite file's name and text, for the positions in errors.
+struct Source<'a> {
     name: &'a str,
     text: &'a str,
 }
 
-impl Place<'_> {
+impl Source<'_> {
     /// The options of a table, its settings one by one.
     fn flat(&self, options: &Options) -> anyhow::Result<Vec<Entry>> {
         let mut flat = Vec::new();
@@ -117,7 +118,7 @@ impl Place<'_> {
         Ok(flat)
     }
 
-    fn rows_of(&self, test: &Test, defaults: &Flat, most: usize) -> anyhow::Result<Vec<PlannedRow>> {
+    fn rows_of(&self, test: &Test, defaults: &FlatOptions, most: usize) -> anyhow::Result<Vec<PlannedRow>> {
         let mut options = defaults.clone();
         let own = self.flat(&test.options)?;
         let matrix = self.matrix(test, &own)?;
@@ -167,7 +168,7 @@ impl Place<'_> {
     }
 }
 
-/// Every combination, the last option changing fastest. One, of nothing, where there is no option.
+/// Every combination, the last option changing fastest. An empty matrix has one empty combination.
 fn combinations(matrix: &[(String, Vec<Value>)]) -> Vec<Vec<(&str, &Value)>> {
     let mut found = vec![Vec::new()];
     for (option, values) in matrix {

@@ -1,7 +1,7 @@
 //! `growler merge`: the shards of a suite as one ordinary suite.
 //!
 //! The shards are only read. Each run of the suite must have a final result in one of them, and of several results the
-//! most severe is kept, so that repeating a shard cannot turn it green.
+//! most severe is kept, so that repeating a shard cannot make it pass.
 
 mod copy;
 mod shards;
@@ -13,7 +13,7 @@ use anyhow::Context;
 use growler_results::suite::{Merge, Row, Run, SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
 
-use self::shards::Found;
+use self::shards::StoredShard;
 use super::outcome::Outcome;
 use super::reports::Reports;
 use super::{record, salvage};
@@ -41,7 +41,7 @@ pub(crate) fn merge(roots: &[PathBuf], out: &Path) -> Result<Reports, CommandErr
 }
 
 /// The whole suite, before any run has ended.
-fn without_results(first: &Found, all: &[Found]) -> SuiteFile {
+fn without_results(first: &StoredShard, all: &[StoredShard]) -> SuiteFile {
     let suites = || all.iter().map(|found| &found.suite);
     let runs = || first.suite.seeds.iter().map(|seed| Run { seed: *seed, ..Run::default() }).collect();
     SuiteFile {
@@ -67,14 +67,14 @@ struct Merger {
 
 /// One result of a run.
 struct Attempt<'a> {
-    found: &'a Found,
+    found: &'a StoredShard,
     run: Run,
     /// What its files show, if its shard did not record that.
     salvaged: Option<Outcome>,
 }
 
 impl Merger {
-    async fn add_row(&mut self, row: usize, all: &[Found]) {
+    async fn add_row(&mut self, row: usize, all: &[StoredShard]) {
         let mut by_seed: BTreeMap<u64, Vec<Attempt<'_>>> = BTreeMap::new();
         for found in all {
             for note in found.suite.notes.get(&found.suite.rows[row].name).into_iter().flatten() {
@@ -98,15 +98,15 @@ impl Merger {
         row.verdict = row.runs.iter().filter_map(|run| run.counts_as).reduce(Verdict::combine);
     }
 
-    /// The recorded result of a run, or a red one that its shard was killed too early to record.
-    async fn attempt<'a>(&self, found: &'a Found, row: usize, run: &Run) -> Attempt<'a> {
+    /// The recorded result of a run, or a failure that its shard was killed too early to record.
+    async fn attempt<'a>(&self, found: &'a StoredShard, row: usize, run: &Run) -> Attempt<'a> {
         let salvaged = self.salvage(found, row, run).await;
         let (run, salvaged) =
             salvaged.map_or_else(|| (run.clone(), None), |(run, outcome)| (run, Some(outcome)));
         Attempt { found, run, salvaged }
     }
 
-    async fn salvage(&self, found: &Found, row: usize, recorded: &Run) -> Option<(Run, Outcome)> {
+    async fn salvage(&self, found: &StoredShard, row: usize, recorded: &Run) -> Option<(Run, Outcome)> {
         let (planned, stem) = (&self.suite.rows[row], record::stem(&self.suite, row, recorded.seed));
         if record::is_final(planned, recorded) || self.interrupt.requested() {
             return None;

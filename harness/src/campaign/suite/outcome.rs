@@ -1,9 +1,7 @@
-//! From how a process of `growler test` or `growler check` ended to a verdict: a pure function of its exit
-//! status, of what it printed, and of whether somebody had asked it to end.
+//! Derives a verdict from the exit status and the output of `growler test` or `growler check`, as a pure function.
 //!
-//! The results that it printed are believed where they agree with its exit code. What ended in any other way
-//! has a verdict here: a process that crashed is a defect of growler, one that something killed met its
-//! surroundings.
+//! Printed results count only if they agree with the exit code. Otherwise a crash is an internal error, and a kill from
+//! outside is an environment error.
 
 use growler_results::Results;
 use growler_results::suite::Run;
@@ -14,37 +12,37 @@ use serde_json::Value;
 /// How a process ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Exit {
-    /// It ended itself.
+    /// It exited with this code.
     Code(i32),
-    /// A signal ended it.
+    /// This signal killed it.
     Signal(i32),
-    /// It was asked to end in order, and had to be killed, or the suite killed it.
-    GivenUp,
+    /// The signal that the suite sent on an interruption killed it.
+    Interrupted,
 }
 
-/// What a process came to.
+/// The verdict of a process.
 #[derive(Debug)]
 pub(super) struct Outcome {
     pub(super) verdict: Verdict,
     pub(super) also: Vec<Verdict>,
     pub(super) reasons: Vec<String>,
-    /// What it printed, where that was a verdict: typed, and whole.
+    /// The results that it printed, both parsed and as the complete JSON document.
     pub(super) results: Option<(Results, Value)>,
 }
 
 impl Outcome {
-    /// That of a process with these results.
+    /// The outcome of a process with these results.
     pub(super) fn of(results: Results, whole: Value) -> Self {
         let (verdict, also, reasons) = (results.verdict, results.also.clone(), results.reasons.clone());
         Self { verdict, also, reasons, results: Some((results, whole)) }
     }
 
-    /// That of a process without results.
+    /// The outcome of a process without results.
     pub(super) fn failure(verdict: Verdict, why: String) -> Self {
         Self { verdict, also: Vec::new(), reasons: vec![why], results: None }
     }
 
-    /// The record of a run that ended so, without its paths and measurements.
+    /// The record of a run with this outcome, without its paths and measurements.
     pub(super) fn to_run(&self, seed: u64) -> Run {
         Run {
             seed,
@@ -57,23 +55,27 @@ impl Outcome {
     }
 }
 
-/// Reads an end. `said` is the last that it said on standard error.
-pub(super) fn read(exit: Exit, printed: &[u8], said: &str) -> Outcome {
+/// The outcome of a process with this exit, standard output and end of standard error.
+pub(super) fn read(exit: Exit, printed: &[u8], stderr_tail: &str) -> Outcome {
     let results = serde_json::from_slice::<Value>(printed)
         .ok()
         .and_then(|whole| Some((serde_json::from_value::<Results>(whole.clone()).ok()?, whole)));
-    let told = if said.is_empty() { "it printed nothing".to_owned() } else { format!("its output: {said}") };
+    let detail = if stderr_tail.is_empty() {
+        "it printed nothing".to_owned()
+    } else {
+        format!("its output: {stderr_tail}")
+    };
     let bare = Outcome::failure;
     match (exit, results) {
-        (Exit::GivenUp, _) => bare(Verdict::Interrupted, "it was stopped with the suite".to_owned()),
+        (Exit::Interrupted, _) => bare(Verdict::Interrupted, "it was stopped with the suite".to_owned()),
         (Exit::Signal(number), _) => {
             let name =
                 Signal::try_from(number).map_or_else(|_| number.to_string(), |s| s.as_str().to_owned());
             match Signal::try_from(number) {
                 Ok(Signal::SIGKILL | Signal::SIGTERM | Signal::SIGINT | Signal::SIGHUP | Signal::SIGXCPU) => {
-                    bare(Verdict::Environment, format!("it was killed ({name}; out of memory?); {told}"))
+                    bare(Verdict::Environment, format!("it was killed ({name}; out of memory?); {detail}"))
                 }
-                _ => bare(Verdict::Internal, format!("it crashed ({name}); {told}")),
+                _ => bare(Verdict::Internal, format!("it crashed ({name}); {detail}")),
             }
         }
         (Exit::Code(code), Some((results, whole))) if i32::from(results.verdict.exit_code()) == code => {
@@ -81,22 +83,22 @@ pub(super) fn read(exit: Exit, printed: &[u8], said: &str) -> Outcome {
         }
         (Exit::Code(code), Some((results, _))) => {
             let verdict = results.verdict;
-            bare(Verdict::Internal, format!("it printed {verdict} and ended with exit code {code}; {told}"))
+            bare(Verdict::Internal, format!("it printed {verdict} and ended with exit code {code}; {detail}"))
         }
-        (Exit::Code(code), None) => without_results(code, &told),
+        (Exit::Code(code), None) => without_results(code, &detail),
     }
 }
 
-/// An end without a verdict to read.
-fn without_results(code: i32, told: &str) -> Outcome {
+/// The outcome of a process that exited without printing results.
+fn without_results(code: i32, detail: &str) -> Outcome {
     let verdict = Verdict::ALL.into_iter().find(|verdict| i32::from(verdict.exit_code()) == code);
     let (verdict, why) = match verdict {
         Some(verdict @ (Verdict::Environment | Verdict::Interrupted | Verdict::Internal)) => {
-            (verdict, told.to_owned())
+            (verdict, detail.to_owned())
         }
-        // The options were checked before: something that they name is not what it was then.
-        Some(Verdict::Usage) => (Verdict::Environment, format!("its options are no longer valid; {told}")),
-        _ => (Verdict::Internal, format!("it ended with exit code {code} and printed no verdict; {told}")),
+        // The options were valid when the suite began, so something that they name has changed.
+        Some(Verdict::Usage) => (Verdict::Environment, format!("its options are no longer valid; {detail}")),
+        _ => (Verdict::Internal, format!("it ended with exit code {code} and printed no verdict; {detail}")),
     };
     Outcome::failure(verdict, why)
 }
@@ -122,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn results_are_believed_where_the_exit_code_agrees() {
+    fn results_count_only_if_the_exit_code_agrees() {
         let outcome = read(Exit::Code(0), &printed(&[]), "");
         assert_eq!(outcome.verdict, Verdict::Pass);
         let (results, whole) = outcome.results.unwrap();
@@ -151,13 +153,13 @@ mod tests {
     }
 
     #[test]
-    fn what_was_killed_met_its_surroundings_and_what_crashed_is_a_defect() {
+    fn a_kill_is_an_environment_error_and_a_crash_is_internal() {
         assert_eq!(verdict(Exit::Signal(9), &printed(&[])), Verdict::Environment);
         assert_eq!(verdict(Exit::Signal(15), b""), Verdict::Environment);
         assert_eq!(verdict(Exit::Signal(11), b""), Verdict::Internal);
         assert_eq!(verdict(Exit::Signal(6), b""), Verdict::Internal);
-        assert_eq!(verdict(Exit::GivenUp, b""), Verdict::Interrupted);
-        let told = &read(Exit::Signal(9), b"", "").reasons[0];
-        assert!(told.contains("SIGKILL") && told.contains("it printed nothing"), "{told}");
+        assert_eq!(verdict(Exit::Interrupted, b""), Verdict::Interrupted);
+        let detail = &read(Exit::Signal(9), b"", "").reasons[0];
+        assert!(detail.contains("SIGKILL") && detail.contains("it printed nothing"), "{detail}");
     }
 }

@@ -1,4 +1,4 @@
-//! What resuming and merging ask of a `suite.json`: whether it is of the same suite, and which of its results stand.
+//! Examines a `suite.json` for resuming and merging: whether it is of the same suite, and which of its results are final.
 
 use std::collections::BTreeSet;
 
@@ -38,7 +38,7 @@ fn row_difference(one: &Row, other: &Row) -> Option<String> {
         .then(|| format!("judge, expect-verdict, measure or all-reads of row `{}` differs", one.name))
 }
 
-/// Checks that a record agrees with itself, as every one does that growler wrote.
+/// Checks that a record is consistent. Only an edited one is not.
 pub(super) fn check(suite: &SuiteFile) -> anyhow::Result<()> {
     anyhow::ensure!(suite.shard.is_none_or(Shard::is_valid), "its shard number is invalid");
     let runs = suite.rows.len().saturating_mul(suite.seeds.len());
@@ -58,7 +58,7 @@ pub(super) fn counts_as(row: &Row, run: &Run) -> Option<Verdict> {
     run.verdict.map(|verdict| count(Ending { verdict, also: &run.also }, row.judge, row.expect_verdict).0)
 }
 
-/// Whether a run must not be repeated: it ended by itself, or it was red before it was interrupted.
+/// Whether a run must not be repeated: it ended by itself, or it had failed before it was interrupted.
 pub(super) fn is_final(row: &Row, run: &Run) -> bool {
     match run.verdict {
         None | Some(Verdict::Interrupted) => false,

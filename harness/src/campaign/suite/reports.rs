@@ -16,7 +16,7 @@ pub(crate) struct Reports {
     pub(crate) folder: SuiteFolder,
     /// Keeps `--resume` out of the directory until the last file is written.
     pub(super) lock: Option<File>,
-    /// What could not be written.
+    /// The errors of failed writes.
     errors: Vec<String>,
 }
 
@@ -31,8 +31,8 @@ impl Reports {
         self.write(&self.folder.index_html(), page::render(&self.suite));
     }
 
-    /// Writes every file and the GitHub step summary, and returns the final verdict. A finding stands whatever the disk
-    /// says, but a pass that cannot be stored is no pass.
+    /// Writes every file and the GitHub step summary, and returns the final verdict. A write error never hides a
+    /// violation, but it turns a pass into an environment error.
     pub(crate) fn publish(&mut self) -> Verdict {
         self.write_all();
         if self.count_errors() {

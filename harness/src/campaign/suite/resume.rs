@@ -32,7 +32,7 @@ pub(super) fn lock(folder: &SuiteFolder) -> Result<File, TryLockError> {
 pub(super) fn find(out: &Path, planned: &SuiteFile) -> Result<Option<Earlier>, CommandError> {
     let index = |suite: &SuiteFile| suite.shard.map(|shard| shard.index);
     for folder in SuiteFolder::newest_first(out, &planned.name).environment()? {
-        // One that cannot be read may be this shard, and red.
+        // One that cannot be read may be this shard, and may have failed.
         let found = folder.read().context("cannot resume").usage()?;
         if found.is_some_and(|found| index(&found) == index(planned) && found.merge.is_none()) {
             return open(folder, planned).map(Some);

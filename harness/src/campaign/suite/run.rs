@@ -1,8 +1,8 @@
-//! The runs of a suite, some side by side, and the record of them.
+//! Executes the runs of a suite, some concurrently, and records their results.
 //!
-//! Everything happens on one thread, the process's first: children die with the thread that started them, and
-//! this one ends last. The record is written again after every run, so that a suite which is killed leaves
-//! behind what is known. After an interruption the runs in hand end in order, and no other is started.
+//! Everything happens on the main thread, because children die with the thread that started them. The record is rewritten
+//! after every run, so a killed suite keeps its results. After an interruption the active runs end gracefully, and no
+//! other starts.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -25,7 +25,7 @@ use crate::interrupt::Interrupt;
 use crate::spec::Arguments;
 use crate::terminal::{say, warn};
 
-/// Runs a suite, whose reports are then to be published. An error is one that came before there was a folder.
+/// Runs a suite, whose reports are then to be published. It returns an error only before the suite's directory exists.
 pub(crate) fn run(ready: Ready, out: &Path) -> Result<Reports, CommandError> {
     run_from(ready, out, None)
 }
@@ -62,7 +62,7 @@ fn run_from(ready: Ready, out: &Path, earlier: Option<Earlier>) -> Result<Report
         let mut reports = Reports::new(suite, folder.clone());
         reports.lock = lock;
         reports.write_progress();
-        let going = Going {
+        let runner = Runner {
             folder,
             interrupt,
             began: Instant::now(),
@@ -73,13 +73,13 @@ fn run_from(ready: Ready, out: &Path, earlier: Option<Earlier>) -> Result<Report
             label: ready.label,
             reports: RefCell::new(reports),
         };
-        join_all((0..parallel).map(|_| going.work())).await;
-        Ok(going.finish())
+        join_all((0..parallel).map(|_| runner.work())).await;
+        Ok(runner.finish())
     })
 }
 
-/// A suite that is going on.
-struct Going {
+/// A running suite.
+struct Runner {
     folder: SuiteFolder,
     interrupt: Interrupt,
     began: Instant,
@@ -93,13 +93,13 @@ struct Going {
     reports: RefCell<Reports>,
 }
 
-/// One run to do: its place in the record, and what is needed of it.
+/// A pending run: its position in the record, and what to measure.
 struct Job {
     row: usize,
     at: usize,
     seed: u64,
-    /// For people: `3/12  n=3 r=1, seed 2`.
-    called: String,
+    /// For progress lines: `3/12  n=3 r=1, seed 2`.
+    title: String,
     measure: Vec<String>,
     all_reads: bool,
     /// The beginning of the names of its files.
@@ -118,7 +118,7 @@ fn jobs(suite: &SuiteFile) -> VecDeque<Job> {
             row,
             at,
             seed,
-            called: format!("{}/{}  {}, seed {seed}", place + 1, all.len(), planned.name),
+            title: format!("{}/{}  {}, seed {seed}", place + 1, all.len(), planned.name),
             measure: planned.measure.clone(),
             all_reads: planned.all_reads,
             stem: record::stem(suite, row, seed),
@@ -150,15 +150,15 @@ fn earlier_ms(suite: &SuiteFile) -> u64 {
     suite.took_ms.unwrap_or_else(|| times.fold(0, u64::saturating_add) / suite.parallel.max(1) as u64)
 }
 
-impl Going {
-    /// Does one run after the other, as long as there are any and nobody interrupts.
+impl Runner {
+    /// Runs jobs one at a time, until none is left or the suite is interrupted.
     async fn work(&self) {
         while !self.interrupt.requested() {
             let Some(job) = self.jobs.borrow_mut().pop_front() else { return };
             if self.is_resumed && (self.keep_earlier(&job).await || self.interrupt.requested()) {
                 continue;
             }
-            say(&format!("begin {}", job.called));
+            say(&format!("begin {}", job.title));
             self.run_job(&job).await;
         }
     }
@@ -198,7 +198,7 @@ impl Going {
         }
         let label = self.label(&outcome);
         let run = Run { took_ms: recorded.took_ms, ..self.recorded(job, outcome, Some(directory)).await };
-        say(&format!("kept  {}: {label}", job.called));
+        say(&format!("kept  {}: {label}", job.title));
         self.store(job, run);
         true
     }
@@ -210,12 +210,12 @@ impl Going {
         arguments.set("seed", &job.seed);
         arguments.set("out", &self.folder.runs().display());
         arguments.enable("json");
-        let (outcome, took_ms) = self.child(&arguments.words(), &log, OnInterrupt::Ask).await;
+        let (outcome, took_ms) = self.child(&arguments.words(), &log, OnInterrupt::Forward).await;
         let directory =
             outcome.results.as_ref().and_then(|(results, _)| results.run.as_ref().map(PathBuf::from));
         let label = self.label(&outcome);
         let run = Run { took_ms: Some(took_ms), ..self.recorded(job, outcome, directory).await };
-        say(&format!("end   {}: {label} ({:.1} s)", job.called, took_ms as f64 / 1000.0));
+        say(&format!("end   {}: {label} ({:.1} s)", job.title, took_ms as f64 / 1000.0));
         self.store(job, run);
     }
 
@@ -227,11 +227,11 @@ impl Going {
         let mut run = Run { log: Some(self.folder.relative(&log)), ..outcome.to_run(job.seed) };
         let Some((results, mut document)) = outcome.results else { return run };
         run.run = directory.as_ref().map(|directory| self.folder.relative(directory));
-        let answered = matches!(
+        let was_checked = matches!(
             results.verdict,
             Verdict::Pass | Verdict::Violation | Verdict::Unknown | Verdict::Vacuous
         );
-        if let Some(directory) = directory.filter(|_| answered) {
+        if let Some(directory) = directory.filter(|_| was_checked) {
             document["measured"] = self.measured(job, &directory.to_string_lossy(), &log, &mut run).await;
         }
         run.figures = self.figures(&document);
@@ -244,22 +244,22 @@ impl Going {
     }
 
     /// Runs a child, and reads how it ended.
-    async fn child(&self, arguments: &[String], log: &Path, manner: OnInterrupt) -> (Outcome, u64) {
-        match child::run(arguments, log, &self.interrupt, manner).await {
-            Ok(Ended { exit, printed, said, took }) => {
+    async fn child(&self, arguments: &[String], log: &Path, on_interrupt: OnInterrupt) -> (Outcome, u64) {
+        match child::run(arguments, log, &self.interrupt, on_interrupt).await {
+            Ok(Ended { exit, output, stderr_tail, took }) => {
                 let took_ms = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
-                (outcome::read(exit, &printed, &said), took_ms)
+                (outcome::read(exit, &output, &stderr_tail), took_ms)
             }
             Err(e) => (Outcome::failure(Verdict::Environment, format!("{e:#}")), 0),
         }
     }
 
-    /// Checks a run's history for each promise that is only measured, and notes the answers in the run.
+    /// Checks a run's history against each consistency model in `measure`, and records the results in the run.
     async fn measured(&self, job: &Job, folder: &str, log: &Path, run: &mut Run) -> Value {
         let mut document = json!({});
         for promise in &job.measure {
             if self.interrupt.requested() {
-                trouble(run, Verdict::Interrupted, promise, "interrupted before it was checked");
+                record_failure(run, Verdict::Interrupted, promise, "interrupted before it was checked");
                 break;
             }
             let all_reads = job.all_reads.then_some("--all-reads");
@@ -268,13 +268,13 @@ impl Going {
             let (outcome, _) = self.child(&arguments, log, OnInterrupt::Kill).await;
             let Some((results, whole)) = outcome.results else {
                 let why = outcome.reasons.first().map_or("it printed no result", String::as_str);
-                trouble(run, outcome.verdict, promise, why);
+                record_failure(run, outcome.verdict, promise, why);
                 continue;
             };
             for verdict in [results.verdict].iter().chain(&results.also) {
                 if matches!(verdict, Verdict::Internal | Verdict::Environment) {
                     let why = results.reasons.last().map_or("it failed", String::as_str);
-                    trouble(run, *verdict, promise, why);
+                    record_failure(run, *verdict, promise, why);
                 }
             }
             let file = self.folder.measured().join(format!("{}-{promise}.json", job.stem));
@@ -311,8 +311,8 @@ impl Going {
     }
 }
 
-/// Notes that a measurement went wrong: that counts, whatever the run itself came to.
-fn trouble(run: &mut Run, verdict: Verdict, promise: &str, why: &str) {
+/// Records a failed measurement, which counts whatever the run's own verdict is.
+fn record_failure(run: &mut Run, verdict: Verdict, promise: &str, why: &str) {
     if !run.also.contains(&verdict) {
         run.also.push(verdict);
     }

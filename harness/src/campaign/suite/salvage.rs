@@ -1,10 +1,8 @@
 //! The result of a run that `suite.json` lacks, or has only as interrupted.
 //!
 //! A run may end just before its suite is killed, and a killed run's history may already hold a violation. Repeating
-//! such a run could turn red into green, so its own files are read first.
+//! such a run could turn a failure into a pass, so its own files are read first.
 
-use std::fs::File;
-use std::io::{BufRead, BufReader};
 use std::path::{Component, Path, PathBuf};
 
 use growler_checker::verdict::Validity;
@@ -16,6 +14,7 @@ use serde_json::Value;
 
 use super::child::{self, OnInterrupt};
 use super::outcome::{self, Outcome};
+use crate::compat;
 use crate::interrupt::Interrupt;
 use crate::status_file::{self, Record};
 
@@ -26,24 +25,9 @@ pub(super) fn last_attempt(folder: &SuiteFolder, stem: &str) -> Option<String> {
         Record::Run(directory) => Some(format!("runs/{}", directory.display())),
         Record::Warning(_) => None,
     });
-    let last = reported.last().or_else(|| last_logged(folder, stem));
+    let last = reported.last().or_else(|| compat::last_attempt(folder, stem));
     let is_plain = |path: &str| Path::new(path).components().all(|part| matches!(part, Component::Normal(_)));
     last.filter(|relative| is_plain(relative) && folder.directory(relative).is_some())
-}
-
-/// The same for a suite of 32d22bc or earlier, which has no status files. Its runs logged `run DIRECTORY, seed N`.
-fn last_logged(folder: &SuiteFolder, stem: &str) -> Option<String> {
-    let log = File::open(folder.file(&format!("logs/{stem}.log"))?).ok()?;
-    let lines = BufReader::new(log).split(b'\n').map_while(Result::ok);
-    let named = lines.filter_map(|line| {
-        let line = String::from_utf8_lossy(&line).into_owned();
-        let (path, _) = line.strip_prefix("run ")?.rsplit_once(", seed ")?;
-        // The suite may have moved since.
-        let mut parts = path.rsplit('/');
-        let (start, test) = (parts.next()?, parts.next()?);
-        Some(format!("runs/{test}/{start}"))
-    });
-    named.last()
 }
 
 /// What the files of a run show. None if it recorded nothing. Only `log` and its status file are written to.
@@ -62,12 +46,13 @@ pub(super) async fn examine(directory: &Path, log: &Path, interrupt: &Interrupt)
         return None;
     }
     let arguments = ["check", "--json", "--", &directory.to_string_lossy()].map(str::to_owned);
-    let (mut outcome, said) = match child::run(&arguments, log, interrupt, OnInterrupt::Kill).await {
-        Ok(ended) => (outcome::read(ended.exit, &ended.printed, &ended.said), ended.said),
+    let (mut outcome, stderr_tail) = match child::run(&arguments, log, interrupt, OnInterrupt::Kill).await {
+        Ok(ended) => (outcome::read(ended.exit, &ended.output, &ended.stderr_tail), ended.stderr_tail),
         Err(e) => (Outcome::failure(Verdict::Environment, String::new()), format!("{e:#}")),
     };
     if outcome.results.is_none() {
-        outcome.reasons = vec![format!("the history of the unfinished run could not be checked: {said}")];
+        outcome.reasons =
+            vec![format!("the history of the unfinished run could not be checked: {stderr_tail}")];
     }
     Some(outcome)
 }

@@ -11,7 +11,7 @@ use crate::interrupt::Interrupt;
 
 /// How a test ended.
 #[derive(Debug)]
-pub(crate) struct Tested {
+pub(crate) struct TestOutcome {
     pub(crate) verdict: Verdict,
     /// Why it did not pass.
     pub(crate) reasons: Vec<String>,
@@ -27,14 +27,15 @@ pub(crate) async fn test(
     out: &Path,
     log: &Path,
     interrupt: &Interrupt,
-) -> Tested {
+) -> TestOutcome {
     arguments.extend([format!("--out={}", out.display()), "--json".to_owned()]);
-    let (verdict, reasons, results) = match child::run(&arguments, log, interrupt, OnInterrupt::Ask).await {
+    let (verdict, reasons, results) = match child::run(&arguments, log, interrupt, OnInterrupt::Forward).await
+    {
         Ok(ended) => {
-            let outcome = outcome::read(ended.exit, &ended.printed, &ended.said);
+            let outcome = outcome::read(ended.exit, &ended.output, &ended.stderr_tail);
             (outcome.verdict, outcome.reasons, outcome.results.map(|(results, _)| results))
         }
         Err(e) => (Verdict::Environment, vec![format!("{e:#}")], None),
     };
-    Tested { verdict, reasons, results, warnings: child::warnings(log) }
+    TestOutcome { verdict, reasons, results, warnings: child::warnings(log) }
 }

@@ -1,4 +1,4 @@
-//! What a suite's file means, and what is refused with which words.
+//! Tests of suite files and of their error messages.
 
 use growler_results::verdict::Verdict;
 use serde_json::json;
@@ -132,7 +132,7 @@ fn a_matrix_of_plain_keys_is_one_of_settings_too() {
 }
 
 #[test]
-fn what_means_nothing_is_refused_with_its_line() {
+fn a_mistake_is_rejected_with_its_line() {
     let cases: &[(&str, &[&str])] = &[
         ("name = ", &["s.toml:1:"]),
         ("nam = \"s\"", &["s.toml:1:", "unknown field `nam`", "name"]),
@@ -208,7 +208,7 @@ fn what_means_nothing_is_refused_with_its_line() {
 }
 
 #[test]
-fn a_matrix_that_would_take_days_is_a_slip_of_the_pen() {
+fn a_matrix_that_would_take_days_is_rejected() {
     let tens = "[0, 1, 2, 3, 4, 5, 6, 7, 8, 9]";
     let matrix: Vec<_> = ["a", "b", "c", "d", "e"].map(|s| format!("set.{s} = {tens}")).into();
     refused(&format!("{HEAD}[test.matrix]\n{}", matrix.join("\n")), &["s.toml:3:", "too many combinations"]);

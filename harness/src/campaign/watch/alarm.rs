@@ -27,7 +27,7 @@ use super::metrics::Metrics;
 use crate::spec::{Secrets, duration};
 use crate::terminal::warn;
 
-/// Alarms that may wait for the command.
+/// The most alarms that may be queued for the command.
 const QUEUE_MAX: usize = 64;
 
 /// The flags of alarms.
@@ -91,14 +91,14 @@ impl Alarm {
     }
 }
 
-/// Where alarms go. Share it in an `Arc`.
+/// Logs, counts and delivers alarms. Share it in an `Arc`.
 pub(crate) struct Alarms {
     delivery: Arc<Delivery>,
     /// None before the first alarm and after [`Alarms::finish`].
     worker: Mutex<Option<(SyncSender<Alarm>, JoinHandle<()>)>>,
 }
 
-/// What the worker needs.
+/// The state of the thread that runs the commands.
 struct Delivery {
     options: AlarmOptions,
     secrets: Secrets,

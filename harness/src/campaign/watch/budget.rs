@@ -27,7 +27,7 @@ const FLAGS: [&str; 3] =
 /// Held back for what the client never rejects: an hour of heartbeats, one every 30 s, and a window's recovery probes.
 const HELD_BACK: [u64; 3] = [0, 120 + 30, 30];
 
-/// The least that is worth starting a window for.
+/// The smallest remaining budget for which a window starts.
 const WINDOW_MIN: u64 = 50;
 
 /// The flags of the hourly caps.

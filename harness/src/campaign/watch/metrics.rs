@@ -51,7 +51,7 @@ fn address(text: &str) -> Result<SocketAddr, String> {
 }
 
 impl MetricsOptions {
-    /// Opens the port; none with `--no-metrics`. An error is the environment's.
+    /// Opens the port; none with `--no-metrics`. A failure is an environment error.
     pub(crate) fn bind(&self) -> anyhow::Result<Option<Listener>> {
         (!self.no_metrics).then(|| Listener::bind(self.metrics)).transpose()
     }
@@ -159,12 +159,12 @@ impl Metrics {
         self.up.set(is_up.into());
     }
 
-    /// Called by the budget.
+    /// Sets whether an hourly cap has paused the load.
     pub(super) fn set_paused(&self, is_paused: bool) {
         self.paused.set(is_paused.into());
     }
 
-    /// Called by the budget.
+    /// Counts spent requests, write units and read units.
     pub(super) fn spend(&self, [requests, writes, reads]: [u64; 3]) {
         self.requests.inc_by(requests);
         // Without a cap, units are not counted: no series is better than a false zero.
@@ -174,14 +174,14 @@ impl Metrics {
         }
     }
 
-    /// Called for each alarm that is raised.
+    /// Counts a raised alarm.
     pub(super) fn alarm(&self, kind: &str) {
         let is_listed = growler_checker::anomaly::find(kind).is_some();
         let kind = if is_listed { kind.into() } else { self.alarm_types.admit(kind) };
         self.alarms.get_or_create(&[("type", kind)]).inc();
     }
 
-    /// Called for each alarm whose command failed or was not run.
+    /// Counts an alarm whose command failed or was not run.
     pub(super) fn undelivered(&self) {
         self.undelivered.inc();
     }

@@ -13,7 +13,7 @@ use super::metrics::Metrics;
 use crate::run::Listener;
 use crate::terminal::warn;
 
-/// Where a watch's news goes.
+/// Receives the events of a watch.
 pub(super) struct Reporter {
     pub(super) metrics: Arc<Metrics>,
     pub(super) alarms: Alarms,
@@ -32,7 +32,7 @@ impl Reporter {
         self.operations.swap(0, Ordering::Relaxed)
     }
 
-    /// The watch cannot go on.
+    /// Reports that the watch cannot continue.
     pub(super) fn stopped(&self, why: String) {
         self.raise("watch-stopped", why);
     }

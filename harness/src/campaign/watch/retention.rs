@@ -57,7 +57,7 @@ impl Directory {
 /// The windows of one class.
 #[derive(Debug)]
 struct Class {
-    /// How many more are kept for good.
+    /// How many more are kept permanently.
     first: u32,
     latest_max: u32,
     latest: VecDeque<Directory>,
@@ -68,7 +68,7 @@ impl Class {
         Self { first, latest_max, latest: VecDeque::new() }
     }
 
-    /// Returns the directory that has to go.
+    /// Returns the directory to remove.
     fn add(&mut self, directory: Directory) -> Option<Directory> {
         if self.first > 0 {
             self.first -= 1;

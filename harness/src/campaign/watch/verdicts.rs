@@ -1,4 +1,4 @@
-//! Has each window checked, reports its verdict, and sums the verdicts up.
+//! Checks each window, reports its verdict, and combines the verdicts.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -110,7 +110,7 @@ impl Verdicts {
         print(&format!("window {number}: {verdict}  {counts}  {}{reason}", folder.display()));
     }
 
-    /// Every violation raises an alarm. Other trouble does when it begins, unless an outage has raised one.
+    /// Every violation raises an alarm. Any other failure raises one when it begins, unless an outage has raised one.
     fn raise(&self, number: u64, folder: &Path, results: &Results, had_outage: bool) {
         let (verdict, run) = (results.verdict, Some(folder.to_owned()));
         let is_news = match verdict {

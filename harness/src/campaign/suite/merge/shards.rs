@@ -1,4 +1,4 @@
-//! Finds the shards to merge, and tells whether they make one whole suite.
+//! Finds the shards to merge, and checks that they form one complete suite.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -11,14 +11,14 @@ use crate::campaign::suite::record;
 use crate::terminal::warn;
 
 /// A shard's directory and its record.
-pub(super) struct Found {
+pub(super) struct StoredShard {
     pub(super) folder: SuiteFolder,
     pub(super) suite: SuiteFile,
     pub(super) shard: Shard,
 }
 
 /// The shards at or below these directories: at least one, all of one suite, by number and then oldest first.
-pub(super) fn find(roots: &[PathBuf]) -> anyhow::Result<Vec<Found>> {
+pub(super) fn find(roots: &[PathBuf]) -> anyhow::Result<Vec<StoredShard>> {
     let (mut all, mut seen) = (Vec::new(), BTreeSet::new());
     for root in roots {
         let mut has_shard = false;
@@ -29,7 +29,7 @@ pub(super) fn find(roots: &[PathBuf]) -> anyhow::Result<Vec<Found>> {
             record::check(&suite).with_context(|| format!("{} was edited", folder.suite_json().display()))?;
             has_shard = true;
             if seen.insert(path.canonicalize()?) {
-                all.push(Found { folder, suite, shard });
+                all.push(StoredShard { folder, suite, shard });
             }
         }
         if !has_shard {
@@ -60,7 +60,7 @@ fn suites_below(root: &Path) -> anyhow::Result<Vec<PathBuf>> {
         if path.join("suite.json").symlink_metadata().is_ok() {
             found.push(path);
         } else if path.is_dir() && (path == root || !path.is_symlink()) && !path.ends_with("lost+found") {
-            // A directory that cannot be listed may hold a red shard.
+            // A directory that cannot be listed may hold a failed shard.
             let entries = path.read_dir().and_then(|list| list.map(|entry| Ok(entry?.path())).collect());
             let entries: Vec<PathBuf> = entries.with_context(|| format!("cannot list {}", path.display()))?;
             pending.extend(entries);
@@ -71,8 +71,8 @@ fn suites_below(root: &Path) -> anyhow::Result<Vec<PathBuf>> {
 }
 
 /// What keeps these shards from being a whole suite, as sentences that name them.
-pub(super) fn problems(all: &[Found], count: u32) -> Vec<String> {
-    let mut copies: BTreeMap<u32, Vec<&Found>> = BTreeMap::new();
+pub(super) fn problems(all: &[StoredShard], count: u32) -> Vec<String> {
+    let mut copies: BTreeMap<u32, Vec<&StoredShard>> = BTreeMap::new();
     all.iter().for_each(|found| copies.entry(found.shard.index).or_default().push(found));
     let missing = (1..=count).filter(|index| !copies.contains_key(index));
     let missing: Vec<String> = missing.map(|index| Shard { index, count }.to_string()).collect();
@@ -96,7 +96,7 @@ pub(super) fn problems(all: &[Found], count: u32) -> Vec<String> {
     problems
 }
 
-impl Found {
+impl StoredShard {
     fn is_finished(&self) -> bool {
         let is_final = |row: &Row| row.runs.iter().all(|run| record::is_final(row, run));
         self.suite.verdict.is_some() && self.suite.rows.iter().all(is_final)

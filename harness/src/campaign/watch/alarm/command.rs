@@ -11,7 +11,7 @@ use tokio::process::{ChildStderr, Command};
 /// How much of the command's standard error is kept for the warning.
 const STDERR_BYTES_MAX: usize = 2048;
 
-/// For what a command that has ended left in its pipe.
+/// The time limit for reading what an exited command left in its pipe.
 const LAST_OUTPUT: Duration = Duration::from_millis(20);
 
 /// Finds a syntax error at the start, and not at the first alarm. Runs nothing.

@@ -21,7 +21,7 @@ struct Job {
     limit: Duration,
 }
 
-/// The runner's side.
+/// The runner's main loop.
 pub(crate) fn serve() -> anyhow::Result<()> {
     for line in std::io::stdin().lock().lines() {
         let job: Job = serde_json::from_str(&line?)?;
@@ -30,7 +30,7 @@ pub(crate) fn serve() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Growler's side.
+/// The watch's handle on the runner process.
 pub(super) struct Runner {
     process: Child,
     results: BufReader<ChildStdout>,

@@ -21,10 +21,10 @@ use crate::terminal::say;
 /// Further clients wait in the kernel's backlog.
 const CONNECTIONS_MAX: usize = 16;
 
-/// For a client to send its request.
+/// The time limit for a client to send its request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// For the whole connection: Prometheus' default scrape timeout.
+/// The time limit for the whole connection: Prometheus' default scrape timeout.
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
 
 const REQUEST_BYTES_MAX: usize = 16 << 10;
@@ -99,7 +99,7 @@ async fn accept(listener: TcpListener, render: Render) -> Infallible {
     }
 }
 
-/// Serves one request. What goes wrong with it is the client's to report.
+/// Serves one request. Errors are left for the client to report.
 async fn connection(stream: TcpStream, render: Render) {
     let service = service_fn(move |request| {
         std::future::ready(Ok::<_, Infallible>(respond(request.method(), request.uri().path(), &render)))
