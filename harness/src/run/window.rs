@@ -10,6 +10,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use growler_nemesis::internal::Property;
+
 pub(crate) use checking::{Unchecked, check_window};
 
 use super::driver::Tenancy;
@@ -42,7 +44,7 @@ impl Session {
         listener: Arc<dyn Listener>,
         interrupt: Interrupt,
     ) -> Result<Self, CommandError> {
-        if spec.faults.kinds.iter().any(|kind| kind == "membership" || kind == "replace") {
+        if Property::ChangesMembers.holds_for_any(&spec.faults.kinds) {
             let why = "a watch cannot add or remove nodes: use `growler test` for `membership` and `replace`";
             return Err(anyhow::anyhow!(why)).usage();
         }

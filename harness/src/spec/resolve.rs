@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
 use growler_nemesis::cluster::Unavailable;
+use growler_nemesis::internal::{Property, with_implied};
 use growler_nemesis::stage::Capability;
 use growler_nemesis::{DEFAULT_FAULTS, Plan, Recipe, TOLD, recipes};
 use growler_store::node::Style;
@@ -23,10 +24,6 @@ const ENDPOINT_WINDOW: Duration = Duration::from_millis(1_500);
 
 /// What a fault may need, and finds at an endpoint.
 const OF_ENDPOINTS: &[Capability] = &[Capability::Network, Capability::Requests, Capability::Load];
-
-/// What a fault may need, and finds only where the user has written it into a cluster's file.
-const OF_FILES: &[Capability] =
-    &[Capability::Custom, Capability::Upgrades, Capability::Packets, Capability::Disks];
 
 /// The default faults of the global-table workloads.
 const REGION_FAULTS: &[&str] = &["region", "region-partition", "region-delay", "region-clock", "kill"];
@@ -68,7 +65,7 @@ fn resolve(options: &TestOptions) -> anyhow::Result<TestSpec> {
     let (kinds, skipped) = possible(wanted, options, &target, has_client)?;
     check_combination(&kinds)?;
     let target = match target {
-        Target::Cluster(file) if !kinds.iter().any(|kind| kind == "membership") => {
+        Target::Cluster(file) if !Property::UsesSpares.holds_for_any(&kinds) => {
             Target::Cluster(Arc::new(file.without_spares()))
         }
         target => target,
@@ -261,12 +258,9 @@ fn possible(
         _ if has_client && needs(kind).contains(&Capability::Requests) => {
             Some(format!("the fault {kind} needs growler's own client, not an external one"))
         }
-        Target::Bundled(store) if store_lacks(kind, store).is_some() => {
-            store_lacks(kind, store).map(|needed| format!("the fault {kind} needs {needed}"))
-        }
-        Target::Bundled(_) => {
-            let is_foreign = needs(kind).iter().any(|need| OF_FILES.contains(need));
-            is_foreign.then(|| format!("the fault {kind} needs a cluster file (--cluster)"))
+        Target::Bundled(store) => {
+            let needed = needs(kind).iter().find_map(|need| store_lacks(*need, store))?;
+            Some(format!("the fault {kind} needs {needed}"))
         }
         Target::Cluster(file) => file.lacks(kind),
         Target::Endpoints(_) => of_endpoint(kind),
@@ -293,28 +287,32 @@ fn possible(
     Ok((can, skipped))
 }
 
-/// What the bundled store lacks for this kind of fault, as it is configured.
-fn store_lacks(kind: &str, store: &Store) -> Option<&'static str> {
-    let is = |setting: &str, value: &str| store.settings.get(setting).is_some_and(|set| set == value);
-    match kind {
-        "split" if store.style != Style::Leader => Some("the leader store"),
-        "zone" if store.topology.zones.is_none() => Some("--zones"),
-        "cell" if store.topology.cells.is_none() => Some("--cells"),
-        "membership" if store.topology.regions.is_some() => Some("a store without regions"),
-        _ if needs(kind).contains(&Capability::Regions) && store.topology.regions.is_none() => {
-            Some("regions, which --workload global-table and global-table-strong have")
-        }
-        "replace" if store.nodes < 3 => Some("at least three nodes"),
-        "replace" if is("w", "1") => Some("w > 1: a lost disk may hold the only copy of a write"),
-        _ => None,
+/// What the bundled store, as it is configured, needs to have this capability.
+fn store_lacks(need: Capability, store: &Store) -> Option<&'static str> {
+    use Capability::*;
+    let topology = &store.topology;
+    match need {
+        Processes | Network | Clocks | Requests | Load => None,
+        Custom | Upgrades | Packets | Disks => Some("a cluster file (--cluster)"),
+        Splits => (store.style != Style::Leader).then_some("the leader store"),
+        Zones => topology.zones.is_none().then_some("--zones"),
+        Cells => topology.cells.is_none().then_some("--cells"),
+        Regions => topology
+            .regions
+            .is_none()
+            .then_some("regions, which --workload global-table and global-table-strong have"),
+        Membership => topology.regions.is_some().then_some("a store without regions"),
+        Replacement if store.nodes < 3 => Some("at least three nodes"),
+        Replacement => (store.settings.get("w").is_some_and(|w| w == "1"))
+            .then_some("w > 1: a lost disk may hold the only copy of a write"),
     }
 }
 
 /// Rejects faults that could together destroy a majority of some item's replicas.
 fn check_combination(kinds: &[String]) -> anyhow::Result<()> {
-    let other = kinds.iter().find(|kind| matches!(kind.as_str(), "membership" | "replace"));
-    if let Some(other) = other.filter(|_| kinds.iter().any(|kind| kind == "corrupt")) {
-        bail!("the faults corrupt and {other} cannot be combined: together they could destroy a majority");
+    let pair = Property::Corrupts.first_of(kinds).zip(Property::ChangesMembers.first_of(kinds));
+    if let Some((corrupt, other)) = pair {
+        bail!("the faults {corrupt} and {other} cannot be combined: together they could destroy a majority");
     }
     Ok(())
 }
@@ -335,7 +333,7 @@ fn find_promise(
     has_client: bool,
 ) -> anyhow::Result<String> {
     options.promise.iter().try_for_each(|name| What::Promises.check(name))?;
-    let promised = target.promises(faults).promise(workload.name);
+    let promised = target.promises(&with_implied(faults)).promise(workload.name);
     let promise = match (&options.promise, promised.promise) {
         (Some(name), _) => name.clone(),
         // DynamoDB's guarantees say nothing of what is behind an external client.

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use anyhow::bail;
 use growler_nemesis::Capabilities;
+use growler_nemesis::internal::Property;
 use growler_results::test_file::TestFile;
 use growler_store::bugs::{self, Bug};
 use growler_store::node::{Limits, Style, complete_settings, limits, settings};
@@ -151,7 +152,7 @@ impl Target {
     ) -> anyhow::Result<Self> {
         let Self::Bundled(store) = self else { return Ok(self) };
         let regions = options.regions.or(workload.regions().map(|_| DEFAULT_REGIONS));
-        let grows = regions.is_none() && faults.iter().any(|kind| kind == "membership");
+        let grows = regions.is_none() && Property::UsesSpares.holds_for_any(faults);
         let per_cell = if grows { DEFAULT_SPARES } else { 0 };
         let spares = options.spare_nodes.unwrap_or(per_cell.saturating_mul(options.cells.unwrap_or(1)));
         Ok(Self::Bundled(store.arranged(Topology {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::bail;
 use clap::Args;
+use growler_nemesis::internal::Property;
 use growler_workloads::workload::Mode;
 
 use super::alarm::AlarmOptions;
@@ -145,7 +146,7 @@ fn check(options: &WatchOptions, spec: &TestSpec) -> anyhow::Result<()> {
     if !spec.demands.expect.is_empty() {
         bail!("--expect: a watch cannot expect an anomaly in every window; use --allow, or `growler test`");
     }
-    if let Some(kind) = spec.faults.kinds.iter().find(|kind| kind.contains("corrupt")) {
+    if let Some(kind) = Property::Corrupts.first_of(&spec.faults.kinds) {
         bail!(
             "the fault {kind} damages a node for good, so it cannot be repeated in every window; use `growler test`"
         );
