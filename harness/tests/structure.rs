@@ -25,7 +25,7 @@ fn modules(source: &Path) -> BTreeMap<Module, BTreeSet<Module>> {
                 let module = module_of(path.strip_prefix(source).unwrap());
                 // `compat` is re-exported at old paths by the very modules that it wraps.
                 if !module.iter().any(|name| name == "tests")
-                    && !matches!(module[0].as_str(), "lib" | "main" | "compat")
+                    && !matches!(module[0].as_str(), "lib" | "main" | "compat" | "deprecated")
                 {
                     let named = named(&std::fs::read_to_string(&path).unwrap(), &module);
                     found.insert(module, named);
