@@ -7,9 +7,10 @@
 //! projections and returned values are worked out here, above the trait, so that a replication style only has to keep
 //! items. [`memory`] is the simplest backend.
 
+pub(crate) mod api_error;
 mod arn;
 pub mod backend;
-pub mod error;
+pub(crate) mod exception;
 pub mod extension;
 pub(crate) mod features;
 pub(crate) mod handlers;
@@ -18,7 +19,6 @@ mod operations;
 pub(crate) mod request;
 pub(crate) mod response;
 pub mod server;
-pub(crate) mod throttling;
 pub(crate) mod transport;
 
 pub use backend::{Ask, Backend, BackendError, Consistency};
@@ -28,4 +28,6 @@ pub use server::{Service, Status, serve};
 pub use transport::client_limits::Bounds;
 
 #[allow(deprecated)]
-pub use crate::deprecated::serve_connection;
+pub use crate::compat::deprecated::serve_connection;
+#[doc(hidden)]
+pub use crate::compat::error;

@@ -31,7 +31,8 @@ pub(crate) use self::layout::keep_layout;
 
 use self::forwarder::{Bulkhead, FORWARDED_HEADER, Forwarder};
 use self::routing::{Route, route};
-use crate::api::error::{ApiError, Exception};
+use crate::api::api_error::ApiError;
+use crate::api::exception::Exception;
 use crate::api::server::Dispatcher;
 use crate::api::{Bounds, Service};
 use crate::bugs::Bugs;

@@ -26,7 +26,7 @@ use bytes::Bytes;
 
 pub use error::EngineError;
 pub(crate) use migration::{Step, migrate};
-pub(crate) use spool::Spool;
+pub(crate) use spool::{Chunks, Spool};
 pub(crate) use staging::{Converter, Value};
 pub use tables::{Direction, GroupRead, GroupRows, GroupSnapshot, GroupWrite, KeyRange, OfGroup, Visit};
 pub(crate) use tables::{Seeded, Seeder};
@@ -254,6 +254,11 @@ impl Engine {
     /// The chunks are not a whole snapshot, or the table file cannot be changed; nothing has changed
     /// then.
     pub async fn install(&self, group: GroupId, chunks: Vec<Bytes>) -> Result<(), EngineError> {
-        self.save(Some(Replacement::snapshot(group, self.inner.spools.chunks(chunks)))).await
+        self.install_from(group, Box::new(chunks.into_iter().map(Ok))).await
+    }
+
+    /// The same from chunks that are read as they are needed.
+    pub(crate) async fn install_from(&self, group: GroupId, chunks: Chunks) -> Result<(), EngineError> {
+        self.save(Some(Replacement::snapshot(group, chunks))).await
     }
 }

@@ -32,4 +32,4 @@ pub use update::UpdateError;
 pub use update_grammar::parse_update;
 
 #[allow(deprecated)]
-pub use crate::deprecated::parse_key_condition;
+pub use crate::compat::deprecated::parse_key_condition;

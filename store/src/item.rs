@@ -10,16 +10,20 @@
 pub(crate) mod archiving;
 pub(crate) mod composite;
 pub(crate) mod cursor;
+pub(crate) mod definition;
+#[doc(hidden)]
 pub mod entry;
 pub mod extras;
 pub(crate) mod global;
 pub mod index;
 pub mod json;
 pub mod key;
+#[doc(hidden)]
 pub mod nesting;
 pub mod number;
 pub(crate) mod replicas;
 pub mod schema;
+#[doc(hidden)]
 pub mod size;
 pub(crate) mod throughput;
 pub mod value;
@@ -33,6 +37,6 @@ pub use schema::{Billing, SchemaMismatch, TableSchema};
 pub use value::{AttributeValue, Item};
 
 #[allow(deprecated)]
-pub use crate::deprecated::mutation::{
+pub use crate::compat::deprecated::mutation::{
     self, Action, Applied, Change, Mutation, MutationRefused, MutationReply, apply,
 };

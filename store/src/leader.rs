@@ -1,8 +1,8 @@
 //! The leader style: partitions, each a replica group that agrees on a log.
 //!
 //! ```text
-//! store (Backend) ─► tables ─► route ─► raft ─► state_machine ─► engine
-//!                                └─► protocol ─► peer ─► service
+//! store, item_store ─► tables ─► route ─► raft ─► state_machine ─► engine
+//!                                  └─► protocol ─► peer ─► service
 //! transactions: two-phase commit, through the router
 //! capacity, admission: whether there is capacity for a request
 //! topology: joins, moves and splits
@@ -17,26 +17,26 @@ pub(crate) mod backup;
 mod capacity;
 mod extensions;
 pub(crate) mod global;
+mod item_store;
 pub mod member;
 pub mod options;
 pub(crate) mod protocol;
 pub(crate) mod raft;
+#[doc(hidden)]
 pub mod route;
+#[doc(hidden)]
 pub mod runtime;
 mod service;
 pub(crate) mod state_machine;
+#[doc(hidden)]
 pub mod store;
 mod tables;
 pub(crate) mod topology;
 pub(crate) mod transactions;
-pub use protocol::command;
-pub use protocol::derived;
-pub use protocol::group;
-pub use protocol::transaction;
-pub use protocol::types;
-pub use protocol::wire;
-pub use raft::log_store;
-pub use raft::network;
-pub use raft::raft_group;
-pub use state_machine::machine;
-pub use state_machine::state;
+
+#[doc(hidden)]
+pub use self::{
+    protocol::{command, derived, group, transaction, types, wire},
+    raft::{log_store, network, raft_group},
+    state_machine::{machine, state},
+};

@@ -1,4 +1,29 @@
-//! The bundled store: a real replicated store that speaks DynamoDB's protocol, made to be tested.
+//! A replicated store that speaks DynamoDB's protocol, with planted bugs that growler must find.
+//!
+//! ```
+//! use growler_store::node::{self, NodeConfig, Style};
+//! use growler_store::peer::Secret;
+//!
+//! let directory = tempfile::tempdir()?;
+//! let config = NodeConfig {
+//!     name: "n1".into(),
+//!     style: Style::Leader,
+//!     data_dir: directory.path().into(),
+//!     client_listen: "127.0.0.1:0".parse()?,
+//!     peer_listen: "127.0.0.1:0".parse()?,
+//!     peers: Default::default(),
+//!     secret: Secret::random(),
+//!     settings: Default::default(),
+//!     clock_page: None,
+//!     volatile_disk: false,
+//!     bugs: vec!["stale-leader-read".into()],
+//!     seed: 1,
+//! };
+//! // The node serves until this future is ready: here, at once.
+//! let shutdown = async {};
+//! tokio::runtime::Runtime::new()?.block_on(node::run(config, shutdown))?;
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 //!
 //! ```text
 //! client ─► api (requests, validation, errors) ─► Backend ─► leader (partitions, routing, reads)
@@ -7,11 +32,11 @@
 //!                                      everything below stands on world (clock, disk, network, tasks)
 //! ```
 //!
-//! [`node`] runs one process of it, and [`member`] is what each style is to a node. [`bugs`] is the catalogue of
-//! planted bugs: off by default, each at the place where the real bug would be.
+//! [`node`] runs one node, and [`member`] is the interface of both replication modes. [`bugs`] lists the planted bugs, which are
+//! off by default. [`api`] serves the protocol over any [`api::Backend`].
 //!
-//! The store knows nothing of the harness, and shares no code with the client that tests it. Its core takes
-//! its world as parameters and never asks the host for time, randomness, files or connections by itself.
+//! The store shares no code with the client that tests it. It takes time, randomness, files and connections only from its
+//! [`world`], so a whole cluster can run in a simulation.
 
 // A request's future nests the router's within openraft's.
 #![recursion_limit = "256"]
@@ -20,9 +45,11 @@ pub mod admin;
 pub mod api;
 pub mod bugs;
 mod cells;
+mod compat;
 pub mod deployment;
-mod deprecated;
+#[doc(hidden)]
 pub mod engine;
+#[doc(hidden)]
 pub mod expression;
 pub mod item;
 pub mod leader;
@@ -30,6 +57,7 @@ pub mod member;
 pub mod migration;
 pub mod mutation;
 pub mod node;
+#[doc(hidden)]
 pub mod partiql;
 pub mod peer;
 pub mod quorum;

@@ -7,12 +7,13 @@
 //!
 //! Every byte of format 3 keeps its meaning, so the step only raises the version. That keeps out older releases, which would
 //! ignore the partition map and serve replicas that have moved. New state (the map, a node's replicas, splits, the ring) is
-//! under new metadata names, and data without them has the shape of its founders. New log commands are `Control` values. A
-//! log may be cleared by a head record in the middle of a segment. The directory may hold `CELLS` and `*.spool` files.
+//! under new metadata names, and data without them has the shape of its founders. New log commands are `Control` values
+//! (`compat/raft.rs`). A log may be cleared by a head record in the middle of a segment. The directory may hold `CELLS` and
+//! `*.spool` files.
 //!
 //! Global tables and backups add the following, for those tables only.
 //!
-//! - Their settings are tags with reserved keys, and their cursors are feeds with reserved numbers.
+//! - Their settings are tags with reserved keys (`compat/table.rs`), and their cursors are feeds with reserved numbers.
 //! - A change record is followed by a `Trailer`. Decoding must ignore whatever follows a value.
 //! - The engine tables `0xfffc << 48 | table` hold the items' versions and tombstones, `0xfffb << 48 | table` the conflict log.
 

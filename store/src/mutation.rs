@@ -12,9 +12,13 @@ use crate::item::size::{MAX_ITEM, item_size};
 use crate::item::value::MAX_DEPTH;
 use crate::item::{Item, PrimaryKey, SchemaMismatch, TableSchema};
 
-/// Prefixes the table name in a log entry that was migrated from format 1; no real name has a colon. Such an entry may
-/// have been acknowledged, or applied on another replica, so it must keep the effect that it had then.
-pub(crate) const FORMAT_1: &str = "format-1:";
+/// The rules under which a log entry is applied. One that was migrated may have been acknowledged, or applied on another
+/// replica, so it must keep the effect that it had then.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Semantics {
+    Current,
+    Format1,
+}
 
 /// A change to one item, with the condition under which it takes place.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -135,13 +139,23 @@ pub struct Throttled {
 /// Applies a mutation to the item as it is.
 #[must_use]
 pub fn apply(mutation: &Mutation, schema: &TableSchema, old: Option<&Item>) -> Applied {
-    match decide(mutation, schema, old) {
+    apply_as(Semantics::Current, mutation, schema, old)
+}
+
+pub(crate) fn apply_as(
+    semantics: Semantics,
+    mutation: &Mutation,
+    schema: &TableSchema,
+    old: Option<&Item>,
+) -> Applied {
+    match decide(semantics, mutation, schema, old) {
         Ok((change, new)) => Applied { change, reply: Ok(MutationReply { old: old.cloned(), new }) },
         Err(refused) => Applied { change: Change::Keep, reply: Err(refused) },
     }
 }
 
 fn decide(
+    semantics: Semantics,
     mutation: &Mutation,
     schema: &TableSchema,
     old: Option<&Item>,
@@ -156,7 +170,7 @@ fn decide(
         }
     }
     // In format 1 every update created its item, and values could nest one level deeper.
-    let is_format_1 = mutation.table.starts_with(FORMAT_1);
+    let is_format_1 = semantics == Semantics::Format1;
     match &mutation.action {
         Action::Put(item) if item_size(item) > MAX_ITEM => {
             Err(MutationRefused::ItemTooLarge { after_update: false })

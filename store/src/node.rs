@@ -41,7 +41,7 @@ use crate::quorum::member::QuorumMember;
 use crate::world::{Clock, ClockPageError, Listener, World};
 
 #[allow(deprecated)]
-pub use crate::deprecated::{Member, MemberPlan, Settings, check_settings};
+pub use crate::compat::deprecated::{Member, MemberPlan, Settings, check_settings};
 
 /// How a node process is set up.
 #[derive(Clone, Debug)]

@@ -30,16 +30,21 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use connector::Connector;
-pub use handshake::Identity;
-pub use link::{Link, Links};
 pub(crate) use listener::GREETINGS;
-pub use listener::serve;
 pub use secret::{Secret, SecretError};
+#[doc(hidden)]
+pub use {
+    handshake::Identity,
+    link::{Link, Links},
+    listener::serve,
+};
 
 /// The version of framing, handshake and bodies. A node refuses peers of another version.
-pub const PROTOCOL: u16 = 5;
+#[doc(hidden)]
+pub const PROTOCOL: u16 = 6;
 
 /// How long a link with open calls may hear nothing before its connection counts as dead.
+#[doc(hidden)]
 pub const SILENCE: Duration = Duration::from_millis(500);
 
 /// How long dialling and the handshake may take.
@@ -49,6 +54,7 @@ const DIAL: Duration = Duration::from_millis(300);
 const RETRY: Duration = Duration::from_millis(60);
 
 /// Why a connection is separate from the others to the same peer.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Lane {
     /// Consensus and forwarded requests.
@@ -58,6 +64,7 @@ pub enum Lane {
 }
 
 /// Why a call has no answer.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CallError {
     /// The peer certainly did not get the request: there was no connection to send it on.
@@ -79,6 +86,7 @@ pub enum CallError {
 }
 
 /// What a node answers its peers.
+#[doc(hidden)]
 #[async_trait]
 pub trait Service: Send + Sync + 'static {
     /// Answers one request of the peer called `from`. `None` leaves it without an answer.

@@ -11,22 +11,31 @@
 //!
 //! Each of these is a type with a state of its own; [`member`] makes them and gives each what it needs.
 
+#[doc(hidden)]
 pub mod catalogue;
 mod cluster;
+#[doc(hidden)]
 pub mod hints;
 pub mod member;
+#[doc(hidden)]
 pub mod membership;
+#[doc(hidden)]
 pub mod merkle;
 pub mod options;
 mod peers;
 pub(crate) mod placement;
 pub(crate) mod rebalance;
 pub(crate) mod repair;
+#[doc(hidden)]
 pub mod replica;
 pub(crate) mod requests;
+#[doc(hidden)]
 pub mod ring;
 mod service;
+#[doc(hidden)]
 pub mod store;
 mod tables;
+#[doc(hidden)]
 pub mod version;
+#[doc(hidden)]
 pub mod wire;

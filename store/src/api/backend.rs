@@ -12,6 +12,9 @@
 //! A call's future may be dropped at any moment, when its client goes away: what it had begun may
 //! then happen or not, but must not stay half done.
 
+mod error;
+mod item_store;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -19,10 +22,13 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+pub use self::error::BackendError;
+pub(crate) use self::error::{Limit, StoreError};
+pub(crate) use self::item_store::{ItemStore, ItemStoreRef, call_items};
 use crate::item::index::IndexId;
 use crate::item::key::KeyRange;
 use crate::item::{Item, KeyValue, PrimaryKey, SortCondition, TableSchema, key};
-use crate::mutation::{Mutation, MutationRefused, MutationReply, Throttled};
+use crate::mutation::{Mutation, MutationRefused, MutationReply};
 use crate::record::{ShardPart, ShardRead};
 
 /// A replicated (or not) store of tables.
@@ -173,6 +179,12 @@ pub trait Backend: Send + Sync {
     /// # Errors
     /// When no answer of this consistency can be given.
     async fn scan(&self, range: ScanRange, consistency: Consistency) -> Result<Page, BackendError>;
+
+    /// The item operations with the errors that [`BackendError`] lacks. Only the store's own backends have them.
+    #[doc(hidden)]
+    fn item_store(&self) -> Option<ItemStoreRef<'_>> {
+        None
+    }
 }
 
 /// What a request makes of a table. It may be asked again when the table has changed meanwhile.
@@ -240,41 +252,6 @@ pub struct SiblingVersion {
     pub version: String,
     /// When it was written.
     pub timestamp: Timestamp,
-}
-
-/// Why a backend did not do what it was asked to.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum BackendError {
-    /// There is no such table.
-    #[error("Requested resource not found: Table: {0} not found")]
-    TableNotFound(String),
-    /// There is already such a table.
-    #[error("Table already exists: {0}")]
-    TableInUse(String),
-    /// There is no capacity for it. It did not happen. HTTP 400.
-    #[error(transparent)]
-    Throttled(#[from] Throttled),
-    /// It did certainly not happen and will not. HTTP 503.
-    #[error("the store cannot serve this now: {0}")]
-    Unavailable(String),
-    /// It may have happened, or may yet. HTTP 500.
-    #[error("the outcome is unknown: {0}")]
-    Unknown(String),
-    /// The request makes no sense to the backend. HTTP 400.
-    #[error("{0}")]
-    Validation(String),
-    /// The table has no such index. HTTP 400.
-    #[error("Requested resource not found")]
-    IndexNotFound,
-    /// More than a table can have, or than can be done at once. HTTP 400.
-    #[error("{0}")]
-    LimitExceeded(String),
-    /// This style of the store does not have it. HTTP 400.
-    #[error("The operation is not supported by this style of the store")]
-    NotOffered,
-    /// The table is not there yet, so it cannot be deleted.
-    #[error("Attempt to change a resource which is still in use: Table is being created: {0}")]
-    TableBeingCreated(String),
 }
 
 /// The state of a table's life.

@@ -11,8 +11,8 @@
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 
+use super::api_error::ApiError;
 use super::backend::{Ask, Extension};
-use super::error::ApiError;
 
 /// Asks for other numbers of replicas: `r=2`, `w=1`, or both with a comma.
 pub const QUORUM_HEADER: HeaderName = HeaderName::from_static("x-growler-quorum");

@@ -1,12 +1,12 @@
 //! What a backend may offer beyond tables and items: global tables and backups.
 
-use std::fmt::Display;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
-use super::backend::{Alteration, BackendError};
+use super::backend::StoreError;
+use crate::item::definition::TableDefinition;
 use crate::item::replicas::ReplicaChange;
 use crate::item::{Item, TableSchema};
 
@@ -23,14 +23,14 @@ pub struct Features {
 #[async_trait]
 pub(crate) trait GlobalTables: Send + Sync {
     /// Begins to create or delete replicas.
-    async fn update_replicas(&self, table: &str, change: &ReplicaChange) -> Result<(), BackendError>;
+    async fn update_replicas(&self, table: &str, change: &ReplicaChange) -> Result<(), StoreError>;
 
     /// The logged conflicts of the next items from a storage key on, and the key at which the rest begins.
     async fn conflicts(
         &self,
         table: &str,
         from: Vec<u8>,
-    ) -> Result<(Vec<Conflict>, Option<Vec<u8>>), BackendError>;
+    ) -> Result<(Vec<Conflict>, Option<Vec<u8>>), StoreError>;
 }
 
 /// Concurrent writes of one item, as a region resolved them. It is stored.
@@ -54,23 +54,23 @@ pub(crate) struct ConflictingWrite {
 #[async_trait]
 pub(crate) trait Backups: Send + Sync {
     /// Fixes the state that the backup will have.
-    async fn create(&self, table: &str, name: String) -> Result<Backup, BackendError>;
+    async fn create(&self, table: &str, name: String) -> Result<Backup, StoreError>;
 
-    async fn describe(&self, id: &str) -> Result<Backup, BackendError>;
+    async fn describe(&self, id: &str) -> Result<Backup, StoreError>;
 
-    async fn delete(&self, id: &str) -> Result<Backup, BackendError>;
+    async fn delete(&self, id: &str) -> Result<Backup, StoreError>;
 
     /// All backups, in the order of their ids.
-    async fn list(&self) -> Result<Vec<Backup>, BackendError>;
+    async fn list(&self) -> Result<Vec<Backup>, StoreError>;
 
     /// Enables point-in-time recovery with a retention, or disables it.
-    async fn set_recovery(&self, table: &str, days: Option<u32>) -> Result<(), BackendError>;
+    async fn set_recovery(&self, table: &str, days: Option<u32>) -> Result<(), StoreError>;
 
     /// None if it is disabled.
-    async fn recovery(&self, table: &str) -> Result<Option<Recovery>, BackendError>;
+    async fn recovery(&self, table: &str) -> Result<Option<Recovery>, StoreError>;
 
     /// Begins a restore into the table that `target` makes of the source's definition.
-    async fn restore(&self, source: Source<'_>, target: &Alteration<'_>) -> Result<(), BackendError>;
+    async fn restore(&self, source: Source<'_>, target: &Target<'_>) -> Result<(), StoreError>;
 }
 
 /// A backup, with the table as it was.
@@ -92,39 +92,13 @@ pub(crate) struct Recovery {
     pub(crate) latest_ms: u64,
 }
 
+/// Turns the definition of a restore's source into that of the new table.
+pub(crate) type Target<'a> = dyn Fn(&mut TableDefinition) -> Result<(), StoreError> + Send + Sync + 'a;
+
 /// What is restored.
 #[derive(Clone, Copy)]
 pub(crate) enum Source<'a> {
     Backup(&'a str),
     /// At a time, or as late as possible.
     Table(&'a str, Option<u64>),
-}
-
-/// Exceptions that the released error types have no variant for. Each travels as a validation error whose message begins with
-/// its name, and all have HTTP status 400.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum NamedException {
-    BackupInUse,
-    BackupNotFound,
-    ContinuousBackupsUnavailable,
-    InvalidRestoreTime,
-    PointInTimeRecoveryUnavailable,
-    ReplicatedWriteConflict,
-    ResourceInUse,
-    TableAlreadyExists,
-    TableInUse,
-    TableNotFound,
-}
-
-impl NamedException {
-    const MARK: char = '\0';
-
-    pub(crate) fn error(self, message: impl Display) -> BackendError {
-        BackendError::Validation(format!("{mark}{self:?}{mark}{message}", mark = Self::MARK))
-    }
-
-    /// The name and the text in a message that [`error`](Self::error) made.
-    pub(crate) fn split(message: &str) -> Option<(&str, &str)> {
-        message.strip_prefix(Self::MARK)?.split_once(Self::MARK)
-    }
 }

@@ -1,9 +1,13 @@
 //! Which operation a request names, and its body as that operation's parameters.
 
 use http::HeaderMap;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde::de::value::{self, StrDeserializer};
 
+use super::api_error::ApiError;
 use super::backend::Backend;
-use super::error::{ApiError, Exception};
+use super::exception::Exception;
 use super::extension::Asked;
 use super::features::Features;
 use super::handlers::{
@@ -18,8 +22,8 @@ const TARGET_PREFIX: &str = "DynamoDB_20120810.";
 /// The same of those that read streams, which are an API of their own.
 const STREAMS_PREFIX: &str = "DynamoDBStreams_20120810.";
 
-/// The operations of the store.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The operations of the store, under their names on the wire.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 pub(crate) enum Operation {
     CreateTable,
     DescribeTable,
@@ -50,64 +54,32 @@ pub(crate) enum Operation {
     DescribeStream,
     GetShardIterator,
     GetRecords,
+    #[serde(skip)]
     Backups(backups::Operation),
+}
+
+/// The variant of this name.
+fn named<T: DeserializeOwned>(name: &str) -> Option<T> {
+    T::deserialize(StrDeserializer::<value::Error>::new(name)).ok()
 }
 
 impl Operation {
     /// The operation that an `X-Amz-Target` names.
     pub(crate) fn from_target(target: &str) -> Result<Self, ApiError> {
-        if let Some(operation) = target.strip_prefix(STREAMS_PREFIX).and_then(Self::of_streams) {
+        let unknown = |message| ApiError::new(Exception::UnknownOperation, message);
+        if let Some(operation) =
+            target.strip_prefix(STREAMS_PREFIX).and_then(named).filter(Self::is_on_streams)
+        {
             return Ok(operation);
         }
-        let name = target.strip_prefix(TARGET_PREFIX).unwrap_or(target);
-        match name {
-            _ if name == target => {}
-            "CreateTable" => return Ok(Self::CreateTable),
-            "DescribeTable" => return Ok(Self::DescribeTable),
-            "ListTables" => return Ok(Self::ListTables),
-            "DeleteTable" => return Ok(Self::DeleteTable),
-            "PutItem" => return Ok(Self::PutItem),
-            "GetItem" => return Ok(Self::GetItem),
-            "DeleteItem" => return Ok(Self::DeleteItem),
-            "UpdateItem" => return Ok(Self::UpdateItem),
-            "Query" => return Ok(Self::Query),
-            "Scan" => return Ok(Self::Scan),
-            "BatchGetItem" => return Ok(Self::BatchGetItem),
-            "BatchWriteItem" => return Ok(Self::BatchWriteItem),
-            "ExecuteStatement" => return Ok(Self::ExecuteStatement),
-            "BatchExecuteStatement" => return Ok(Self::BatchExecuteStatement),
-            "TransactWriteItems" => return Ok(Self::TransactWriteItems),
-            "TransactGetItems" => return Ok(Self::TransactGetItems),
-            "ExecuteTransaction" => return Ok(Self::ExecuteTransaction),
-            "DescribeLimits" => return Ok(Self::DescribeLimits),
-            "DescribeEndpoints" => return Ok(Self::DescribeEndpoints),
-            "UpdateTable" => return Ok(Self::UpdateTable),
-            "TagResource" => return Ok(Self::TagResource),
-            "UntagResource" => return Ok(Self::UntagResource),
-            "ListTagsOfResource" => return Ok(Self::ListTagsOfResource),
-            "UpdateTimeToLive" => return Ok(Self::UpdateTimeToLive),
-            "DescribeTimeToLive" => return Ok(Self::DescribeTimeToLive),
-            _ => {
-                if let Some(operation) = backups::Operation::named(name) {
-                    return Ok(Self::Backups(operation));
-                }
-            }
-        }
-        let message = match name {
-            _ if name == target => String::new(),
-            _ => format!("The operation {name} is not supported by this store"),
-        };
-        Err(ApiError::new(Exception::UnknownOperation, message))
+        let name = target.strip_prefix(TARGET_PREFIX).ok_or_else(|| unknown(String::new()))?;
+        let operation = named(name).filter(|operation| !Self::is_on_streams(operation));
+        let operation = operation.or_else(|| named(name).map(Self::Backups));
+        operation.ok_or_else(|| unknown(format!("The operation {name} is not supported by this store")))
     }
 
-    fn of_streams(name: &str) -> Option<Self> {
-        match name {
-            "ListStreams" => Some(Self::ListStreams),
-            "DescribeStream" => Some(Self::DescribeStream),
-            "GetShardIterator" => Some(Self::GetShardIterator),
-            "GetRecords" => Some(Self::GetRecords),
-            _ => None,
-        }
+    fn is_on_streams(&self) -> bool {
+        matches!(self, Self::ListStreams | Self::DescribeStream | Self::GetShardIterator | Self::GetRecords)
     }
 
     /// Runs the operation. Only those on items look at the extension's headers.

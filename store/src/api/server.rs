@@ -32,9 +32,9 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use super::api_error::ApiError;
 use super::arn;
 use super::backend::{Backend, Extension};
-use super::error::ApiError;
 use super::extension;
 use super::features::Features;
 use super::handlers::global_tables;
@@ -47,7 +47,7 @@ use super::transport::signature;
 use crate::world::{BoxStream, Clock, HttpTimer, Listener, Seldom, Spawn};
 
 #[allow(deprecated)]
-pub use crate::deprecated::serve_connection;
+pub use crate::compat::deprecated::serve_connection;
 
 /// The response header that names the partition which decided the request.
 pub const PARTITION_HEADER: &str = "x-growler-partition";

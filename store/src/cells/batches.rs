@@ -11,7 +11,7 @@ use http::{Response, StatusCode};
 use serde_json::{Value, json};
 
 use super::tables::{CellOf, cell_of_statement, elements, table_in};
-use crate::api::error::ApiError;
+use crate::api::api_error::ApiError;
 
 /// The batch operations.
 #[derive(Clone, Copy, PartialEq, Eq)]

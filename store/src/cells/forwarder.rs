@@ -22,7 +22,8 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use crate::api::Bounds;
-use crate::api::error::{ApiError, Exception};
+use crate::api::api_error::ApiError;
+use crate::api::exception::Exception;
 use crate::bugs::{Bug, Bugs};
 use crate::world::{Mono, World};
 

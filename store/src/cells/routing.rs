@@ -7,7 +7,8 @@ use serde_json::Value;
 use super::batches::{Batch, Kind};
 use super::listing::{self, Listing};
 use super::tables::{CellOf, cell_of_statement, elements, table_in};
-use crate::api::error::{ApiError, Exception};
+use crate::api::api_error::ApiError;
+use crate::api::exception::Exception;
 
 /// Where a request goes.
 pub(super) enum Route<'cell> {

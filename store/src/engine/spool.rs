@@ -2,9 +2,6 @@
 //!
 //! The file holds the chunks, each after its length (4 bytes, little endian). It is deleted with the last handle, or by the
 //! next start after a crash.
-//!
-//! The released types carry a snapshot as a list of chunks. A spooled one travels in them as a single *ticket*, which names
-//! the file and keeps it alive.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -18,13 +15,11 @@ use super::EngineError;
 use crate::world::{Disk, DiskFile, OpenMode, Spawn};
 
 const EXTENSION: &str = "spool";
-/// What a ticket has before the file's number. No chunk begins with a zero.
-const TICKET: &[u8] = b"\0spool";
 /// A sync follows this many bytes, since unsynced bytes are in memory.
 const SYNC_BYTES: u64 = 4 << 20;
 
 /// The chunks of a snapshot, in order.
-pub(super) type Chunks = Box<dyn Iterator<Item = Result<Bytes, EngineError>> + Send>;
+pub(crate) type Chunks = Box<dyn Iterator<Item = Result<Bytes, EngineError>> + Send>;
 
 /// The spools of one data directory.
 pub(super) struct Spools {
@@ -41,12 +36,7 @@ struct Shared {
     disk: Arc<dyn Disk>,
     spawn: Arc<dyn Spawn>,
     path: PathBuf,
-    ticket: Vec<u8>,
     file: Mutex<Option<Arc<dyn DiskFile>>>,
-}
-
-fn path(number: u64) -> PathBuf {
-    format!("{number}.{EXTENSION}").into()
 }
 
 impl Spools {
@@ -63,19 +53,8 @@ impl Spools {
     pub(super) fn create(&self) -> Spool {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let (disk, spawn) = (self.disk.clone(), self.spawn.clone());
-        let ticket = [TICKET, &number.to_le_bytes()].concat();
-        Spool(Arc::new(Shared { disk, spawn, path: path(number), ticket, file: Mutex::default() }))
-    }
-
-    /// The chunks that `given` stands for: itself, or those of a ticket's file, which are read as they are needed.
-    pub(super) fn chunks(&self, given: Vec<Bytes>) -> Chunks {
-        let number = match given.as_slice() {
-            [only] => only.strip_prefix(TICKET).and_then(|number| number.try_into().ok()),
-            _ => None,
-        };
-        let Some(number) = number else { return Box::new(given.into_iter().map(Ok)) };
-        let path = path(u64::from_le_bytes(number));
-        Box::new(Reader { disk: self.disk.clone(), path, file: None, offset: 0, _ticket: given })
+        let path = format!("{number}.{EXTENSION}").into();
+        Spool(Arc::new(Shared { disk, spawn, path, file: Mutex::default() }))
     }
 }
 
@@ -88,15 +67,9 @@ impl Spool {
         receiver.await.unwrap_or_else(|_| Err(io::Error::other("the node is shutting down")))
     }
 
-    /// What [`Engine::install`](super::Engine::install) accepts in place of the chunks.
-    pub(crate) fn into_ticket(self) -> Vec<Bytes> {
-        vec![Bytes::from_owner(self)]
-    }
-}
-
-impl AsRef<[u8]> for Spool {
-    fn as_ref(&self) -> &[u8] {
-        &self.0.ticket
+    /// Its chunks, which are read as they are needed.
+    pub(super) fn chunks(self) -> Reader {
+        Reader { spool: self, offset: 0 }
     }
 }
 
@@ -136,20 +109,15 @@ fn remove(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     disk.sync_dir(Path::new(""))
 }
 
-struct Reader {
-    disk: Arc<dyn Disk>,
-    path: PathBuf,
-    file: Option<Arc<dyn DiskFile>>,
+/// Reads a spool's chunks, and keeps its file.
+pub(super) struct Reader {
+    spool: Spool,
     offset: u64,
-    _ticket: Vec<Bytes>,
 }
 
 impl Reader {
     fn read(&mut self) -> io::Result<Option<Bytes>> {
-        let file = match &mut self.file {
-            Some(file) => file,
-            none => none.insert(self.disk.open(&self.path, OpenMode::Existing)?),
-        };
+        let Some(file) = self.spool.0.file.lock().clone() else { return Ok(None) };
         let (end, mut length) = (file.len()?, [0; 4]);
         if self.offset == end {
             return Ok(None);
@@ -170,6 +138,6 @@ impl Iterator for Reader {
     type Item = Result<Bytes, EngineError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        self.read().map_err(EngineError::io("read", &self.path)).transpose()
+        self.read().map_err(EngineError::io("read", &self.spool.0.path)).transpose()
     }
 }

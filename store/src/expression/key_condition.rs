@@ -9,7 +9,7 @@ use crate::item::composite::MAX_PARTS;
 use crate::item::{AttributeValue, KeyAttribute, KeyValue, SortCondition, TableSchema};
 
 #[allow(deprecated)]
-pub use crate::deprecated::parse_key_condition;
+pub use crate::compat::deprecated::parse_key_condition;
 
 /// The key conditions of a query, not yet held against a table.
 #[derive(Clone, Debug, PartialEq)]

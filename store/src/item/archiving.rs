@@ -4,8 +4,6 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::extras::{ARCHIVING_TAG, Extras, RESTORED_TAG, RESTORING_TAG};
-
 /// The series in the archive that a table's changes go to.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Archiving {
@@ -60,37 +58,4 @@ pub(crate) struct Restored {
     pub(crate) table: String,
     pub(crate) backup: Option<String>,
     pub(crate) at_ms: u64,
-}
-
-impl Extras {
-    pub(crate) fn archiving(&self) -> Archiving {
-        self.setting(ARCHIVING_TAG).unwrap_or_default()
-    }
-
-    pub(crate) fn set_archiving(&mut self, archiving: &Archiving) {
-        self.set_setting(
-            ARCHIVING_TAG,
-            Some(archiving).filter(|archiving| archiving.series().next().is_some()),
-        );
-    }
-
-    pub(crate) fn is_restoring(&self) -> bool {
-        self.tags.contains_key(RESTORING_TAG)
-    }
-
-    pub(crate) fn restoring(&self) -> Option<Restoring> {
-        self.setting(RESTORING_TAG)
-    }
-
-    pub(crate) fn set_restoring(&mut self, restoring: Option<&Restoring>) {
-        self.set_setting(RESTORING_TAG, restoring);
-    }
-
-    pub(crate) fn restored(&self) -> Option<Restored> {
-        self.setting(RESTORED_TAG)
-    }
-
-    pub(crate) fn set_restored(&mut self, restored: &Restored) {
-        self.set_setting(RESTORED_TAG, Some(restored));
-    }
 }

@@ -1,43 +1,19 @@
 //! Multi-attribute keys of global indexes.
 //!
 //! Such a key is stored as one virtual binary attribute, so storage, replication and routing treat it like any other key.
-//! Its name lists the parts as JSON, padded beyond the longest name that a real key can have. Its value is the parts'
-//! values, each escaped and terminated, so that byte order is the order of the tuples. Both encodings are on disk.
+//! [`KeyAttribute::parts`] lists its parts. Its value is their values, each escaped and terminated, so that byte order is the
+//! order of the tuples. This encoding is on disk.
 
-use std::borrow::Cow;
-
-use super::key::{END, KeyAttribute, KeyType, KeyValue, SortCondition};
+use super::key::{END, KeyAttribute, KeyValue, SortCondition};
 use super::value::Item;
 
 /// The most attributes in a partition key or a sort key.
 pub(crate) const MAX_PARTS: usize = 4;
 
-/// One byte more than the API accepts as the name of a key attribute.
-const VIRTUAL_NAME_BYTES: usize = 256;
-
 /// After an escaped value, this sorts above every tuple that has the value, and below every greater value.
 const PAST_END: [u8; 2] = [0, 1];
 
 impl KeyAttribute {
-    /// The key that consists of `parts`, if there are any.
-    pub(crate) fn of_parts(parts: &[Self]) -> Option<Self> {
-        if parts.len() < 2 {
-            return parts.first().cloned();
-        }
-        let list = serde_json::to_string(parts).ok()?;
-        Some(Self { name: format!("{list:<VIRTUAL_NAME_BYTES$}"), kind: KeyType::B })
-    }
-
-    /// The item attributes that make up this key.
-    pub(crate) fn parts(&self) -> Cow<'_, [Self]> {
-        if self.name.len() >= VIRTUAL_NAME_BYTES
-            && let Ok(parts) = serde_json::from_str::<Vec<Self>>(&self.name)
-        {
-            return Cow::Owned(parts);
-        }
-        Cow::Borrowed(std::slice::from_ref(self))
-    }
-
     /// This key's value in an item, unless a part is missing, empty or of another type.
     pub(crate) fn value_in(&self, item: &Item) -> Option<KeyValue> {
         let value = |part: &Self| {

@@ -2,6 +2,7 @@
 //!
 //! Each has a number under which a partition notes how far it has read. Those of regions and series lie above all of indexes.
 
+use super::definition::Settings;
 use super::extras::Extras;
 use super::global::{GlobalTable, Mode, ReplicaState};
 
@@ -34,16 +35,13 @@ pub(crate) fn of_region(global: &GlobalTable, region: &str) -> Option<u64> {
         .then(|| number(0xfff0, &format!("{} {region} {} {departed}", global.id, target.epoch)))
 }
 
-impl Extras {
-    pub(crate) fn cursors(&self) -> Vec<Cursor> {
-        let mut ids: Vec<_> = self.global.iter().map(|index| index.id).collect();
-        if let Some(global) = self.global_table() {
-            ids.extend(global.replicas.keys().filter_map(|region| of_region(&global, region)));
-        }
-        let mut cursors: Vec<_> = ids.into_iter().map(|id| Cursor { id, needs_backfill: true }).collect();
-        cursors.extend(
-            self.archiving().series().map(|series| Cursor { id: of_series(series), needs_backfill: false }),
-        );
-        cursors
+/// All cursors of a table.
+pub(crate) fn all(extras: &Extras, settings: &Settings) -> Vec<Cursor> {
+    let mut ids: Vec<_> = extras.global.iter().map(|index| index.id).collect();
+    if let Some(global) = &settings.global {
+        ids.extend(global.replicas.keys().filter_map(|region| of_region(global, region)));
     }
+    let series =
+        settings.archiving.series().map(|series| Cursor { id: of_series(series), needs_backfill: false });
+    ids.into_iter().map(|id| Cursor { id, needs_backfill: true }).chain(series).collect()
 }

@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::index::Index;
@@ -18,18 +17,6 @@ const MAX_STREAMS: usize = 8;
 
 /// The bits of a number that say when it was given: an index's place among those made at that moment stands above them.
 const MOMENT_BITS: u32 = 48;
-
-// The released `Extras` cannot gain a field, so later settings are JSON among its tags, under keys that no user's tag can have.
-pub(crate) const LIMITS_TAG: &str = "";
-pub(super) const GLOBAL_TAG: &str = "\0global";
-pub(super) const ARCHIVING_TAG: &str = "\0archiving";
-pub(super) const RESTORING_TAG: &str = "\0restoring";
-pub(super) const RESTORED_TAG: &str = "\0restored";
-
-/// Whether a tag's key holds a setting.
-pub(crate) fn is_reserved(key: &str) -> bool {
-    [LIMITS_TAG, GLOBAL_TAG, ARCHIVING_TAG, RESTORING_TAG, RESTORED_TAG].contains(&key)
-}
 
 /// What a table has beside its items.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -96,55 +83,6 @@ impl Extras {
     #[must_use]
     pub fn stream(&self) -> Option<&Stream> {
         self.streams.last().filter(|stream| stream.is_on)
-    }
-
-    /// Whether a change of an item changes anything besides.
-    #[must_use]
-    pub fn follow_changes(&self) -> bool {
-        !self.local.is_empty() || self.remembers_changes()
-    }
-
-    /// Whether a change of an item must be remembered: for a stream, global indexes, other regions or the archive.
-    #[must_use]
-    pub fn remembers_changes(&self) -> bool {
-        !self.global.is_empty() || self.stream().is_some() || self.exports_changes()
-    }
-
-    /// Whether changes go to other regions or to the archive.
-    pub(crate) fn exports_changes(&self) -> bool {
-        self.tags.contains_key(GLOBAL_TAG) || self.tags.contains_key(ARCHIVING_TAG)
-    }
-
-    /// The tags that users gave.
-    pub(crate) fn user_tags(&self) -> impl Iterator<Item = (&String, &String)> {
-        self.tags.iter().filter(|(key, _)| !is_reserved(key))
-    }
-
-    pub(super) fn setting<T: DeserializeOwned>(&self, tag: &str) -> Option<T> {
-        serde_json::from_str(self.tags.get(tag)?).ok()
-    }
-
-    pub(super) fn set_setting<T: Serialize>(&mut self, tag: &str, value: Option<&T>) {
-        match value.and_then(|value| serde_json::to_string(value).ok()) {
-            Some(text) => self.tags.insert(tag.to_owned(), text),
-            None => self.tags.remove(tag),
-        };
-    }
-
-    /// The indexes and on-demand limits alone, for a new table in which they get new numbers.
-    pub(crate) fn for_copy(&self) -> Self {
-        let fresh = |index: &Index| Index { id: 0, is_ready: true, ..index.clone() };
-        Self {
-            local: self.local.iter().map(fresh).collect(),
-            global: self.global.iter().map(fresh).collect(),
-            tags: self
-                .tags
-                .get(LIMITS_TAG)
-                .map(|limits| (LIMITS_TAG.to_owned(), limits.clone()))
-                .into_iter()
-                .collect(),
-            ..Self::default()
-        }
     }
 
     /// Says of streams that have no number yet when they were made, in milliseconds since 1970.

@@ -7,8 +7,6 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::extras::{Extras, GLOBAL_TAG};
-
 /// A global table, as one region knows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GlobalTable {
@@ -63,20 +61,6 @@ pub(crate) enum ReplicaState {
 pub(crate) struct ReplicaId {
     table: u64,
     epoch: u32,
-}
-
-impl Extras {
-    pub(crate) fn global_table(&self) -> Option<GlobalTable> {
-        self.setting(GLOBAL_TAG)
-    }
-
-    pub(crate) fn set_global_table(&mut self, global: Option<&GlobalTable>) {
-        self.set_setting(GLOBAL_TAG, global);
-    }
-
-    pub(crate) fn is_strong(&self) -> bool {
-        self.global_table().is_some_and(|global| global.mode == Mode::Strong)
-    }
 }
 
 impl GlobalTable {

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::extras::{LIMITS_TAG, Stream, View};
+use super::definition::TableDefinition;
+use super::extras::{Stream, View};
 use super::global::{GlobalTable, Mode, Replica, ReplicaState, Resolution};
 use super::index::Index;
 use super::schema::TableSchema;
@@ -20,15 +21,14 @@ pub(crate) struct ReplicaChange {
 }
 
 impl ReplicaChange {
-    /// The table after the change. If it becomes a global table, that gets `id`.
-    pub(crate) fn apply(&self, was: &TableSchema, region: &str, id: u64) -> Result<TableSchema, String> {
-        let mut schema = was.clone();
-        let mut global = match was.extras.global_table() {
+    /// Changes a table. If it becomes a global table, that gets `id`.
+    pub(crate) fn apply(&self, table: &mut TableDefinition, region: &str, id: u64) -> Result<(), String> {
+        let mut global = match table.settings.global.clone() {
             Some(global) if self.is_strong.is_some_and(|is| is != (global.mode == Mode::Strong)) => {
                 return Err(String::from("MultiRegionConsistency cannot change once a table has replicas"));
             }
             Some(global) => global,
-            None => self.convert(&mut schema, region, id)?,
+            None => self.convert(&mut table.schema, region, id)?,
         };
         let counts = (self.create.len(), self.delete.len());
         if global.mode != Mode::Strong && counts.0 + counts.1 > 1 {
@@ -54,9 +54,7 @@ impl ReplicaChange {
             }
             global.advance(region, ReplicaState::Deleting);
         }
-        schema.extras.set_global_table(Some(&global));
-        check(&schema, &global)?;
-        Ok(schema)
+        check(&table.schema, table.settings.global.insert(global))
     }
 
     fn convert(&self, schema: &mut TableSchema, region: &str, id: u64) -> Result<GlobalTable, String> {
@@ -101,48 +99,44 @@ fn check(schema: &TableSchema, global: &GlobalTable) -> Result<(), String> {
 }
 
 /// Checks any other change of a table. If it concerns all replicas, the result has a new revision.
-pub(crate) fn revise(was: &TableSchema, mut schema: TableSchema) -> Result<TableSchema, String> {
-    let Some(mut global) = schema.extras.global_table() else { return Ok(schema) };
-    check(&schema, &global)?;
-    if schema.extras.tags.get(RESOLUTION_TAG) != was.extras.tags.get(RESOLUTION_TAG) {
+pub(crate) fn revise(was: &TableDefinition, mut table: TableDefinition) -> Result<TableDefinition, String> {
+    let concerns_all = shared(was) != shared(&table);
+    let Some(global) = &mut table.settings.global else { return Ok(table) };
+    check(&table.schema, global)?;
+    if table.schema.extras.tags.get(RESOLUTION_TAG) != was.schema.extras.tags.get(RESOLUTION_TAG) {
         return Err(format!("The tag {RESOLUTION_TAG} cannot change once a table has replicas"));
     }
-    if shared(was) != shared(&schema) {
+    if concerns_all {
         global.revision = (global.revision.0 + 1, global.region.clone());
-        schema.extras.set_global_table(Some(&global));
     }
-    Ok(schema)
+    Ok(table)
 }
 
 /// What all replicas have in common: keys, billing, indexes and TTL.
-fn shared(schema: &TableSchema) -> TableSchema {
-    let mut extras = schema.extras.for_copy();
-    extras.expiry.clone_from(&schema.extras.expiry);
-    TableSchema { extras, ..schema.clone() }
+fn shared(table: &TableDefinition) -> TableDefinition {
+    let mut shared = table.for_copy();
+    shared.schema.extras.expiry.clone_from(&table.schema.extras.expiry);
+    shared
 }
 
 /// The table that `region` creates for a replica of another region's.
-pub(crate) fn replica_of(other: &TableSchema, region: &str) -> TableSchema {
-    let mut schema = shared(other);
-    schema.extras.streams.extend(other.extras.stream().map(|stream| Stream { id: 0, ..stream.clone() }));
-    schema
-        .extras
-        .tags
-        .extend(other.extras.tags.get(RESOLUTION_TAG).map(|how| (RESOLUTION_TAG.to_owned(), how.clone())));
-    let global =
-        other.extras.global_table().map(|global| GlobalTable { region: region.to_owned(), ..global });
-    schema.extras.set_global_table(global.as_ref());
-    schema
+pub(crate) fn replica_of(other: &TableDefinition, region: &str) -> TableDefinition {
+    let mut table = shared(other);
+    let (own, theirs) = (&mut table.schema.extras, &other.schema.extras);
+    own.streams.extend(theirs.stream().map(|stream| Stream { id: 0, ..stream.clone() }));
+    own.tags.extend(theirs.tags.get(RESOLUTION_TAG).map(|how| (RESOLUTION_TAG.to_owned(), how.clone())));
+    table.settings.global =
+        other.settings.global.clone().map(|global| GlobalTable { region: region.to_owned(), ..global });
+    table
 }
 
-/// This region's table, with what another region knows of the same global table.
-pub(crate) fn merge(own: &TableSchema, other: &TableSchema) -> TableSchema {
-    let mut schema = own.clone();
-    let (Some(mut global), Some(theirs)) = (own.extras.global_table(), other.extras.global_table()) else {
-        return schema;
+/// Adds what another region knows of the same global table.
+pub(crate) fn merge(own: &mut TableDefinition, other: &TableDefinition) {
+    let (Some(global), Some(theirs)) = (&mut own.settings.global, other.settings.global.clone()) else {
+        return;
     };
     if global.id != theirs.id {
-        return schema;
+        return;
     }
     for (region, mut replica) in theirs.replicas {
         let known = global.replicas.entry(region.clone()).or_insert(replica);
@@ -154,10 +148,9 @@ pub(crate) fn merge(own: &TableSchema, other: &TableSchema) -> TableSchema {
     }
     if theirs.revision > global.revision {
         global.revision = theirs.revision;
-        adopt(&mut schema, other);
+        adopt(&mut own.schema, &other.schema);
+        own.settings.on_demand.clone_from(&other.settings.on_demand);
     }
-    schema.extras.set_global_table(Some(&global));
-    schema
 }
 
 /// Takes another region's shared settings. An index that stays the same keeps its entries.
@@ -174,6 +167,4 @@ fn adopt(schema: &mut TableSchema, other: &TableSchema) {
     schema.extras.global = other.extras.global.iter().map(adopted).collect();
     schema.billing = other.billing;
     schema.extras.expiry.clone_from(&other.extras.expiry);
-    schema.extras.tags.remove(LIMITS_TAG);
-    schema.extras.tags.extend(other.extras.for_copy().tags);
 }

@@ -13,22 +13,19 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::protocol::command::{Command, Reply, TableEntry, TableId};
-use super::protocol::control::CONTROL_TABLE;
+use super::protocol::command::{Command, Reply, TableId};
 use super::protocol::map::PartitionMap;
+use super::protocol::operation::{Operation, Outcome};
+use super::protocol::table::{Entries, Table};
 use super::protocol::transaction::{Part, Prepared};
 use super::protocol::usage::{Account, Resource};
-use super::protocol::wire::{GroupId, Operation, Outcome};
-use crate::api::throttling::Limit;
+use super::protocol::wire::GroupId;
 use crate::bugs::{Bug, Bugs};
 use crate::item::index::IndexId;
 use crate::item::size::{item_size, read_units, write_units};
 use crate::item::{Index, Item};
 use crate::mutation::{Action, Mutation, MutationRefused, Throttled};
 use crate::world::{Clock, Mono};
-
-/// Tables by number.
-pub(crate) type Entries = BTreeMap<TableId, TableEntry>;
 
 /// The buckets of the partitions that a node serves.
 pub(crate) struct Admission {
@@ -82,7 +79,7 @@ impl Admission {
         if self.bugs.has(Bug::RejectionsCharged) {
             self.change((resource, group), -1.0);
         }
-        Some(throttled(Limit::Provisioned, tables.get(&resource.table)?, resource))
+        Some(throttled(tables.get(&resource.table)?, resource))
     }
 
     /// Has a request pay what it took, at some price.
@@ -102,9 +99,13 @@ pub(crate) fn share(map: &PartitionMap, group: GroupId) -> f64 {
 }
 
 /// The error for a resource that has no capacity left.
-pub(crate) fn throttled(limit: Limit, table: &TableEntry, resource: Resource) -> Throttled {
+pub(crate) fn throttled(table: &Table, resource: Resource) -> Throttled {
     let index = table.schema.extras.indexes().find(|index| Some(index.id) == resource.index);
-    Throttled::by(limit, &table.schema.name, index.map(|index| index.name.clone()), resource.reads)
+    Throttled {
+        table: table.schema.name.clone(),
+        index: index.map(|index| index.name.clone()),
+        reads: resource.reads,
+    }
 }
 
 /// The units of a write, for the table first and then for each global index.
@@ -138,14 +139,13 @@ impl Bill {
     /// What an operation will have to pay for, if it is a client's.
     pub(crate) fn of(operation: &Operation) -> Option<Self> {
         match operation {
-            Operation::Get { table, .. } if *table != CONTROL_TABLE => Some(Self::Read(*table, None)),
-            Operation::Range(range) => Some(Self::Read(range.table, range.index)),
+            Operation::Get { table, .. } => Some(Self::Read(*table, None)),
+            Operation::Range { read, .. } => Some(Self::Read(read.table, read.index)),
             Operation::Look(look) if look.shows_items => {
                 let items = look.keys.iter().map(|(table, _)| (*table, 0)).collect();
                 Some(Self::Transaction { reads: true, items })
             }
-            // Changes of the cluster's shape are logged as writes to no table, and are free.
-            Operation::Propose(Command::Write { table, mutation, .. }) if *table != CONTROL_TABLE => {
+            Operation::Propose(Command::Write { table, mutation, .. }) => {
                 Some(Self::Write(*table, put(mutation).cloned()))
             }
             Operation::Propose(Command::Prepare(part)) => {

@@ -19,21 +19,23 @@ use parking_lot::Mutex;
 use self::allocator::Allocator;
 use self::buckets::Buckets;
 use self::queue::{Queue, Slot};
-use super::admission::{Bill, Entries, put, share, throttled, write_costs};
+use super::admission::{Bill, put, share, throttled, write_costs};
 use super::protocol::cluster_message::Message;
 use super::protocol::command::TableId;
+use super::protocol::operation::{Operation, Outcome};
+use super::protocol::table::Entries;
 use super::protocol::usage::{Account, Grants, Report, Resource};
-use super::protocol::wire::{CATALOGUE, GroupId, Operation, Outcome};
-use super::route::Router;
+use super::protocol::wire::{CATALOGUE, GroupId};
+use super::route::{Router, unavailable};
 use super::state_machine::catalogue::by_name;
 use super::tables::Tables;
-use crate::api::backend::{Together, Transaction};
-use crate::api::throttling::Limit;
+use crate::api::backend::{Limit, StoreError, Together, Transaction};
 use crate::api::{BackendError, Consistency};
 use crate::bugs::{Bug, Bugs};
 use crate::deployment::{CapacityOptions, Scaling};
+use crate::item::definition::TableDefinition;
 use crate::item::size::{item_size, read_units};
-use crate::item::{Billing, PrimaryKey, TableSchema};
+use crate::item::{Billing, PrimaryKey};
 use crate::mutation::Throttled;
 use crate::world::Clock;
 
@@ -93,7 +95,7 @@ impl Capacity {
         hash: u64,
         consistency: Consistency,
         operation: impl Fn(TableId) -> Operation,
-    ) -> Result<Ticket<'_>, BackendError> {
+    ) -> Result<Ticket<'_>, StoreError> {
         let (mut prepaid, mut open) = (Vec::new(), None);
         if let Some(tables) = self.enforced()
             && let Some(entry) = by_name(&tables, table)
@@ -114,7 +116,7 @@ impl Capacity {
     }
 
     /// Admits a whole transaction. It is priced by its request, since its outcome need not show the items.
-    pub(crate) async fn admit_writes(&self, transaction: &Transaction) -> Result<Ticket<'_>, BackendError> {
+    pub(crate) async fn admit_writes(&self, transaction: &Transaction) -> Result<Ticket<'_>, StoreError> {
         let mut prepaid = Vec::new();
         if let Some(tables) = self.enforced() {
             for mutation in &transaction.mutations {
@@ -133,10 +135,7 @@ impl Capacity {
     }
 
     /// Admits a transaction that reads.
-    pub(crate) async fn admit_reads(
-        &self,
-        keys: &[(String, PrimaryKey)],
-    ) -> Result<Ticket<'_>, BackendError> {
+    pub(crate) async fn admit_reads(&self, keys: &[(String, PrimaryKey)]) -> Result<Ticket<'_>, StoreError> {
         let mut prepaid = Vec::new();
         if let Some(tables) = self.enforced() {
             for (table, key) in keys {
@@ -154,37 +153,34 @@ impl Capacity {
         table: &str,
         prepaid: Vec<(Account, f64)>,
         open: Option<(Bill, GroupId, f64)>,
-    ) -> Result<Ticket<'_>, BackendError> {
+    ) -> Result<Ticket<'_>, StoreError> {
         if !prepaid.is_empty() {
             self.prepay(&prepaid)?;
         }
         let Some(slot) = self.queue.enter(table).await else {
             self.pay(refund(&prepaid));
-            return Err(Throttled::by(Limit::Queue, table, None, false).into());
+            let what = Throttled { table: table.to_owned(), index: None, reads: false };
+            return Err(StoreError::Throttled(Limit::Queue, what));
         };
         Ok(Ticket { capacity: self, _slot: slot, prepaid, open })
     }
 
     /// Pays into all accounts, or into none if one of them is empty.
-    fn prepay(&self, costs: &[(Account, f64)]) -> Result<(), Throttled> {
+    fn prepay(&self, costs: &[(Account, f64)]) -> Result<(), StoreError> {
         let (tables, map, now) = (self.tables.copy(), self.router.map(), self.clock.now());
         let mut buckets = self.buckets.lock();
         for &(account @ (resource, group), units) in costs {
             let Some(entry) = tables.get(&resource.table) else { continue };
             let index = entry.schema.extras.global.iter().find(|index| Some(index.id) == resource.index);
-            let rate =
-                entry.schema.limit(index, resource.reads).map(|limit| limit as f64 * share(&map, group));
+            let rate = entry.limit(index, resource.reads).map(|limit| limit as f64 * share(&map, group));
             let is_empty = rate.is_some_and(|rate| !buckets.has_units(now, account, rate, map.nodes.len()));
             if is_empty || self.bugs.has(Bug::ThrottlesAllTables) && buckets.is_partition_throttled(account) {
                 if self.bugs.has(Bug::RejectionsCharged) {
                     buckets.pay(account, units);
                 }
                 let on_demand = entry.schema.billing == Billing::PayPerRequest;
-                return Err(throttled(
-                    if on_demand { Limit::OnDemand } else { Limit::Provisioned },
-                    entry,
-                    resource,
-                ));
+                let limit = if on_demand { Limit::OnDemand } else { Limit::Provisioned };
+                return Err(StoreError::Throttled(limit, throttled(entry, resource)));
             }
         }
         costs.iter().for_each(|(account, units)| buckets.pay(*account, *units));
@@ -199,14 +195,14 @@ impl Capacity {
     /// Responds to a node's report, as the catalogue's leader.
     pub(crate) fn allocate(&self, report: Report) -> Result<Grants, BackendError> {
         if !self.router.leads(CATALOGUE) {
-            return Err(BackendError::Unavailable(String::from("this node does not lead the catalogue")));
+            return Err(unavailable("this node does not lead the catalogue"));
         }
         let mut limits = BTreeMap::new();
         for entry in self.tables.copy().values() {
             let indexes = std::iter::once(None).chain(entry.schema.extras.global.iter().map(Some));
             for (index, reads) in indexes.flat_map(|index| [(index, true), (index, false)]) {
                 let resource = Resource { table: entry.id, index: index.map(|index| index.id), reads };
-                limits.extend(entry.schema.limit(index, reads).map(|limit| (resource, limit)));
+                limits.extend(entry.limit(index, reads).map(|limit| (resource, limit)));
             }
         }
         Ok(self.allocator.lock().allocate(self.clock.now(), report, &limits, &self.router.map()))
@@ -265,12 +261,11 @@ impl Capacity {
         else {
             return;
         };
-        let change = |schema: &TableSchema| {
-            let mut schema = schema.clone();
-            changes
-                .iter()
-                .for_each(|&(resource, from, to)| scaling::rescale(&mut schema, resource, from, to));
-            Ok(schema)
+        let change = |table: &mut TableDefinition| {
+            for &(resource, from, to) in &changes {
+                scaling::rescale(&mut table.schema, resource, from, to);
+            }
+            Ok::<_, BackendError>(())
         };
         let table = entry.schema.name.as_str();
         match self.tables.alter(table, &change).await {

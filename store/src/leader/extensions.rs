@@ -11,7 +11,8 @@ use super::global::regions::Regions;
 use super::global::replica_service::ReplicaService;
 use super::global::replicator::Replicator;
 use super::global::strong::StrongTables;
-use super::protocol::command::{TableEntry, TableState};
+use super::protocol::command::TableState;
+use super::protocol::table::Table;
 use super::route::Router;
 use super::tables::Tables;
 use super::topology::splitter::Splitter;
@@ -86,18 +87,11 @@ impl Extensions {
     }
 
     /// Prepares the deletion of a table. Returns it if it is a replica, which deletes itself once its writes have been sent.
-    pub(crate) async fn before_deletion(
-        &self,
-        entry: TableEntry,
-    ) -> Result<Option<TableEntry>, BackendError> {
+    pub(crate) async fn before_deletion(&self, entry: Table) -> Result<Option<Table>, BackendError> {
         if let Some(archiver) = &self.archiver {
             archiver.flush(&entry).await;
         }
-        match self
-            .global_tables
-            .as_ref()
-            .filter(|_| entry.serves() && entry.schema.extras.global_table().is_some())
-        {
+        match self.global_tables.as_ref().filter(|_| entry.serves() && entry.global().is_some()) {
             Some(global_tables) => global_tables.leave(entry).await.map(Some),
             None => Ok(None),
         }
@@ -105,12 +99,11 @@ impl Extensions {
 }
 
 /// A table's status, which a restore or a change of replicas also decides.
-pub(crate) fn status_of(entry: &TableEntry) -> TableStatus {
-    let extras = &entry.schema.extras;
-    match (entry.state, extras.global_table()) {
+pub(crate) fn status_of(entry: &Table) -> TableStatus {
+    match (entry.state, entry.global()) {
         (TableState::Creating, _) => TableStatus::Creating,
         (TableState::Deleting, _) => TableStatus::Deleting,
-        _ if extras.is_restoring() => TableStatus::Creating,
+        _ if entry.is_restoring() => TableStatus::Creating,
         (_, Some(global)) if global.is_leaving() => TableStatus::Deleting,
         (_, Some(global)) if global.state() == ReplicaState::Creating => TableStatus::Creating,
         (_, Some(global)) if !global.is_settled() || global.others().count() == 0 => TableStatus::Updating,

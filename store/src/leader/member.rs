@@ -13,6 +13,7 @@ use super::background::expiry::Expiry;
 use super::background::index_updater::Feeder;
 use super::capacity::Capacity;
 use super::extensions::Extensions;
+use super::item_store::LeaderItems;
 use super::options::{GroupOptions, Options};
 use super::protocol::group::Role;
 use super::protocol::types::NodeId;
@@ -130,14 +131,20 @@ impl Member for LeaderMember {
             confirmation.given().await;
             reconciler.run().await;
         });
-        let store = Arc::new(LeaderStore::new(
+        let items = LeaderItems::new(
             router.clone(),
             tables.clone(),
             coordinator,
             capacity.clone(),
             extensions.clone(),
-            bugs,
-        ));
+        );
+        let store = Arc::new(LeaderStore {
+            groups: router.groups(),
+            router: router.clone(),
+            tables: tables.clone(),
+            items,
+            extensions: extensions.clone(),
+        });
         let extending = extensions.clone();
         foundation.background(async move { extending.run().await });
         foundation.background(async move { capacity.run().await });

@@ -25,11 +25,11 @@ use super::admission::{Admission, Bill, refusal};
 use super::options::Options;
 use super::protocol::cluster_message::Message;
 use super::protocol::command::Command;
-use super::protocol::control::{CONTROL_TABLE, SEALED};
 use super::protocol::group::{ProposeError, Role};
 use super::protocol::map::PartitionMap;
+use super::protocol::operation::{Operation, Outcome};
 use super::protocol::types::NodeId;
-use super::protocol::wire::{Answer, GroupId, Operation, Outcome, Refusal, Request, encode};
+use super::protocol::wire::{GroupId, Refusal};
 use super::raft::peers::Peers;
 use super::raft::raft_group::RaftGroup;
 use super::state_machine::query;
@@ -46,13 +46,6 @@ const PATIENCE: Duration = Duration::from_millis(1500);
 const PAUSE: Duration = Duration::from_millis(25);
 /// How long a peer may take to send its map, or to read from its own replica.
 const LOOKUP: Duration = Duration::from_millis(400);
-
-impl Operation {
-    /// Whether it may be asked a second time, whatever became of the first.
-    fn is_read(&self) -> bool {
-        !matches!(self, Self::Propose(_))
-    }
-}
 
 /// Things by the partition that they are of, with their places among all.
 pub(crate) type Split<T> = BTreeMap<GroupId, (Vec<usize>, Vec<T>)>;
@@ -217,7 +210,7 @@ impl Router {
                 Some(node) => Some(node),
                 None => {
                     let map = self.map();
-                    let Some(replicas) = map.replicas(group) else { return Ok(Outcome::Applied(SEALED)) };
+                    let Some(replicas) = map.replicas(group) else { return Ok(Outcome::Sealed) };
                     let known = self.leaders.lock().get(&group).copied().filter(|_| attempts == 0);
                     let hosts: Vec<_> = replicas.hosts().collect();
                     turn += 1;
@@ -260,6 +253,11 @@ impl Router {
         }
     }
 
+    /// Logs a command in a group.
+    pub(crate) async fn propose(&self, group: GroupId, command: Command) -> Result<Outcome, BackendError> {
+        self.route(group, Operation::Propose(command)).await
+    }
+
     /// Whether this node's replica has applied anything. One that a split or a move made may still be empty.
     fn has_state(&self, group: GroupId) -> bool {
         self.member(group).is_some_and(|member| member.status().applied.is_some())
@@ -268,7 +266,7 @@ impl Router {
     /// Reads from any replica, this node's if it has one.
     pub(crate) async fn read_any(&self, group: GroupId, read: &Operation) -> Result<Outcome, BackendError> {
         let map = self.map();
-        let Some(replicas) = map.replicas(group) else { return Ok(Outcome::Applied(SEALED)) };
+        let Some(replicas) = map.replicas(group) else { return Ok(Outcome::Sealed) };
         if replicas.voters.contains(&self.me)
             && let Some(outcome) = self.read_here(group, read)
         {
@@ -285,7 +283,7 @@ impl Router {
                 return Ok(outcome);
             }
             if self.clock.now() + LOOKUP >= deadline {
-                return Err(BackendError::Unavailable(String::from("no replica of its partition responds")));
+                return Err(unavailable("no replica of its partition responds"));
             }
         }
         // The map may be stale, or the partition new.
@@ -306,14 +304,13 @@ impl Router {
         }
         let link = self.peers.link(node, false).map_err(Refusal::Unavailable)?;
         let within_ms = u32::try_from(within.as_millis()).unwrap_or(u32::MAX);
-        let request = encode(&Request::Forward { group, within_ms, operation: operation.clone() });
-        let request = request.map_err(|error| Refusal::Unavailable(error.to_string()))?;
+        let request = Message::Forward { group, within_ms, operation: operation.clone() };
+        let request = request.encode().map_err(Refusal::Unavailable)?;
         match link.call(request, within).await {
             Err(error @ CallError::NotSent { .. }) => Err(Refusal::Unavailable(error.to_string())),
             Err(error @ CallError::Lost { .. }) => Err(Refusal::Unknown(error.to_string())),
-            Ok(body) => match postcard::from_bytes(&body) {
-                Ok(Answer::Forwarded(outcome)) => outcome,
-                Ok(other) => Err(Refusal::Unknown(format!("an answer that does not fit: {other:?}"))),
+            Ok(body) => match postcard::from_bytes::<Result<_, String>>(&body) {
+                Ok(response) => response.map_err(Refusal::Unknown)?,
                 Err(error) => Err(Refusal::Unknown(format!("an answer that cannot be read: {error}"))),
             },
         }
@@ -330,7 +327,7 @@ impl Router {
         let (Some(admission), Some(bill)) = (&self.admission, Bill::of(&operation)) else {
             return self.carry_out(member, operation, within).await;
         };
-        let tables = member.state().tables();
+        let tables = member.state().entries();
         if let Some(throttled) = admission.lacks(group, &tables, &bill) {
             let refusal = refusal(&operation, throttled);
             if self.bugs.has(Bug::ThrottledApplied) {
@@ -357,7 +354,7 @@ impl Router {
         let group = member.id();
         let found = || read_from(member, read).map_err(|error| unreadable(&error));
         let (Some(admission), Some(bill)) = (&self.admission, Bill::of(read)) else { return found() };
-        let tables = member.state().tables();
+        let tables = member.state().entries();
         if let Some(throttled) = admission.lacks(group, &tables, &bill) {
             return Ok(Outcome::Throttled(throttled));
         }
@@ -372,32 +369,25 @@ impl Router {
         operation: Operation,
         within: Duration,
     ) -> Result<Outcome, Refusal> {
-        let clock = self.clock.as_ref();
-        match operation {
-            Operation::Propose(command) => propose(member, clock, command, within).await,
-            read => tokio::select! {
-                biased;
-                outcome = read_strongly(member, &read) => outcome,
-                () = clock.sleep(within) => Err(Refusal::Unavailable(String::from("no quorum answered in time"))),
-            },
+        let committed = match operation {
+            Operation::Propose(command) => self.within(within, member.commit(command)).await,
+            // Boxed, so that the future of every ordinary request stays small.
+            Operation::Control(control) => {
+                self.within(within, Box::pin(member.commit_control(&control))).await
+            }
+            read => {
+                let late = || Err(Refusal::Unavailable(String::from("no quorum answered in time")));
+                return self.within(within, read_strongly(member, &read)).await.unwrap_or_else(late);
+            }
+        };
+        match committed {
+            Some(Ok(outcome)) => Ok(outcome),
+            Some(Err(ProposeError::NotLeader(not_leader))) => {
+                Err(Refusal::NotLeader { hint: not_leader.hint })
+            }
+            Some(Err(ProposeError::Unknown(reason))) => Err(Refusal::Unknown(reason)),
+            None => Err(Refusal::Unknown(String::from("it was not committed in time"))),
         }
-    }
-}
-
-async fn propose(
-    member: &RaftGroup,
-    clock: &dyn Clock,
-    command: Command,
-    within: Duration,
-) -> Result<Outcome, Refusal> {
-    tokio::select! {
-        biased;
-        reply = member.propose(command) => match reply {
-            Ok(reply) => Ok(Outcome::Applied(reply)),
-            Err(ProposeError::NotLeader(not_leader)) => Err(Refusal::NotLeader { hint: not_leader.hint }),
-            Err(ProposeError::Unknown(reason)) => Err(Refusal::Unknown(reason)),
-        },
-        () = clock.sleep(within) => Err(Refusal::Unknown(String::from("it was not committed in time"))),
     }
 }
 
@@ -417,42 +407,42 @@ async fn read_strongly(member: &RaftGroup, read: &Operation) -> Result<Outcome, 
 /// Reads from a member's state as it is.
 fn read_from(member: &RaftGroup, read: &Operation) -> io::Result<Outcome> {
     let outcome = match read {
-        Operation::Get { table: CONTROL_TABLE, key } => return query::respond(member.state(), key),
+        Operation::Query(query) => return query::respond(member.state(), query),
         Operation::Get { table, key } => {
             member.item(*table, key).map(|found| found.map_or_else(no_such_table, Outcome::Item))
         }
-        Operation::Range(range) => {
-            let found = member.state().page(range);
+        Operation::Range { read, .. } => {
+            let found = member.state().page(read);
             found.map(|found| found.map_or_else(no_such_table, |(items, more)| Outcome::Page(items, more)))
         }
-        Operation::Tables => Ok(Outcome::Tables(member.state().tables())),
+        Operation::Tables => Ok(Outcome::Tables(member.state().entries())),
         Operation::Shard(table, read) => {
             member.state().shard(*table, read).map(|found| found.map_or_else(no_such_table, Outcome::Shard))
         }
         Operation::Look(look) => {
             member.state().look(look).map(|found| found.map_or_else(no_such_table, Outcome::Seen))
         }
-        Operation::Propose(_) => Err(io::Error::other("a command is not a read")),
+        Operation::Propose(_) | Operation::Control(_) => Err(io::Error::other("a command is not a read")),
     };
     // After the read, so that it cannot have seen rows that a sealed partition has released.
     let is_of_items = !matches!(read, Operation::Tables | Operation::Shard(..));
-    if is_of_items && member.state().is_sealed()? { Ok(Outcome::Applied(SEALED)) } else { outcome }
-}
-
-/// Whether a partition did nothing because its children take its place.
-pub(crate) fn is_sealed(outcome: &Outcome) -> bool {
-    matches!(outcome, Outcome::Applied(reply) if *reply == SEALED)
+    if is_of_items && member.state().is_sealed()? { Ok(Outcome::Sealed) } else { outcome }
 }
 
 /// The error for an outcome that does not belong to its operation, or is a refusal. A write may have happened.
 pub(crate) fn odd(outcome: &Outcome) -> BackendError {
-    if let Outcome::Throttled(throttled) = outcome {
-        return throttled.clone().into();
+    match outcome {
+        Outcome::Throttled(throttled) => throttled.clone().into(),
+        Outcome::Sealed => unavailable("its partition is being split"),
+        Outcome::NeedsConsensus => unavailable("the table has become a global table"),
+        _ => BackendError::Unknown(format!(
+            "a node gave an answer that does not belong to the question: {outcome:?}"
+        )),
     }
-    if is_sealed(outcome) {
-        return BackendError::Unavailable(String::from("its partition is being split"));
-    }
-    BackendError::Unknown(format!("a node gave an answer that does not belong to the question: {outcome:?}"))
+}
+
+pub(crate) fn unavailable(why: &str) -> BackendError {
+    BackendError::Unavailable(why.to_owned())
 }
 
 /// The error for a read that this node's own state refused.

@@ -11,14 +11,17 @@ use super::capacity::Capacity;
 use super::extensions::Extensions;
 use super::global::regions::RegionRequest;
 use super::protocol::cluster_message::Message;
-use super::protocol::wire::{Answer, GroupId, Request, encode};
-use super::raft::raft_group::{NotServed, RaftGroup};
+use super::protocol::operation::{Operation, Outcome};
+use super::protocol::wire::{Answer, GroupId, Refusal, Request, encode};
+use super::raft::raft_group::RaftGroup;
 use super::raft::snapshot_transfer::Transfers;
 use super::route::Router;
+use super::state_machine::machine::SnapshotContent;
 use super::topology::founding::Confirmation;
 use super::topology::joining;
 use super::topology::moves;
 use crate::api::BackendError;
+use crate::compat;
 use crate::peer::Service;
 
 /// Answers for this node.
@@ -38,8 +41,7 @@ impl Service for PeerService {
         }
         if let Some(message) = Message::decode(&request) {
             return match message {
-                // Boxed, so that the future of every ordinary request stays small.
-                Ok(message) => Box::pin(self.answer_message(message)).await,
+                Ok(message) => self.answer_message(message).await,
                 Err(why) => encode(&Err::<(), _>(why)).ok(),
             };
         }
@@ -49,7 +51,7 @@ impl Service for PeerService {
             return Box::pin(global_tables.respond(request)).await;
         }
         let answer = match postcard::from_bytes(&request) {
-            Ok(request) => self.answer_request(from, request).await,
+            Ok(request) => self.answer_request(from, request).await.unwrap_or_else(Answer::Refused),
             Err(error) => Answer::Refused(format!("a request that cannot be read: {error}")),
         };
         match encode(&answer) {
@@ -73,17 +75,25 @@ impl PeerService {
         Self { router, capacity, transfers, confirmation, extensions }
     }
 
+    async fn serve(&self, group: GroupId, within_ms: u32, operation: Operation) -> Result<Outcome, Refusal> {
+        self.router.serve(group, operation, Duration::from_millis(within_ms.into())).await
+    }
+
+    /// The rare requests are boxed, so that the future of every ordinary one stays small.
     async fn answer_message(&self, message: Message) -> Option<Bytes> {
         fn respond<T: Serialize>(response: Result<T, BackendError>) -> Option<Bytes> {
             encode(&response.map_err(|error| error.to_string())).ok()
         }
         match message {
+            Message::Forward { group, within_ms, operation } => {
+                respond(Ok(self.serve(group, within_ms, operation).await))
+            }
             Message::Map { newer_than } => {
                 respond(Ok(Some(self.router.map()).filter(|map| map.version > newer_than)))
             }
-            Message::Report { moving } => respond(Ok(moves::report(&self.router, &moving).await)),
+            Message::Report { moving } => respond(Ok(Box::pin(moves::report(&self.router, &moving)).await)),
             Message::Step { group, since, step } => {
-                moves::take_step(&self.router, group, since, step).await;
+                Box::pin(moves::take_step(&self.router, group, since, step)).await;
                 respond(Ok(()))
             }
             Message::Read { group, operation } => {
@@ -91,59 +101,40 @@ impl PeerService {
                 respond(self.router.read_here(group, &operation).unwrap_or_else(absent))
             }
             Message::Usage(report) => respond(self.capacity.allocate(report)),
-            Message::Join(node) => respond(joining::admit(&self.router, &node).await),
+            Message::Join(node) => respond(Box::pin(joining::admit(&self.router, &node)).await),
         }
     }
 
-    async fn answer_request(&self, from: &str, request: Request) -> Answer {
+    /// The error says why the request was refused.
+    async fn answer_request(&self, from: &str, request: Request) -> Result<Answer, String> {
         let outcome = match request {
-            Request::Append(group, mut rpc) => match self.member(group) {
-                Ok(member) => {
-                    moves::skip_catch_up(&self.router, group, &mut rpc);
-                    member.append(rpc).await.map(Answer::Append)
-                }
-                Err(refused) => return refused,
-            },
-            Request::Vote(group, rpc) => match self.member(group) {
-                Ok(member) => member.vote(rpc).await.map(Answer::Vote),
-                Err(refused) => return refused,
-            },
-            Request::PreVote(group, rpc) => match self.member(group) {
-                Ok(member) => member.pre_vote(rpc).await.map(Answer::Vote),
-                Err(refused) => return refused,
-            },
-            Request::Transfer(group, rpc) => match self.member(group) {
-                Ok(member) => member.transferred(rpc).await.map(Answer::Transfer),
-                Err(refused) => return refused,
-            },
+            Request::Append(group, mut rpc) => {
+                let member = self.member(group)?;
+                moves::skip_catch_up(&self.router, group, &mut rpc);
+                member.append(rpc).await.map(Answer::Append)
+            }
+            Request::Vote(group, rpc) => self.member(group)?.vote(rpc).await.map(Answer::Vote),
+            Request::PreVote(group, rpc) => self.member(group)?.pre_vote(rpc).await.map(Answer::Vote),
+            Request::Transfer(group, rpc) => self.member(group)?.transferred(rpc).await.map(Answer::Transfer),
             Request::SnapshotPiece { group, transfer, piece, bytes } => {
-                return match self.member(group) {
-                    Ok(_) => {
-                        self.transfers.take_piece((from.to_owned(), group), transfer, piece, bytes).await
-                    }
-                    Err(refused) => refused,
-                };
+                self.member(group)?;
+                Ok(self.transfers.take_piece((from.to_owned(), group), transfer, piece, bytes).await)
             }
             Request::SnapshotEnd { group, transfer, pieces, vote, meta } => {
-                let member = match self.member(group) {
-                    Ok(member) => member,
-                    Err(refused) => return refused,
-                };
-                match self.transfers.finish(&(from.to_owned(), group), transfer, pieces) {
-                    Ok(chunks) => member.install(vote, *meta, chunks).await.map(Answer::Snapshot),
-                    Err(refused) => return refused,
-                }
+                let member = self.member(group)?;
+                let spool = self.transfers.finish(&(from.to_owned(), group), transfer, pieces)?;
+                let content = SnapshotContent::Local(Box::new(spool.into()));
+                member.install_content(vote, *meta, content).await.map(Answer::Snapshot)
             }
             Request::Forward { group, within_ms, operation } => {
-                let within = Duration::from_millis(u64::from(within_ms));
-                return Answer::Forwarded(self.router.serve(group, operation, within).await);
+                let outcome = Box::pin(self.serve(group, within_ms, operation.into())).await;
+                Ok(Answer::Forwarded(outcome.and_then(compat::wire::outcome)))
             }
         };
-        outcome.unwrap_or_else(|error: NotServed| Answer::Refused(error.to_string()))
+        outcome.map_err(|error| error.to_string())
     }
 
-    fn member(&self, group: GroupId) -> Result<Arc<RaftGroup>, Answer> {
-        let unknown = || Answer::Refused(format!("this node has no group {group}"));
-        self.router.member(group).ok_or_else(unknown)
+    fn member(&self, group: GroupId) -> Result<Arc<RaftGroup>, String> {
+        self.router.member(group).ok_or_else(|| format!("this node has no group {group}"))
     }
 }

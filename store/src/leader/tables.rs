@@ -4,19 +4,18 @@
 //! node that leads the catalogue looks now and then for tables whose creator or deleter went away half-way, and
 //! finishes what they began.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::try_join_all;
-
-use super::protocol::command::{Command, Reply, TableEntry, TableId, TableState};
-use super::protocol::wire::{CATALOGUE, Operation, Outcome};
-use super::route::{Router, is_sealed, odd};
+use super::protocol::command::{Command, Reply, TableId, TableState};
+use super::protocol::operation::{Operation, Outcome};
+use super::protocol::table::{Entries, Table};
+use super::protocol::wire::CATALOGUE;
+use super::route::partitions::in_all;
+use super::route::{Router, odd};
 use super::state_machine::catalogue::by_name;
 use crate::api::BackendError;
-use crate::api::backend::Alteration;
-use crate::item::{Extras, TableSchema};
+use crate::item::definition::TableDefinition;
 use crate::world::Clock;
 
 /// How often unfinished tables are looked for, and so how long one may stay unfinished before
@@ -25,6 +24,9 @@ const REPAIR: Duration = Duration::from_secs(3);
 
 /// How long to wait until news of the catalogue have come to this node.
 const HEARSAY: Duration = Duration::from_millis(500);
+
+/// A change of a table, or its rejection.
+type Change<'a, E> = dyn Fn(&mut TableDefinition) -> Result<(), E> + Send + Sync + 'a;
 
 /// The catalogue of tables, for those who need one.
 pub(crate) struct Tables {
@@ -38,8 +40,8 @@ impl Tables {
     }
 
     /// The tables as this node's copy of the catalogue has them.
-    pub(crate) fn copy(&self) -> Arc<BTreeMap<TableId, TableEntry>> {
-        self.router.member(CATALOGUE).map(|catalogue| catalogue.state().tables()).unwrap_or_default()
+    pub(crate) fn copy(&self) -> Arc<Entries> {
+        self.router.member(CATALOGUE).map(|catalogue| catalogue.state().entries()).unwrap_or_default()
     }
 
     /// The names of the tables that this node knows.
@@ -48,18 +50,13 @@ impl Tables {
     }
 
     /// The table as this node's copy of the catalogue has it, if it serves there.
-    pub(crate) fn known(&self, name: &str) -> Option<TableEntry> {
+    pub(crate) fn known(&self, name: &str) -> Option<Table> {
         // A state that soon passes is not taken from a copy that may be behind.
-        let is_settled = |extras: &Extras| {
-            !extras.is_restoring() && extras.global_table().is_none_or(|global| global.is_settled())
-        };
-        by_name(&self.copy(), name)
-            .filter(|entry| entry.serves() && is_settled(&entry.schema.extras))
-            .cloned()
+        by_name(&self.copy(), name).filter(|entry| entry.serves() && entry.is_settled()).cloned()
     }
 
     /// All tables, as the catalogue's leader has them.
-    pub(crate) async fn all(&self) -> Result<Arc<BTreeMap<TableId, TableEntry>>, BackendError> {
+    pub(crate) async fn all(&self) -> Result<Arc<Entries>, BackendError> {
         match self.router.route(CATALOGUE, Operation::Tables).await? {
             Outcome::Tables(tables) => Ok(tables),
             other => Err(odd(&other)),
@@ -67,17 +64,17 @@ impl Tables {
     }
 
     /// The table as the catalogue's leader has it.
-    pub(crate) async fn looked_up(&self, name: &str) -> Result<TableEntry, BackendError> {
+    pub(crate) async fn looked_up(&self, name: &str) -> Result<Table, BackendError> {
         self.find(name).await?.ok_or_else(|| BackendError::TableNotFound(name.to_owned()))
     }
 
     /// The same, if there is one.
-    pub(crate) async fn find(&self, name: &str) -> Result<Option<TableEntry>, BackendError> {
+    pub(crate) async fn find(&self, name: &str) -> Result<Option<Table>, BackendError> {
         Ok(by_name(&*self.all().await?, name).cloned())
     }
 
     /// The table of a name, from here if it is known here to serve.
-    pub(crate) async fn entry(&self, name: &str) -> Result<TableEntry, BackendError> {
+    pub(crate) async fn entry(&self, name: &str) -> Result<Table, BackendError> {
         match self.known(name) {
             Some(entry) => Ok(entry),
             None => self.looked_up(name).await,
@@ -90,15 +87,11 @@ impl Tables {
         if entry.serves() { Ok(entry.id) } else { Err(BackendError::TableNotFound(name.to_owned())) }
     }
 
-    pub(crate) async fn create(&self, mut schema: TableSchema) -> Result<TableEntry, BackendError> {
-        schema.extras.date(self.router.wall_ms());
-        let name = schema.name.clone();
-        let command = Command::CreateTable { schema, created_ns: self.clock.wall() };
-        let entry = match self.router.route(CATALOGUE, Operation::Propose(command)).await? {
-            Outcome::Applied(Reply::Table(entry)) => entry,
-            Outcome::Applied(Reply::NameTaken(_)) => return Err(BackendError::TableInUse(name)),
-            other => return Err(odd(&other)),
-        };
+    pub(crate) async fn create(&self, mut table: TableDefinition) -> Result<Table, BackendError> {
+        table.schema.extras.date(self.router.wall_ms());
+        let name = table.schema.name.clone();
+        let command = Command::CreateTable { schema: table.into_stored(), created_ns: self.clock.wall() };
+        let entry = table_of(self.router.propose(CATALOGUE, command).await?, &name)?;
         match self.open_everywhere(&entry).await {
             // Somebody else finished it, and it was deleted since: that it was created is true all the same.
             Err(BackendError::TableNotFound(_)) => Ok(entry),
@@ -107,14 +100,9 @@ impl Tables {
     }
 
     /// Marks a table as one that goes; [`Tables::drop_everywhere`] is what follows.
-    pub(crate) async fn delete(&self, name: &str) -> Result<TableEntry, BackendError> {
+    pub(crate) async fn delete(&self, name: &str) -> Result<Table, BackendError> {
         let command = Command::DeleteTable { name: name.to_owned() };
-        match self.router.route(CATALOGUE, Operation::Propose(command)).await? {
-            Outcome::Applied(Reply::Table(entry)) => Ok(entry),
-            Outcome::Applied(Reply::NoSuchTable) => Err(BackendError::TableNotFound(name.to_owned())),
-            Outcome::Applied(Reply::BeingCreated) => Err(BackendError::TableBeingCreated(name.to_owned())),
-            other => Err(odd(&other)),
-        }
+        table_of(self.router.propose(CATALOGUE, command).await?, name)
     }
 
     /// Deletes a table, with all steps.
@@ -123,64 +111,59 @@ impl Tables {
     }
 
     /// Makes sure that every partition has this version of a table.
-    pub(crate) async fn spread(&self, entry: &TableEntry) -> Result<(), BackendError> {
+    pub(crate) async fn spread(&self, entry: &Table) -> Result<(), BackendError> {
         if matches!(entry.state, TableState::Creating | TableState::Updating) {
             self.open_everywhere(entry).await?;
         }
         Ok(())
     }
 
-    /// Alters a table, unless another one has taken its name.
-    pub(crate) async fn amend(
-        &self,
-        entry: &TableEntry,
-        change: &Alteration<'_>,
-    ) -> Result<TableEntry, BackendError> {
-        self.alter_numbered(&entry.schema.name, Some(entry.id), change).await
-    }
-
     /// Opens a table in every partition, then makes it active.
-    async fn open_everywhere(&self, entry: &TableEntry) -> Result<TableEntry, BackendError> {
+    async fn open_everywhere(&self, entry: &Table) -> Result<Table, BackendError> {
         let (table, version, schema) = (entry.id, entry.version, entry.schema.as_ref());
-        let open = || Command::OpenTable { table, version, schema: schema.clone() };
-        self.in_every_partition(open).await?;
+        let open = Command::OpenTable { table, version, schema: schema.clone() };
+        in_all(&self.router, Operation::Propose(open)).await?;
         self.catalogue_step(Command::ActivateTable { table, version }).await
     }
 
-    /// Makes a table what `change` makes of it.
-    pub(crate) async fn alter(
+    /// Changes a table in one step. `change` may be called several times.
+    pub(crate) async fn alter<E: From<BackendError>>(
         &self,
         name: &str,
-        change: &Alteration<'_>,
-    ) -> Result<TableEntry, BackendError> {
+        change: &Change<'_, E>,
+    ) -> Result<Table, E> {
         self.alter_numbered(name, None, change).await
     }
 
-    async fn alter_numbered(
+    /// The same, unless another table has taken its name.
+    pub(crate) async fn amend<E: From<BackendError>>(
+        &self,
+        entry: &Table,
+        change: &Change<'_, E>,
+    ) -> Result<Table, E> {
+        self.alter_numbered(&entry.schema.name, Some(entry.id), change).await
+    }
+
+    async fn alter_numbered<E: From<BackendError>>(
         &self,
         name: &str,
         number: Option<TableId>,
-        change: &Alteration<'_>,
-    ) -> Result<TableEntry, BackendError> {
+        change: &Change<'_, E>,
+    ) -> Result<Table, E> {
         let altered = loop {
             let known = self.looked_up(name).await?;
             if number.is_some_and(|number| number != known.id) {
-                return Err(BackendError::TableNotFound(name.to_owned()));
+                return Err(BackendError::TableNotFound(name.to_owned()).into());
             }
-            let (table, version, mut schema) = (known.id, known.version, change(&known.schema)?);
-            schema.extras.date(self.router.wall_ms());
-            let command = Command::AlterTable { table, version, schema };
-            match self.router.route(CATALOGUE, Operation::Propose(command)).await? {
-                Outcome::Applied(Reply::Table(entry)) => break entry,
-                // Somebody else was faster: what comes of both is asked for anew.
+            let mut table = known.definition();
+            change(&mut table)?;
+            table.schema.extras.date(self.router.wall_ms());
+            let command =
+                Command::AlterTable { table: known.id, version: known.version, schema: table.into_stored() };
+            match self.router.propose(CATALOGUE, command).await? {
+                // Another change came first, so this one is made again on top of it.
                 Outcome::Applied(Reply::Altered) => {}
-                Outcome::Applied(Reply::NoSuchTable) => {
-                    return Err(BackendError::TableNotFound(name.to_owned()));
-                }
-                Outcome::Applied(Reply::BeingCreated) => {
-                    return Err(BackendError::TableBeingCreated(name.to_owned()));
-                }
-                other => return Err(odd(&other)),
+                outcome => break table_of(outcome, name)?,
             }
         };
         // It is so from now on. Whom this does not reach now hears of it later.
@@ -193,7 +176,7 @@ impl Tables {
 
     /// Waits a little until this node's copy of the catalogue has this version of a table, so that who changed it here sees
     /// that here.
-    async fn heard_of(&self, altered: &TableEntry) {
+    async fn heard_of(&self, altered: &Table) {
         let deadline = self.clock.now() + HEARSAY;
         let is_old = || self.copy().get(&altered.id).is_some_and(|entry| entry.version < altered.version);
         while is_old() && self.clock.now() < deadline {
@@ -202,8 +185,8 @@ impl Tables {
     }
 
     /// Drops a table in every partition, then frees its name.
-    pub(crate) async fn drop_everywhere(&self, entry: &TableEntry) -> Result<(), BackendError> {
-        self.in_every_partition(|| Command::DropTable { table: entry.id }).await?;
+    pub(crate) async fn drop_everywhere(&self, entry: &Table) -> Result<(), BackendError> {
+        in_all(&self.router, Operation::Propose(Command::DropTable { table: entry.id })).await?;
         match self.catalogue_step(Command::ForgetTable { table: entry.id }).await {
             // Somebody else took the last step.
             Ok(_) | Err(BackendError::TableNotFound(_)) => Ok(()),
@@ -211,28 +194,8 @@ impl Tables {
         }
     }
 
-    /// Logs a command in every open partition. One that is sealed first leaves it to its children; one that is sealed later
-    /// passes its effect on to them.
-    async fn in_every_partition(&self, command: impl Fn() -> Command) -> Result<(), BackendError> {
-        let deadline = self.router.deadline();
-        loop {
-            let partitions = self.router.partitions().into_iter();
-            let steps = partitions.map(|group| self.router.route(group, Operation::Propose(command())));
-            if !try_join_all(steps).await?.iter().any(is_sealed) {
-                return Ok(());
-            }
-            self.router.await_map(deadline).await?;
-        }
-    }
-
-    async fn catalogue_step(&self, command: Command) -> Result<TableEntry, BackendError> {
-        match self.router.route(CATALOGUE, Operation::Propose(command)).await? {
-            Outcome::Applied(Reply::Table(entry)) => Ok(entry),
-            Outcome::Applied(Reply::NoSuchTable) => {
-                Err(BackendError::TableNotFound(String::from("it was deleted meanwhile")))
-            }
-            other => Err(odd(&other)),
-        }
+    async fn catalogue_step(&self, command: Command) -> Result<Table, BackendError> {
+        table_of(self.router.propose(CATALOGUE, command).await?, "it was deleted meanwhile")
     }
 
     /// Finishes what others left half-done, for as long as it is polled.
@@ -262,5 +225,16 @@ impl Tables {
             }
             seen = still;
         }
+    }
+}
+
+/// The table in the catalogue's reply to a command about `name`.
+fn table_of(outcome: Outcome, name: &str) -> Result<Table, BackendError> {
+    match outcome {
+        Outcome::Applied(Reply::Table(entry)) => Ok(Table::new(entry)?),
+        Outcome::Applied(Reply::NameTaken(_)) => Err(BackendError::TableInUse(name.to_owned())),
+        Outcome::Applied(Reply::NoSuchTable) => Err(BackendError::TableNotFound(name.to_owned())),
+        Outcome::Applied(Reply::BeingCreated) => Err(BackendError::TableBeingCreated(name.to_owned())),
+        other => Err(odd(&other)),
     }
 }

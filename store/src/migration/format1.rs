@@ -11,11 +11,12 @@ use postcard::{Result, to_stdvec};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::compat::raft::format_1_name;
 use crate::engine::{Converter, EngineError, GroupId, GroupRead, GroupRows, TableId, Value};
 use crate::item::{Billing, Extras, Item, KeyAttribute, TableSchema};
 use crate::leader::protocol::command::{Command, TableEntry, TableState};
 use crate::leader::protocol::types::{Entry, LogId, NodeId, StoredMembership};
-use crate::mutation::{FORMAT_1, Mutation};
+use crate::mutation::Mutation;
 use crate::quorum::catalogue;
 use crate::quorum::replica::Row;
 
@@ -133,7 +134,7 @@ impl LeaderCommand {
     fn upgrade(self) -> Command {
         match self {
             Self::Write { table, mut mutation } => {
-                mutation.table.insert_str(0, FORMAT_1);
+                mutation.table = format_1_name(&mutation.table);
                 Command::Write { table, mutation, at_ms: 0 }
             }
             Self::OpenTable { table, schema } => {
@@ -144,7 +145,7 @@ impl LeaderCommand {
                 Command::CreateTable { schema: schema.upgrade(), created_ns }
             }
             Self::ActivateTable { table } => Command::ActivateTable { table, version: table },
-            Self::DeleteTable { name } => Command::DeleteTable { name: format!("{FORMAT_1}{name}") },
+            Self::DeleteTable { name } => Command::DeleteTable { name: format_1_name(&name) },
             Self::ForgetTable { table } => Command::ForgetTable { table },
         }
     }

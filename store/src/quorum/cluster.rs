@@ -1,6 +1,5 @@
 //! The cluster as this node sees it: who owns a key, who stands in for an owner, who can be reached, and the way there.
 
-use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
@@ -12,9 +11,6 @@ use super::peers::Peers;
 use super::placement::roster::name_of;
 use super::placement::view::{Placement, View};
 use super::ring::{Ring, partition_name};
-
-/// The owner lists that callers have borrowed. They outlive their view, so each distinct list is kept for good.
-static BORROWED: Mutex<BTreeSet<&'static [String]>> = Mutex::new(BTreeSet::new());
 
 /// The ring, what this node believes of those on it, and links to them.
 pub(crate) struct Cluster {
@@ -86,13 +82,8 @@ impl Cluster {
     }
 
     /// The names of the nodes with a full replica of a place in the hash space.
-    pub(crate) fn owners_of(&self, hash: u64) -> &'static [String] {
-        let names: Vec<String> =
-            self.view().placement(hash).replicas.iter().map(|id| name_of(id).to_owned()).collect();
-        let mut borrowed = BORROWED.lock();
-        let list = borrowed.get(names.as_slice()).copied().unwrap_or_else(|| names.leak());
-        borrowed.insert(list);
-        list
+    pub(crate) fn owners_of(&self, hash: u64) -> Vec<String> {
+        self.view().placement(hash).replicas.iter().map(|id| name_of(id).to_owned()).collect()
     }
 
     /// Whether this node is an owner there, old or new.

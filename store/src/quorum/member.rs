@@ -40,7 +40,7 @@ use crate::member::{Foundation, Member, MemberError, Plan};
 use crate::world::World;
 
 #[allow(deprecated)]
-pub use crate::deprecated::{QuorumError, QuorumPlan};
+pub use crate::compat::deprecated::{QuorumError, QuorumPlan};
 
 /// What stands among the members of a layout, so that no other style takes the data for its own.
 const MARK: &str = "style=quorum";
@@ -74,7 +74,7 @@ impl QuorumMember {
     /// The owners of a key.
     #[must_use]
     pub fn owners_of(&self, key: &PrimaryKey) -> &[String] {
-        self.cluster.owners_of(key.partition_hash())
+        self.store.lent.lend(&self.cluster.owners_of(key.partition_hash()))
     }
 
     /// Starts following and changing the roster.

@@ -20,6 +20,8 @@ use super::ring::partition_name;
 use super::tables::Tables;
 use crate::api::backend::{Ask, Got, Page, QueryRange, ScanRange, TableDescription, TableStatus, Written};
 use crate::api::{Backend, BackendError, Consistency};
+use crate::compat::LentOwners;
+use crate::item::definition::TableDefinition;
 use crate::item::{Extras, PrimaryKey, TableSchema};
 use crate::mutation::Mutation;
 
@@ -31,6 +33,7 @@ pub struct QuorumStore {
     reader: Arc<Reader>,
     coordinator: Arc<Coordinator>,
     pager: Pager,
+    pub(crate) lent: LentOwners,
 }
 
 impl QuorumStore {
@@ -42,7 +45,7 @@ impl QuorumStore {
         coordinator: Arc<Coordinator>,
         pager: Pager,
     ) -> Self {
-        Self { options, cluster, tables, reader, coordinator, pager }
+        Self { options, cluster, tables, reader, coordinator, pager, lent: LentOwners::default() }
     }
 }
 
@@ -65,7 +68,7 @@ fn refuse_extras(extras: &Extras) -> Result<(), BackendError> {
         ("LocalSecondaryIndexes", !extras.local.is_empty()),
         ("StreamSpecification", !extras.streams.is_empty()),
         ("DeletionProtectionEnabled", extras.is_protected),
-        ("Tags", extras.user_tags().next().is_some()),
+        ("Tags", !extras.tags.is_empty()),
     ];
     match asked.iter().find(|(_, asked)| *asked) {
         None => Ok(()),
@@ -78,7 +81,7 @@ fn refuse_extras(extras: &Extras) -> Result<(), BackendError> {
 #[async_trait]
 impl Backend for QuorumStore {
     async fn create_table(&self, schema: TableSchema) -> Result<TableDescription, BackendError> {
-        refuse_extras(&schema.extras)?;
+        refuse_extras(&TableDefinition::of(&schema)?.schema.extras)?;
         Ok(describe(&self.tables.create(schema).await?, TableStatus::Active))
     }
 

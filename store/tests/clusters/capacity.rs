@@ -266,6 +266,10 @@ async fn a_starved_index_rejects_writes_batches_and_transactions_without_effect(
     assert!(told["throttlingReasons"][0]["resource"].as_str().unwrap().ends_with(":table/capped/index/by-k"));
     let both = json!({"TransactItems": [{"Put": put("things", "a")}, {"Put": put("capped", "a")}]});
     assert_eq!(ask(&cluster, "TransactWriteItems", both).await, told);
+    let check =
+        Mutation { table: "capped".into(), key: primary("a"), action: Action::Check, condition: None };
+    let direct = cluster.node("n1").write(check, &Ask::default()).await;
+    assert!(matches!(&direct, Err(BackendError::Throttled(what)) if what.table == "capped"), "{direct:?}");
     let requests = |key: &str| json!([{"PutRequest": {"Item": item(key)}}]);
     let batch = json!({"RequestItems": {"things": requests("b"), "capped": requests("a")}});
     assert_eq!(

@@ -7,7 +7,7 @@ use http::HeaderMap;
 use http::header::HOST;
 use serde_json::json;
 
-use crate::api::error::ApiError;
+use crate::api::api_error::ApiError;
 use crate::api::response::reply::{Reply, reply};
 
 /// The most capacity units of all tables together.

@@ -4,10 +4,11 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::tables::Described;
+use crate::api::api_error::ApiError;
 use crate::api::arn;
-use crate::api::backend::{Backend, BackendError};
-use crate::api::error::{ApiError, Exception};
-use crate::api::features::{Backup, Backups, Features, NamedException, Recovery, Source};
+use crate::api::backend::Backend;
+use crate::api::exception::Exception;
+use crate::api::features::{Backup, Backups, Features, Recovery, Source};
 use crate::api::request::constraint::Constraints;
 use crate::api::request::definition::{
     IndexDefinition, KeySchemaElement, ProjectionDefinition, Throughput, billing,
@@ -15,8 +16,9 @@ use crate::api::request::definition::{
 use crate::api::request::serialization::read;
 use crate::api::response::description::{Description, seconds, uuid_text};
 use crate::api::response::reply::{Reply, reply};
-use crate::item::extras::LIMITS_TAG;
-use crate::item::{Billing, Index, TableSchema};
+use crate::item::definition::TableDefinition;
+use crate::item::throughput::OnDemandLimits;
+use crate::item::{Billing, Index};
 
 /// The longest retention, which is also the default.
 const MAX_DAYS: i64 = 35;
@@ -24,7 +26,7 @@ const MAX_DAYS: i64 = 35;
 /// The most backups in one response.
 const MAX_LISTED: i64 = 100;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 pub(crate) enum Operation {
     CreateBackup,
     DescribeBackup,
@@ -68,20 +70,6 @@ struct Specification {
 }
 
 impl Operation {
-    pub(crate) fn named(name: &str) -> Option<Self> {
-        Some(match name {
-            "CreateBackup" => Self::CreateBackup,
-            "DescribeBackup" => Self::DescribeBackup,
-            "DeleteBackup" => Self::DeleteBackup,
-            "ListBackups" => Self::ListBackups,
-            "RestoreTableFromBackup" => Self::RestoreTableFromBackup,
-            "UpdateContinuousBackups" => Self::UpdateContinuousBackups,
-            "DescribeContinuousBackups" => Self::DescribeContinuousBackups,
-            "RestoreTableToPointInTime" => Self::RestoreTableToPointInTime,
-            _ => return None,
-        })
-    }
-
     pub(crate) async fn run(
         self,
         backend: &dyn Backend,
@@ -204,7 +192,7 @@ impl Request {
         };
         match (self.restore_date_time, self.use_latest_restorable_time == Some(true)) {
             (Some(time), false) if time < 0.0 => {
-                Err(NamedException::InvalidRestoreTime.error("The time is before 1970").into())
+                Err(ApiError::new(Exception::InvalidRestoreTime, "The time is before 1970"))
             }
             (Some(time), false) => Ok(Source::Table(table, Some((time * 1000.0).round() as u64))),
             (None, true) => Ok(Source::Table(table, None)),
@@ -234,21 +222,20 @@ impl Request {
             throughput.check("provisionedThroughputOverride", &mut constraints);
         }
         constraints.finish()?;
-        let target = |source: &TableSchema| {
-            self.target(source).map_err(|error| BackendError::Validation(error.message))
+        let target = |table: &mut TableDefinition| {
+            self.target(table).map_err(|error| error.exception.error(error.message))
         };
         backups.restore(source, &target).await?;
         let table = backend
             .describe_table(name.unwrap_or_default())
             .await
             .map_err(|error| ApiError::after_success(&error))?;
-        reply(&Described { table_description: Description::of(&table).being_created() }, None)
+        reply(&Described { table_description: Description::of(&table)?.being_created() }, None)
     }
 
-    /// The new table: the source's definition with the request's overrides.
-    fn target(&self, source: &TableSchema) -> Result<TableSchema, ApiError> {
-        let mut schema =
-            TableSchema { name: self.target_table_name.clone().unwrap_or_default(), ..source.clone() };
+    /// Applies the request's name and overrides to the source's definition.
+    fn target(&self, TableDefinition { schema, settings }: &mut TableDefinition) -> Result<(), ApiError> {
+        schema.name = self.target_table_name.clone().unwrap_or_default();
         let extras = &mut schema.extras;
         let overrides = [
             (&self.global_secondary_index_override, &mut extras.global),
@@ -277,8 +264,10 @@ impl Request {
         for index in &mut schema.extras.global {
             index.throughput = units.map(|units| index.throughput.unwrap_or(units));
         }
-        schema.extras.tags.retain(|key, _| key != LIMITS_TAG || units.is_none());
-        Ok(schema)
+        if units.is_some() {
+            settings.on_demand = OnDemandLimits::default();
+        }
+        Ok(())
     }
 }
 

@@ -13,7 +13,7 @@ pub(crate) use write::batch_write_item;
 
 use std::collections::BTreeMap;
 
-use crate::api::error::ApiError;
+use crate::api::api_error::ApiError;
 use crate::api::request::constraint::Constraints;
 
 /// The constraints on the map from tables to what is asked of them, which must be there.

@@ -6,8 +6,8 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::json;
 
+use crate::api::api_error::ApiError;
 use crate::api::backend::{Backend, TableDescription};
-use crate::api::error::ApiError;
 use crate::api::features::{Conflict, ConflictingWrite, Features, GlobalTables};
 use crate::api::request::constraint::Constraints;
 use crate::api::response::reply::{Reply, reply};

@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use self::index::{Indexed, key_after};
-use crate::api::backend::{Backend, Consistency, Page, QueryRange, ScanRange};
-use crate::api::error::ApiError;
+use crate::api::api_error::ApiError;
+use crate::api::backend::{Backend, Consistency, Page, QueryRange, ScanRange, call_items};
 use crate::api::request::constraint::Constraints;
 use crate::api::request::legacy::{self, Comparisons};
 use crate::api::request::parameters::{Given, check_scalars, consistency, schema};
@@ -164,8 +164,7 @@ impl PageRequest {
         };
         let partition =
             backend.partition_of(&range.table, &PrimaryKey { hash: range.hash.clone(), range: None });
-        let mut page =
-            backend.query(range, consistency).await.map_err(|error| ApiError::from(error).at(partition))?;
+        let mut page = call_items!(backend.query(range, consistency)).map_err(|error| error.at(partition))?;
         // without a sort key there is one item, and nothing to go on with
         page.more = schema.range.is_some() && self.may_go_on(&page);
         Found::new(self, page, schema, shape, consistency)
@@ -188,7 +187,7 @@ impl PageRequest {
         let consistency = consistency(self.consistent_read);
         let (table, max_items) = (schema.name.clone(), self.max_items());
         let range = ScanRange { table, start, segment, max_bytes: MAX_PAGE, max_items };
-        let mut page = backend.scan(range, consistency).await?;
+        let mut page = call_items!(backend.scan(range, consistency))?;
         page.more = self.may_go_on(&page);
         Found::new(self, page, schema, shape, consistency)
     }

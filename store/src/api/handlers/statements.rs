@@ -13,8 +13,9 @@ use serde::{Deserialize, Serialize};
 
 use super::items::decide;
 use super::query_scan::{PageRequest, Shape};
+use crate::api::api_error::ApiError;
 use crate::api::backend::{Ask, Backend};
-use crate::api::error::{ApiError, Exception};
+use crate::api::exception::Exception;
 use crate::api::request::constraint::Constraints;
 use crate::api::request::parameters::schema;
 use crate::api::response::consumed_capacity::{ConsumedCapacity, Used, UsedByTable, shown_by_table};
@@ -163,8 +164,8 @@ impl<'a> OneAnswer<'a> {
     fn new(table_name: &'a str, outcome: &'a Result<Outcome, ApiError>) -> Self {
         match outcome {
             Ok(outcome) => Self { error: None, table_name, item: outcome.items.first().map(Wire) },
-            Err(error @ ApiError { message, item, .. }) => {
-                let error = OneError { code: error.code(), message, item: item.as_ref().map(Wire) };
+            Err(ApiError { exception, message, item, .. }) => {
+                let error = OneError { code: exception.code(), message, item: item.as_ref().map(Wire) };
                 Self { error: Some(error), table_name, item: None }
             }
         }

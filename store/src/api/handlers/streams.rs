@@ -9,9 +9,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::api::api_error::ApiError;
 use crate::api::arn;
 use crate::api::backend::Backend;
-use crate::api::error::{ApiError, Exception};
+use crate::api::exception::Exception;
 use crate::api::request::constraint::Constraints;
 use crate::api::request::definition::KeySchemaElement;
 use crate::api::response::description::view_name;

@@ -3,9 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::tags::{Tag, tag_map};
+use crate::api::api_error::ApiError;
 use crate::api::arn;
 use crate::api::backend::Backend;
-use crate::api::error::ApiError;
 use crate::api::request::constraint::Constraints;
 use crate::api::request::definition::{
     AttributeDefinition, Definitions, IndexDefinition, KeySchemaElement, Keys, StreamSpecification,
@@ -14,6 +14,7 @@ use crate::api::request::definition::{
 use crate::api::request::on_demand::OnDemandThroughput;
 use crate::api::response::description::Description;
 use crate::api::response::reply::{Reply, reply};
+use crate::item::definition::{Settings, TableDefinition};
 use crate::item::{Billing, Extras, Index, Projected, TableSchema};
 
 /// The most tables in one answer of ListTables.
@@ -88,12 +89,12 @@ pub(crate) async fn create_table(backend: &dyn Backend, request: CreateRequest) 
     let name = schema.name.clone();
     let description = backend.create_table(schema).await?;
     tracing::debug!(table = name, "created table");
-    reply(&Described { table_description: Description::of(&description).being_created() }, None)
+    reply(&Described { table_description: Description::of(&description)?.being_created() }, None)
 }
 
 pub(crate) async fn describe_table(backend: &dyn Backend, request: TableRequest) -> Result<Reply, ApiError> {
     let description = backend.describe_table(&request.name()?).await?;
-    reply(&Table { table: Description::of(&description) }, None)
+    reply(&Table { table: Description::of(&description)? }, None)
 }
 
 pub(crate) async fn delete_table(backend: &dyn Backend, request: TableRequest) -> Result<Reply, ApiError> {
@@ -105,7 +106,7 @@ pub(crate) async fn delete_table(backend: &dyn Backend, request: TableRequest) -
     }
     let description = backend.delete_table(&name).await?;
     tracing::debug!(table = description.schema.name, "deleted table");
-    reply(&Described { table_description: Description::of(&description).being_deleted() }, None)
+    reply(&Described { table_description: Description::of(&description)?.being_deleted() }, None)
 }
 
 pub(crate) async fn list_tables(backend: &dyn Backend, request: ListRequest) -> Result<Reply, ApiError> {
@@ -206,16 +207,17 @@ impl CreateRequest {
             schema.extras.streams.extend(stream.stream()?);
         }
         schema.extras.tags = tag_map(self.tags.as_deref().unwrap_or_default())?;
+        let mut settings = Settings::default();
         if let Some(limits) = &self.on_demand_throughput {
-            limits.apply(&mut schema, None)?;
+            limits.apply(&mut settings.on_demand, billing, None)?;
         }
         for index in self.global_secondary_indexes.iter().flatten() {
             if let Some(limits) = &index.on_demand_throughput {
-                limits.apply(&mut schema, index.index_name.as_deref())?;
+                limits.apply(&mut settings.on_demand, billing, index.index_name.as_deref())?;
             }
         }
         schema.extras.is_protected = self.deletion_protection_enabled == Some(true);
-        Ok(schema)
+        Ok(TableDefinition { schema, settings }.into_stored())
     }
 
     fn check_index_lists(&self, schema: &TableSchema) -> Result<(), ApiError> {

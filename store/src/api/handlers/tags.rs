@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::api::api_error::ApiError;
 use crate::api::arn;
 use crate::api::backend::{Backend, BackendError};
-use crate::api::error::{ApiError, Exception};
+use crate::api::exception::Exception;
 use crate::api::response::reply::{Reply, reply};
+use crate::compat::table::is_reserved;
 use crate::item::TableSchema;
-use crate::item::extras::is_reserved;
+use crate::item::definition::TableDefinition;
 
 /// The most tags of a table.
 const MAX_TAGS: usize = 50;
@@ -74,8 +76,12 @@ pub(crate) async fn untag_resource(backend: &dyn Backend, request: TagRequest) -
 pub(crate) async fn list_tags(backend: &dyn Backend, request: TagRequest) -> Result<Reply, ApiError> {
     let table = request.table("ListTagsOfResource")?;
     let found = backend.describe_table(table).await.map_err(|error| request.not_found(error))?;
-    let tags =
-        found.schema.extras.user_tags().map(|(key, value)| Tag { key: key.clone(), value: value.clone() });
+    let tags = TableDefinition::of(&found.schema)?
+        .schema
+        .extras
+        .tags
+        .into_iter()
+        .map(|(key, value)| Tag { key, value });
     reply(&Tags { tags: tags.collect() }, None)
 }
 
@@ -109,11 +115,9 @@ async fn alter(
     change: impl Fn(&mut BTreeMap<String, String>) -> Result<(), BackendError> + Send + Sync,
 ) -> Result<Reply, BackendError> {
     let altered = |schema: &TableSchema| {
-        let mut schema = schema.clone();
-        let settings: Vec<_> = schema.extras.tags.extract_if(.., |key, _| is_reserved(key)).collect();
-        change(&mut schema.extras.tags)?;
-        schema.extras.tags.extend(settings);
-        Ok(schema)
+        let mut table = TableDefinition::of(schema)?;
+        change(&mut table.schema.extras.tags)?;
+        Ok(table.into_stored())
     };
     backend.alter_table(table, &altered).await?;
     Ok(Reply { body: Vec::new(), partition: None, extension: None })

@@ -3,9 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::tables::TableRequest;
+use crate::api::api_error::ApiError;
 use crate::api::arn;
 use crate::api::backend::{Backend, BackendError};
-use crate::api::error::ApiError;
 use crate::api::request::constraint::Constraints;
 use crate::api::response::reply::{Reply, reply};
 use crate::item::TableSchema;

@@ -16,8 +16,11 @@ use std::collections::{BTreeMap, HashSet};
 
 use serde::Serialize;
 
-use crate::api::backend::{Backend, Consistency, TableDescription, Together, Transacted, Transaction};
-use crate::api::error::{ApiError, Exception};
+use crate::api::api_error::ApiError;
+use crate::api::backend::{
+    Backend, Consistency, TableDescription, Together, Transacted, Transaction, call_items,
+};
+use crate::api::exception::Exception;
 use crate::api::request::constraint::Constraints;
 use crate::api::request::parameters::description;
 use crate::api::response::consumed_capacity::{Used, UsedByTable};
@@ -149,7 +152,7 @@ async fn write<'a>(
     check_size(changes.iter().filter_map(Change::put).map(item_size).sum())?;
     let mutations = changes.iter().map(|change| change.mutation.clone()).collect();
     let mut used = UsedByTable::new();
-    match backend.transact(Transaction { mutations, token, with_images }).await? {
+    match call_items!(backend.transact(Transaction { mutations, token, with_images }))? {
         Transacted::Done(images) => {
             for (change, image) in changes.iter().zip(&images) {
                 let more = Used::by_write(&change.table.schema, image, change.put());
@@ -185,7 +188,7 @@ async fn write<'a>(
 /// Reads items as of one moment. Who is refused is told of which items.
 async fn read(backend: &dyn Backend, keys: &[(String, PrimaryKey)]) -> Result<Vec<Option<Item>>, ApiError> {
     check_distinct(keys.iter().map(|(table, key)| (table.as_str(), key)))?;
-    match backend.get_together(keys).await? {
+    match call_items!(backend.get_together(keys))? {
         Together::Items(items) => {
             check_size(items.iter().flatten().map(item_size).sum())?;
             Ok(items)

@@ -10,9 +10,9 @@ use serde::de::IgnoredAny;
 
 use super::global_tables::{ReplicaUpdate, replica_change, update_replicas};
 use super::tables::{Described, add_global};
+use crate::api::api_error::ApiError;
 use crate::api::arn;
 use crate::api::backend::{Backend, BackendError};
-use crate::api::error::ApiError;
 use crate::api::features::Features;
 use crate::api::request::constraint::Constraints;
 use crate::api::request::definition::{
@@ -21,8 +21,8 @@ use crate::api::request::definition::{
 use crate::api::request::on_demand::OnDemandThroughput;
 use crate::api::response::description::{Description, definitions};
 use crate::api::response::reply::{Reply, reply};
-use crate::item::extras::LIMITS_TAG;
-use crate::item::throughput::OnDemand;
+use crate::item::definition::TableDefinition;
+use crate::item::throughput::{OnDemand, OnDemandLimits};
 use crate::item::{Billing, Index, TableSchema};
 
 /// UpdateTable's parameters. Those about AWS's own storage (encryption, table class) are ignored.
@@ -76,7 +76,7 @@ pub(crate) async fn update_table(
         let change = replica_change(request.replicas(), request.multi_region_consistency.as_deref())?;
         update_replicas(backend, features, table, &change).await?
     };
-    reply(&Described { table_description: Description::of(&description) }, None)
+    reply(&Described { table_description: Description::of(&description)? }, None)
 }
 
 impl IndexUpdate {
@@ -218,15 +218,15 @@ impl AlterRequest {
 
     /// What the request makes of a table.
     fn change(&self, was: &TableSchema) -> Result<TableSchema, BackendError> {
-        let mut schema = was.clone();
+        let TableDefinition { mut schema, mut settings } = TableDefinition::of(was)?;
         schema.billing = self.billing(was)?;
         if schema.billing == Billing::PayPerRequest {
             schema.extras.global.iter_mut().for_each(|index| index.throughput = None);
         } else {
-            schema.extras.tags.remove(LIMITS_TAG);
+            settings.on_demand = OnDemandLimits::default();
         }
         if let Some(limits) = &self.on_demand_throughput {
-            limits.apply(&mut schema, None).map_err(refused)?;
+            limits.apply(&mut settings.on_demand, schema.billing, None).map_err(refused)?;
         }
         let lasting = self.updates().iter().filter(|update| update.update.is_none()).count();
         if lasting > 1 {
@@ -235,9 +235,9 @@ impl AlterRequest {
             )));
         }
         for update in self.updates() {
-            self.change_index(&mut schema, update)?;
+            self.change_index(&mut schema, &mut settings.on_demand, update)?;
             if let Some(limits) = update.on_demand_throughput() {
-                limits.apply(&mut schema, update.name()).map_err(refused)?;
+                limits.apply(&mut settings.on_demand, schema.billing, update.name()).map_err(refused)?;
             }
         }
         let without = schema.extras.global.iter().find(|index| index.throughput.is_none());
@@ -247,7 +247,7 @@ impl AlterRequest {
         }
         self.change_stream(&mut schema)?;
         schema.extras.is_protected = self.deletion_protection_enabled.unwrap_or(was.extras.is_protected);
-        Ok(schema)
+        Ok(TableDefinition { schema, settings }.into_stored())
     }
 
     fn billing(&self, was: &TableSchema) -> Result<Billing, BackendError> {
@@ -270,7 +270,12 @@ impl AlterRequest {
         }
     }
 
-    fn change_index(&self, schema: &mut TableSchema, update: &IndexUpdate) -> Result<(), BackendError> {
+    fn change_index(
+        &self,
+        schema: &mut TableSchema,
+        limits: &mut OnDemandLimits,
+        update: &IndexUpdate,
+    ) -> Result<(), BackendError> {
         if let Some(index) = &update.create {
             let mut known = self.attribute_definitions.clone().unwrap_or_default();
             Definitions(&known).check_distinct().map_err(refused)?;
@@ -301,7 +306,7 @@ impl AlterRequest {
             None if update.update.is_some() => Ok(()),
             None => {
                 schema.extras.global.remove(place);
-                schema.extras.set_on_demand(Some(name), OnDemand::default());
+                limits.set(Some(name), OnDemand::default());
                 Ok(())
             }
         }

@@ -3,8 +3,8 @@
 
 use std::ops::RangeInclusive;
 
+use crate::api::api_error::ApiError;
 use crate::api::arn::{self, SHORTEST_TABLE_NAME};
-use crate::api::error::ApiError;
 
 /// The most breaches that are told at once.
 const MAX_TOLD: usize = 10;

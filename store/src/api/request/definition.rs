@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::constraint::Constraints;
 use super::on_demand::OnDemandThroughput;
-use crate::api::error::ApiError;
+use crate::api::api_error::ApiError;
 use crate::item::composite::MAX_PARTS;
 use crate::item::{Billing, Index, KeyAttribute, KeyType, Projected, Stream, View};
 

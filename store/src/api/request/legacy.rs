@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 
 use super::constraint::Constraints;
-use crate::api::error::ApiError;
+use crate::api::api_error::ApiError;
 use crate::expression::{
     Comparator, Condition, KeyCondition, Operand, Path, Projection, SetOperand, SetValue, Update,
     UpdateError, order,

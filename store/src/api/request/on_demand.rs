@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::api::error::ApiError;
-use crate::item::throughput::OnDemand;
-use crate::item::{Billing, TableSchema};
+use crate::api::api_error::ApiError;
+use crate::item::Billing;
+use crate::item::throughput::{OnDemand, OnDemandLimits};
 
 /// The value that removes a limit, and that shows an absent one.
 const NO_LIMIT: i64 = -1;
@@ -17,9 +17,8 @@ pub(crate) struct OnDemandThroughput {
 }
 
 impl OnDemandThroughput {
-    /// The limits of a global index or of the table, if it has any.
-    pub(crate) fn of(schema: &TableSchema, index: Option<&str>) -> Option<Self> {
-        let limits = schema.extras.on_demand(index);
+    /// None if there is no limit.
+    pub(crate) fn of(limits: OnDemand) -> Option<Self> {
         let shown = |limit: Option<u64>| Some(limit.map_or(NO_LIMIT, u64::cast_signed));
         (limits != OnDemand::default()).then(|| Self {
             max_read_request_units: shown(limits.read),
@@ -28,13 +27,18 @@ impl OnDemandThroughput {
     }
 
     /// Changes the limits that the request names, and keeps the other.
-    pub(crate) fn apply(&self, schema: &mut TableSchema, index: Option<&str>) -> Result<(), ApiError> {
+    pub(crate) fn apply(
+        &self,
+        all: &mut OnDemandLimits,
+        billing: Billing,
+        index: Option<&str>,
+    ) -> Result<(), ApiError> {
         let invalid =
             |text| ApiError::validation(format!("One or more parameter values were invalid: {text}"));
         let limit = |name: &str, asked: Option<i64>, old: Option<u64>| match asked {
             None => Ok(old),
             Some(NO_LIMIT) => Ok(None),
-            Some(_) if schema.billing != Billing::PayPerRequest => Err(invalid(format!(
+            Some(_) if billing != Billing::PayPerRequest => Err(invalid(format!(
                 "{name} for OnDemandThroughput cannot be specified when the table BillingMode is PROVISIONED"
             ))),
             Some(units @ 1..) => Ok(Some(units.cast_unsigned())),
@@ -42,10 +46,10 @@ impl OnDemandThroughput {
                 Err(invalid(format!("Requested {name} for OnDemandThroughput is outside of valid range")))
             }
         };
-        let old = schema.extras.on_demand(index);
+        let old = all.get(index);
         let read = limit("MaxReadRequestUnits", self.max_read_request_units, old.read)?;
         let write = limit("MaxWriteRequestUnits", self.max_write_request_units, old.write)?;
-        schema.extras.set_on_demand(index, OnDemand { read, write });
+        all.set(index, OnDemand { read, write });
         Ok(())
     }
 }

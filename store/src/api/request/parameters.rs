@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::legacy;
+use crate::api::api_error::ApiError;
 use crate::api::arn;
 use crate::api::backend::{Backend, BackendError, Consistency, TableDescription};
-use crate::api::error::{ApiError, Exception};
+use crate::api::exception::Exception;
 use crate::expression::{Path, Placeholders, Projection, parse_projection};
 use crate::item::json::{RawItem, check_item};
 use crate::item::size::{MAX_ITEM, item_size};

@@ -18,7 +18,8 @@ use serde_json::error::Category;
 
 use self::access::Inside;
 use self::name::{name_of_map, structure};
-use crate::api::error::{ApiError, Exception};
+use crate::api::api_error::ApiError;
+use crate::api::exception::Exception;
 
 /// Reads a request's parameters.
 ///

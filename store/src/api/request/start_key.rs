@@ -5,7 +5,7 @@
 
 use std::ops::RangeBounds;
 
-use crate::api::error::ApiError;
+use crate::api::api_error::ApiError;
 use crate::expression::error::shown;
 use crate::item::json::{RawItem, ValueError, check_item};
 use crate::item::{Item, KeyValue, PrimaryKey, SortCondition, TableSchema, key};

@@ -6,10 +6,11 @@ use std::time::Duration;
 use serde::Serialize;
 
 use crate::api::arn;
-use crate::api::backend::{TableDescription, TableStatus};
+use crate::api::backend::{BackendError, TableDescription, TableStatus};
 use crate::api::request::definition::{AttributeDefinition, KeySchemaElement, ProjectionDefinition};
 use crate::api::request::on_demand::OnDemandThroughput;
-use crate::item::global::{Mode, ReplicaState};
+use crate::item::definition::Settings;
+use crate::item::global::{GlobalTable, Mode, ReplicaState};
 use crate::item::{Billing, Index, TableSchema, View};
 
 #[derive(Serialize)]
@@ -75,8 +76,7 @@ struct RestoreSummary {
 }
 
 impl GlobalDescription {
-    fn of(schema: &TableSchema) -> Option<Self> {
-        let global = schema.extras.global_table()?;
+    fn of(global: &GlobalTable) -> Self {
         let replica = |(region, state): (&str, _)| ReplicaDescription {
             region_name: region.to_owned(),
             replica_status: match state {
@@ -85,11 +85,11 @@ impl GlobalDescription {
                 ReplicaState::Deleting | ReplicaState::Deleted => "DELETING",
             },
         };
-        Some(Self {
+        Self {
             global_table_version: "2019.11.21",
             multi_region_consistency: if global.mode == Mode::Strong { "STRONG" } else { "EVENTUAL" },
             replicas: global.others().map(replica).collect(),
-        })
+        }
     }
 }
 
@@ -140,7 +140,8 @@ struct StreamDescription {
 }
 
 impl Description {
-    pub(crate) fn of(table: &TableDescription) -> Self {
+    pub(crate) fn of(table: &TableDescription) -> Result<Self, BackendError> {
+        let settings = Settings::of(&table.schema)?;
         let (schema, extras) = (&table.schema, &table.schema.extras);
         let units = match schema.billing {
             Billing::PayPerRequest => (0, 0),
@@ -149,7 +150,7 @@ impl Description {
         let created = seconds(table.created_ms);
         let on_demand = schema.billing == Billing::PayPerRequest;
         let last = extras.streams.last();
-        Self {
+        Ok(Self {
             attribute_definitions: definitions(schema),
             table_name: schema.name.clone(),
             key_schema: KeySchemaElement::all(schema.key_attributes()),
@@ -160,7 +161,7 @@ impl Description {
                 billing_mode: "PAY_PER_REQUEST",
                 last_update_to_pay_per_request_date_time: created,
             }),
-            on_demand_throughput: OnDemandThroughput::of(schema, None),
+            on_demand_throughput: OnDemandThroughput::of(settings.on_demand.table),
             table_size_bytes: table.size_bytes,
             item_count: table.item_count,
             table_arn: arn::of_table(&schema.name),
@@ -168,12 +169,12 @@ impl Description {
             local_secondary_indexes: extras
                 .local
                 .iter()
-                .map(|index| IndexDescription::of(table, index))
+                .map(|index| IndexDescription::of(table, &settings, index))
                 .collect(),
             global_secondary_indexes: extras
                 .global
                 .iter()
-                .map(|index| IndexDescription::of(table, index).of_global(index))
+                .map(|index| IndexDescription::of(table, &settings, index).of_global(index))
                 .collect(),
             stream_specification: extras.stream().map(|stream| StreamDescription {
                 stream_enabled: true,
@@ -182,14 +183,14 @@ impl Description {
             latest_stream_arn: last.map(|stream| arn::of_stream(&schema.name, stream)),
             latest_stream_label: last.map(arn::label),
             deletion_protection_enabled: extras.is_protected,
-            global_table: GlobalDescription::of(schema),
-            restore_summary: extras.restored().map(|restored| RestoreSummary {
+            global_table: settings.global.as_ref().map(GlobalDescription::of),
+            restore_summary: settings.restored.map(|restored| RestoreSummary {
                 source_table_arn: arn::of_table(&restored.table),
                 source_backup_arn: restored.backup.map(|id| arn::of_backup(&restored.table, &id)),
                 restore_date_time: seconds(restored.at_ms),
-                restore_in_progress: extras.is_restoring(),
+                restore_in_progress: settings.restoring.is_some(),
             }),
-        }
+        })
     }
 
     /// The same of a table that was asked for a moment ago.
@@ -220,7 +221,7 @@ impl ThroughputDescription {
 }
 
 impl IndexDescription {
-    fn of(table: &TableDescription, index: &Index) -> Self {
+    fn of(table: &TableDescription, settings: &Settings, index: &Index) -> Self {
         let (items, bytes) = table.index_sizes.get(&index.id).copied().unwrap_or_default();
         Self {
             index_name: index.name.clone(),
@@ -229,7 +230,7 @@ impl IndexDescription {
             index_status: None,
             backfilling: None,
             provisioned_throughput: None,
-            on_demand_throughput: OnDemandThroughput::of(&table.schema, Some(&index.name)),
+            on_demand_throughput: OnDemandThroughput::of(settings.on_demand.get(Some(&index.name))),
             index_size_bytes: bytes,
             item_count: items,
             index_arn: format!("{}/index/{}", arn::of_table(&table.schema.name), index.name),

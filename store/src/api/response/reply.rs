@@ -3,8 +3,9 @@
 
 use serde::Serialize;
 
+use crate::api::api_error::ApiError;
 use crate::api::backend::Extension;
-use crate::api::error::{ApiError, Exception};
+use crate::api::exception::Exception;
 
 /// The body of a 200, and where it came from.
 #[derive(Debug)]

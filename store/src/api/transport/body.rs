@@ -23,7 +23,8 @@ use hyper::body::Body;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::client_limits::Bounds;
-use crate::api::error::{ApiError, Exception};
+use crate::api::api_error::ApiError;
+use crate::api::exception::Exception;
 use crate::world::Clock;
 
 /// The largest request, as DynamoDB has it.

@@ -6,7 +6,8 @@
 use http::header::{AUTHORIZATION, DATE};
 use http::{HeaderMap, Uri};
 
-use crate::api::error::{ApiError, Exception};
+use crate::api::api_error::ApiError;
+use crate::api::exception::Exception;
 
 const IN_HEADER: [&str; 3] = ["Credential", "Signature", "SignedHeaders"];
 const IN_QUERY: [&str; 5] =

@@ -13,7 +13,7 @@ use super::buffer::Direction;
 use super::read_view::FileTables;
 use super::rows::{GroupRead, GroupRows};
 use super::{keys, refused};
-use crate::engine::spool::Chunks;
+use crate::engine::spool::{Chunks, Reader, Spool};
 use crate::engine::{EngineError, GroupId, TableId};
 
 const VERSION: u8 = 1;
@@ -28,6 +28,17 @@ enum Row {
 
 /// A group's state at one moment, read chunk by chunk while the group goes on.
 pub struct GroupSnapshot {
+    source: Source,
+}
+
+enum Source {
+    Tables(Box<Export>),
+    /// A peer's snapshot, in a file of this node.
+    Spool(Reader),
+}
+
+/// Encodes a group's rows as chunks.
+struct Export {
     read: GroupRead,
     number: u32,
     stage: Stage,
@@ -40,14 +51,30 @@ enum Stage {
     Done,
 }
 
+impl From<Spool> for GroupSnapshot {
+    fn from(spool: Spool) -> Self {
+        Self { source: Source::Spool(spool.chunks()) }
+    }
+}
+
 impl GroupSnapshot {
     pub(super) fn new(read: GroupRead) -> Self {
-        GroupSnapshot { read, number: 0, stage: Stage::Meta }
+        Self { source: Source::Tables(Box::new(Export { read, number: 0, stage: Stage::Meta })) }
     }
 
     /// The group as the snapshot has it.
     pub fn rows(&self) -> &GroupRead {
-        &self.read
+        match &self.source {
+            Source::Tables(export) => &export.read,
+            Source::Spool(_) => {
+                unreachable!("a spooled snapshot goes only to the state machine, which installs it")
+            }
+        }
+    }
+
+    /// The chunks of a peer's snapshot; none for this node's own.
+    pub(crate) fn into_received(self) -> Option<Chunks> {
+        if let Source::Spool(reader) = self.source { Some(Box::new(reader)) } else { None }
     }
 
     /// The next chunk, of about `bytes` bytes of rows (one row at least); none after the last.
@@ -55,6 +82,15 @@ impl GroupSnapshot {
     /// # Errors
     /// The table file cannot be read.
     pub fn next_chunk(&mut self, bytes: usize) -> Result<Option<Bytes>, EngineError> {
+        match &mut self.source {
+            Source::Tables(export) => export.next_chunk(bytes),
+            Source::Spool(reader) => reader.next().transpose(),
+        }
+    }
+}
+
+impl Export {
+    fn next_chunk(&mut self, bytes: usize) -> Result<Option<Bytes>, EngineError> {
         let rows = match &self.stage {
             Stage::Done => return Ok(None),
             Stage::Meta => {

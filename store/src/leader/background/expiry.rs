@@ -14,9 +14,10 @@ use crate::api::BackendError;
 use crate::bugs::{Bug, Bugs};
 use crate::expression::{Condition, Operand, Path};
 use crate::item::{AttributeValue, Item, Number};
-use crate::leader::protocol::command::{Command, TableEntry};
+use crate::leader::protocol::command::Command;
 use crate::leader::protocol::group::Role;
-use crate::leader::protocol::wire::{GroupId, Operation};
+use crate::leader::protocol::table::Table;
+use crate::leader::protocol::wire::GroupId;
 use crate::leader::raft::raft_group::RaftGroup;
 use crate::leader::route::{Router, unreadable};
 use crate::mutation::{Action, Mutation};
@@ -57,7 +58,7 @@ impl Expiry {
             let now = self.clock.now();
             let begin = since.filter(|(term, _)| *term == status.term).map_or(now, |(_, begin)| begin);
             since = Some((status.term, begin));
-            let tables = member.state().tables();
+            let tables = member.state().entries();
             if now - begin >= self.ages {
                 since = Some((status.term, now));
                 if member.state().grows_old().unwrap_or(true) {
@@ -80,7 +81,7 @@ impl Expiry {
     /// Tells the log how much time has passed. If that does not arrive, records stay longer.
     async fn age(&self, group: GroupId, by: Duration) {
         let by_ms = u64::try_from(by.as_millis()).unwrap_or(0);
-        if let Err(error) = self.router.route(group, Operation::Propose(Command::Age { by_ms })).await {
+        if let Err(error) = self.router.propose(group, Command::Age { by_ms }).await {
             tracing::debug!(group, %error, "records do not grow older for now");
         }
     }
@@ -89,7 +90,7 @@ impl Expiry {
     async fn look_through(
         &self,
         member: &RaftGroup,
-        entry: &TableEntry,
+        entry: &Table,
         attribute: &str,
     ) -> Result<(), BackendError> {
         let mut behind = None;
@@ -110,7 +111,7 @@ impl Expiry {
     async fn remove(
         &self,
         group: GroupId,
-        entry: &TableEntry,
+        entry: &Table,
         item: &Item,
         is_over: &Condition,
     ) -> Result<(), BackendError> {
@@ -125,7 +126,7 @@ impl Expiry {
         let table = entry.schema.name.clone();
         let mutation = Box::new(Mutation { table, key, action: Action::Delete, condition });
         let command = Command::Expire { table: entry.id, mutation, at_ms: self.router.wall_ms() };
-        self.router.route(group, Operation::Propose(command)).await.map(drop)
+        self.router.propose(group, command).await.map(drop)
     }
 }
 

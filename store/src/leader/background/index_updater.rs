@@ -22,17 +22,20 @@ use serde_json::{Value, json};
 
 use crate::api::BackendError;
 use crate::bugs::{Bug, Bugs};
+use crate::item::definition::TableDefinition;
 use crate::item::index::{Index, IndexId};
-use crate::item::{EntryChange, Item, TableSchema};
-use crate::leader::protocol::command::{Command, Reply, TableEntry};
+use crate::item::{EntryChange, Item};
+use crate::leader::protocol::command::{Command, Reply};
 use crate::leader::protocol::control::Phase;
 use crate::leader::protocol::derived::{FINISHED, Feed, IndexUpdate};
 use crate::leader::protocol::group::Role;
+use crate::leader::protocol::operation::{Operation, Outcome};
 use crate::leader::protocol::row_format::{entry_at, hash_of, place};
-use crate::leader::protocol::wire::{CATALOGUE, GroupId, Operation, Outcome, partition_name};
+use crate::leader::protocol::table::Table;
+use crate::leader::protocol::wire::{CATALOGUE, GroupId, partition_name};
 use crate::leader::raft::raft_group::RaftGroup;
 use crate::leader::route::partitions;
-use crate::leader::route::{Router, is_sealed, odd, unreadable};
+use crate::leader::route::{Router, odd, unavailable, unreadable};
 use crate::leader::state_machine::state::GroupState;
 use crate::leader::tables::Tables;
 use crate::record::Record;
@@ -102,7 +105,7 @@ impl Feeder {
                     }
                 }
             } else {
-                takes_over = member.state().tables().values().any(|entry| !entry.derived.feeds.is_empty());
+                takes_over = member.state().entries().values().any(|entry| !entry.derived.feeds.is_empty());
                 cursors.clear();
                 self.lags.lock().retain(|(of, _), _| *of != group);
             }
@@ -121,7 +124,7 @@ impl Feeder {
         cursors: &mut BTreeMap<IndexId, Cursor>,
         takes_over: bool,
     ) -> Result<bool, BackendError> {
-        let tables = self.state(group)?.tables();
+        let tables = self.state(group)?.entries();
         let mut wanted = BTreeMap::new();
         for entry in tables.values() {
             for index in &entry.schema.extras.global {
@@ -146,7 +149,7 @@ impl Feeder {
     }
 
     fn state(&self, group: GroupId) -> Result<Arc<GroupState>, BackendError> {
-        let gone = || BackendError::Unavailable(String::from("the replica has moved"));
+        let gone = || unavailable("the replica has moved");
         self.router.member(group).map(|member| member.state().clone()).ok_or_else(gone)
     }
 
@@ -162,7 +165,7 @@ impl Feeder {
     async fn step(
         &self,
         group: GroupId,
-        entry: &TableEntry,
+        entry: &Table,
         index: &Index,
         cursor: &mut Cursor,
     ) -> Result<bool, BackendError> {
@@ -181,20 +184,15 @@ impl Feeder {
     }
 
     /// Fails while the partition's parent has something to send. That one has waited for its own parent.
-    async fn check_parent(
-        &self,
-        group: GroupId,
-        entry: &TableEntry,
-        index: &Index,
-    ) -> Result<(), BackendError> {
+    async fn check_parent(&self, group: GroupId, entry: &Table, index: &Index) -> Result<(), BackendError> {
         let map = self.router.map();
-        let waits = || Err(BackendError::Unavailable(String::from("the parent partition has not finished")));
+        let waits = || Err(unavailable("the parent partition has not finished"));
         let Some(partition) = map.partitions.get(&group) else { return waits() };
         let Some(parent) = partition.parent else { return Ok(()) };
         let tables = match self.router.route(parent, Operation::Tables).await? {
             Outcome::Tables(tables) => tables,
             // It has left the map.
-            other if is_sealed(&other) => return Ok(()),
+            Outcome::Sealed => return Ok(()),
             other => return Err(odd(&other)),
         };
         let feed = tables.get(&entry.id).and_then(|part| part.derived.feeds.get(&index.id));
@@ -205,7 +203,7 @@ impl Feeder {
     async fn finish(
         &self,
         group: GroupId,
-        entry: &TableEntry,
+        entry: &Table,
         index: &Index,
         cursor: &mut Cursor,
     ) -> Result<(), BackendError> {
@@ -221,7 +219,7 @@ impl Feeder {
     async fn fill(
         &self,
         group: GroupId,
-        entry: &TableEntry,
+        entry: &Table,
         index: &Index,
         cursor: &mut Cursor,
     ) -> Result<bool, BackendError> {
@@ -246,7 +244,7 @@ impl Feeder {
     async fn send_changes(
         &self,
         group: GroupId,
-        entry: &TableEntry,
+        entry: &Table,
         index: &Index,
         cursor: &mut Cursor,
     ) -> Result<bool, BackendError> {
@@ -289,13 +287,7 @@ impl Feeder {
     }
 
     /// What one change of an item changes in an index.
-    fn changes(
-        &self,
-        entry: &TableEntry,
-        index: &Index,
-        at: u64,
-        record: &Record,
-    ) -> Vec<(u64, EntryChange)> {
+    fn changes(&self, entry: &Table, index: &Index, at: u64, record: &Record) -> Vec<(u64, EntryChange)> {
         let changes = entry.schema.entry_changes(index, record.old.as_ref(), record.new.as_ref());
         let stays = |change: &EntryChange| {
             self.bugs.has(Bug::IndexEntryStays) && change.item.is_none() && entry_at(at) % 4 == 1
@@ -307,7 +299,7 @@ impl Feeder {
     async fn send(
         &self,
         source: GroupId,
-        entry: &TableEntry,
+        entry: &Table,
         index: &Index,
         changes: Vec<(u64, EntryChange)>,
     ) -> Result<(), BackendError> {
@@ -323,14 +315,14 @@ impl Feeder {
     async fn deliver(
         &self,
         source: GroupId,
-        entry: &TableEntry,
+        entry: &Table,
         index: &Index,
         parts: BTreeMap<GroupId, Vec<(u64, EntryChange)>>,
     ) -> Result<(), BackendError> {
         let sent = parts.into_iter().map(|(group, changes)| async move {
             let update = IndexUpdate { table: entry.id, index: index.id, source, changes };
             let command = Command::UpdateIndex(Box::new(update));
-            match self.router.route(group, Operation::Propose(command)).await? {
+            match self.router.propose(group, command).await? {
                 Outcome::Applied(Reply::Done) => Ok(()),
                 // The partition will hear of the index, or this one will hear that it is gone.
                 Outcome::Applied(Reply::NoSuchTable) => {
@@ -346,7 +338,7 @@ impl Feeder {
     async fn note(
         &self,
         group: GroupId,
-        entry: &TableEntry,
+        entry: &Table,
         index: &Index,
         feed: Feed,
         cursor: &mut Cursor,
@@ -374,12 +366,11 @@ impl Feeder {
                 if filled.is_empty() {
                     continue;
                 }
-                let open = |schema: &TableSchema| {
-                    let mut schema = schema.clone();
-                    for index in &mut schema.extras.global {
+                let open = |table: &mut TableDefinition| {
+                    for index in &mut table.schema.extras.global {
                         index.is_ready |= filled.contains(&index.id);
                     }
-                    Ok(schema)
+                    Ok::<_, BackendError>(())
                 };
                 if let Err(error) = self.tables.alter(&entry.schema.name, &open).await {
                     tracing::debug!(table = entry.schema.name, %error, "an index has to wait until it can be read");
@@ -389,7 +380,7 @@ impl Feeder {
     }
 
     /// Whether all partitions have sent what they had before an index, as far as this node knows.
-    async fn is_filled(&self, entry: &TableEntry, index: &Index) -> bool {
+    async fn is_filled(&self, entry: &Table, index: &Index) -> bool {
         let is_filled = async |group| {
             let Ok(Outcome::Tables(tables)) = self.router.read_any(group, &Operation::Tables).await else {
                 return false;
@@ -410,7 +401,7 @@ impl Feeder {
         let now = self.router.wall_ms();
         let lags = self.lags.lock().clone();
         let shown = lags.iter().map(|((group, id), lag)| {
-            let tables = self.state(*group).map(|state| state.tables()).unwrap_or_default();
+            let tables = self.state(*group).map(|state| state.entries()).unwrap_or_default();
             let named = tables.values().find_map(|entry| {
                 let index = entry.schema.extras.global.iter().find(|index| index.id == *id)?;
                 Some((entry.schema.name.clone(), index.name.clone()))

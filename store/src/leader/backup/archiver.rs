@@ -15,17 +15,20 @@ use rand::rngs::ChaCha8Rng;
 
 use super::consistent_cut::{Cutter, size_of};
 use crate::api::BackendError;
+use crate::api::backend::StoreError;
 use crate::item::archiving::{Archiving, Snapshot};
+use crate::item::definition::TableDefinition;
 use crate::item::size::item_size;
-use crate::item::{Extras, TableSchema, cursor};
+use crate::item::{TableSchema, cursor};
 use crate::leader::background::jobs::{POLL, supervise};
 use crate::leader::backup::archive::manifest::{DAY_MS, Header, Items, Kind, Manifest, Segment, part_name};
 use crate::leader::backup::archive::{Archive, ArchiveError};
-use crate::leader::protocol::command::{TableEntry, TableId};
+use crate::leader::protocol::command::TableId;
 use crate::leader::protocol::row_format::{Row, decode};
+use crate::leader::protocol::table::Table;
 use crate::leader::protocol::wire::CATALOGUE;
-use crate::leader::route::partitions::{rows, unavailable};
-use crate::leader::route::{Router, unreadable};
+use crate::leader::route::partitions::rows;
+use crate::leader::route::{Router, unavailable, unreadable};
 use crate::leader::tables::Tables;
 use crate::world::{Clock, World};
 
@@ -40,6 +43,12 @@ const HEARTBEAT_MS: u64 = 3600 * 1000;
 
 /// How often series that belong to no table are checked for expiry.
 const SWEEP: Duration = Duration::from_secs(60);
+
+impl From<ArchiveError> for StoreError {
+    fn from(error: ArchiveError) -> Self {
+        Self::Backend(error.into())
+    }
+}
 
 impl From<ArchiveError> for BackendError {
     fn from(error: ArchiveError) -> Self {
@@ -80,7 +89,7 @@ impl Archiver {
     /// Stores the manifest of a new series. Its table must name it next.
     pub(crate) async fn begin(
         &self,
-        entry: &TableEntry,
+        entry: &Table,
         kind: Kind,
         series: Option<String>,
     ) -> Result<Manifest, BackendError> {
@@ -89,7 +98,7 @@ impl Archiver {
             series: series.unwrap_or_else(|| format!("{now:014}-{:08x}", self.random() as u32)),
             revision: 0,
             kind,
-            schema: archived(&entry.schema),
+            schema: archived(entry),
             table_id: entry.id,
             table_created_ms: u64::try_from(entry.created_ns / 1_000_000).unwrap_or(0),
             created_ms: now,
@@ -107,18 +116,12 @@ impl Archiver {
             .ok_or_else(|| unavailable("the archive has this series already"))
     }
 
-    pub(crate) async fn change(
+    pub(crate) async fn change<E: From<BackendError>>(
         &self,
-        entry: &TableEntry,
-        change: impl Fn(&mut Archiving) -> Result<(), BackendError> + Send + Sync,
-    ) -> Result<TableEntry, BackendError> {
-        let altered = |schema: &TableSchema| {
-            let (mut schema, mut archiving) = (schema.clone(), schema.extras.archiving());
-            change(&mut archiving)?;
-            schema.extras.set_archiving(&archiving);
-            Ok(schema)
-        };
-        self.tables.amend(entry, &altered).await
+        entry: &Table,
+        change: impl Fn(&mut Archiving) -> Result<(), E> + Send + Sync,
+    ) -> Result<Table, E> {
+        self.tables.amend(entry, &|table: &mut TableDefinition| change(&mut table.settings.archiving)).await
     }
 
     async fn manifest(&self, series: &str) -> Result<Manifest, BackendError> {
@@ -131,7 +134,7 @@ impl Archiver {
     /// Archives the changes up to now, unless the series `is_enough` as it is. Returns its manifest.
     pub(crate) async fn cut(
         &self,
-        entry: &TableEntry,
+        entry: &Table,
         series: &str,
         is_enough: impl Fn(&Manifest) -> bool + Send,
     ) -> Result<Manifest, BackendError> {
@@ -149,7 +152,7 @@ impl Archiver {
     /// Adds a segment, an empty one only if it `is_forced`. None if another node changed the manifest first.
     async fn append(
         &self,
-        entry: &TableEntry,
+        entry: &Table,
         mut manifest: Manifest,
         is_forced: bool,
     ) -> Result<Option<Manifest>, BackendError> {
@@ -161,9 +164,9 @@ impl Archiver {
         let header = Header { covers_ms, ends_ms: self.router.wall_ms(), is_gap: increment.is_gap };
         let mut schema = manifest.schema.clone();
         if let Some((_, days)) =
-            entry.schema.extras.archiving().continuous.filter(|(series, _)| *series == manifest.series)
+            entry.settings().archiving.continuous.clone().filter(|(series, _)| *series == manifest.series)
         {
-            (manifest.kind, schema) = (Kind::Continuous { days }, archived(&entry.schema));
+            (manifest.kind, schema) = (Kind::Continuous { days }, archived(entry));
         }
         let is_due =
             is_forced || covers_ms.abs_diff(manifest.latest_ms) >= HEARTBEAT_MS || schema != manifest.schema;
@@ -188,10 +191,8 @@ impl Archiver {
     /// Runs for as long as it is polled.
     pub(crate) async fn run(&self) {
         let find = || {
-            let of_table = |entry: &TableEntry| {
-                Vec::from_iter(
-                    entry.schema.extras.archiving().series().map(|series| (entry.id, series.clone())),
-                )
+            let of_table = |entry: &Table| {
+                Vec::from_iter(entry.settings().archiving.series().map(|series| (entry.id, series.clone())))
             };
             self.tables.copy().values().filter(|entry| entry.serves()).flat_map(of_table).collect()
         };
@@ -211,7 +212,7 @@ impl Archiver {
 
     async fn step(&self, table: TableId, series: String) -> Result<(), BackendError> {
         let Some(entry) = self.tables.copy().get(&table).cloned() else { return Ok(()) };
-        let continuous = entry.schema.extras.archiving().continuous.filter(|(known, _)| *known == series);
+        let continuous = entry.settings().archiving.continuous.clone().filter(|(known, _)| *known == series);
         let manifest = match (self.archive.manifest(&series).await?, continuous) {
             (Some(manifest), _) if manifest.snapshots.is_empty() => manifest,
             (Some(manifest), Some(_)) => manifest,
@@ -247,7 +248,7 @@ impl Archiver {
         Ok(())
     }
 
-    async fn snapshot(&self, entry: &TableEntry, manifest: &Manifest) -> Result<(), BackendError> {
+    async fn snapshot(&self, entry: &Table, manifest: &Manifest) -> Result<(), BackendError> {
         let (before, since_ms) =
             if manifest.lacks_snapshot() { manifest.gap } else { (manifest.next - 1, manifest.ends_ms) };
         let (series, nonce) = (&manifest.series, self.random());
@@ -277,12 +278,7 @@ impl Archiver {
         }
     }
 
-    async fn scan(
-        &self,
-        entry: &TableEntry,
-        series: &str,
-        snapshot: &mut Snapshot,
-    ) -> Result<(), BackendError> {
+    async fn scan(&self, entry: &Table, series: &str, snapshot: &mut Snapshot) -> Result<(), BackendError> {
         let (mut next, mut part, mut written, mut last_cut) =
             (Some(Vec::new()), Items::new(), 0, self.clock.now());
         while let Some(from) = next {
@@ -313,9 +309,11 @@ impl Archiver {
     /// Whether a table of this cluster writes to a series, and whether one is being restored from it.
     pub(crate) async fn users_of(&self, series: &str) -> Result<(bool, bool), BackendError> {
         let tables = self.tables.all().await?;
-        let all = || tables.values().map(|entry| &entry.schema.extras);
-        let reads = all().filter_map(Extras::restoring).any(|restoring| restoring.selection.series == series);
-        Ok((all().any(|extras| extras.archiving().series().any(|known| known == series)), reads))
+        let all = || tables.values().map(Table::settings);
+        let reads = all()
+            .filter_map(|settings| settings.restoring.as_ref())
+            .any(|restoring| restoring.selection.series == series);
+        Ok((all().any(|settings| settings.archiving.series().any(|known| known == series)), reads))
     }
 
     /// Deletes the snapshots and segments that no time within the retention needs.
@@ -352,6 +350,6 @@ impl Archiver {
 }
 
 /// What a restore gets of a table's definition.
-fn archived(schema: &TableSchema) -> TableSchema {
-    TableSchema { extras: schema.extras.for_copy(), ..schema.clone() }
+fn archived(entry: &Table) -> TableSchema {
+    entry.definition().for_copy().into_stored()
 }

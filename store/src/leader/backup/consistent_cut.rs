@@ -16,11 +16,11 @@ use crate::leader::backup::archive::manifest::{Change, Cut};
 use crate::leader::protocol::command::TableId;
 use crate::leader::protocol::derived::{FINISHED, Feed};
 use crate::leader::protocol::map::PartitionState;
+use crate::leader::protocol::operation::{Operation, Outcome, Query};
 use crate::leader::protocol::transaction::AttemptId;
-use crate::leader::protocol::wire::{GroupId, Outcome};
-use crate::leader::route::Router;
-use crate::leader::route::partitions::{in_all, note, querying, response, unavailable};
-use crate::leader::state_machine::query::{LogPage, Query};
+use crate::leader::protocol::wire::GroupId;
+use crate::leader::route::partitions::{in_all, note, unexpected};
+use crate::leader::route::{Router, unavailable};
 use crate::world::Clock;
 
 /// The most bytes of items that are held in memory for one cut.
@@ -152,12 +152,12 @@ impl Cutter<'_> {
         let mut through = after.map_or(Some(FINISHED), |after| after.get(&group).copied());
         loop {
             let query = Query::Log { table: self.table, cursor: self.cursor, after: through };
-            let page: LogPage = match self.router.route(group, querying(&query)?).await? {
+            let page = match self.router.route(group, Operation::Query(query)).await? {
                 // It was sealed before the cursor began.
                 Outcome::NoSuchTable if is_closed => return Ok(pass),
-                outcome => response(&outcome)?
-                    .filter(|page: &LogPage| page.is_sealed == is_closed)
-                    .ok_or(Stop::StaleMap)?,
+                Outcome::Log(page) if page.is_sealed == is_closed => page,
+                Outcome::Log(_) | Outcome::Sealed => return Err(Stop::StaleMap),
+                other => return Err(unexpected(&other).into()),
             };
             let last = page.records.last().map(|(at, _)| *at);
             let reached = if after.is_none() { page.end } else { last.or(through).unwrap_or(page.noted) };
@@ -187,16 +187,25 @@ impl Cutter<'_> {
         }
     }
 
+    /// The transactions that hold items in any partition.
+    async fn held(&self) -> Result<Vec<AttemptId>, BackendError> {
+        let mut all = Vec::new();
+        for outcome in in_all(self.router, Operation::Query(Query::Held)).await? {
+            let Outcome::Held(attempts) = outcome else { return Err(unexpected(&outcome)) };
+            all.extend(attempts);
+        }
+        Ok(all)
+    }
+
     /// Waits until the transactions that hold items now have ended in all partitions.
     async fn await_held(&self) -> Result<(), BackendError> {
-        let held = || in_all::<Vec<AttemptId>>(self.router, &Query::Held);
-        let (mut waiting, deadline) = (held().await?.concat(), self.clock.now() + STALLED);
+        let (mut waiting, deadline) = (self.held().await?, self.clock.now() + STALLED);
         while !waiting.is_empty() {
             if self.clock.now() >= deadline {
                 return Err(unavailable("a transaction has not ended"));
             }
             self.clock.sleep(POLL).await;
-            let still = held().await?.concat();
+            let still = self.held().await?;
             waiting.retain(|attempt| still.contains(attempt));
         }
         Ok(())

@@ -9,16 +9,18 @@ use std::sync::Arc;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use crate::api::BackendError;
+use crate::item::Item;
 use crate::item::archiving::{Restoring, Selection};
-use crate::item::{Item, TableSchema};
+use crate::item::definition::TableDefinition;
 use crate::leader::background::jobs::{POLL, supervise};
 use crate::leader::backup::archive::Archive;
 use crate::leader::backup::archive::manifest::{Items, Segment, part_name, segment_name};
 use crate::leader::backup::archive::selection::Window;
-use crate::leader::protocol::command::{TableEntry, TableId};
+use crate::leader::protocol::command::TableId;
 use crate::leader::protocol::control::Import;
-use crate::leader::route::Router;
-use crate::leader::route::partitions::{import_all, is_drained, unavailable};
+use crate::leader::protocol::table::Table;
+use crate::leader::route::partitions::{import_all, is_drained};
+use crate::leader::route::{Router, unavailable};
 use crate::leader::tables::Tables;
 use crate::leader::topology::splitter::Splitter;
 use crate::world::Clock;
@@ -42,7 +44,7 @@ impl Restorer {
     /// Runs for as long as it is polled.
     pub(crate) async fn run(&self) {
         let find = || {
-            let is_due = |entry: &&TableEntry| entry.serves() && entry.schema.extras.is_restoring();
+            let is_due = |entry: &&Table| entry.serves() && entry.is_restoring();
             self.tables.copy().values().filter(is_due).map(|entry| entry.id).collect()
         };
         supervise(&self.router, &*self.clock, find, |table| self.restore(table)).await;
@@ -68,30 +70,29 @@ impl Restorer {
     /// Changes a table's restore, if that is still under way and `change` agrees.
     async fn change(
         &self,
-        entry: &TableEntry,
+        entry: &Table,
         change: impl Fn(Restoring) -> Option<Option<Restoring>> + Send + Sync,
-    ) -> Result<TableEntry, BackendError> {
-        let altered = |schema: &TableSchema| {
-            let mut schema = schema.clone();
-            let restoring =
-                schema.extras.restoring().ok_or_else(|| BackendError::TableNotFound(schema.name.clone()))?;
-            let changed =
+    ) -> Result<Table, BackendError> {
+        let altered = |table: &mut TableDefinition| {
+            let restoring = table
+                .settings
+                .restoring
+                .take()
+                .ok_or_else(|| BackendError::TableNotFound(table.schema.name.clone()))?;
+            table.settings.restoring =
                 change(restoring).ok_or_else(|| unavailable("another node has begun an attempt"))?;
-            schema.extras.set_restoring(changed.as_ref());
-            Ok(schema)
+            Ok(())
         };
         self.tables.amend(entry, &altered).await
     }
 
-    async fn attempt(
-        &self,
-        entry: &TableEntry,
-        (last, loaded): &mut (u64, usize),
-    ) -> Result<(), BackendError> {
+    async fn attempt(&self, entry: &Table, (last, loaded): &mut (u64, usize)) -> Result<(), BackendError> {
         let begin =
             |restoring: Restoring| Some(Some(Restoring { attempt: restoring.attempt + 1, ..restoring }));
         let entry = self.change(entry, begin).await?;
-        let Some(Restoring { selection, attempt }) = entry.schema.extras.restoring() else { return Ok(()) };
+        let Some(Restoring { selection, attempt }) = entry.settings().restoring.clone() else {
+            return Ok(());
+        };
         // Another node's attempt starts from the first file, and so may have overwritten later ones.
         if std::mem::replace(last, attempt) + 1 != attempt {
             *loaded = 0;

@@ -17,16 +17,21 @@ use serde::Serialize;
 use super::regions::{Announcement, RegionRequest, Regions};
 use super::replica_service::ReplicaService;
 use crate::api::BackendError;
-use crate::api::features::{self, Conflict, NamedException};
+use crate::api::backend::StoreError;
+use crate::api::exception::Exception;
+use crate::api::features::{self, Conflict};
+use crate::item::cursor;
+use crate::item::definition::TableDefinition;
 use crate::item::global::{GlobalTable, Mode, ReplicaState};
 use crate::item::replicas::{ReplicaChange, merge, replica_of};
-use crate::item::{TableSchema, cursor};
 use crate::leader::background::jobs::supervise;
-use crate::leader::protocol::command::{TableEntry, TableId, TableState};
+use crate::leader::protocol::command::{TableId, TableState};
+use crate::leader::protocol::operation::{Operation, Outcome};
 use crate::leader::protocol::row_format::{conflicts_of, decode};
-use crate::leader::protocol::wire::{Operation, Outcome, encode};
-use crate::leader::route::partitions::{is_drained, rows, unavailable};
-use crate::leader::route::{Router, unreadable};
+use crate::leader::protocol::table::Table;
+use crate::leader::protocol::wire::encode;
+use crate::leader::route::partitions::{is_drained, rows};
+use crate::leader::route::{Router, unavailable, unreadable};
 use crate::leader::tables::Tables;
 use crate::world::Clock;
 
@@ -54,7 +59,7 @@ impl GlobalTables {
         }
         match request {
             Ok(RegionRequest::HasTable(name)) => encoded(&self.has_table(&name).await),
-            Ok(RegionRequest::Announce(schema)) => encoded(&self.hear(&schema).await),
+            Ok(RegionRequest::Announce(table)) => encoded(&self.hear(&table).await),
             Ok(RegionRequest::Replicate(target, updates)) => {
                 encoded(&self.service.replicate(&target, updates).await)
             }
@@ -68,80 +73,73 @@ impl GlobalTables {
 
     async fn has_table(&self, name: &str) -> Result<bool, BackendError> {
         let entry = self.tables.find(name).await?.filter(|entry| entry.state != TableState::Deleting);
-        Ok(entry.is_some_and(|entry| {
-            entry.schema.extras.global_table().is_none_or(|global| !global.is_leaving())
-        }))
+        Ok(entry.is_some_and(|entry| entry.global().is_none_or(|global| !global.is_leaving())))
     }
 
-    async fn hear(&self, schema: &TableSchema) -> Result<Option<Announcement>, BackendError> {
-        let Some(theirs) = schema.extras.global_table() else { return Ok(None) };
+    async fn hear(&self, table: &TableDefinition) -> Result<Option<Announcement>, BackendError> {
+        let Some(theirs) = &table.settings.global else { return Ok(None) };
         let is_new = theirs.state_of(&self.regions.own) == ReplicaState::Creating;
-        let entry = match self.tables.find(&schema.name).await? {
+        let entry = match self.tables.find(&table.schema.name).await? {
             Some(entry) => entry,
-            None if is_new => self.tables.create(replica_of(schema, &self.regions.own)).await?,
+            None if is_new => self.tables.create(replica_of(table, &self.regions.own)).await?,
             None => return Ok(None),
         };
-        let global = entry.schema.extras.global_table();
-        let is_going =
-            entry.state == TableState::Deleting || global.as_ref().is_some_and(GlobalTable::is_leaving);
-        let is_same =
-            global.as_ref().is_some_and(|global| global.own_id() == theirs.id_of(&self.regions.own));
+        let global = entry.global();
+        let is_going = entry.state == TableState::Deleting || global.is_some_and(GlobalTable::is_leaving);
+        let is_same = global.is_some_and(|global| global.own_id() == theirs.id_of(&self.regions.own));
         if is_new && is_going && !is_same {
             return Err(unavailable("an earlier table of this name is still being deleted"));
         }
         if entry.state == TableState::Deleting || global.is_none_or(|global| global.id != theirs.id) {
             return Ok(None);
         }
-        let entry = self.change(entry, |own| merge(own, schema)).await?;
+        let entry = self.change(entry, |own| merge(own, table)).await?;
         let has_backfilled =
             theirs.state() == ReplicaState::Creating && self.has_backfilled(&entry, &theirs.region).await?;
-        Ok(Some(Announcement { schema: TableSchema::clone(&entry.schema), has_backfilled }))
+        Ok(Some(Announcement { table: entry.definition(), has_backfilled }))
     }
 
     /// Alters a table only if that changes it, since every new version is announced again.
     async fn change(
         &self,
-        entry: TableEntry,
-        change: impl Fn(&TableSchema) -> TableSchema + Send + Sync,
-    ) -> Result<TableEntry, BackendError> {
-        if change(&entry.schema) == *entry.schema {
+        entry: Table,
+        change: impl Fn(&mut TableDefinition) + Send + Sync,
+    ) -> Result<Table, BackendError> {
+        let mut changed = entry.definition();
+        change(&mut changed);
+        if changed == entry.definition() {
             return Ok(entry);
         }
-        self.tables.amend(&entry, &|schema| Ok(change(schema))).await
+        let change = |table: &mut TableDefinition| {
+            change(table);
+            Ok(())
+        };
+        self.tables.amend(&entry, &change).await
     }
 
-    async fn advance(
-        &self,
-        entry: TableEntry,
-        region: &str,
-        state: ReplicaState,
-    ) -> Result<TableEntry, BackendError> {
-        let id = entry.schema.extras.global_table().map(|global| global.id_of(region));
-        let advanced = |schema: &TableSchema| {
-            let mut schema = schema.clone();
-            if let Some(mut global) =
-                schema.extras.global_table().filter(|global| Some(global.id_of(region)) == id)
+    async fn advance(&self, entry: Table, region: &str, state: ReplicaState) -> Result<Table, BackendError> {
+        let id = entry.global().map(|global| global.id_of(region));
+        let advanced = |table: &mut TableDefinition| {
+            if let Some(global) =
+                table.settings.global.as_mut().filter(|global| Some(global.id_of(region)) == id)
             {
                 global.advance(region, state);
-                schema.extras.set_global_table(Some(&global));
             }
-            schema
         };
         self.change(entry, advanced).await
     }
 
-    async fn has_backfilled(&self, entry: &TableEntry, region: &str) -> Result<bool, BackendError> {
-        let global = entry.schema.extras.global_table();
-        let Some(cursor) = global.and_then(|global| cursor::of_region(&global, region)) else {
+    async fn has_backfilled(&self, entry: &Table, region: &str) -> Result<bool, BackendError> {
+        let global = entry.global();
+        let Some(cursor) = global.and_then(|global| cursor::of_region(global, region)) else {
             return Ok(false);
         };
-        let is_filled =
-            |part: &TableEntry| part.derived.feeds.get(&cursor).is_some_and(|feed| feed.is_filled);
+        let is_filled = |part: &Table| part.derived.feeds.get(&cursor).is_some_and(|feed| feed.is_filled);
         Ok(self.parts(entry).await?.iter().all(|part| part.as_ref().is_some_and(is_filled)))
     }
 
     /// What each open partition has of a table.
-    async fn parts(&self, entry: &TableEntry) -> Result<Vec<Option<TableEntry>>, BackendError> {
+    async fn parts(&self, entry: &Table) -> Result<Vec<Option<Table>>, BackendError> {
         let asked =
             self.router.partitions().into_iter().map(|group| self.router.route(group, Operation::Tables));
         let part = |outcome| {
@@ -151,13 +149,8 @@ impl GlobalTables {
     }
 
     /// Begins to remove this region's replica.
-    pub(crate) async fn leave(&self, entry: TableEntry) -> Result<TableEntry, BackendError> {
-        if entry
-            .schema
-            .extras
-            .global_table()
-            .is_some_and(|global| global.mode == Mode::Strong && !global.is_leaving())
-        {
+    pub(crate) async fn leave(&self, entry: Table) -> Result<Table, BackendError> {
+        if entry.global().is_some_and(|global| global.mode == Mode::Strong && !global.is_leaving()) {
             return Err(BackendError::Validation(String::from(
                 "A table with MultiRegionConsistency STRONG cannot be deleted while it has replicas: delete both with UpdateTable",
             )));
@@ -170,9 +163,9 @@ impl GlobalTables {
         let find = || {
             let (tables, mut announced) = (self.tables.copy(), self.announced.lock());
             announced.retain(|table, _| tables.contains_key(table));
-            let is_due = |entry: &&TableEntry| {
+            let is_due = |entry: &&Table| {
                 entry.serves()
-                    && entry.schema.extras.global_table().is_some_and(|global| {
+                    && entry.global().is_some_and(|global| {
                         global.state() != ReplicaState::Active
                             || announced.get(&entry.id) != Some(&entry.version)
                     })
@@ -184,18 +177,18 @@ impl GlobalTables {
 
     async fn reconcile(&self, name: String) -> Result<(), BackendError> {
         let mut entry = self.tables.looked_up(&name).await?;
-        let Some(global) = entry.schema.extras.global_table() else { return Ok(()) };
+        let Some(global) = entry.global().cloned() else { return Ok(()) };
         self.tables.spread(&entry).await?;
-        let (version, request) = (entry.version, RegionRequest::Announce(TableSchema::clone(&entry.schema)));
+        let (version, request) = (entry.version, RegionRequest::Announce(Box::new(entry.definition())));
         let others: Vec<_> = global.others().map(|(region, _)| region).collect();
         let asked: Vec<_> =
             others.iter().map(|region| self.regions.call::<Option<Announcement>>(region, &request)).collect();
         let (mut is_backfilled, mut outcome) = (true, Ok(()));
         for (region, response) in others.iter().zip(join_all(asked).await) {
             match response {
-                Ok(Some(Announcement { schema, has_backfilled })) => {
+                Ok(Some(Announcement { table, has_backfilled })) => {
                     is_backfilled &= has_backfilled;
-                    entry = self.change(entry, |own| merge(own, &schema)).await?;
+                    entry = self.change(entry, |own| merge(own, &table)).await?;
                 }
                 Ok(None) => entry = self.advance(entry, region, ReplicaState::Deleted).await?,
                 Err(error) => outcome = Err(error),
@@ -227,22 +220,14 @@ impl GlobalTables {
     }
 
     /// Makes the last replica an ordinary table.
-    async fn dissolve(&self, entry: TableEntry) -> Result<(), BackendError> {
-        let ordinary = |schema: &TableSchema| {
-            let mut schema = schema.clone();
-            if schema
-                .extras
-                .global_table()
-                .is_some_and(|global| !global.is_leaving() && global.others().count() == 0)
-            {
-                schema.extras.set_global_table(None);
-            }
-            schema
+    async fn dissolve(&self, entry: Table) -> Result<(), BackendError> {
+        let ordinary = |table: &mut TableDefinition| {
+            table.settings.global.take_if(|global| !global.is_leaving() && global.others().count() == 0);
         };
         self.change(entry, ordinary).await.map(drop)
     }
 
-    async fn check(&self, entry: &TableEntry, change: &ReplicaChange) -> Result<(), BackendError> {
+    async fn check(&self, entry: &Table, change: &ReplicaChange) -> Result<(), BackendError> {
         let (name, invalid) = (&entry.schema.name, |why| Err(BackendError::Validation(why)));
         for region in &change.create {
             if self.regions.others().all(|other| other != region) {
@@ -263,18 +248,19 @@ impl GlobalTables {
 
 #[async_trait]
 impl features::GlobalTables for GlobalTables {
-    async fn update_replicas(&self, table: &str, change: &ReplicaChange) -> Result<(), BackendError> {
+    async fn update_replicas(&self, table: &str, change: &ReplicaChange) -> Result<(), StoreError> {
         let (entry, id) = (self.tables.looked_up(table).await?, self.clock.wall().cast_unsigned());
-        let changed = |schema: &TableSchema| {
-            if schema.extras.is_restoring()
-                || schema.extras.global_table().is_some_and(|global| !global.is_settled())
+        let changed = |definition: &mut TableDefinition| {
+            let settings = &definition.settings;
+            if settings.restoring.is_some()
+                || settings.global.as_ref().is_some_and(|global| !global.is_settled())
             {
-                return Err(NamedException::ResourceInUse
+                return Err(Exception::ResourceInUse
                     .error(format!("Table {table} or one of its replicas is not ACTIVE")));
             }
-            change.apply(schema, &self.regions.own, id).map_err(BackendError::Validation)
+            Ok(change.apply(definition, &self.regions.own, id).map_err(BackendError::Validation)?)
         };
-        changed(&entry.schema)?;
+        changed(&mut entry.definition())?;
         self.check(&entry, change).await?;
         self.tables.amend(&entry, &changed).await.map(drop)
     }
@@ -283,7 +269,7 @@ impl features::GlobalTables for GlobalTables {
         &self,
         table: &str,
         from: Vec<u8>,
-    ) -> Result<(Vec<Conflict>, Option<Vec<u8>>), BackendError> {
+    ) -> Result<(Vec<Conflict>, Option<Vec<u8>>), StoreError> {
         let (table, mut conflicts, mut next) =
             (self.tables.number(table, true).await?, Vec::new(), Some(from));
         while let Some(from) = next.take_if(|_| conflicts.is_empty()) {

@@ -14,11 +14,12 @@ use rand::rngs::ChaCha8Rng;
 use super::regions::{RegionRequest, Regions, Target};
 use super::replica_service::ReplicaService;
 use crate::api::BackendError;
-use crate::api::features::NamedException;
+use crate::api::backend::StoreError;
+use crate::api::exception::Exception;
 use crate::item::Item;
 use crate::item::global::GlobalTable;
 use crate::leader::protocol::global_items::register::{Decision, Register, Step};
-use crate::leader::route::partitions::unavailable;
+use crate::leader::route::unavailable;
 use crate::mutation::{Applied, Change, MutationRefused, MutationReply};
 use crate::world::Clock;
 
@@ -58,13 +59,13 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    pub(crate) fn error(&self) -> BackendError {
+    pub(crate) fn error(&self) -> StoreError {
         if self.proposed.is_some() {
-            BackendError::Unknown(String::from("two regions did not confirm the write in time"))
+            BackendError::Unknown(String::from("two regions did not confirm the write in time")).into()
         } else if self.was_preempted {
-            NamedException::ReplicatedWriteConflict.error("The item is being modified by another request")
+            Exception::ReplicatedWriteConflict.error("The item is being modified by another request")
         } else {
-            unavailable("no other region responds")
+            unavailable("no other region responds").into()
         }
     }
 }

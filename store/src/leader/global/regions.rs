@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::api::BackendError;
-use crate::item::TableSchema;
+use crate::item::definition::TableDefinition;
 use crate::item::global::{GlobalTable, ReplicaId};
 use crate::item::key::KeyRange;
 use crate::leader::protocol::global_items::register::Step;
@@ -28,7 +28,7 @@ pub(crate) enum RegionRequest {
     /// Whether the region has a table of this name that is not being deleted: `bool`.
     HasTable(String),
     /// The sender's replica: `Option<Announcement>`, none if the region has no replica of it and needs none.
-    Announce(TableSchema),
+    Announce(Box<TableDefinition>),
     /// Writes, by storage key: `bool`, false if some must be sent again.
     Replicate(Target, Vec<(Vec<u8>, Update)>),
     /// A step of Paxos, or without one a read: `Register`.
@@ -53,7 +53,7 @@ impl Target {
 /// A region's replica.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Announcement {
-    pub(crate) schema: TableSchema,
+    pub(crate) table: TableDefinition,
     /// Whether it has sent the asking region all the items that it had.
     pub(crate) has_backfilled: bool,
 }

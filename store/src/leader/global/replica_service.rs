@@ -9,10 +9,10 @@ use crate::leader::protocol::command::TableId;
 use crate::leader::protocol::control::Import;
 use crate::leader::protocol::global_items::register::{Register, Step};
 use crate::leader::protocol::global_items::update::Update;
+use crate::leader::protocol::operation::{Operation, Outcome, Query};
 use crate::leader::protocol::row_format::{decode, hash_of, versions_of};
-use crate::leader::route::partitions::{at_hash, import_all, importing, querying, rows, unavailable};
-use crate::leader::route::{Router, unreadable};
-use crate::leader::state_machine::query::Query;
+use crate::leader::route::partitions::{at_hash, import_all, importing, rows, unexpected};
+use crate::leader::route::{Router, unavailable, unreadable};
 use crate::leader::tables::Tables;
 
 /// Serves other regions, and this region's own proposers.
@@ -25,7 +25,7 @@ impl ReplicaService {
     /// Partitions check the replica's id again, in their logs.
     async fn number(&self, target: &Target) -> Result<TableId, BackendError> {
         let entry = self.tables.entry(&target.table).await?;
-        let is_it = entry.schema.extras.global_table().is_some_and(|global| global.own_id() == target.id);
+        let is_it = entry.global().is_some_and(|global| global.own_id() == target.id);
         is_it.then_some(entry.id).ok_or_else(|| unavailable("the region does not have this replica"))
     }
 
@@ -47,10 +47,13 @@ impl ReplicaService {
     ) -> Result<Register, BackendError> {
         let (table, id, hash) = (self.number(target).await?, target.id, hash_of(&key));
         let operation = match step {
-            Some(step) => importing(&self.router, table, Import::Paxos(id, key, step))?,
-            None => querying(&Query::Register { table, id, key })?,
+            Some(step) => importing(&self.router, table, Import::Paxos(id, key, step)),
+            None => Operation::Query(Query::Register { table, id, key }),
         };
-        Ok(at_hash(&self.router, hash, &operation).await?.0)
+        match at_hash(&self.router, hash, operation).await?.0 {
+            Outcome::Register(register) => Ok(*register),
+            other => Err(unexpected(&other)),
+        }
     }
 
     pub(crate) async fn heads(&self, target: &Target, range: &KeyRange) -> Result<Heads, BackendError> {

@@ -18,16 +18,17 @@ use crate::bugs::Bug;
 use crate::engine::GroupRows;
 use crate::item::cursor;
 use crate::item::global::{GlobalTable, Mode};
-use crate::leader::protocol::command::{TableEntry, TableId};
+use crate::leader::protocol::command::TableId;
 use crate::leader::protocol::derived::{FINISHED, Feed};
 use crate::leader::protocol::global_items::register::Register;
 use crate::leader::protocol::global_items::update::Update;
 use crate::leader::protocol::global_items::versions::Versions;
 use crate::leader::protocol::group::Role;
 use crate::leader::protocol::row_format::{item, place, versions_of};
+use crate::leader::protocol::table::Table;
 use crate::leader::raft::raft_group::RaftGroup;
-use crate::leader::route::partitions::{note, unavailable};
-use crate::leader::route::{Router, unreadable};
+use crate::leader::route::partitions::note;
+use crate::leader::route::{Router, unavailable, unreadable};
 use crate::leader::state_machine::changelog;
 use crate::leader::state_machine::query::page;
 use crate::world::{Clock, Mono};
@@ -66,11 +67,11 @@ impl Replicator {
         let mut takes_over = false;
         loop {
             log.mark_unchanged();
-            let (tables, status) = (member.state().tables(), member.status());
+            let (tables, status) = (member.state().entries(), member.status());
             let mut wanted = BTreeMap::new();
             for entry in tables.values() {
-                if let Some(global) = entry.schema.extras.global_table()
-                    && let Some(id) = cursor::of_region(&global, region)
+                if let Some(global) = entry.global()
+                    && let Some(id) = cursor::of_region(global, region)
                     && let Some(feed) = entry.derived.feeds.get(&id).filter(|feed| feed.through != FINISHED)
                 {
                     wanted.insert((entry.id, id), (entry, global, *feed));
@@ -92,7 +93,7 @@ impl Replicator {
                 }
                 let begin = Progress { feed, backfill: (false, None), noted: (feed, self.clock.now()) };
                 let progress = cursors.entry(id).or_insert(begin);
-                match self.step(member, entry, (&global, region, id.1), progress).await {
+                match self.step(member, entry, (global, region, id.1), progress).await {
                     Ok(is_busy) => has_more |= is_busy,
                     Err(error) => {
                         tracing::debug!(group = member.id(), region, %error, "replication waits");
@@ -112,7 +113,7 @@ impl Replicator {
     async fn step(
         &self,
         member: &RaftGroup,
-        entry: &TableEntry,
+        entry: &Table,
         (global, region, cursor): (&GlobalTable, &str, u64),
         progress: &mut Progress,
     ) -> Result<bool, BackendError> {

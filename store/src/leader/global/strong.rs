@@ -14,14 +14,14 @@ use super::paxos::{Progress, Proposer};
 use super::regions::{Heads, RegionRequest, Regions, Target};
 use super::replica_service::ReplicaService;
 use crate::api::BackendError;
-use crate::api::backend::Page;
+use crate::api::backend::{Page, StoreError};
 use crate::bugs::Bug;
 use crate::item::global::{GlobalTable, Mode};
 use crate::item::key::KeyRange;
 use crate::item::{Item, PrimaryKey};
-use crate::leader::protocol::command::TableEntry;
 use crate::leader::protocol::global_items::register::Step;
-use crate::leader::route::partitions::unavailable;
+use crate::leader::protocol::table::Table;
+use crate::leader::route::unavailable;
 use crate::mutation::{Mutation, MutationRefused, MutationReply, apply};
 use crate::world::{Clock, World};
 
@@ -42,7 +42,7 @@ pub(crate) struct StrongTables {
 /// One such table.
 pub(crate) struct StrongTable<'a> {
     all: &'a StrongTables,
-    entry: TableEntry,
+    entry: Table,
     global: GlobalTable,
 }
 
@@ -54,7 +54,7 @@ impl StrongTables {
     /// None for any other kind of table.
     pub(crate) async fn table(&self, name: &str) -> Result<Option<StrongTable<'_>>, BackendError> {
         let entry = self.local.tables.entry(name).await?;
-        match entry.schema.extras.global_table().filter(|global| global.mode == Mode::Strong) {
+        match entry.global().filter(|global| global.mode == Mode::Strong).cloned() {
             Some(global) if global.is_settled() => Ok(Some(StrongTable { all: self, entry, global })),
             Some(_) => Err(unavailable("the table's replicas are being created or deleted")),
             None => Ok(None),
@@ -74,7 +74,7 @@ impl StrongTable<'_> {
     pub(crate) async fn write(
         &self,
         mutation: &Mutation,
-    ) -> Result<Result<MutationReply, MutationRefused>, BackendError> {
+    ) -> Result<Result<MutationReply, MutationRefused>, StoreError> {
         let mut proposer = self.proposer(mutation.key.storage_key());
         let change = |old: Option<&Item>| apply(mutation, &self.entry.schema, old);
         let outcome = self.all.local.router.within(PATIENCE, proposer.write(&change)).await;
@@ -96,9 +96,9 @@ impl StrongTable<'_> {
         range: &KeyRange,
         forward: bool,
         read: impl Fn() -> F,
-    ) -> Result<Page, BackendError>
+    ) -> Result<Page, StoreError>
     where
-        F: Future<Output = Result<Page, BackendError>>,
+        F: Future<Output = Result<Page, StoreError>>,
     {
         let mut current: Option<Vec<u8>> = None;
         loop {

@@ -1,4 +1,4 @@
-//! Peer requests that concern the cluster's shape, beside those of [`super::wire`], whose released types cannot grow.
+//! Peer requests for clients' operations and the cluster's shape. Those of Raft are in [`super::wire`].
 
 use std::collections::BTreeSet;
 
@@ -6,10 +6,11 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::map::NodeRecord;
+use super::operation::Operation;
 use super::reconfiguration::Step;
 use super::types::LogId;
 use super::usage::Report;
-use super::wire::{GroupId, Operation};
+use super::wire::GroupId;
 
 /// The first byte of a [`Message`]. No `Request` begins with it.
 const MARKER: u8 = 0xfe;
@@ -29,6 +30,8 @@ pub(crate) enum Message {
     Join(NodeRecord),
     /// A node's use of capacity, for the catalogue's leader: `Grants`.
     Usage(Report),
+    /// An operation for a group's leader, and how long the sender still waits: `Result<Outcome, Refusal>`.
+    Forward { group: GroupId, within_ms: u32, operation: Operation },
 }
 
 impl Message {

@@ -1,35 +1,30 @@
-//! Log commands for a cluster's shape, global tables and restores.
-//!
-//! Programs match the released [`Command`] and [`Reply`] exhaustively, so these cannot gain variants. A [`Control`] is therefore
-//! logged as a write to a reserved table, and a change of shape replies `Reply::Decided`: whether it took effect. Variants are only
-//! appended.
+//! Log commands for a cluster's shape, global tables and restores. They are stored, so variants are only appended.
 
 use std::io;
 
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::command::{Command, Reply, TableId};
+use super::command::{Command, TableId};
 use super::global_items::register::Step;
 use super::global_items::update::Update;
 use super::map::PartitionMap;
-use super::row_format::{decode, encode};
+use super::row_format::decode;
 use crate::engine::GroupRows;
+use crate::item::Item;
 use crate::item::global::ReplicaId;
-use crate::item::{AttributeValue, Item, KeyValue, PrimaryKey};
-use crate::mutation::{Action, Mutation};
+use crate::mutation::Semantics;
 
-/// No table has this number.
-pub(crate) const CONTROL_TABLE: TableId = TableId::MAX;
-
-/// What a partition replies when it is sealed, or about to be: nothing happened, and its children will serve the request.
-/// Otherwise only the catalogue gives this reply.
-pub(crate) const SEALED: Reply = Reply::Altered;
+/// What a log entry asks of the state machine.
+pub(crate) enum Logged {
+    Command(Command, Semantics),
+    /// With its size in the log, in bytes.
+    Control(Box<Control>, usize),
+}
 
 /// The name of the current map among the catalogue's metadata. It is absent until the first change.
 pub(crate) const MAP: &str = "map";
 
-/// A command that [`Command`] has no variant for.
+/// A change that no client's request causes directly.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Control {
     /// Catalogue: replaces the map, if this one's version follows the current one.
@@ -40,30 +35,19 @@ pub(crate) enum Control {
     Import { table: TableId, at_ms: u64, import: Import },
 }
 
-/// Changes of up to [`MAX_IMPORTED`] items, by storage key. The reply is [`wrap`]ped, and each variant names its type.
+/// Changes of up to [`MAX_IMPORTED`] items, by storage key.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Import {
-    /// Another region's writes: `bool`, false if some must be sent again.
+    /// Another region's writes.
     Updates(ReplicaId, Vec<(Vec<u8>, Update)>),
-    /// A step of Paxos: `Register`.
+    /// A step of Paxos.
     Paxos(ReplicaId, Vec<u8>, Step),
-    /// Items from the archive, for this attempt at a restore: `bool`, true.
+    /// Items from the archive, for this attempt at a restore.
     Restore(u64, Vec<(Vec<u8>, Option<Item>)>),
 }
 
 /// One log entry has places for 128 changes.
 pub(crate) const MAX_IMPORTED: usize = 128;
-
-/// Puts any value into an item, for the released replies that have no other room for it.
-pub(crate) fn wrap<T: Serialize>(value: &T) -> io::Result<Item> {
-    Ok(Item::from([(String::new(), AttributeValue::B(encode(value)?.into()))]))
-}
-
-/// Undoes [`wrap`].
-pub(crate) fn unwrap<T: DeserializeOwned>(item: &Item) -> Option<T> {
-    let AttributeValue::B(bytes) = item.get("")? else { return None };
-    decode(bytes).ok()
-}
 
 /// A step of a split, in the parent's log.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -103,19 +87,5 @@ impl Phase {
 
     pub(crate) fn is_sealed(self) -> bool {
         !matches!(self, Self::Open | Self::Draining)
-    }
-}
-
-impl Control {
-    pub(crate) fn to_command(&self) -> io::Result<Command> {
-        let key = PrimaryKey { hash: KeyValue::B(encode(self)?.into()), range: None };
-        let mutation = Mutation { table: String::new(), key, action: Action::Check, condition: None };
-        Ok(Command::Write { table: CONTROL_TABLE, mutation: Box::new(mutation), at_ms: 0 })
-    }
-
-    /// Reads the mutation of a write to [`CONTROL_TABLE`].
-    pub(crate) fn of(mutation: &Mutation) -> Option<Self> {
-        let KeyValue::B(bytes) = &mutation.key.hash else { return None };
-        decode(bytes).ok()
     }
 }

@@ -5,7 +5,7 @@ use serde::Serialize;
 use super::types::NodeId;
 
 #[allow(deprecated)]
-pub use crate::deprecated::ReplicaGroup;
+pub use crate::compat::deprecated::ReplicaGroup;
 
 /// Why a command was not, or not certainly, applied.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -3,9 +3,7 @@
 //! Like commands, variants are only ever appended; [`crate::peer::PROTOCOL`] changes when a body
 //! changes its meaning.
 
-use std::collections::BTreeMap;
 use std::ops::Bound;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use openraft::raft::{
@@ -14,12 +12,11 @@ use openraft::raft::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::command::{Command, Reply, TableEntry, TableId};
+use super::command::TableId;
 use super::types::{NodeId, SnapshotMeta, TypeConfig, Vote};
+pub use crate::compat::wire::{Operation, Outcome};
 use crate::item::index::IndexId;
 use crate::item::{Item, PrimaryKey};
-use crate::mutation::Throttled;
-use crate::record::{ShardPart, ShardRead};
 
 /// A replica group's number: 0 is the catalogue, partition `p` is group `p + 1`.
 pub type GroupId = u32;
@@ -73,7 +70,7 @@ pub enum Request {
         /// What the snapshot covers.
         meta: Box<SnapshotMeta>,
     },
-    /// A client's operation, for the leader of a group.
+    /// A client's operation, for the leader of a group. Nodes serve it, but send `Message::Forward` themselves.
     Forward {
         /// The group.
         group: GroupId,
@@ -101,28 +98,6 @@ pub enum Answer {
     Forwarded(Result<Outcome, Refusal>),
     /// The request was not served, and why.
     Refused(String),
-}
-
-/// What a client's request becomes for one replica group.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Operation {
-    /// Puts a command into the group's log.
-    Propose(Command),
-    /// Reads one item.
-    Get {
-        /// The table.
-        table: TableId,
-        /// The item's key.
-        key: PrimaryKey,
-    },
-    /// Reads a range of storage keys.
-    Range(RangeRead),
-    /// Reads the tables: of the catalogue, every table that there is.
-    Tables,
-    /// Reads a part of a stream's shard.
-    Shard(TableId, ShardRead),
-    /// Looks at several items as of one moment.
-    Look(Look),
 }
 
 /// Which items to look at, for a transaction that reads.
@@ -164,27 +139,6 @@ pub struct RangeRead {
     pub max_items: usize,
     /// The most bytes; one item is always read.
     pub max_bytes: usize,
-}
-
-/// How an operation ended well.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Outcome {
-    /// A command was applied.
-    Applied(Reply),
-    /// [`Operation::Get`].
-    Item(Option<Item>),
-    /// [`Operation::Range`]: the items, and whether the page is full.
-    Page(Vec<Item>, bool),
-    /// The group has no such table.
-    NoSuchTable,
-    /// [`Operation::Tables`].
-    Tables(Arc<BTreeMap<TableId, TableEntry>>),
-    /// [`Operation::Shard`]; none when the table has no such stream.
-    Shard(Option<ShardPart>),
-    /// [`Operation::Look`], in the order of the keys.
-    Seen(Vec<Seen>),
-    /// A read for which there is no capacity.
-    Throttled(Throttled),
 }
 
 /// Why an operation was not done.

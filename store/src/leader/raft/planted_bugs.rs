@@ -283,7 +283,7 @@ impl Planted {
         mutation: &Mutation,
         old: Option<&Item>,
     ) -> Result<(Reply, Change), ProposeError> {
-        let tables = self.state.tables();
+        let tables = self.state.entries();
         let Some(entry) = tables.get(&table) else {
             return Ok((Reply::NoSuchTable, Change::Keep));
         };

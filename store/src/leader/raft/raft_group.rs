@@ -38,10 +38,13 @@ use super::network::GroupNetwork;
 use super::planted_bugs::Planted;
 use super::propose::{not_leader, propose};
 use crate::bugs::Bug;
+use crate::compat;
 use crate::item::{Item, PrimaryKey};
 pub use crate::leader::options::{GroupOptions, Reads, Timing};
 use crate::leader::protocol::command::{Command, Reply, TableId};
+use crate::leader::protocol::control::Control;
 use crate::leader::protocol::group::{GroupStatus, NotLeader, ProposeError, Role};
+use crate::leader::protocol::operation::Outcome;
 use crate::leader::protocol::reconfiguration::{GroupReport, Members};
 use crate::leader::protocol::types::{LogId, NodeId, SnapshotMeta, TypeConfig, Vote};
 use crate::leader::protocol::wire::GroupId;
@@ -280,10 +283,16 @@ impl RaftGroup {
         meta: SnapshotMeta,
         chunks: Vec<Bytes>,
     ) -> Result<SnapshotResponse<TypeConfig>, NotServed> {
-        let snapshot = openraft::alias::SnapshotOf::<TypeConfig, _> {
-            meta,
-            snapshot: SnapshotContent::Received(chunks),
-        };
+        self.install_content(vote, meta, SnapshotContent::Received(chunks)).await
+    }
+
+    pub(crate) async fn install_content(
+        &self,
+        vote: Vote,
+        meta: SnapshotMeta,
+        snapshot: SnapshotContent,
+    ) -> Result<SnapshotResponse<TypeConfig>, NotServed> {
+        let snapshot = openraft::alias::SnapshotOf::<TypeConfig, _> { meta, snapshot };
         Ok(self.context.clone().scope(self.raft.install_full_snapshot(vote, snapshot)).await?)
     }
 
@@ -325,6 +334,19 @@ impl RaftGroup {
             (Reply::Written(Ok(reply)), Some(old)) => Reply::Written(Ok(MutationReply { old, ..reply })),
             (reply, _) => reply,
         })
+    }
+
+    /// Like [`propose`](Self::propose), with the whole outcome.
+    pub(crate) async fn commit(&self, command: Command) -> Result<Outcome, ProposeError> {
+        self.propose(command).await.map(|reply| compat::raft::outcome(self.id, reply))
+    }
+
+    /// The same for a control, which no planted bug affects.
+    pub(crate) async fn commit_control(&self, control: &Control) -> Result<Outcome, ProposeError> {
+        let unknown = |error: io::Error| ProposeError::Unknown(error.to_string());
+        let command = compat::raft::control_command(control).map_err(unknown)?;
+        let reply = propose(&self.raft, &self.context, command).await?;
+        compat::raft::control_outcome(self.id, reply).map_err(unknown)
     }
 
     /// Waits until this node's state has every command that was acknowledged before the call, and

@@ -68,12 +68,9 @@ impl Transfers {
         Answer::PieceTaken
     }
 
-    /// Ends a transfer, and returns what stands for its chunks.
-    pub(crate) fn finish(&self, source: &Source, transfer: u64, pieces: u32) -> Result<Vec<Bytes>, Answer> {
-        let incoming = self.remove(source, transfer, pieces);
-        incoming
-            .map(|incoming| incoming.spool.into_ticket())
-            .ok_or_else(|| Answer::Refused(MISSING.to_owned()))
+    /// Ends a transfer.
+    pub(crate) fn finish(&self, source: &Source, transfer: u64, pieces: u32) -> Result<Spool, &'static str> {
+        self.remove(source, transfer, pieces).map(|incoming| incoming.spool).ok_or(MISSING)
     }
 
     fn remove(&self, source: &Source, transfer: u64, pieces: u32) -> Option<Incoming> {

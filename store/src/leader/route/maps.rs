@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use super::{LOOKUP, PATIENCE, PAUSE, Router, odd, unreadable};
+use super::{LOOKUP, PATIENCE, PAUSE, Router, odd, unavailable};
 use crate::api::BackendError;
 use crate::leader::protocol::cluster_message::Message;
-use crate::leader::protocol::command::Reply;
 use crate::leader::protocol::control::Control;
 use crate::leader::protocol::map::PartitionMap;
-use crate::leader::protocol::wire::{CATALOGUE, GroupId, Operation, Outcome};
+use crate::leader::protocol::operation::{Operation, Outcome};
+use crate::leader::protocol::wire::{CATALOGUE, GroupId};
 use crate::world::Mono;
 
 impl Router {
@@ -59,7 +59,7 @@ impl Router {
                 return Ok(map);
             }
             map.version += 1;
-            if self.control(CATALOGUE, &Control::SwapMap(map.clone())).await? {
+            if self.control(CATALOGUE, Control::SwapMap(map.clone())).await? {
                 self.adopt(map.clone());
                 return Ok(map);
             }
@@ -68,10 +68,9 @@ impl Router {
     }
 
     /// Logs a change of shape in a group, and says whether it took effect.
-    pub(crate) async fn control(&self, group: GroupId, control: &Control) -> Result<bool, BackendError> {
-        let command = control.to_command().map_err(|error| unreadable(&error))?;
-        match self.route(group, Operation::Propose(command)).await? {
-            Outcome::Applied(Reply::Decided(took_effect)) => Ok(took_effect),
+    pub(crate) async fn control(&self, group: GroupId, control: Control) -> Result<bool, BackendError> {
+        match self.route(group, Operation::Control(Box::new(control))).await? {
+            Outcome::TookEffect(took_effect) => Ok(took_effect),
             other => Err(odd(&other)),
         }
     }
@@ -84,7 +83,7 @@ impl Router {
     /// Waits a moment for a newer map, after a request that the known one led astray.
     pub(crate) async fn await_map(&self, deadline: Mono) -> Result<(), BackendError> {
         if self.clock.now() + PAUSE >= deadline {
-            return Err(BackendError::Unavailable(String::from("the partition map is changing")));
+            return Err(unavailable("the partition map is changing"));
         }
         let mut maps = self.watch_map();
         let asked = futures_util::future::join(self.refresh_map(), self.clock.sleep(PAUSE));

@@ -3,81 +3,62 @@
 use std::ops::Bound;
 
 use futures_util::future::try_join_all;
-use serde::de::DeserializeOwned;
 
-use super::{Router, is_sealed, odd, unreadable};
+use super::{Router, odd, unavailable};
 use crate::api::BackendError;
 use crate::engine::TableId as EngineTable;
 use crate::item::Item;
 use crate::item::key::{KeyRange, hashes};
 use crate::item::size::item_size;
-use crate::leader::protocol::command::{Command, Reply, TableEntry, TableId};
-use crate::leader::protocol::control::{Control, Import, MAX_IMPORTED, unwrap};
+use crate::leader::protocol::command::{Command, TableId};
+use crate::leader::protocol::control::{Control, Import, MAX_IMPORTED};
 use crate::leader::protocol::derived::Feed;
 use crate::leader::protocol::map::PartitionState;
+use crate::leader::protocol::operation::{Operation, Outcome, Query, Rows};
 use crate::leader::protocol::row_format::hash_of;
-use crate::leader::protocol::wire::{GroupId, Operation, Outcome};
-use crate::leader::state_machine::query::{Query, Rows};
-use crate::mutation::MutationReply;
+use crate::leader::protocol::table::Table;
+use crate::leader::protocol::wire::GroupId;
 
 /// The bytes of items after which a log entry takes no more.
 const ENTRY_BYTES: usize = 1 << 20;
 
-pub(crate) fn unavailable(why: &str) -> BackendError {
-    BackendError::Unavailable(why.to_owned())
-}
-
-/// The response to a [`Query`] or an [`Import`]; none if the partition is sealed.
-pub(crate) fn response<T: DeserializeOwned>(outcome: &Outcome) -> Result<Option<T>, BackendError> {
+/// The error for an outcome that is not the response to a [`Query`] or an [`Import`].
+pub(crate) fn unexpected(outcome: &Outcome) -> BackendError {
     match outcome {
-        Outcome::Item(Some(item))
-        | Outcome::Applied(Reply::Written(Ok(MutationReply { new: Some(item), .. }))) => unwrap(item)
-            .map(Some)
-            .ok_or_else(|| BackendError::Unknown(String::from("a response cannot be decoded"))),
-        Outcome::NoSuchTable | Outcome::Applied(Reply::NoSuchTable) => {
-            Err(unavailable("a partition has another version of the table"))
-        }
-        other if is_sealed(other) => Ok(None),
-        other => Err(odd(other)),
+        Outcome::NoSuchTable => unavailable("a partition has another version of the table"),
+        other => odd(other),
     }
 }
 
-pub(crate) fn querying(query: &Query) -> Result<Operation, BackendError> {
-    query.to_operation().map_err(|error| unreadable(&error))
+pub(crate) fn importing(router: &Router, table: TableId, import: Import) -> Operation {
+    Operation::Control(Box::new(Control::Import { table, at_ms: router.wall_ms(), import }))
 }
 
-pub(crate) fn importing(router: &Router, table: TableId, import: Import) -> Result<Operation, BackendError> {
-    let control = Control::Import { table, at_ms: router.wall_ms(), import };
-    control.to_command().map(Operation::Propose).map_err(|error| unreadable(&error))
-}
-
-/// The response of the partition that serves a hash, and the last hash of its range.
-pub(crate) async fn at_hash<T: DeserializeOwned>(
+/// The outcome in the partition that serves a hash, and the last hash of its range.
+pub(crate) async fn at_hash(
     router: &Router,
     hash: u64,
-    operation: &Operation,
-) -> Result<(T, u64), BackendError> {
+    operation: Operation,
+) -> Result<(Outcome, u64), BackendError> {
     let deadline = router.deadline();
     loop {
         let (group, (_, last)) = router.map().locate(hash);
-        if let Some(response) = response(&router.route(group, operation.clone()).await?)? {
-            return Ok((response, last));
+        match router.route(group, operation.clone()).await? {
+            Outcome::Sealed => router.await_map(deadline).await?,
+            outcome => return Ok((outcome, last)),
         }
-        router.await_map(deadline).await?;
     }
 }
 
-/// The responses of all open partitions.
-pub(crate) async fn in_all<T: DeserializeOwned>(
-    router: &Router,
-    query: &Query,
-) -> Result<Vec<T>, BackendError> {
-    let (operation, deadline) = (querying(query)?, router.deadline());
+/// The outcomes in all open partitions. A partition that is sealed first leaves the operation to its children; one that is
+/// sealed later passes its effect on to them.
+pub(crate) async fn in_all(router: &Router, operation: Operation) -> Result<Vec<Outcome>, BackendError> {
+    let deadline = router.deadline();
     loop {
         let asked = router.partitions().into_iter().map(|group| router.route(group, operation.clone()));
-        let responses: Result<Option<Vec<T>>, _> = try_join_all(asked).await?.iter().map(response).collect();
-        if let Some(responses) = responses? {
-            return Ok(responses);
+        let outcomes = try_join_all(asked).await?;
+        if !outcomes.iter().any(Outcome::is_sealed) {
+            return Ok(outcomes);
         }
         router.await_map(deadline).await?;
     }
@@ -90,7 +71,8 @@ pub(crate) async fn rows(
     range: &KeyRange,
 ) -> Result<(Rows, Option<Vec<u8>>), BackendError> {
     let (query, (first, last)) = (Query::Rows { table, of, range: range.clone() }, hashes(range));
-    let ((rows, is_full), end): ((Rows, bool), _) = at_hash(router, first, &querying(&query)?).await?;
+    let (outcome, end) = at_hash(router, first, Operation::Query(query)).await?;
+    let Outcome::Rows(rows, is_full) = outcome else { return Err(unexpected(&outcome)) };
     let next = match rows.last() {
         Some((key, _)) if is_full => Some([key.as_slice(), &[0]].concat()),
         _ => (end < last).then(|| (end + 1).to_be_bytes().to_vec()),
@@ -124,11 +106,12 @@ pub(crate) async fn import_all<T: Clone + Send + Sync>(
                     before < ENTRY_BYTES
                 };
                 let (chunk, later) = rest.split_at(rest.iter().take(MAX_IMPORTED).take_while(fits).count());
-                let operation = importing(router, table, import(chunk.to_vec()))?;
-                let Some(has_chunk) = response::<bool>(&router.route(group, operation).await?)? else {
-                    break;
-                };
-                (rest, has_all) = (later, has_all && has_chunk);
+                match router.route(group, importing(router, table, import(chunk.to_vec()))).await? {
+                    Outcome::TookEffect(has_chunk) => has_all &= has_chunk,
+                    Outcome::Sealed => break,
+                    other => return Err(unexpected(&other)),
+                }
+                rest = later;
             }
             Ok::<_, BackendError>((rest.to_vec(), has_all))
         });
@@ -152,13 +135,13 @@ pub(crate) async fn note(
     cursor: u64,
     feed: Feed,
 ) -> Result<(), BackendError> {
-    router.route(group, Operation::Propose(Command::NoteFeed { table, index: cursor, feed })).await.map(drop)
+    router.propose(group, Command::NoteFeed { table, index: cursor, feed }).await.map(drop)
 }
 
 /// Whether every partition, closed ones included, has noted that all cursors of a table have read everything.
 pub(crate) async fn is_drained(
     router: &Router,
-    entry: &TableEntry,
+    entry: &Table,
     cursors: &[u64],
 ) -> Result<bool, BackendError> {
     let map = router.map();
@@ -168,9 +151,11 @@ pub(crate) async fn is_drained(
         .map(|((group, partition), cursor)| (*group, partition.state == PartitionState::Closed, cursor))
         .collect();
     let drained = asked.into_iter().map(|(group, is_closed, cursor)| async move {
-        match router.route(group, querying(&Query::Drained { table: entry.id, cursor })?).await? {
+        match router.route(group, Operation::Query(Query::Drained { table: entry.id, cursor })).await? {
             Outcome::NoSuchTable if is_closed => Ok(true),
-            outcome => Ok::<_, BackendError>(response(&outcome)? == Some((true, is_closed))),
+            Outcome::Drained { is_drained, is_sealed } => Ok(is_drained && is_sealed == is_closed),
+            Outcome::Sealed => Ok(false),
+            other => Err(unexpected(&other)),
         }
     });
     Ok(try_join_all(drained).await?.into_iter().all(|is_drained| is_drained))

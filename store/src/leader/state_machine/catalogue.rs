@@ -8,9 +8,7 @@
 //! What a table is may change while it serves: first here, under a version of its own, and then in every partition. Who
 //! wants to change it names the version that he knows, so that of two changes at once neither is lost.
 
-use std::collections::BTreeMap;
 use std::io;
-use std::sync::Arc;
 
 use crate::engine::{GroupRows, GroupWrite};
 use crate::item::TableSchema;
@@ -18,36 +16,43 @@ use crate::leader::protocol::command::{Command, Reply, TableEntry, TableId, Tabl
 use crate::leader::protocol::control::MAP;
 use crate::leader::protocol::map::PartitionMap;
 use crate::leader::protocol::row_format::{decode, encode};
-use crate::mutation::FORMAT_1;
+use crate::leader::protocol::table::{Entries, Table};
+use crate::mutation::Semantics;
 
 /// Applies one of the catalogue's commands at a position of its log.
-pub(crate) fn apply(tables: &mut BTreeMap<TableId, TableEntry>, index: u64, command: Command) -> Reply {
-    match command {
+pub(crate) fn apply(
+    tables: &mut Entries,
+    index: u64,
+    command: Command,
+    semantics: Semantics,
+) -> io::Result<Reply> {
+    Ok(match command {
         Command::CreateTable { mut schema, created_ns } => {
             if let Some(taken) = by_name(tables, &schema.name) {
-                return Reply::NameTaken(taken.clone());
+                return Ok(Reply::NameTaken(taken.stored().clone()));
             }
             schema.extras.number(index);
             let entry = TableEntry::new(index, schema, TableState::Creating, created_ns);
-            tables.insert(index, entry.clone());
+            tables.insert(index, Table::new(entry.clone())?);
             Reply::Table(entry)
         }
         Command::ActivateTable { table, version } => match tables.get(&table) {
             // Some partitions may not know what it has become since.
-            Some(entry) if entry.version != version => Reply::Table(entry.clone()),
+            Some(entry) if entry.version != version => Reply::Table(entry.stored().clone()),
             _ => change(tables, table, TableState::Active),
         },
-        Command::AlterTable { table, version, schema } => alter(tables, index, table, version, schema),
+        Command::AlterTable { table, version, schema } => alter(tables, index, table, version, schema)?,
         Command::DeleteTable { name } => {
             // Format 1 also deleted tables that were still being created.
-            let migrated = name.strip_prefix(FORMAT_1);
-            match by_name(tables, migrated.unwrap_or(&name)).map(|entry| (entry.id, entry.state)) {
-                Some((_, TableState::Creating)) if migrated.is_none() => Reply::BeingCreated,
+            match by_name(tables, &name).map(|entry| (entry.id, entry.state)) {
+                Some((_, TableState::Creating)) if semantics == Semantics::Current => Reply::BeingCreated,
                 Some((table, _)) => change(tables, table, TableState::Deleting),
                 None => Reply::NoSuchTable,
             }
         }
-        Command::ForgetTable { table } => tables.remove(&table).map_or(Reply::NoSuchTable, Reply::Table),
+        Command::ForgetTable { table } => {
+            tables.remove(&table).map_or(Reply::NoSuchTable, |gone| Reply::Table(gone.stored().clone()))
+        }
         // A partition's command in the catalogue's log: there is nothing that it could change.
         Command::Write { .. }
         | Command::OpenTable { .. }
@@ -61,7 +66,7 @@ pub(crate) fn apply(tables: &mut BTreeMap<TableId, TableEntry>, index: u64, comm
         | Command::Settle { .. }
         | Command::Forget(_)
         | Command::Claim(_) => Reply::NoSuchTable,
-    }
+    })
 }
 
 /// Replaces the partition map if `map` is its next version, and says whether it was.
@@ -76,37 +81,38 @@ pub(crate) fn swap_map(rows: &mut GroupWrite<'_>, map: &PartitionMap) -> io::Res
 
 /// Makes a table what somebody wants it to be who knew its last version.
 fn alter(
-    tables: &mut BTreeMap<TableId, TableEntry>,
+    tables: &mut Entries,
     index: u64,
     table: TableId,
     version: u64,
     mut schema: TableSchema,
-) -> Reply {
-    let Some(entry) = tables.get_mut(&table) else { return Reply::NoSuchTable };
+) -> io::Result<Reply> {
+    let Some(entry) = tables.get_mut(&table) else { return Ok(Reply::NoSuchTable) };
     match entry.state {
-        TableState::Creating => return Reply::BeingCreated,
-        TableState::Deleting => return Reply::NoSuchTable,
-        TableState::Active | TableState::Updating if entry.version != version => return Reply::Altered,
+        TableState::Creating => return Ok(Reply::BeingCreated),
+        TableState::Deleting => return Ok(Reply::NoSuchTable),
+        TableState::Active | TableState::Updating if entry.version != version => return Ok(Reply::Altered),
         TableState::Active | TableState::Updating => {}
     }
     schema.extras.number(index);
-    (entry.schema, entry.version, entry.state) = (Arc::new(schema), index, TableState::Updating);
-    Reply::Table(entry.clone())
+    entry.redefine(index, schema)?;
+    entry.state = TableState::Updating;
+    Ok(Reply::Table(entry.stored().clone()))
 }
 
 /// The table of a name.
-pub(crate) fn by_name<'a>(tables: &'a BTreeMap<TableId, TableEntry>, name: &str) -> Option<&'a TableEntry> {
+pub(crate) fn by_name<'a>(tables: &'a Entries, name: &str) -> Option<&'a Table> {
     tables.values().find(|entry| entry.schema.name == name)
 }
 
-fn change(tables: &mut BTreeMap<TableId, TableEntry>, table: TableId, state: TableState) -> Reply {
+fn change(tables: &mut Entries, table: TableId, state: TableState) -> Reply {
     match tables.get_mut(&table) {
         Some(entry) => {
             // A table that is being deleted does not come back.
             if entry.state != TableState::Deleting {
                 entry.state = state;
             }
-            Reply::Table(entry.clone())
+            Reply::Table(entry.stored().clone())
         }
         None => Reply::NoSuchTable,
     }
@@ -117,6 +123,10 @@ mod tests {
     use super::*;
     use crate::item::{Billing, Extras, KeyAttribute, KeyType};
 
+    fn apply(tables: &mut Entries, index: u64, command: Command) -> Reply {
+        super::apply(tables, index, command, Semantics::Current).unwrap()
+    }
+
     fn schema() -> TableSchema {
         let hash = KeyAttribute { name: String::from("k"), kind: KeyType::S };
         let (name, billing, extras) = (String::from("a"), Billing::PayPerRequest, Extras::default());
@@ -125,7 +135,7 @@ mod tests {
 
     #[test]
     fn of_two_who_change_a_table_at_once_one_has_to_look_again() {
-        let mut tables = BTreeMap::new();
+        let mut tables = Entries::new();
         apply(&mut tables, 1, Command::CreateTable { schema: schema(), created_ns: 0 });
         let alter = |version| Command::AlterTable { table: 1, version, schema: schema() };
         assert_eq!(apply(&mut tables, 2, alter(1)), Reply::BeingCreated);
@@ -141,16 +151,17 @@ mod tests {
 
     #[test]
     fn a_deletion_from_format_1_also_applies_during_creation() {
-        let mut tables = BTreeMap::new();
+        let mut tables = Entries::new();
         apply(&mut tables, 1, Command::CreateTable { schema: schema(), created_ns: 0 });
-        apply(&mut tables, 2, Command::DeleteTable { name: format!("{FORMAT_1}a") });
+        super::apply(&mut tables, 2, Command::DeleteTable { name: String::from("a") }, Semantics::Format1)
+            .unwrap();
         apply(&mut tables, 3, Command::ActivateTable { table: 1, version: 1 });
         assert_eq!(tables[&1].state, TableState::Deleting);
     }
 
     #[test]
     fn a_table_can_be_deleted_as_soon_as_every_partition_has_it() {
-        let mut tables = BTreeMap::new();
+        let mut tables = Entries::new();
         apply(&mut tables, 1, Command::CreateTable { schema: schema(), created_ns: 0 });
         let delete = || Command::DeleteTable { name: String::from("a") };
         assert_eq!(apply(&mut tables, 2, delete()), Reply::BeingCreated);

@@ -14,9 +14,10 @@ use serde::de::DeserializeOwned;
 use crate::engine::{Direction, GroupRows, GroupWrite, KeyRange};
 use crate::item::extras::StreamId;
 use crate::item::size::item_size;
-use crate::leader::protocol::command::{TableEntry, TableId};
+use crate::leader::protocol::command::TableId;
 use crate::leader::protocol::global_items::update::Trailer;
 use crate::leader::protocol::row_format::{decode, encode, records_of};
+use crate::leader::protocol::table::Table;
 use crate::record::{Record, ShardPart, ShardRead};
 
 /// How long a stream shows a record: 24 hours by a clock that runs 5 % fast.
@@ -34,7 +35,7 @@ type Head = [u8; 16];
 /// Remembers a change, made at a place ([`crate::leader::protocol::row_format::place`]) when the group was so old.
 pub(crate) fn remember(
     rows: &mut GroupWrite<'_>,
-    entry: &TableEntry,
+    entry: &Table,
     at: u64,
     age_ms: u64,
     (record, trailer): (&Record, Option<&Trailer>),
@@ -52,7 +53,7 @@ pub(crate) fn remember(
 }
 
 /// Forgets the records that nobody needs any more.
-pub(crate) fn trim(rows: &mut GroupWrite<'_>, entry: &mut TableEntry, age_ms: u64) -> io::Result<()> {
+pub(crate) fn trim(rows: &mut GroupWrite<'_>, entry: &mut Table, age_ms: u64) -> io::Result<()> {
     let fed = entry.derived.feeds.values().map(|feed| feed.through).min().unwrap_or(u64::MAX);
     let (mut last, mut shown, mut count) = (None, None, 0);
     let mut visit = |key: &[u8], value: &[u8]| match (place_in(key), split(value)) {
@@ -94,7 +95,7 @@ pub(crate) fn exported(
 /// Reads a part of a stream's shard; none when there is no such stream.
 pub(crate) fn shard(
     rows: &impl GroupRows,
-    entry: &TableEntry,
+    entry: &Table,
     end: u64,
     asked: &ShardRead,
 ) -> io::Result<Option<ShardPart>> {

@@ -4,9 +4,8 @@
 //! anything. What a version brings or takes counts from its place in the partition's log on. A global index that comes when
 //! there are items already has nothing of them yet: its feed says so.
 
-use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::io;
-use std::sync::Arc;
 
 use super::changelog;
 use super::index_entries;
@@ -16,41 +15,42 @@ use crate::item::index::{Index, IndexId};
 use crate::leader::protocol::command::{TableEntry, TableId, TableState};
 use crate::leader::protocol::derived::{Feed, Shard};
 use crate::leader::protocol::row_format::{holds_of, place, records_of, side_tables};
+use crate::leader::protocol::table::{Entries, Table};
 
 /// Opens a table at an entry of the partition's log, or makes it what it is in a newer version.
 pub(crate) fn open(
     rows: &mut GroupWrite<'_>,
-    tables: &mut BTreeMap<TableId, TableEntry>,
+    tables: &mut Entries,
     (table, version): (TableId, u64),
     schema: TableSchema,
     log_entry: u64,
 ) -> io::Result<()> {
     let at = place(log_entry, 0);
     let is_new = !tables.contains_key(&table);
-    // A table changes only when every partition has it: here it was dropped since.
-    if is_new && version != table {
-        return Ok(());
-    }
-    let entry =
-        tables.entry(table).or_insert_with(|| TableEntry::new(table, schema.clone(), TableState::Active, 0));
-    if !is_new && version <= entry.version {
-        return Ok(());
-    }
-    let was = std::mem::replace(&mut entry.schema, Arc::new(schema));
-    entry.version = version;
+    let entry = match tables.entry(table) {
+        // A table changes only when every partition has it: here it was dropped since.
+        Entry::Vacant(_) if version != table => return Ok(()),
+        Entry::Vacant(slot) => {
+            slot.insert(Table::new(TableEntry::new(table, schema.clone(), TableState::Active, 0))?)
+        }
+        Entry::Occupied(known) if version <= known.get().version => return Ok(()),
+        Entry::Occupied(known) => known.into_mut(),
+    };
+    let was = entry.clone();
+    entry.redefine(version, schema)?;
     let schema = entry.schema.clone();
     let is_gone = |index: &&Index| schema.extras.indexes().all(|other| other.id != index.id);
-    for index in was.extras.indexes().filter(is_gone) {
+    for index in was.schema.extras.indexes().filter(is_gone) {
         index_entries::remove(rows, entry, index.id)?;
     }
-    let cursors = schema.extras.cursors();
+    let cursors = entry.cursors();
     entry.derived().feeds.retain(|id, _| cursors.iter().any(|cursor| cursor.id == *id));
     for cursor in cursors {
         let is_filled = is_new || !cursor.needs_backfill;
         entry.derived().feeds.entry(cursor.id).or_insert(Feed { through: at, is_filled });
     }
-    let global = |schema: &TableSchema| schema.extras.global_table().map(|global| global.id);
-    if global(&was) != global(&schema) {
+    let global = |table: &Table| table.global().map(|global| global.id);
+    if global(&was) != global(entry) {
         side_tables(table).into_iter().try_for_each(|side| rows.clear_table(side))?;
     }
     let on = schema.extras.stream().map(|stream| stream.id);
@@ -67,11 +67,7 @@ pub(crate) fn open(
 }
 
 /// Removes all that the partition has of a table.
-pub(crate) fn close(
-    rows: &mut GroupWrite<'_>,
-    tables: &mut BTreeMap<TableId, TableEntry>,
-    table: TableId,
-) -> io::Result<()> {
+pub(crate) fn close(rows: &mut GroupWrite<'_>, tables: &mut Entries, table: TableId) -> io::Result<()> {
     rows.clear_table(table)?;
     let Some(mut entry) = tables.remove(&table) else { return Ok(()) };
     for index in entry.schema.clone().extras.indexes() {
@@ -83,7 +79,7 @@ pub(crate) fn close(
 }
 
 /// Notes how far an index has the changes of this partition.
-pub(crate) fn note(entry: &mut TableEntry, index: IndexId, feed: Feed) {
+pub(crate) fn note(entry: &mut Table, index: IndexId, feed: Feed) {
     if let Some(known) = entry.derived().feeds.get_mut(&index) {
         known.through = known.through.max(feed.through);
         known.is_filled |= feed.is_filled;

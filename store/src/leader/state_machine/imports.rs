@@ -8,13 +8,14 @@ use crate::bugs::Bug;
 use crate::engine::{GroupRows, GroupWrite};
 use crate::item::Item;
 use crate::item::global::{GlobalTable, Mode, Resolution};
-use crate::leader::protocol::command::{Reply, TableEntry};
-use crate::leader::protocol::control::{Import, wrap};
+use crate::leader::protocol::control::Import;
 use crate::leader::protocol::global_items::register::{Register, Step};
 use crate::leader::protocol::global_items::update::Update;
 use crate::leader::protocol::global_items::versions::{Version, Versions};
+use crate::leader::protocol::operation::Outcome;
 use crate::leader::protocol::row_format::{conflicts_of, decode, encode, is_held, item};
-use crate::mutation::{Change, MutationReply};
+use crate::leader::protocol::table::Table;
+use crate::mutation::Change;
 
 /// How many conflicts of an item are kept.
 const MAX_CONFLICTS: usize = 8;
@@ -23,33 +24,32 @@ const MAX_CONFLICTS: usize = 8;
 pub(crate) struct Importer<'a, 'rows> {
     pub(crate) items: &'a mut Items,
     pub(crate) rows: &'a mut GroupWrite<'rows>,
-    pub(crate) entry: &'a mut TableEntry,
+    pub(crate) entry: &'a mut Table,
     pub(crate) cause: Cause,
 }
 
 impl Importer<'_, '_> {
-    /// Replies `NoSuchTable` if the import is for another replica or another attempt.
-    pub(crate) fn apply(mut self, import: Import) -> io::Result<Reply> {
-        let extras = &self.entry.schema.extras;
-        let reply = match (import, extras.global_table()) {
+    /// The outcome is `NoSuchTable` if the import is for another replica or another attempt.
+    pub(crate) fn apply(mut self, import: Import) -> io::Result<Outcome> {
+        let settings = self.entry.settings().clone();
+        Ok(match (import, &settings.global) {
             (Import::Updates(id, updates), Some(global)) if id == global.own_id() => {
-                wrap(&(global.is_leaving() || self.update_all(&global, updates)?))
+                Outcome::TookEffect(global.is_leaving() || self.update_all(global, updates)?)
             }
             (Import::Paxos(id, key, step), Some(global)) if id == global.own_id() && !global.is_leaving() => {
-                wrap(&self.step(&key, step)?)
+                Outcome::Register(Box::new(self.step(&key, step)?))
             }
             (Import::Restore(attempt, items), _)
-                if extras.restoring().is_some_and(|now| now.attempt == attempt) =>
+                if settings.restoring.as_ref().is_some_and(|now| now.attempt == attempt) =>
             {
                 for (key, new) in items {
                     let old = item(self.rows, self.entry.id, &key)?;
                     self.store(&key, old.as_ref(), new.as_ref(), None)?;
                 }
-                wrap(&true)
+                Outcome::TookEffect(true)
             }
-            _ => return Ok(Reply::NoSuchTable),
-        };
-        Ok(Reply::Written(Ok(MutationReply { old: None, new: Some(reply?) })))
+            _ => Outcome::NoSuchTable,
+        })
     }
 
     fn store(

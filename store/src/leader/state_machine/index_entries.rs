@@ -11,9 +11,9 @@ use crate::engine::{GroupRows, GroupWrite};
 use crate::item::index::IndexId;
 use crate::item::size::item_size;
 use crate::item::{EntryChange, Index, Item, TableSchema};
-use crate::leader::protocol::command::TableEntry;
 use crate::leader::protocol::derived::{FINISHED, IndexUpdate, Tally};
 use crate::leader::protocol::row_format::{decode, encode, entries_of, item};
+use crate::leader::protocol::table::Table;
 
 /// What a change of an item changes in the local indexes of its table.
 pub(crate) fn of_local(
@@ -31,7 +31,7 @@ pub(crate) fn of_local(
 /// Changes one entry, as an item was changed at a place.
 pub(crate) fn put(
     rows: &mut GroupWrite<'_>,
-    entry: &mut TableEntry,
+    entry: &mut Table,
     index: IndexId,
     at: u64,
     change: &EntryChange,
@@ -48,7 +48,7 @@ pub(crate) fn put(
 /// Takes the entries that another partition sends, but for those that are older than what it sent before.
 pub(crate) fn take(
     rows: &mut GroupWrite<'_>,
-    entry: &mut TableEntry,
+    entry: &mut Table,
     update: &IndexUpdate,
     takes_anything: bool,
 ) -> io::Result<()> {
@@ -68,7 +68,7 @@ pub(crate) fn take(
 }
 
 /// Removes all that a partition has of an index.
-pub(crate) fn remove(rows: &mut GroupWrite<'_>, entry: &mut TableEntry, index: IndexId) -> io::Result<()> {
+pub(crate) fn remove(rows: &mut GroupWrite<'_>, entry: &mut Table, index: IndexId) -> io::Result<()> {
     rows.clear_table(entries_of(index))?;
     for (name, _) in rows.metas(&marks_of(index))? {
         rows.set_meta(&name, None)?;

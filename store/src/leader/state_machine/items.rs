@@ -13,12 +13,14 @@ use crate::item::global::Mode;
 use crate::item::index::IndexId;
 use crate::item::size::item_size;
 use crate::item::{EntryChange, Item};
-use crate::leader::protocol::command::{Reply, TableEntry, TableId};
+use crate::leader::protocol::command::{Reply, TableId};
 use crate::leader::protocol::global_items::update::{Trailer, Update};
 use crate::leader::protocol::global_items::versions::Versions;
+use crate::leader::protocol::operation::Outcome;
 use crate::leader::protocol::row_format::{encode, is_held, item, place};
+use crate::leader::protocol::table::Table;
 use crate::leader::protocol::transaction::AttemptId;
-use crate::mutation::{Action, Applied, Change, Mutation, MutationRefused, apply};
+use crate::mutation::{Action, Applied, Change, Mutation, MutationRefused, Semantics, apply_as};
 use crate::record::Record;
 
 /// Changes the items of a partition; with the memory of the planted bugs.
@@ -82,15 +84,16 @@ impl Items {
     pub(crate) fn write(
         &mut self,
         rows: &mut GroupWrite<'_>,
-        entry: &mut TableEntry,
+        entry: &mut Table,
         cause: &Cause,
         mut mutation: Box<Mutation>,
-    ) -> io::Result<Reply> {
+        semantics: Semantics,
+    ) -> io::Result<Outcome> {
         if cause.entry < self.forgotten {
-            return Ok(Reply::Done);
+            return Ok(Outcome::Applied(Reply::Done));
         }
-        if let Some(reply) = rejection(entry) {
-            return Ok(reply);
+        if let Some(outcome) = rejection(entry) {
+            return Ok(outcome);
         }
         self.dig_up(rows, cause.entry)?;
         if self.bugs.has(Bug::ConditionIgnored) && cause.entry % 16 == 5 {
@@ -99,22 +102,22 @@ impl Items {
         let key = mutation.key.storage_key();
         self.heat.note(&key);
         if is_held(rows, entry, &key)? {
-            return Ok(Reply::Written(Err(MutationRefused::Conflict)));
+            return Ok(Outcome::Applied(Reply::Written(Err(MutationRefused::Conflict))));
         }
         let old = item(rows, entry.id, &key)?;
-        let applied = decide(&mutation, entry, old.as_ref());
+        let applied = decide(semantics, &mutation, entry, old.as_ref());
         if mutation.action == Action::Delete && applied.change == Change::Delete {
             self.bury(rows, entry.id, cause.entry, &key)?;
         }
         self.change(rows, entry, cause, &key, old.as_ref(), &applied.change)?;
-        Ok(Reply::Written(applied.reply))
+        Ok(Outcome::Applied(Reply::Written(applied.reply)))
     }
 
     /// Changes an item that is `old`, for a client of this region.
     pub(crate) fn change(
         &mut self,
         rows: &mut GroupWrite<'_>,
-        entry: &mut TableEntry,
+        entry: &mut Table,
         cause: &Cause,
         key: &[u8],
         old: Option<&Item>,
@@ -126,8 +129,7 @@ impl Items {
             Change::Delete => None,
         };
         let mut update = None;
-        if let Some(global) = entry.schema.extras.global_table().filter(|global| global.mode != Mode::Strong)
-        {
+        if let Some(global) = entry.global().filter(|global| global.mode != Mode::Strong) {
             let version =
                 Versions::load(rows, entry.id, key, None)?.next(&global.region, cause.at_ms, new.cloned());
             Versions(vec![version.clone()]).store(rows, entry.id, key, self.bugs)?;
@@ -140,7 +142,7 @@ impl Items {
     pub(crate) fn store(
         &mut self,
         rows: &mut GroupWrite<'_>,
-        entry: &mut TableEntry,
+        entry: &mut Table,
         cause: &Cause,
         key: &[u8],
         (old, new): (Option<&Item>, Option<&Item>),
@@ -153,8 +155,9 @@ impl Items {
             entry.last_deletion = cause.place();
         }
         count(entry, old, new);
-        if entry.schema.extras.follow_changes() && (old != new || update.is_some()) {
-            let trailer = entry.schema.extras.exports_changes().then(|| Trailer {
+        let is_followed = !entry.schema.extras.local.is_empty() || entry.logs_changes();
+        if is_followed && (old != new || update.is_some()) {
+            let trailer = entry.exports_changes().then(|| Trailer {
                 key: key.to_vec(),
                 attempt: cause.attempt,
                 update: update.map(|update| update.with_item(None)),
@@ -168,7 +171,7 @@ impl Items {
     fn follow(
         &mut self,
         rows: &mut GroupWrite<'_>,
-        entry: &mut TableEntry,
+        entry: &mut Table,
         cause: &Cause,
         (old, new): (Option<&Item>, Option<&Item>),
         trailer: Option<&Trailer>,
@@ -181,10 +184,8 @@ impl Items {
             index_entries::put(rows, entry, index, cause.place(), &change)?;
         }
         let is_lost = (self.bugs.has(Bug::StreamRecordLost) && cause.entry % 16 == 7)
-            || (self.bugs.has(Bug::RestoreSkipsIndex)
-                && entry.schema.extras.is_restoring()
-                && cause.number == 0);
-        if entry.schema.extras.remembers_changes() && !is_lost {
+            || (self.bugs.has(Bug::RestoreSkipsIndex) && entry.is_restoring() && cause.number == 0);
+        if entry.logs_changes() && !is_lost {
             let (old, new) = (old.cloned(), new.cloned());
             let record = Record { at_ms: cause.at_ms, old, new, has_expired: cause.has_expired };
             changelog::remember(rows, entry, cause.place(), cause.age_ms, (&record, trailer))?;
@@ -227,33 +228,31 @@ impl Items {
     }
 }
 
-/// What a partition replies to a plain write to a strongly consistent global table. Otherwise only the catalogue gives this reply.
-pub(crate) const NEEDS_CONSENSUS: Reply = Reply::BeingCreated;
-
-/// The reply to a write that the table's state rules out. The node that sent it may have a stale catalogue.
-pub(crate) fn rejection(entry: &TableEntry) -> Option<Reply> {
-    let extras = &entry.schema.extras;
-    match extras.global_table() {
-        Some(global) if global.is_leaving() => Some(Reply::NoSuchTable),
-        Some(global) if global.mode == Mode::Strong => Some(NEEDS_CONSENSUS),
-        _ => extras.is_restoring().then_some(Reply::NoSuchTable),
+/// The outcome of a write that the table's state rules out. The node that sent it may have a stale catalogue.
+pub(crate) fn rejection(entry: &Table) -> Option<Outcome> {
+    match entry.global() {
+        Some(global) if global.is_leaving() => Some(Outcome::Applied(Reply::NoSuchTable)),
+        Some(global) if global.mode == Mode::Strong => Some(Outcome::NeedsConsensus),
+        _ => entry.is_restoring().then_some(Outcome::Applied(Reply::NoSuchTable)),
     }
 }
 
 /// Applies a mutation. In a global table, deleting an absent item is a change too: another region may have it.
-pub(crate) fn decide(mutation: &Mutation, entry: &TableEntry, old: Option<&Item>) -> Applied {
-    let mut applied = apply(mutation, &entry.schema, old);
-    if mutation.action == Action::Delete
-        && applied.reply.is_ok()
-        && entry.schema.extras.global_table().is_some()
-    {
+pub(crate) fn decide(
+    semantics: Semantics,
+    mutation: &Mutation,
+    entry: &Table,
+    old: Option<&Item>,
+) -> Applied {
+    let mut applied = apply_as(semantics, mutation, &entry.schema, old);
+    if mutation.action == Action::Delete && applied.reply.is_ok() && entry.global().is_some() {
         applied.change = Change::Delete;
     }
     applied
 }
 
 /// Keeps the table's number and size of items.
-fn count(entry: &mut TableEntry, old: Option<&Item>, new: Option<&Item>) {
+fn count(entry: &mut Table, old: Option<&Item>, new: Option<&Item>) {
     let size = |item: Option<&Item>| item.map_or(0, |item| item_size(item) as u64);
     entry.items = (entry.items + u64::from(new.is_some())).saturating_sub(u64::from(old.is_some()));
     entry.bytes = (entry.bytes + size(new)).saturating_sub(size(old));

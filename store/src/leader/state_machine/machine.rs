@@ -27,20 +27,23 @@ use super::participant;
 use super::seal;
 use super::state::{GroupState, Position};
 use crate::bugs::{Bug, Bugs};
-use crate::engine::{GroupSnapshot, GroupWrite};
+use crate::compat;
+use crate::engine::{Chunks, GroupSnapshot, GroupWrite};
 use crate::leader::protocol::command::{Command, Reply};
-use crate::leader::protocol::control::{CONTROL_TABLE, Control, SEALED};
+use crate::leader::protocol::control::{Control, Logged};
+use crate::leader::protocol::operation::Outcome;
 use crate::leader::protocol::types::{Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::leader::protocol::wire::group_name;
+use crate::mutation::Semantics;
 
 /// The most entries of one batch.
 const BATCH: usize = 256;
 
-/// A snapshot's content: read here, or come from a peer.
+/// A snapshot's content.
 pub enum SnapshotContent {
-    /// This node's state at some moment.
+    /// On this node's disk: its own state at some moment, or a peer's in a spool.
     Local(Box<GroupSnapshot>),
-    /// All chunks of a peer's state.
+    /// All chunks of a peer's state, in memory.
     Received(Vec<Bytes>),
 }
 
@@ -69,8 +72,10 @@ impl Machine {
             .change(&mut self.position, |rows, position| {
                 let mut replies: Vec<(ApplyResponder<TypeConfig>, Reply)> = Vec::with_capacity(batch.len());
                 for (entry, responder) in batch {
-                    let reply = apply_entry(items, rows, position, entry)?;
-                    replies.extend(responder.map(|responder| (responder, reply)));
+                    let outcome = apply_entry(items, rows, position, entry)?;
+                    if let Some(responder) = responder {
+                        replies.push((responder, compat::raft::reply(outcome)?));
+                    }
                 }
                 Ok(replies)
             })
@@ -94,16 +99,27 @@ fn apply_entry(
     rows: &mut GroupWrite<'_>,
     position: &mut Position,
     entry: Entry,
-) -> io::Result<Reply> {
+) -> io::Result<Outcome> {
     let log_id = entry.log_id();
     position.applied = Some(log_id);
-    match entry.payload {
-        EntryPayload::Blank => Ok(Reply::Done),
+    let command = match entry.payload {
+        EntryPayload::Blank => return Ok(Outcome::Applied(Reply::Done)),
         EntryPayload::Membership(membership) => {
             position.membership = StoredMembership::new(Some(log_id), membership);
-            Ok(Reply::Done)
+            return Ok(Outcome::Applied(Reply::Done));
         }
-        EntryPayload::Normal(command) => apply_command(items, rows, position, log_id, command),
+        EntryPayload::Normal(command) => command,
+    };
+    let (entry, term, age_ms) = (log_id.index, log_id.leader_id.term, position.age_ms);
+    let cause = Cause { entry, number: 0, term, at_ms: 0, age_ms, has_expired: false, attempt: None };
+    match compat::raft::logged(command) {
+        Logged::Command(command, semantics) => {
+            apply_command(items, rows, position, cause, command, semantics)
+        }
+        Logged::Control(control, bytes) => {
+            items.heat.imported.fetch_add(bytes as u64, Ordering::Relaxed);
+            apply_control(items, rows, position, cause, *control)
+        }
     }
 }
 
@@ -111,30 +127,30 @@ fn apply_command(
     items: &mut Items,
     rows: &mut GroupWrite<'_>,
     position: &mut Position,
-    log_id: LogId,
+    cause: Cause,
     command: Command,
-) -> io::Result<Reply> {
-    if let Some(reply) = seal::rejection(rows, position, &command, items.bugs)? {
-        return Ok(reply);
+    semantics: Semantics,
+) -> io::Result<Outcome> {
+    if let Some(outcome) = seal::rejection(rows, position, &command, items.bugs)? {
+        return Ok(outcome);
     }
-    let (entry, term, age_ms) = (log_id.index, log_id.leader_id.term, position.age_ms);
-    let cause = Cause { entry, number: 0, term, at_ms: 0, age_ms, has_expired: false, attempt: None };
+    let has_expired = matches!(command, Command::Expire { .. });
     let tables = Arc::make_mut(&mut position.tables);
-    match command {
-        Command::Write { table: CONTROL_TABLE, mutation, .. } => {
-            items.heat.imported.fetch_add(mutation.key.hash.len() as u64, Ordering::Relaxed);
-            Control::of(&mutation).map_or(Ok(Reply::NoSuchTable), |control| {
-                apply_control(items, rows, position, cause, control)
-            })
+    let reply = match command {
+        Command::Write { table, mutation, at_ms } | Command::Expire { table, mutation, at_ms } => {
+            match tables.get_mut(&table) {
+                Some(entry) => {
+                    return items.write(
+                        rows,
+                        entry,
+                        &Cause { at_ms, has_expired, ..cause },
+                        mutation,
+                        semantics,
+                    );
+                }
+                None => Ok(Reply::NoSuchTable),
+            }
         }
-        Command::Write { table, mutation, at_ms } => match tables.get_mut(&table) {
-            Some(entry) => items.write(rows, entry, &Cause { at_ms, ..cause }, mutation),
-            None => Ok(Reply::NoSuchTable),
-        },
-        Command::Expire { table, mutation, at_ms } => match tables.get_mut(&table) {
-            Some(entry) => items.write(rows, entry, &Cause { at_ms, has_expired: true, ..cause }, mutation),
-            None => Ok(Reply::NoSuchTable),
-        },
         Command::Prepare(part) => participant::prepare(items, rows, tables, &cause, *part),
         Command::Decide { attempt, commits } => {
             participant::decide(items, rows, tables, &cause, attempt, commits).map(Reply::Decided)
@@ -145,7 +161,7 @@ fn apply_command(
         Command::Forget(attempts) => participant::forget(rows, &attempts).map(|()| Reply::Done),
         Command::Claim(token) => participant::claim(rows, &cause, &token, items.bugs).map(Reply::Claimed),
         Command::OpenTable { table, version, schema } => {
-            definition::open(rows, tables, (table, version), schema, entry).map(|()| Reply::Done)
+            definition::open(rows, tables, (table, version), schema, cause.entry).map(|()| Reply::Done)
         }
         Command::DropTable { table } => definition::close(rows, tables, table).map(|()| Reply::Done),
         Command::UpdateIndex(update) => match tables.get_mut(&update.table) {
@@ -158,7 +174,7 @@ fn apply_command(
         Command::NoteFeed { table, index, feed } => {
             if let Some(entry) = tables.get_mut(&table) {
                 definition::note(entry, index, feed);
-                changelog::trim(rows, entry, age_ms)?;
+                changelog::trim(rows, entry, cause.age_ms)?;
             }
             Ok(Reply::Done)
         }
@@ -173,8 +189,9 @@ fn apply_command(
             }
             Ok(Reply::Done)
         }
-        other => Ok(catalogue::apply(tables, entry, other)),
-    }
+        other => catalogue::apply(tables, cause.entry, other, semantics),
+    };
+    reply.map(Outcome::Applied)
 }
 
 fn apply_control(
@@ -183,21 +200,21 @@ fn apply_control(
     position: &mut Position,
     cause: Cause,
     control: Control,
-) -> io::Result<Reply> {
+) -> io::Result<Outcome> {
     match control {
         Control::SwapMap(map) => {
             items.has_news = true;
-            catalogue::swap_map(rows, &map).map(Reply::Decided)
+            catalogue::swap_map(rows, &map).map(Outcome::TookEffect)
         }
         Control::Split(step) => {
             items.has_news = true;
-            seal::step(rows, position, step).map(Reply::Decided)
+            seal::step(rows, position, step).map(Outcome::TookEffect)
         }
-        Control::Import { .. } if position.phase.is_sealed() => Ok(SEALED),
+        Control::Import { .. } if position.phase.is_sealed() => Ok(Outcome::Sealed),
         Control::Import { table, at_ms, import } => match Arc::make_mut(&mut position.tables).get_mut(&table)
         {
             Some(entry) => Importer { items, rows, entry, cause: Cause { at_ms, ..cause } }.apply(import),
-            None => Ok(Reply::NoSuchTable),
+            None => Ok(Outcome::NoSuchTable),
         },
     }
 }
@@ -246,8 +263,11 @@ impl RaftStateMachine<TypeConfig> for Machine {
         snapshot: SnapshotContent,
     ) -> Result<(), io::Error> {
         let invalid = |what: &str| io::Error::new(io::ErrorKind::InvalidData, what.to_owned());
-        let SnapshotContent::Received(chunks) = snapshot else {
-            return Err(invalid("a node's own snapshot cannot be installed on it"));
+        let chunks: Chunks = match snapshot {
+            SnapshotContent::Received(chunks) => Box::new(chunks.into_iter().map(Ok)),
+            SnapshotContent::Local(stored) => stored
+                .into_received()
+                .ok_or_else(|| invalid("a node's own snapshot cannot be installed on it"))?,
         };
         self.position = self.state.replace(chunks).await?;
         self.items.replaced();

@@ -10,7 +10,6 @@
 //!
 //! Nothing here waits. What cannot be done now is refused.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::ops::{Bound, ControlFlow};
 
@@ -19,13 +18,14 @@ use serde::{Deserialize, Serialize};
 use super::items::{self, Cause, Items};
 use crate::bugs::{Bug, Bugs};
 use crate::engine::{Direction, GroupRows, GroupWrite, KeyRange, TableId as EngineTable};
-use crate::leader::protocol::command::{Reply, TableEntry, TableId};
+use crate::leader::protocol::command::{Reply, TableId};
 use crate::leader::protocol::row_format::{
     COMMITTED, PARTS, TOKENS, TOKENS_BY_END, decode, encode, holds_of, is_held, item,
 };
+use crate::leader::protocol::table::Entries;
 use crate::leader::protocol::transaction::{AttemptId, Part, Prepared, Step, Token};
 use crate::leader::protocol::wire::GroupId;
-use crate::mutation::{Action, Applied, Change, MutationRefused};
+use crate::mutation::{Action, Applied, Change, MutationRefused, Semantics};
 
 /// The most tokens that one entry of the log forgets.
 const MAX_FORGOTTEN: usize = 10_000;
@@ -94,7 +94,7 @@ impl Unfinished {
 pub(crate) fn prepare(
     items: &mut Items,
     rows: &mut GroupWrite<'_>,
-    tables: &mut BTreeMap<TableId, TableEntry>,
+    tables: &mut Entries,
     cause: &Cause,
     part: Part,
 ) -> io::Result<Reply> {
@@ -122,7 +122,7 @@ pub(crate) fn prepare(
         let Applied { change, reply } = if is_held(rows, entry, &key)? {
             Applied { change: Change::Keep, reply: Err(MutationRefused::Conflict) }
         } else {
-            items::decide(mutation, entry, item(rows, *table, &key)?.as_ref())
+            items::decide(Semantics::Current, mutation, entry, item(rows, *table, &key)?.as_ref())
         };
         refusals.push(reply.as_ref().err().cloned());
         images.extend(reply.ok().filter(|_| part.with_images));
@@ -158,7 +158,7 @@ pub(crate) fn prepare(
 pub(crate) fn decide(
     items: &mut Items,
     rows: &mut GroupWrite<'_>,
-    tables: &mut BTreeMap<TableId, TableEntry>,
+    tables: &mut Entries,
     cause: &Cause,
     attempt: AttemptId,
     commits: bool,
@@ -178,7 +178,7 @@ pub(crate) fn decide(
 pub(crate) fn settle(
     items: &mut Items,
     rows: &mut GroupWrite<'_>,
-    tables: &mut BTreeMap<TableId, TableEntry>,
+    tables: &mut Entries,
     cause: &Cause,
     attempt: AttemptId,
     commits: bool,
@@ -194,7 +194,7 @@ pub(crate) fn settle(
 fn end(
     items: &mut Items,
     rows: &mut GroupWrite<'_>,
-    tables: &mut BTreeMap<TableId, TableEntry>,
+    tables: &mut Entries,
     cause: &Cause,
     attempt: AttemptId,
     held: &Held,

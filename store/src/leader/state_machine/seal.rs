@@ -14,11 +14,13 @@ use super::participant;
 use super::state::Position;
 use crate::bugs::{Bug, Bugs};
 use crate::engine::{Direction, GroupRows, GroupWrite, KeyRange, TableId as EngineTable};
-use crate::leader::protocol::command::{Command, Reply, TableEntry};
-use crate::leader::protocol::control::{CONTROL_TABLE, PHASE, Phase, SEALED, SplitStep};
+use crate::leader::protocol::command::{Command, Reply};
+use crate::leader::protocol::control::{PHASE, Phase, SplitStep};
+use crate::leader::protocol::operation::Outcome;
 use crate::leader::protocol::row_format::{
     TOKENS, TOKENS_BY_END, decode, encode, entries_of, item, place, records_of, side_tables,
 };
+use crate::leader::protocol::table::Table;
 use crate::mutation::apply;
 
 /// The name of the [`Seal`] among a partition's metadata.
@@ -42,7 +44,7 @@ impl Seal {
 }
 
 /// The engine tables that are keyed by hash: a table's items and the entries of its indexes.
-pub(crate) fn hashed_tables(entry: &TableEntry) -> impl Iterator<Item = EngineTable> + '_ {
+pub(crate) fn hashed_tables(entry: &Table) -> impl Iterator<Item = EngineTable> + '_ {
     entry.schema.extras.indexes().map(|index| entries_of(index.id)).chain([entry.id])
 }
 
@@ -51,15 +53,15 @@ pub(crate) fn is_backfilling(position: &Position) -> bool {
     position.tables.values().any(|entry| entry.derived.feeds.values().any(|feed| !feed.is_filled))
 }
 
-/// The reply to a command that the partition's phase rules out.
+/// The outcome of a command that the partition's phase rules out.
 pub(crate) fn rejection(
     rows: &GroupWrite<'_>,
     position: &Position,
     command: &Command,
     bugs: Bugs,
-) -> io::Result<Option<Reply>> {
+) -> io::Result<Option<Outcome>> {
     let is_allowed = match (position.phase, command) {
-        (Phase::Open, _) | (_, Command::Write { table: CONTROL_TABLE, .. }) => true,
+        (Phase::Open, _) => true,
         (Phase::Draining, Command::Prepare(part)) => {
             part.is_question || (part.home.is_none() && part.guests.is_empty())
         }
@@ -67,13 +69,14 @@ pub(crate) fn rejection(
         // The ledger is empty, so these change nothing.
         (_, Command::Decide { .. } | Command::Settle { .. } | Command::Forget(_)) => true,
         (Phase::Sealed, Command::Write { table, mutation, .. }) if bugs.has(Bug::SplitLosesWrites) => {
-            let Some(entry) = position.tables.get(table) else { return Ok(Some(SEALED)) };
+            let Some(entry) = position.tables.get(table) else { return Ok(Some(Outcome::Sealed)) };
             let old = item(rows, *table, &mutation.key.storage_key())?;
-            return Ok(Some(Reply::Written(apply(mutation, &entry.schema, old.as_ref()).reply)));
+            let reply = Reply::Written(apply(mutation, &entry.schema, old.as_ref()).reply);
+            return Ok(Some(Outcome::Applied(reply)));
         }
         _ => false,
     };
-    Ok((!is_allowed).then_some(SEALED))
+    Ok((!is_allowed).then_some(Outcome::Sealed))
 }
 
 /// Applies a step, and says whether its aim is reached. Any step may be repeated, or come late.
@@ -140,7 +143,7 @@ fn release(rows: &mut GroupWrite<'_>, position: &Position) -> io::Result<bool> {
 }
 
 /// Forgets the feeds and shards of deleted indexes and streams, and the records that only they needed.
-fn prune(rows: &mut GroupWrite<'_>, entry: &mut TableEntry, keep: &[u64], age_ms: u64) -> io::Result<()> {
+fn prune(rows: &mut GroupWrite<'_>, entry: &mut Table, keep: &[u64], age_ms: u64) -> io::Result<()> {
     let derived = entry.derived();
     derived.feeds.retain(|index, _| keep.contains(index));
     derived.shards.retain(|stream, _| keep.contains(stream));

@@ -18,13 +18,13 @@ use crate::bugs::{Bug, Bugs};
 use crate::engine::{
     Direction, Engine, GroupRead, GroupRows, KeyRange, Seeded, Seeder, TableId as EngineTable,
 };
-use crate::leader::protocol::command::{TableEntry, TableId};
 use crate::leader::protocol::control::Phase;
 use crate::leader::protocol::derived::{Derived, Feed, Shard, Tally};
 use crate::leader::protocol::map::PartitionMap;
 use crate::leader::protocol::row_format::{
     Row, TOKENS, TOKENS_BY_END, decode, encode, entries_of, hash_of, place, side_tables,
 };
+use crate::leader::protocol::table::Entries;
 use crate::leader::protocol::types::{NodeId, StoredMembership};
 use crate::leader::protocol::wire::{GroupId, partition_name};
 use crate::world::World;
@@ -113,7 +113,7 @@ impl Seeder for Inheritance {
             }
             entry.derived = Arc::new(Derived {
                 tallies: extras.indexes().map(|index| (index.id, tally(entries_of(index.id)))).collect(),
-                feeds: extras.cursors().iter().map(|cursor| (cursor.id, fed)).collect(),
+                feeds: entry.cursors().iter().map(|cursor| (cursor.id, fed)).collect(),
                 shards: extras
                     .stream()
                     .map(|stream| (stream.id, Shard { first, last: None }))
@@ -132,7 +132,7 @@ impl Seeder for Inheritance {
 /// The [`median`] of a partition's items and index entries, by size. It reads them all.
 pub(crate) fn median_of_bytes(
     rows: &GroupRead,
-    tables: &BTreeMap<TableId, TableEntry>,
+    tables: &Entries,
     (first, last): (u64, u64),
 ) -> io::Result<Option<u64>> {
     let width = (last - first) / SLICES as u64 + 1;

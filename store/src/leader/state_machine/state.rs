@@ -5,12 +5,10 @@
 //! of entries and the position change together, so that a crash leaves a state that belongs to one
 //! place of the log. Readers take the state as of the last batch; only [`super::machine`] writes.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
-use bytes::Bytes;
 use parking_lot::RwLock;
 use serde::{Deserialize, Serialize};
 use tokio::sync::futures::Notified;
@@ -19,13 +17,16 @@ use tokio::sync::{Notify, watch};
 use super::changelog;
 use super::load::Heat;
 use super::participant::{self, Unfinished};
-use crate::engine::{Direction, Engine, GroupId, GroupRead, GroupRows, GroupSnapshot, GroupWrite, KeyRange};
+use crate::engine::{
+    Chunks, Direction, Engine, GroupId, GroupRead, GroupRows, GroupSnapshot, GroupWrite, KeyRange,
+};
 use crate::item::size::item_size;
 use crate::item::{Item, PrimaryKey, TableSchema};
-use crate::leader::protocol::command::{TableEntry, TableId};
+use crate::leader::protocol::command::TableId;
 use crate::leader::protocol::control::{MAP, Phase};
 use crate::leader::protocol::map::PartitionMap;
 use crate::leader::protocol::row_format::{Row, decode, encode, entries_of, holds_of, item, place, place_of};
+use crate::leader::protocol::table::Entries;
 use crate::leader::protocol::types::{LogId, StoredMembership};
 use crate::leader::protocol::wire::{Look, RangeRead, Seen};
 use crate::record::{Record, ShardPart, ShardRead};
@@ -44,7 +45,7 @@ pub(crate) struct Position {
     /// The membership as of that entry.
     pub(crate) membership: StoredMembership,
     /// The tables as of that entry. Shared: readers take it with every request.
-    pub(crate) tables: Arc<BTreeMap<TableId, TableEntry>>,
+    pub(crate) tables: Arc<Entries>,
     /// The time that the group's leaders saw pass, as far as the log tells it, in milliseconds.
     pub(crate) age_ms: u64,
     /// Stored under a name of its own, since this encoding is frozen.
@@ -105,8 +106,7 @@ impl GroupState {
     }
 
     /// The tables by number.
-    #[must_use]
-    pub fn tables(&self) -> Arc<BTreeMap<TableId, TableEntry>> {
+    pub(crate) fn entries(&self) -> Arc<Entries> {
         self.position.read().tables.clone()
     }
 
@@ -316,8 +316,8 @@ impl GroupState {
     }
 
     /// Replaces everything by another replica's snapshot, and returns the position that it has.
-    pub(crate) async fn replace(&self, chunks: Vec<Bytes>) -> io::Result<Position> {
-        self.engine.install(self.group, chunks).await?;
+    pub(crate) async fn replace(&self, chunks: Chunks) -> io::Result<Position> {
+        self.engine.install_from(self.group, chunks).await?;
         let position = position_in(&self.engine.read(self.group))?;
         *self.position.write() = position.clone();
         Ok(position)

@@ -11,7 +11,7 @@ use crate::leader::protocol::cluster_message::Message;
 use crate::leader::protocol::map::{NodeRecord, NodeState, PartitionMap};
 use crate::leader::protocol::types::NodeId;
 use crate::leader::raft::peers::send;
-use crate::leader::route::Router;
+use crate::leader::route::{Router, unavailable};
 use crate::member::{Foundation, JOIN_WITHIN, MemberError, NotAdmitted};
 use crate::world::World;
 
@@ -93,7 +93,6 @@ pub(crate) async fn admit(
         Ok(())
     };
     let map = router.change_map(add).await?;
-    let id =
-        find(&map).ok_or_else(|| BackendError::Unavailable(String::from("the node has been removed")))?;
+    let id = find(&map).ok_or_else(|| unavailable("the node has been removed"))?;
     Ok((id, map))
 }

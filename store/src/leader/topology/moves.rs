@@ -9,8 +9,9 @@ use openraft::raft::AppendEntriesRequest;
 use serde::{Deserialize, Serialize};
 
 use crate::bugs::Bug;
+use crate::compat::raft::logged;
 use crate::leader::protocol::command::Command;
-use crate::leader::protocol::control::CONTROL_TABLE;
+use crate::leader::protocol::control::Logged;
 use crate::leader::protocol::reconfiguration::{GroupReport, Step};
 use crate::leader::protocol::types::{LogId, TypeConfig};
 use crate::leader::protocol::wire::GroupId;
@@ -59,7 +60,8 @@ pub(crate) fn skip_catch_up(router: &Router, group: GroupId, rpc: &mut AppendEnt
         && router.map().replicas(group).is_some_and(|replicas| !replicas.voters.contains(&router.me()))
     {
         for entry in &mut rpc.entries {
-            if matches!(&entry.payload, EntryPayload::Normal(Command::Write { table, .. }) if *table != CONTROL_TABLE)
+            if let EntryPayload::Normal(command) = &entry.payload
+                && let Logged::Command(Command::Write { .. }, _) = logged(command.clone())
             {
                 entry.payload = EntryPayload::Blank;
             }

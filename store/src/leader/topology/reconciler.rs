@@ -123,7 +123,7 @@ impl Reconciler {
         }
         if next != *map {
             next.version += 1;
-            if matches!(self.router.control(CATALOGUE, &Control::SwapMap(next.clone())).await, Ok(true)) {
+            if matches!(self.router.control(CATALOGUE, Control::SwapMap(next.clone())).await, Ok(true)) {
                 self.router.adopt(next);
                 news.iter().for_each(|line| tracing::info!("{line}"));
             }

@@ -19,12 +19,14 @@ use parking_lot::Mutex;
 use crate::api::BackendError;
 use crate::deployment::SplitOptions;
 use crate::leader::admission::share;
-use crate::leader::protocol::command::{Command, TableEntry, TableId};
+use crate::leader::protocol::command::Command;
 use crate::leader::protocol::control::{Control, Phase, SplitStep};
 use crate::leader::protocol::derived::FINISHED;
 use crate::leader::protocol::group::Role;
 use crate::leader::protocol::map::{Partition, PartitionMap, PartitionState};
-use crate::leader::protocol::wire::{CATALOGUE, GroupId, Operation, Outcome, partition_name};
+use crate::leader::protocol::operation::{Operation, Outcome};
+use crate::leader::protocol::table::{Entries, Table};
+use crate::leader::protocol::wire::{CATALOGUE, GroupId, partition_name};
 use crate::leader::raft::raft_group::RaftGroup;
 use crate::leader::route::{Router, odd, unreadable};
 use crate::leader::state_machine::changelog::RETENTION;
@@ -231,7 +233,7 @@ impl Splitter {
         if is_hot && let Some(at) = state.heat().median(partition.range) {
             return Ok(Some(at));
         }
-        let size: u64 = state.tables().values().map(size_of_table).sum();
+        let size: u64 = state.entries().values().map(size_of_table).sum();
         // Finding the median reads every row, so a failure is not repeated until the size has changed by a tenth.
         let has_changed = size.abs_diff(watch.indivisible) > watch.indivisible / 10;
         if self.options.size.is_none_or(|limit| size <= limit) || !has_changed {
@@ -258,13 +260,13 @@ impl Splitter {
         member: &RaftGroup,
         range: (u64, u64),
     ) -> Result<Option<u64>, BackendError> {
-        let (rows, tables) = (member.state().rows(), member.state().tables());
+        let (rows, tables) = (member.state().rows(), member.state().entries());
         let median = blocking(&self.world, move || median_of_bytes(&rows, &tables, range));
         median.await.map_err(|error| unreadable(&error))
     }
 
     async fn log(&self, member: &RaftGroup, step: SplitStep) -> Result<bool, BackendError> {
-        self.router.control(member.id(), &Control::Split(step)).await
+        self.router.control(member.id(), Control::Split(step)).await
     }
 
     /// Drains and seals the partition, or lets it serve as before for a while.
@@ -308,7 +310,7 @@ impl Splitter {
             let committed = unfinished.committed.iter();
             try_join_all(committed.map(|(id, guests)| resolution::settle(router, *id, guests, true))).await?;
             let told = unfinished.committed.iter().map(|(id, _)| *id).collect();
-            resolution::propose(router, group, Command::Forget(told)).await?;
+            router.propose(group, Command::Forget(told)).await?;
         }
     }
 
@@ -350,7 +352,7 @@ impl Splitter {
         self.prune(member).await?;
         let position = member.state().position();
         let has_expired = Duration::from_millis(position.age_ms - seal.position.age_ms) >= RETENTION;
-        let is_needed = |entry: &TableEntry| {
+        let is_needed = |entry: &Table| {
             entry.derived.feeds.values().any(|feed| feed.through != FINISHED)
                 || (!entry.derived.shards.is_empty() && !has_expired)
         };
@@ -366,8 +368,8 @@ impl Splitter {
 
     /// Tells a closed partition of deleted tables, indexes and streams.
     async fn prune(&self, member: &RaftGroup) -> Result<(), BackendError> {
-        let tables = member.state().tables();
-        let copy = self.router.member(CATALOGUE).map(|catalogue| catalogue.state().tables());
+        let tables = member.state().entries();
+        let copy = self.router.member(CATALOGUE).map(|catalogue| catalogue.state().entries());
         // The local copy may lack a table because it is behind, so it only says when to ask.
         if deletions(&tables, &copy.unwrap_or_default()).is_empty() {
             return Ok(());
@@ -378,7 +380,7 @@ impl Splitter {
         Ok(())
     }
 
-    async fn catalogue(&self) -> Result<Arc<BTreeMap<TableId, TableEntry>>, BackendError> {
+    async fn catalogue(&self) -> Result<Arc<Entries>, BackendError> {
         match self.router.route(CATALOGUE, Operation::Tables).await? {
             Outcome::Tables(tables) => Ok(tables),
             other => Err(odd(&other)),
@@ -406,20 +408,17 @@ fn seal_of(member: &RaftGroup) -> Result<Option<Seal>, BackendError> {
     Seal::of(&member.state().rows()).map_err(|error| unreadable(&error))
 }
 
-fn size_of_table(entry: &TableEntry) -> u64 {
+fn size_of_table(entry: &Table) -> u64 {
     entry.bytes + entry.derived.tallies.values().map(|tally| tally.bytes).sum::<u64>()
 }
 
 /// The steps that remove the feeds and shards which the catalogue no longer has.
-fn deletions(
-    tables: &BTreeMap<TableId, TableEntry>,
-    catalogue: &BTreeMap<TableId, TableEntry>,
-) -> Vec<SplitStep> {
-    let step = |entry: &TableEntry| {
+fn deletions(tables: &Entries, catalogue: &Entries) -> Vec<SplitStep> {
+    let step = |entry: &Table| {
         let mut keep = Vec::new();
-        if let Some(extras) = catalogue.get(&entry.id).map(|current| &current.schema.extras) {
-            keep.extend(extras.cursors().iter().map(|cursor| cursor.id));
-            keep.extend(extras.streams.iter().map(|stream| stream.id));
+        if let Some(current) = catalogue.get(&entry.id) {
+            keep.extend(current.cursors().iter().map(|cursor| cursor.id));
+            keep.extend(current.schema.extras.streams.iter().map(|stream| stream.id));
         }
         let mut own = entry.derived.feeds.keys().chain(entry.derived.shards.keys());
         own.any(|id| !keep.contains(id)).then_some(SplitStep::Prune { table: entry.id, keep })

@@ -29,17 +29,17 @@ use rand::Rng as _;
 use rand::rngs::ChaCha8Rng;
 use tokio::sync::oneshot;
 
-use super::resolution::{decide, end, propose, settle};
+use super::resolution::{decide, end, settle};
 use crate::api::BackendError;
 use crate::api::backend::{Transacted, Transaction};
 use crate::bugs::{Bug, Bugs};
 use crate::item::KeyValue;
 use crate::leader::options::Options;
 use crate::leader::protocol::command::{Command, Reply};
-use crate::leader::protocol::control::SEALED;
 use crate::leader::protocol::group::Role;
+use crate::leader::protocol::operation::Outcome;
 use crate::leader::protocol::transaction::{AttemptId, Part, Prepared, Step, Token};
-use crate::leader::protocol::wire::{GroupId, Outcome, group_name};
+use crate::leader::protocol::wire::{GroupId, group_name};
 use crate::leader::raft::raft_group::RaftGroup;
 use crate::leader::route::{Router, Split, odd, unreadable};
 use crate::leader::state_machine::participant::Unfinished;
@@ -270,10 +270,10 @@ impl Coordinator {
             return Ok(true);
         }
         let keep_ms = token.keep_ms + u64::try_from(SLOW.as_millis()).unwrap_or(0);
-        match propose(&self.router, group, Command::Claim(Token { keep_ms, ..token.clone() })).await {
-            Ok(Reply::Claimed(is_so)) => Ok(is_so),
-            Ok(reply) if reply == SEALED => Err(Setback::Sealed),
-            Ok(other) => Err(odd(&Outcome::Applied(other)).into()),
+        match self.router.propose(group, Command::Claim(Token { keep_ms, ..token.clone() })).await {
+            Ok(Outcome::Applied(Reply::Claimed(is_so))) => Ok(is_so),
+            Ok(Outcome::Sealed) => Err(Setback::Sealed),
+            Ok(other) => Err(odd(&other).into()),
             // Whatever became of it, no item was touched.
             Err(error) => Err(BackendError::Unavailable(error.to_string()).into()),
         }
@@ -297,11 +297,11 @@ impl Coordinator {
             with_images: attempt.with_images,
             is_question,
         };
-        match propose(&self.router, group, Command::Prepare(Box::new(part))).await? {
-            Reply::Prepared(prepared) => Ok(prepared),
-            Reply::NoSuchTable => Err(Setback::UnknownTable),
-            reply if reply == SEALED => Err(Setback::Sealed),
-            other => Err(odd(&Outcome::Applied(other)).into()),
+        match self.router.propose(group, Command::Prepare(Box::new(part))).await? {
+            Outcome::Applied(Reply::Prepared(prepared)) => Ok(prepared),
+            Outcome::Applied(Reply::NoSuchTable) => Err(Setback::UnknownTable),
+            Outcome::Sealed => Err(Setback::Sealed),
+            other => Err(odd(&other).into()),
         }
     }
 
@@ -394,7 +394,7 @@ impl Coordinator {
             self.world.clock.sleep(LOOKS).await;
             let known = std::mem::take(&mut *self.known.lock());
             let told = known.into_iter().map(|(home, attempts)| async move {
-                self.report(home, propose(&self.router, home, Command::Forget(attempts)).await.map(drop));
+                self.report(home, self.router.propose(home, Command::Forget(attempts)).await.map(drop));
             });
             join_all(told).await;
         }

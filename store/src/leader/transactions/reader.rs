@@ -13,8 +13,9 @@ use crate::api::backend::Together;
 use crate::bugs::{Bug, Bugs};
 use crate::item::PrimaryKey;
 use crate::leader::protocol::command::TableId;
-use crate::leader::protocol::wire::{Look, Operation, Outcome, Seen};
-use crate::leader::route::{Router, Split, is_sealed, odd};
+use crate::leader::protocol::operation::{Operation, Outcome};
+use crate::leader::protocol::wire::{Look, Seen};
+use crate::leader::route::{Router, Split, odd};
 use crate::leader::tables::Tables;
 
 /// Reads items together.
@@ -70,7 +71,7 @@ impl Reader {
             let look = Operation::Look(Look { keys: keys.clone(), shows_items });
             match self.router.route(*group, look).await? {
                 Outcome::Seen(seen) => Ok(Some(places.iter().copied().zip(seen))),
-                other if is_sealed(&other) => Ok(None),
+                Outcome::Sealed => Ok(None),
                 Outcome::NoSuchTable => {
                     Err(BackendError::TableNotFound(String::from("one of the transaction's")))
                 }

@@ -7,35 +7,23 @@ use futures_util::future::try_join_all;
 
 use crate::api::BackendError;
 use crate::leader::protocol::command::{Command, Reply};
-use crate::leader::protocol::control::SEALED;
+use crate::leader::protocol::operation::Outcome;
 use crate::leader::protocol::transaction::AttemptId;
-use crate::leader::protocol::wire::{GroupId, Operation, Outcome};
+use crate::leader::protocol::wire::GroupId;
 use crate::leader::route::{Router, odd};
 
-/// Logs a command in a partition.
-pub(crate) async fn propose(
-    router: &Router,
-    group: GroupId,
-    command: Command,
-) -> Result<Reply, BackendError> {
-    match router.route(group, Operation::Propose(command)).await? {
-        Outcome::Applied(reply) => Ok(reply),
-        other => Err(odd(&other)),
-    }
-}
-
-/// The same for a partition that another node named; none if it has left the map. One that is missing only because it is newer
-/// than this node's map has not.
+/// Logs a command in a partition that another node named. One that has left the map counts as sealed; one that is missing only
+/// because it is newer than this node's map does not.
 async fn propose_unless_gone(
     router: &Router,
     group: GroupId,
     command: Command,
-) -> Result<Option<Reply>, BackendError> {
+) -> Result<Outcome, BackendError> {
     let deadline = router.deadline();
     while group >= router.map().next_group {
         router.await_map(deadline).await?;
     }
-    propose(router, group, command).await.map(|reply| (reply != SEALED).then_some(reply))
+    router.propose(group, command).await
 }
 
 /// Has the home decide, unless it has; says whether the attempt took place.
@@ -46,9 +34,9 @@ pub(crate) async fn decide(
     commits: bool,
 ) -> Result<bool, BackendError> {
     match propose_unless_gone(router, home, Command::Decide { attempt, commits }).await? {
-        Some(Reply::Decided(took_place)) => Ok(took_place),
-        Some(other) => Err(odd(&Outcome::Applied(other))),
-        None => Ok(false),
+        Outcome::Applied(Reply::Decided(took_place)) => Ok(took_place),
+        Outcome::Sealed => Ok(false),
+        other => Err(odd(&other)),
     }
 }
 

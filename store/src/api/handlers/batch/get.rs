@@ -6,9 +6,9 @@ use futures_util::StreamExt;
 use serde::{Deserialize, Serialize};
 
 use super::{constrain_tables, empty};
+use crate::api::api_error::ApiError;
 use crate::api::arn;
-use crate::api::backend::{Ask, Backend, Consistency, Got};
-use crate::api::error::ApiError;
+use crate::api::backend::{Ask, Backend, Consistency, Got, call_items};
 use crate::api::request::constraint::Constraints;
 use crate::api::request::legacy;
 use crate::api::request::parameters::{Shown, check_scalars, consistency, schema};
@@ -137,9 +137,14 @@ async fn read(
     backend: &dyn Backend,
     wanted: &[(&Table, &Item, PrimaryKey)],
 ) -> Result<Vec<Option<Found>>, ApiError> {
-    let ask = Ask::default();
+    let ask = &Ask::default();
     let reads: Vec<_> =
-        wanted.iter().map(|(table, _, key)| backend.get(&table.name, key, table.consistency, &ask)).collect();
+        wanted
+            .iter()
+            .map(|(table, _, key)| async move {
+                call_items!(backend.get(&table.name, key, table.consistency, ask))
+            })
+            .collect();
     let mut reads = futures_util::stream::iter(reads).buffered(AT_ONCE);
     let (mut found, mut room, mut failed) = (Vec::with_capacity(wanted.len()), MAX_ANSWER, None);
     for (table, _, _) in wanted {
@@ -162,7 +167,7 @@ async fn read(
         }
     }
     match failed {
-        Some(error) if found.iter().all(Option::is_none) => Err(error.into()),
+        Some(error) if found.iter().all(Option::is_none) => Err(error),
         _ => {
             found.resize_with(wanted.len(), || None);
             Ok(found)

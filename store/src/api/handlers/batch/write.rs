@@ -6,8 +6,9 @@ use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 
 use super::{constrain_tables, empty};
+use crate::api::api_error::ApiError;
 use crate::api::backend::{Ask, Backend, TableDescription};
-use crate::api::error::{ApiError, Exception};
+use crate::api::exception::Exception;
 use crate::api::handlers::items::decide;
 use crate::api::request::constraint::Constraints;
 use crate::api::request::parameters::{description, key_map, whole_item};

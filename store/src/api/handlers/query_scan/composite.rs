@@ -3,7 +3,7 @@
 //! Every partition key attribute needs an equality. Sort key attributes are used from left to right without gaps, and
 //! only the last one used may have another operator.
 
-use crate::api::error::ApiError;
+use crate::api::api_error::ApiError;
 use crate::expression::KeyCondition;
 use crate::item::composite::{join, sort_condition};
 use crate::item::{Index, KeyAttribute, KeyValue, SortCondition};

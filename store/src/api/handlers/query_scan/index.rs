@@ -6,8 +6,8 @@
 use std::ops::RangeBounds;
 
 use super::{Found, MAX_PAGE, PageRequest, Shape, composite};
-use crate::api::backend::{Backend, IndexRange};
-use crate::api::error::ApiError;
+use crate::api::api_error::ApiError;
+use crate::api::backend::{Backend, IndexRange, call_items};
 use crate::api::request::parameters::consistency;
 use crate::expression::KeyCondition;
 use crate::item::key::{KeyRange, resume_at, segment_range};
@@ -107,7 +107,7 @@ impl<'a> Indexed<'a> {
             max_bytes: MAX_PAGE,
             max_items: request.max_items(),
         };
-        let mut page = backend.index(range, consistency).await?;
+        let mut page = call_items!(backend.index(range, consistency))?;
         page.more = request.may_go_on(&page);
         Found::new(request, page, self.schema, shape, consistency)
     }

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{ItemResponse, all_valid, constrain_parts, read, responses, schema, tables, used_by_read};
+use crate::api::api_error::ApiError;
 use crate::api::backend::Backend;
-use crate::api::error::ApiError;
 use crate::api::request::constraint::Constraints;
 use crate::api::request::parameters::{Shown, check_scalars, key_map};
 use crate::api::response::consumed_capacity::{ConsumedCapacity, UsedByTable, shown_of_transaction};

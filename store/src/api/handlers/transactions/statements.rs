@@ -6,8 +6,8 @@ use super::{
     Change, ItemResponse, all_valid, all_valid_changes, constrain_parts, constrain_token, read, responses,
     schema, tables, used_by_read, write,
 };
+use crate::api::api_error::ApiError;
 use crate::api::backend::Backend;
-use crate::api::error::ApiError;
 use crate::api::handlers::statements::StatementRequest;
 use crate::api::request::constraint::Constraints;
 use crate::api::response::consumed_capacity::{ConsumedCapacity, UsedByTable, shown_of_transaction};

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{Change, all_valid_changes, constrain_parts, constrain_token, tables, write};
+use crate::api::api_error::ApiError;
 use crate::api::backend::Backend;
-use crate::api::error::ApiError;
 use crate::api::request::constraint::Constraints;
 use crate::api::request::item_write::Draft;
 use crate::api::request::parameters::{Given, key_map, whole_item};

@@ -281,7 +281,7 @@ impl QuorumStore {
     /// The preference list of a key.
     #[deprecated(note = "use `QuorumMember::owners_of`")]
     pub fn owners_of(&self, key: &PrimaryKey) -> &[String] {
-        self.cluster.owners_of(key.partition_hash())
+        self.lent.lend(&self.cluster.owners_of(key.partition_hash()))
     }
 
     /// This node's replica.

@@ -1,0 +1,264 @@
+//! Error responses, and their shape on the wire.
+//!
+//! Which exception an outcome becomes is decided here alone. What matters most: a write whose fate is
+//! unknown must be a 500, and nothing that may have happened may look like a refusal.
+
+use serde::Serialize;
+use serde::ser::{SerializeMap, Serializer};
+
+use super::arn::{self, WrongArn};
+use super::backend::{BackendError, Extension, Limit, StoreError};
+use super::exception::Exception;
+use crate::expression::{ExpressionError, KeyConditionError, PlaceholderError};
+use crate::item::json::{ValueError, Wire};
+use crate::item::{Item, SchemaMismatch};
+use crate::mutation::{MutationRefused, Throttled};
+use crate::partiql::StatementError;
+
+/// An error answer.
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
+#[error("{exception:?}: {message}")]
+pub(crate) struct ApiError {
+    /// Which exception.
+    pub(crate) exception: Exception,
+    /// What the client is told.
+    pub(crate) message: String,
+    /// The item that a failed condition met, when the client asked for it.
+    pub(crate) item: Option<Item>,
+    /// The partition that answered, for the response header.
+    pub(crate) partition: Option<String>,
+    /// What a store with versions says besides: a condition that failed has seen the item.
+    pub(crate) extension: Option<Box<Extension>>,
+    /// What only some exceptions say.
+    pub(crate) reason: Option<Box<Reason>>,
+}
+
+/// Why something did not take place.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Reason {
+    /// What there was against each part of a transaction.
+    Parts(Vec<Option<ApiError>>),
+    /// What has no capacity left.
+    Capacity(Limit, Throttled),
+}
+
+/// Why there is no capacity, as the client sees it.
+#[derive(Serialize)]
+struct ThrottlingReason {
+    reason: String,
+    resource: String,
+}
+
+impl ThrottlingReason {
+    /// None for an overloaded node, for which DynamoDB has no reason.
+    fn new(limit: Limit, throttled: &Throttled) -> Option<Self> {
+        let limit = match limit {
+            Limit::Provisioned => "Provisioned",
+            Limit::OnDemand => "MaxOnDemand",
+            Limit::Queue => return None,
+        };
+        let what = if throttled.index.is_some() { "Index" } else { "Table" };
+        let how = if throttled.reads { "Read" } else { "Write" };
+        let index = throttled.index.as_ref().map(|index| format!("/index/{index}"));
+        Some(Self {
+            reason: format!("{what}{how}{limit}ThroughputExceeded"),
+            resource: arn::of_table(&throttled.table) + &index.unwrap_or_default(),
+        })
+    }
+}
+
+/// One of [`Reason::Parts`] as the client sees it.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct PartReason<'a> {
+    code: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    message: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    item: Option<Wire<'a, Item>>,
+}
+
+impl<'a> PartReason<'a> {
+    fn new(reason: Option<&'a ApiError>) -> Self {
+        let code = reason.map_or("None", |error| error.exception.code());
+        let item = reason.and_then(|reason| reason.item.as_ref()).map(Wire);
+        Self { code, message: reason.map(|reason| reason.message.as_str()), item }
+    }
+}
+
+impl ApiError {
+    /// An error with a message.
+    pub(crate) fn new(exception: Exception, message: impl Into<String>) -> Self {
+        Self {
+            exception,
+            message: message.into(),
+            item: None,
+            partition: None,
+            extension: None,
+            reason: None,
+        }
+    }
+
+    /// The error of a request that met a limit.
+    fn throttled(limit: Limit, what: Throttled) -> Self {
+        let error = match limit {
+            Limit::Provisioned => Self::new(Exception::ProvisionedThroughputExceeded, what.to_string()),
+            Limit::OnDemand => Self::new(
+                Exception::Throttling,
+                "Throughput exceeds the maximum OnDemandThroughput configured on table or index",
+            ),
+            Limit::Queue => Self::new(
+                Exception::Throttling,
+                "Rate of requests exceeds the allowed throughput: the node is overloaded",
+            ),
+        };
+        Self { reason: Some(Box::new(Reason::Capacity(limit, what))), ..error }
+    }
+
+    /// The error of a step that followed a change. It must not look like a rejection.
+    pub(crate) fn after_success(error: &impl std::error::Error) -> Self {
+        Self::new(
+            Exception::InternalServerError,
+            format!("the change was made, but cannot be described: {error}"),
+        )
+    }
+
+    /// A ValidationException.
+    pub(crate) fn validation(message: impl Into<String>) -> Self {
+        Self::new(Exception::Validation, message)
+    }
+
+    /// What a refused mutation becomes. The item goes along when it was asked for.
+    pub(crate) fn refused(refused: MutationRefused, partition: String, with_item: bool) -> Self {
+        let message = refused.to_string();
+        let (exception, item) = match refused {
+            MutationRefused::ConditionalCheckFailed { item } => {
+                (Exception::ConditionalCheckFailed, item.filter(|_| with_item))
+            }
+            MutationRefused::Validation(_) | MutationRefused::ItemTooLarge { .. } => {
+                (Exception::Validation, None)
+            }
+            MutationRefused::Conflict => (Exception::TransactionConflict, None),
+            MutationRefused::Throttled(what) => {
+                return Self::throttled(Limit::Provisioned, what).at(Some(partition));
+            }
+        };
+        Self { item, partition: Some(partition), ..Self::new(exception, message) }
+    }
+
+    /// A transaction that did not take place, for what there was against each of its parts.
+    pub(crate) fn cancelled(reasons: Vec<Option<Self>>) -> Self {
+        let codes: Vec<_> = reasons.iter().map(|reason| PartReason::new(reason.as_ref()).code).collect();
+        let message = format!(
+            "Transaction cancelled, please refer cancellation reasons for specific reasons [{}]",
+            codes.join(", ")
+        );
+        let reason = Some(Box::new(Reason::Parts(reasons)));
+        Self { reason, ..Self::new(Exception::TransactionCanceled, message) }
+    }
+
+    /// The same error; that of an insertion where there is such an item has a name of its own.
+    pub(crate) fn of_insertion(self, inserts: bool) -> Self {
+        if !inserts || self.exception != Exception::ConditionalCheckFailed {
+            return self;
+        }
+        let message = String::from("Duplicate primary key exists in table");
+        Self { exception: Exception::DuplicateItem, message, ..self }
+    }
+
+    /// The same error, with what the store says besides.
+    pub(crate) fn with(self, extension: Option<Box<Extension>>) -> Self {
+        Self { extension, ..self }
+    }
+
+    /// The partition that the request was for.
+    pub(crate) fn at(mut self, partition: Option<String>) -> Self {
+        self.partition = self.partition.or(partition);
+        self
+    }
+}
+
+impl From<BackendError> for ApiError {
+    fn from(error: BackendError) -> Self {
+        let exception = match &error {
+            BackendError::TableNotFound(_) | BackendError::IndexNotFound => Exception::ResourceNotFound,
+            BackendError::LimitExceeded(_) => Exception::LimitExceeded,
+            BackendError::NotOffered => Exception::UnknownOperation,
+            BackendError::TableInUse(_) | BackendError::TableBeingCreated(_) => Exception::ResourceInUse,
+            BackendError::Throttled(what) => return Self::throttled(Limit::Provisioned, what.clone()),
+            BackendError::Unavailable(_) => Exception::ServiceUnavailable,
+            BackendError::Unknown(_) => Exception::InternalServerError,
+            BackendError::Validation(_) => Exception::Validation,
+        };
+        Self::new(exception, error.to_string())
+    }
+}
+
+impl From<StoreError> for ApiError {
+    fn from(error: StoreError) -> Self {
+        match error {
+            StoreError::Backend(error) => error.into(),
+            StoreError::Throttled(limit, what) => Self::throttled(limit, what),
+            StoreError::Rejected(exception, message) => Self::new(exception, message),
+        }
+    }
+}
+
+impl From<WrongArn> for ApiError {
+    fn from(error: WrongArn) -> Self {
+        let exception = match error {
+            WrongArn::NoTable(_) => Exception::Validation,
+            WrongArn::OtherAccount { .. } => Exception::AccessDenied,
+        };
+        Self::new(exception, error.to_string())
+    }
+}
+
+/// All of these are ValidationExceptions whose text is the message.
+macro_rules! validation_errors {
+    ($($error:ty),*) => {$(
+        impl From<$error> for ApiError {
+            fn from(error: $error) -> Self {
+                Self::validation(error.to_string())
+            }
+        }
+    )*};
+}
+validation_errors!(
+    ExpressionError,
+    KeyConditionError,
+    PlaceholderError,
+    SchemaMismatch,
+    StatementError,
+    ValueError
+);
+
+impl Serialize for ApiError {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut map = serializer.serialize_map(None)?;
+        map.serialize_entry("__type", self.exception.type_name())?;
+        let is_capital = matches!(self.exception, Exception::Serialization | Exception::TransactionCanceled);
+        let key = if is_capital { "Message" } else { "message" };
+        if !self.message.is_empty() {
+            map.serialize_entry(key, &self.message)?;
+        }
+        if let Some(item) = &self.item {
+            map.serialize_entry("Item", &Wire(item))?;
+        }
+        match self.reason.as_deref() {
+            Some(Reason::Parts(parts)) => {
+                let reasons: Vec<_> = parts.iter().map(|part| PartReason::new(part.as_ref())).collect();
+                map.serialize_entry("CancellationReasons", &reasons)?;
+            }
+            Some(Reason::Capacity(limit, throttled)) => {
+                let key =
+                    if *limit == Limit::Provisioned { "ThrottlingReasons" } else { "throttlingReasons" };
+                if let Some(reason) = ThrottlingReason::new(*limit, throttled) {
+                    map.serialize_entry(key, &[reason])?;
+                }
+            }
+            None => {}
+        }
+        map.end()
+    }
+}

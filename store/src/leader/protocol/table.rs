@@ -1,0 +1,105 @@
+//! A table as a replica holds it in memory: its stored entry, with the settings parsed.
+
+use std::collections::BTreeMap;
+use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
+
+use super::command::{TableEntry, TableId};
+use crate::compat::table::{DamagedSettings, user_schema};
+use crate::item::cursor::{self, Cursor};
+use crate::item::definition::{Settings, TableDefinition};
+use crate::item::global::{GlobalTable, Mode};
+use crate::item::{Billing, Index, TableSchema};
+
+/// Tables by number.
+pub(crate) type Entries = BTreeMap<TableId, Table>;
+
+/// One version of a table in the catalogue or in a partition. Only [`Table::redefine`] may replace its schema.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Table {
+    entry: TableEntry,
+    settings: Arc<Settings>,
+}
+
+impl Deref for Table {
+    type Target = TableEntry;
+
+    fn deref(&self) -> &TableEntry {
+        &self.entry
+    }
+}
+
+impl DerefMut for Table {
+    fn deref_mut(&mut self) -> &mut TableEntry {
+        &mut self.entry
+    }
+}
+
+impl Table {
+    pub(crate) fn new(entry: TableEntry) -> Result<Self, DamagedSettings> {
+        Ok(Self { settings: Arc::new(Settings::of(&entry.schema)?), entry })
+    }
+
+    pub(crate) fn redefine(&mut self, version: u64, schema: TableSchema) -> Result<(), DamagedSettings> {
+        *self = Self::new(TableEntry { version, schema: Arc::new(schema), ..self.entry.clone() })?;
+        Ok(())
+    }
+
+    pub(crate) fn stored(&self) -> &TableEntry {
+        &self.entry
+    }
+
+    pub(crate) fn settings(&self) -> &Arc<Settings> {
+        &self.settings
+    }
+
+    pub(crate) fn definition(&self) -> TableDefinition {
+        TableDefinition { schema: user_schema(&self.schema), settings: Settings::clone(&self.settings) }
+    }
+
+    pub(crate) fn global(&self) -> Option<&GlobalTable> {
+        self.settings.global.as_ref()
+    }
+
+    pub(crate) fn is_strong(&self) -> bool {
+        self.global().is_some_and(|global| global.mode == Mode::Strong)
+    }
+
+    pub(crate) fn is_restoring(&self) -> bool {
+        self.settings.restoring.is_some()
+    }
+
+    /// Whether it is neither being restored, nor gaining or losing a replica.
+    pub(crate) fn is_settled(&self) -> bool {
+        !self.is_restoring() && self.global().is_none_or(GlobalTable::is_settled)
+    }
+
+    /// Whether its changes go to other regions or to the archive.
+    pub(crate) fn exports_changes(&self) -> bool {
+        self.global().is_some() || self.settings.archiving.series().next().is_some()
+    }
+
+    /// Whether its changes are logged: for a stream, global indexes, other regions or the archive.
+    pub(crate) fn logs_changes(&self) -> bool {
+        !self.schema.extras.global.is_empty()
+            || self.schema.extras.stream().is_some()
+            || self.exports_changes()
+    }
+
+    pub(crate) fn cursors(&self) -> Vec<Cursor> {
+        cursor::all(&self.schema.extras, &self.settings)
+    }
+
+    /// The read or write units a second of a global index or of the table, in either billing mode.
+    pub(crate) fn limit(&self, index: Option<&Index>, reads: bool) -> Option<u64> {
+        let (read, write) = match (self.schema.billing, index) {
+            (Billing::Provisioned { read, write }, None) => (Some(read), Some(write)),
+            (Billing::Provisioned { .. }, Some(index)) => index.throughput.unzip(),
+            (Billing::PayPerRequest, _) => {
+                let limits = self.settings.on_demand.get(index.map(|index| index.name.as_str()));
+                (limits.read, limits.write)
+            }
+        };
+        if reads { read } else { write }
+    }
+}
