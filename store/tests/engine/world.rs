@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use growler_store::world::{
-    Clock, ClockPageError, Crash, Disk, HostClock, HostDisk, ManualClock, Mono, Net, OpenMode, SimDisk,
-    TokioNet, VolatileDisk,
+    Clock, ClockPage, ClockPageError, Crash, Disk, HostClock, HostDisk, ManualClock, Mono, Net, OpenMode,
+    SimDisk, TokioNet, VolatileDisk,
 };
 use nix::time::{ClockId, clock_gettime};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -28,8 +28,11 @@ fn page(sequence: u64, offset: i64, ppm: i64, anchor: u64, gain: i64) -> [u8; 64
     bytes
 }
 
-fn close(left: i64, right: i64) -> bool {
-    left.abs_diff(right) < 500_000_000
+/// Asserts that a reading lies between the expected ones from just before and just after it.
+#[track_caller]
+fn assert_tracks(read: impl Fn() -> i64, expected: impl Fn() -> i64) {
+    let (before, found, after) = (expected(), read(), expected());
+    assert!((before..=after).contains(&found), "{found} is not within {before}..={after}");
 }
 
 #[test]
@@ -38,13 +41,13 @@ fn the_wall_clock_jumps_as_the_page_says_and_the_monotonic_clock_does_not() {
     let path = folder.path().join("clock");
     fs::write(&path, page(2, 0, 0, 0, 0)).unwrap();
     let (bent, host) = (HostClock::with_page(&path).unwrap(), HostClock::new());
-    assert!(close(bent.wall(), host.wall()));
+    assert_tracks(|| bent.wall(), || host.wall());
     for offset in [3_600_000_000_000, -3_600_000_000_000] {
         let file = fs::OpenOptions::new().write(true).open(&path).unwrap();
         file.write_all_at(&page(4, offset, 0, 0, 0), 0).unwrap();
         std::thread::sleep(Duration::from_millis(1));
-        assert!(close(bent.wall(), host.wall() + offset));
-        assert!(close(bent.now().0 as i64, host.now().0 as i64));
+        assert_tracks(|| bent.wall(), || host.wall() + offset);
+        assert_tracks(|| bent.now().0 as i64, || host.now().0 as i64);
     }
 }
 
@@ -56,15 +59,21 @@ fn drift_bends_both_clocks_and_sleeping_follows_it() {
     let anchor = host_mono() - 100_000_000_000;
     fs::write(&path, page(2, 0, 1_000_000, anchor, 7_000_000_000)).unwrap();
     let (bent, host) = (HostClock::with_page(&path).unwrap(), HostClock::new());
-    assert!(close(bent.now().0 as i64, host.now().0 as i64 + 107_000_000_000));
-    assert!(close(bent.wall(), host.wall() + 107_000_000_000));
+    let gain = || (host_mono() - anchor) as i64 + 7_000_000_000;
+    assert_tracks(|| bent.now().0 as i64, || host.now().0 as i64 + gain());
+    assert_tracks(|| bent.wall(), || host.wall() + gain());
 
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let (began, from) = (Instant::now(), bent.now());
     runtime.block_on(bent.sleep(Duration::from_millis(400)));
     assert!(bent.now() - from >= Duration::from_millis(400));
     assert!(began.elapsed() >= Duration::from_millis(199), "{:?}", began.elapsed());
-    assert!(began.elapsed() < Duration::from_millis(399), "{:?} is not the node's own time", began.elapsed());
+
+    // At a million times the host's speed, a day passes in 86 ms. A sleep in the host's time would not end.
+    fs::write(&path, page(4, 0, 1_000_000_000_000, host_mono(), 0)).unwrap();
+    runtime.block_on(HostClock::with_page(&path).unwrap().sleep(Duration::from_secs(86_400)));
+    let twice = ClockPage { drift_ppm: 1_000_000, ..ClockPage::default() };
+    assert_eq!(twice.host_duration(Duration::from_millis(400)), Duration::from_millis(200));
 }
 
 #[test]
