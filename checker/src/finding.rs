@@ -9,7 +9,6 @@ pub mod facts;
 mod narrator;
 mod note;
 mod op;
-mod severity;
 pub(crate) mod wording;
 
 pub use facts::Facts;
@@ -18,9 +17,10 @@ pub use note::{Note, NoteKind};
 #[doc(hidden)]
 pub use op::Op;
 use serde::{Deserialize, Serialize};
-pub use severity::Severity;
 
 use crate::anomaly::Anomaly;
+#[doc(inline)]
+pub use crate::anomaly::descriptor::Severity;
 use crate::history::Key;
 use op::Cites;
 

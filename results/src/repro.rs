@@ -8,7 +8,6 @@ mod bug_report;
 mod case;
 mod initial_items;
 mod request;
-mod rule;
 mod script;
 #[cfg(test)]
 mod tests;

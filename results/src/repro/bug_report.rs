@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use growler_checker::anomaly::descriptor::Descriptor;
+use growler_checker::promise;
 use growler_checker::verdict::Anomaly;
-use growler_checker::{anomaly, promise};
 
 use super::case::{Case, Oracle};
-use super::rule;
 use crate::analysis::finding_context::Situation;
 use crate::files::contents::Contents;
 use crate::files::exchanges::body::layout;
@@ -92,7 +92,8 @@ impl BugReport<'_> {
     }
 
     fn expected(&self) -> String {
-        match (rule::expected(&self.anomaly.kind), promise::find(&self.test.promise)) {
+        let own = Descriptor::of(&self.anomaly.kind).and_then(|kind| kind.expected);
+        match (own, promise::find(&self.test.promise)) {
             (Some(text), _) => text.to_owned(),
             (None, Some(model)) => format!("The consistency model `{}` holds: {}.", model.name, model.about),
             (None, None) => "The anomaly defined below does not occur.".to_owned(),
@@ -100,7 +101,7 @@ impl BugReport<'_> {
     }
 
     fn rule(&self) -> String {
-        let definition = anomaly::find(&self.anomaly.kind).map(|kind| format!(": {}", kind.about));
+        let definition = Descriptor::of(&self.anomaly.kind).map(|kind| format!(": {}", kind.about));
         let rule = format!(
             "The {} check forbids {}{}.",
             self.check,
@@ -111,7 +112,7 @@ impl BugReport<'_> {
         let apis: BTreeSet<_> =
             exchanges.filter(|exchange| exchange.is_primary()).map(|exchange| &exchange.api).collect();
         let apis = apis.into_iter().filter(|api| api.chars().all(|c| c.is_ascii_alphabetic()));
-        let links: Vec<_> = apis.map(|api| format!("[{api}]({})", rule::reference(api))).collect();
+        let links: Vec<_> = apis.map(|api| format!("[{api}]({})", reference(api))).collect();
         match links.is_empty() {
             true => escaped(&rule),
             false => format!("{}\n\nAPI reference: {}.", escaped(&rule), links.join(", ")),
@@ -180,6 +181,13 @@ impl BugReport<'_> {
         let padding = text.contains('×').then(|| "⟨N×c⟩ stands for N times the character c.".to_owned());
         text + &list(finding.missing.iter().cloned().chain(omitted).chain(padding))
     }
+}
+
+/// The page of AWS's API reference for a call.
+fn reference(api: &str) -> String {
+    let service =
+        if matches!(api, "DescribeStream" | "GetShardIterator" | "GetRecords") { "streams_" } else { "" };
+    format!("https://docs.aws.amazon.com/amazondynamodb/latest/APIReference/API_{service}{api}.html")
 }
 
 fn exchange_text(exchange: &Exchange) -> String {

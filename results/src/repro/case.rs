@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use growler_checker::anomaly::{self, admits, dynamodb};
+use growler_checker::anomaly::descriptor::{Descriptor, Script};
 use growler_checker::dynamodb::{global_table, restore};
 use growler_checker::verdict::Anomaly;
 use serde_json::{Value, json};
@@ -15,18 +15,6 @@ use crate::files::test_file::TestFile;
 
 /// A script searches the orders of its requests, and has a thread for each.
 const REQUESTS_MAX: usize = 16;
-
-/// Anomalies that DynamoDB's documentation permits, or that its API cannot show.
-const BEYOND_DYNAMODB: [&str; 8] = [
-    anomaly::SESSION_VIOLATED,
-    anomaly::CAUSALITY_VIOLATED,
-    anomaly::TOO_STALE,
-    anomaly::STALE_ELEMENT,
-    anomaly::UNAVAILABLE,
-    anomaly::DIVERGED,
-    anomaly::WRONG_VERSION,
-    dynamodb::VANISHED_INDEX_ENTRY,
-];
 
 /// How a script decides whether it has seen the anomaly.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -68,15 +56,11 @@ impl Case {
         if finding.check == restore::NAME || test.workload.starts_with(global_table::NAME) {
             return Err("scripts use one table in one region, and cannot replicate or restore it");
         }
-        if BEYOND_DYNAMODB.iter().any(|name| admits(name, &anomaly.kind)) {
-            return Err(
-                "DynamoDB's documentation does not rule this out, so a script could accuse a correct server",
-            );
-        }
-        if anomaly.kind == dynamodb::WRONG_STREAM_METADATA {
-            return Err(
-                "scripts check a stream's records but not its metadata; the response itself shows the defect",
-            );
+        let script = Descriptor::of(&anomaly.kind).map_or(Script::Replay, |kind| kind.script);
+        match script {
+            Script::Permitted => return Err(PERMITTED),
+            Script::Unsupported(reason) => return Err(reason),
+            Script::Replay | Script::DeleteCursor | Script::RepeatToken | Script::ReuseToken => {}
         }
         if !finding.exchanges.iter().any(|exchange| exchange.role == Role::Proof) {
             return Err("the exchanges of the finding's operations were not kept");
@@ -102,17 +86,15 @@ impl Case {
             _ => initial_items::estimate(&requests, &table, key.as_deref()),
         };
         let mut steps = steps(replayed(requests, &table), test, oracle);
-        complete_token_pair(&mut steps, &anomaly.kind, &table);
+        complete_token_pair(&mut steps, script, &table);
         let set_up =
             set_up.iter().map(|change| json!({"api": change.api(), "params": change.params})).collect();
-        let delete_cursor = matches!(
-            &*anomaly.kind,
-            dynamodb::SKIPPED_ITEM | dynamodb::REPEATED_ITEM | dynamodb::PAGE_OUT_OF_ORDER
-        );
-        Ok(Self { oracle, table, items, set_up, steps, delete_cursor })
+        Ok(Self { oracle, table, items, set_up, steps, delete_cursor: script == Script::DeleteCursor })
     }
 }
 
+const PERMITTED: &str =
+    "DynamoDB's documentation does not rule this out, so a script could accuse a correct server";
 const NO_REQUESTS: &str = "the finding has no request that a script can repeat";
 
 /// The parameters of `CreateTable`. A run with `--table` has only a description, of which the key is enough.
@@ -227,7 +209,7 @@ fn steps(requests: Vec<(Request<'_>, [u64; 2])>, test: &TestFile, oracle: Oracle
 
 /// A finding about a token may hold only one of its two uses: the first was long before, or the second was a copy that
 /// a fault delivered. This adds the other.
-fn complete_token_pair(steps: &mut Vec<Vec<Value>>, kind: &str, table: &Value) {
+fn complete_token_pair(steps: &mut Vec<Vec<Value>>, script: Script, table: &Value) {
     let own = steps.iter().flatten().filter(|entry| entry.get("optional").is_none());
     let uses: Vec<Value> = own.filter(|entry| entry["api"] == "TransactWriteItems").cloned().collect();
     let tokens: BTreeSet<_> =
@@ -236,9 +218,9 @@ fn complete_token_pair(steps: &mut Vec<Vec<Value>>, kind: &str, table: &Value) {
         return;
     }
     for mut entry in uses {
-        if kind == dynamodb::TOKEN_APPLIED_TWICE {
+        if script == Script::RepeatToken {
             steps.push(vec![entry]);
-        } else if kind == dynamodb::TOKEN_MISMATCH_ACCEPTED {
+        } else if script == Script::ReuseToken {
             let names = table["KeySchema"].as_array().into_iter().flatten();
             let names = names.filter_map(|part| part["AttributeName"].as_str());
             let item: Value = names.map(|name| (name, json!({"S": "first-use"}))).collect();

@@ -1,11 +1,12 @@
 //! From exchanges to cases. `harness/tests/runs/repro.rs` runs the scripts.
 
+use growler_checker::anomaly::descriptor::Descriptor;
 use growler_checker::anomaly::{self, dynamodb};
 use growler_checker::verdict::Anomaly;
 use serde_json::{Value, json};
 
 use super::case::{Case, Oracle};
-use super::{rule, script};
+use super::script;
 use crate::files::exchanges::{Exchange, FindingExchanges};
 use crate::files::test_file::TestFile;
 
@@ -92,7 +93,7 @@ fn every_dynamodb_anomaly_has_an_expected_behaviour() {
     let all = anomaly::catalogue();
     for kind in all.iter().filter(|kind| dynamodb::is_specific(kind.name)) {
         let is_family = all.iter().any(|other| other.parent == Some(kind.name));
-        assert!(is_family || rule::expected(kind.name).is_some(), "{}", kind.name);
+        assert!(is_family || Descriptor::of(kind.name).unwrap().expected.is_some(), "{}", kind.name);
     }
 }
 

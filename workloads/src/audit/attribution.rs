@@ -5,9 +5,10 @@
 use std::collections::BTreeSet;
 
 use growler_checker::anomaly::Facet;
+use growler_checker::anomaly::descriptor::CauseRule;
 
 use super::cause::{CONDITIONAL, Cause};
-use super::classification::{Evidence, Rule};
+use super::classification::Evidence;
 use super::guarantee::Guarantee;
 
 /// What a finding means for an audit.
@@ -42,7 +43,7 @@ const NO_EXCUSE: [(Cause, Cause); 2] =
 #[must_use]
 pub fn attribute(findings: &[Evidence]) -> Vec<Attribution> {
     let causes: Vec<_> = findings.iter().map(Evidence::cause).collect();
-    let is_certain = |at: usize| matches!(findings[at].rule(), Rule::Certain(_) | Rule::Response);
+    let is_certain = |at: usize| matches!(findings[at].rule(), CauseRule::Certain(_) | CauseRule::Response);
     // A cause that its own workload missed is doubtful, so every other explanation is tried first.
     let confirms = |&at: &usize| is_certain(at) || findings[at].run.causes.contains(&causes[at]);
     let mut confirmed: BTreeSet<_> = (0..findings.len()).filter(confirms).map(|at| causes[at]).collect();
@@ -107,7 +108,7 @@ impl Proven {
     fn explanation(&self, finding: &Evidence, cause: Cause) -> Option<Cause> {
         // Specific names and disputed conditions do not rest on what writes return.
         let uses_images =
-            matches!(finding.rule(), Rule::General(_)) && finding.facet != Some(Facet::Conditions);
+            matches!(finding.rule(), CauseRule::General(_)) && finding.facet != Some(Facet::Conditions);
         let by_call = self.calls.iter().filter(|(root, call)| {
             finding.calls.contains(call)
                 && (!matches!(root, Cause::StaleImages | Cause::ReturnValues) || uses_images)

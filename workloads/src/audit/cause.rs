@@ -1,5 +1,7 @@
 //! The kinds of defect by which an audit groups its findings.
 
+use growler_checker::anomaly::descriptor::Defect;
+
 /// Listed among the calls of a finding that involves a conditional single-item write.
 pub(super) const CONDITIONAL: &str = "conditional";
 
@@ -14,6 +16,10 @@ macro_rules! causes {
 
         impl Cause {
             pub(super) const ALL: &[Self] = &[$(Self::$cause),*];
+
+            pub(super) fn of(defect: Defect) -> Self {
+                match defect { $(Defect::$cause => Self::$cause),* }
+            }
 
             /// Its name in `audit.json`.
             #[must_use]

@@ -5,13 +5,13 @@ mod step;
 
 pub use cycle::{Case, Cycle, Edge, Order};
 use serde_json::Value;
+use step::Visitor;
 pub use step::{Read, Write};
-use step::{Visitor, quoted};
 
 use crate::anomaly::{Anomaly, Dependency};
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Cites, Op, facts};
-use crate::finding::wording::capitalised;
+use crate::finding::wording::{capitalised, quoted};
 
 facts! {
     enum IsolationFacts {

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Cites, Op, facts};
-use crate::finding::wording::capitalised;
+use crate::finding::wording::{capitalised, quoted};
 use crate::history::{Operation, Outcome};
 
 /// A sentence describes no more operations of a proof than this: the last ones.
@@ -101,15 +101,13 @@ impl Miss {
         let steps = text.find(read).and_then(|read| read.result()?.as_array());
         let is_read = |step: &&Value| step[0] == "r" && Some(&step[1]) == self.register.as_ref();
         match steps.into_iter().flatten().find(is_read) {
-            Some(step) => {
-                text.did(read, &format!("read {} from register {}", quoting::value(&step[2]), step[1]))
-            }
+            Some(step) => text.did(read, &format!("read {} from register {}", quoted(&step[2]), step[1])),
             None => quoting::clause(text, read, std::slice::from_ref(&self.value)),
         }
     }
 
     fn explain(&self, text: &Narrator<'_, '_>, conclusion: &str) -> String {
-        let (value, write) = (quoting::value(&self.value), text.find(self.write));
+        let (value, write) = (quoted(&self.value), text.find(self.write));
         let wrote = match (write, &self.register) {
             (None, _) => format!("the initial state had {value}"),
             (Some(write), Some(register)) if write.outcome() == Outcome::Ok => {
@@ -189,7 +187,7 @@ impl ObjectFacts {
             }
             Self::RepeatedElement { read: op, element, add } => {
                 let cause = add.map(|add| format!(" {} was applied twice.", capitalised(&text.noun(add))));
-                let (read, element) = (read(op, element), quoting::value(element));
+                let (read, element) = (read(op, element), quoted(element));
                 format!(
                     "{read}, but a set cannot contain {element} more than once.{}",
                     cause.unwrap_or_default()
@@ -251,7 +249,7 @@ impl ObjectFacts {
                 proof.explain(text, "An element was dequeued more often than it had been enqueued")
             }
             Self::LostEnqueue { element, candidates, proof, .. } => {
-                let element = quoting::value(element);
+                let element = quoted(element);
                 let conclusion = if *candidates <= 1 {
                     format!("No dequeue ever returned {element}, so it is lost")
                 } else {

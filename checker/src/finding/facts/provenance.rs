@@ -6,7 +6,7 @@ use super::object::quoting;
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
-use crate::finding::wording::{capitalised, shown};
+use crate::finding::wording::{capitalised, quoted, shown};
 
 facts! {
     enum ProvenanceFacts {
@@ -56,7 +56,7 @@ impl Observation {
             Role::Value | Role::Substring | Role::OldImage | Role::Condition => "written",
         };
         let register = self.register.as_ref().map(|register| format!(" to register {register}"));
-        format!("{verb} {}{}", quoting::value(&self.observed), register.unwrap_or_default())
+        format!("{verb} {}{}", quoted(&self.observed), register.unwrap_or_default())
     }
 }
 

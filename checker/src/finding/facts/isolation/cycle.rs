@@ -1,9 +1,10 @@
 //! The facts of a dependency cycle, and its sentences.
 
-use super::step::{Read, Visitor, Write, quoted};
+use super::step::{Read, Visitor, Write};
 use crate::anomaly::{Dependency, DependencyKind};
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
+use crate::finding::wording::quoted;
 use crate::history::{Operation, Outcome};
 use serde_json::Value;
 

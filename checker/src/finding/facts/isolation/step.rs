@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
-use crate::finding::wording;
+use crate::finding::wording::quoted;
 use crate::history::{Operation, Outcome};
 
 facts! {
@@ -25,11 +25,6 @@ facts! {
 
 /// Visits a key and a value that belongs to it.
 pub(crate) type Visitor<'v> = &'v mut dyn FnMut(&Value, &mut Value);
-
-/// A key or a value, as the history has it.
-pub(super) fn quoted(value: &Value) -> String {
-    wording::quoted(value)
-}
 
 impl Write {
     pub(super) fn each_value(&mut self, visit: Visitor<'_>) {

@@ -4,40 +4,35 @@ use serde_json::Value;
 
 use crate::finding::narrator::Narrator;
 use crate::finding::op::Op;
-use crate::finding::wording;
+use crate::finding::wording::quoted;
 use crate::history::{Operation, Outcome};
 
 /// Characters of a long string that are quoted on each side of the part that matters.
 const MARGIN: usize = 24;
 
-/// A value, which may be null.
-pub(in super::super) fn value(value: &Value) -> String {
-    wording::quoted(value)
-}
-
 /// The operation as a clause. Of a list or string that it returned, the parts that `matter` are quoted.
 pub(in super::super) fn clause(text: &Narrator<'_, '_>, op: Op, matter: &[Value]) -> String {
     let Some(operation) = text.find(op) else { return text.clause(op) };
-    let quoted = |result: &Value| match result {
+    let describe = |result: &Value| match result {
         Value::Array(list) => Narrator::list(list, matter),
         Value::String(string) if matches!(operation.f(), "get" | "replica-read") => excerpt(string, matter),
         Value::Null => "nothing".to_owned(),
-        other => value(other),
+        other => quoted(other),
     };
     let result = operation.result().filter(|_| operation.outcome() == Outcome::Ok);
     match (operation.f(), result, operation.observed()) {
         ("replica-read", Some(result), _) => {
             let node =
                 operation.node().map_or_else(|| "a replica".to_owned(), |node| format!("replica {node}"));
-            format!("{node} held {} {}", quoted(result), text.when(operation))
+            format!("{node} held {} {}", describe(result), text.when(operation))
         }
         ("read" | "get", Some(result), _) if !result.is_null() => {
-            text.did(op, &format!("read {}", quoted(result)))
+            text.did(op, &format!("read {}", describe(result)))
         }
-        ("drain", Some(result), _) => text.did(op, &format!("drained {}", quoted(result))),
+        ("drain", Some(result), _) => text.did(op, &format!("drained {}", describe(result))),
         (f @ ("add" | "remove"), Some(_), Some(old)) => {
             let verb = if f == "add" { "added" } else { "removed" };
-            text.did(op, &format!("{verb} {} and found {}", value(operation.argument()), quoted(old)))
+            text.did(op, &format!("{verb} {} and found {}", quoted(operation.argument()), describe(old)))
         }
         ("acquire" | "release", ..) => lock(text, operation),
         _ => text.clause(op),
@@ -51,7 +46,7 @@ fn lock(text: &Narrator<'_, '_>, operation: &Operation<'_>) -> String {
         .rfind(|token| !token.is_null());
     match (operation.outcome(), token) {
         (Outcome::Ok, Some(token)) => {
-            text.did(operation.into(), &format!("{}d the lock with token {}", operation.f(), value(token)))
+            text.did(operation.into(), &format!("{}d the lock with token {}", operation.f(), quoted(token)))
         }
         (Outcome::Fail, _) if operation.f() == "acquire" => text.did(operation.into(), "found the lock held"),
         _ => text.clause(operation.into()),
@@ -70,13 +65,13 @@ fn excerpt(string: &str, matter: &[Value]) -> String {
     let (from, pause) = around(part.and_then(|part| string.find(part)));
     let (resume, to) = around(part.and_then(|part| string.rfind(part)));
     let quote = |from: usize, to: usize| Value::from(&string[from..to]).to_string();
-    let quoted = if pause < resume {
+    let shown = if pause < resume {
         format!("{}…{}", quote(from, pause), quote(resume, to))
     } else {
         quote(from, to)
     };
     let mark = |is_cut: bool| if is_cut { "…" } else { "" };
-    format!("{}{quoted}{}", mark(from > 0), mark(to < string.len()))
+    format!("{}{shown}{}", mark(from > 0), mark(to < string.len()))
 }
 
 /// The clauses of the operations of a proof, of which the omitted ones are only counted.
@@ -94,7 +89,7 @@ pub(super) fn clauses(
         });
     let matter: Vec<Value> = about.iter().chain(written.filter(|value| !value.is_null())).cloned().collect();
     let describe = |(at, &op): (usize, &Op)| match enqueued.get(at) {
-        Some(element) if op == Op::Initial => format!("the queue initially held {}", value(element)),
+        Some(element) if op == Op::Initial => format!("the queue initially held {}", quoted(element)),
         _ => clause(text, op, &matter),
     };
     let mut clauses: Vec<String> = operations.iter().enumerate().map(describe).collect();
