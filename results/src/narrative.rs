@@ -1,9 +1,8 @@
-//! A counterexample in words: who did what, when, through which node, and what was broken meanwhile.
+//! A counterexample in words: each operation with its client, time and node, and the faults that were active.
 //!
-//! Every sentence is about one operation of the history and carries its index, so that nothing is claimed
-//! that a reader cannot look up. What belongs to the proof is told whole, however long it is: who checks a sum or
-//! misses an element needs all of them. Only what helps beside it, and the labels of pictures, are cut to size.
-//! Summary and report tell the same story.
+//! Every sentence describes one operation and carries its index, so that a reader can look it up. The proof is never
+//! truncated, because a reader needs every value to check a sum or to see that an element is missing. Only context
+//! operations and the labels of diagrams are. The summary and the report share this text.
 
 mod purpose;
 
@@ -20,35 +19,34 @@ use growler_checker::history::{Operation, Outcome};
 /// Characters of a value or a name in a label.
 const LABEL_CHARS_MAX: usize = 48;
 
-/// Characters of a value or a name in a sentence about an operation that is no part of the proof.
+/// Characters of a value or a name in a sentence about a context operation.
 const CONTEXT_CHARS_MAX: usize = 1_000;
 
-/// Operations of one anomaly that are told, if the proof alone has no more: context is not bounded.
+/// The most operations shown for one anomaly, unless its proof has more. Checks do not limit the context.
 pub(crate) const STEPS_MAX: usize = 60;
 
-/// An anomaly told.
+/// The operations of an anomaly, and the faults around them.
 #[derive(Debug)]
 pub(crate) struct Story<'a> {
     /// The operations, in the order of their invocations.
     pub(crate) steps: Vec<Step<'a>>,
-    /// Operations that are left out.
+    /// The number of context operations that are omitted.
     pub(crate) untold: usize,
-    /// The faults in force between the first invocation and the last completion.
+    /// The faults active between the first invocation and the last completion.
     pub(crate) faults: Vec<&'a FaultEntry>,
-    /// That interval, ns since the run began.
+    /// That interval, in nanoseconds since the run began.
     pub(crate) span: (u64, u64),
 }
 
 /// One operation of a story.
 #[derive(Debug)]
 pub(crate) struct Step<'a> {
-    /// The operation.
     pub(crate) op: Operation<'a>,
-    /// Whether it belongs to the certificate, or only helps to see it.
+    /// Whether it is part of the proof, rather than context.
     pub(crate) proof: bool,
 }
 
-/// Tells an anomaly. `operations` are the history's, in order. `None` where it names no operation of it.
+/// Builds an anomaly's story from the history's `operations`, which are in order. `None` if it cites none of them.
 pub(crate) fn tell<'a>(
     anomaly: &Anomaly,
     operations: &[Operation<'a>],
@@ -61,9 +59,9 @@ pub(crate) fn tell<'a>(
     let context = anomaly.context.iter().filter(|index| !anomaly.ops.contains(index));
     let all = anomaly.ops.iter().map(|i| (i, true)).chain(context.map(|i| (i, false)));
     let mut steps: Vec<_> = all.filter_map(|(i, proof)| Some(Step { op: find(i)?, proof })).collect();
-    let told = steps.iter().filter(|step| step.proof).count().max(STEPS_MAX);
-    let untold = steps.len().saturating_sub(told);
-    steps.truncate(told);
+    let shown = steps.iter().filter(|step| step.proof).count().max(STEPS_MAX);
+    let untold = steps.len().saturating_sub(shown);
+    steps.truncate(shown);
     steps.sort_by_key(|step| step.op.invocation.index);
     let from = steps.iter().map(|s| s.op.start_ns()).min()?;
     let to = steps.iter().map(|s| s.op.end_ns().unwrap_or(s.op.start_ns())).max()?;
@@ -73,7 +71,7 @@ pub(crate) fn tell<'a>(
 }
 
 impl Story<'_> {
-    /// What a step outside the proof is there for: `wrote what 46397 read`. None for a step of the proof.
+    /// Why a context step is shown: `wrote what 46397 read`. None for a step of the proof.
     pub(crate) fn purpose(&self, step: &Step<'_>) -> Option<String> {
         let (proof, context): (Vec<_>, Vec<_>) = self.steps.iter().partition(|other| other.proof);
         let others = proof.into_iter().chain(context).map(|other| &other.op);
@@ -83,23 +81,23 @@ impl Story<'_> {
 }
 
 impl Step<'_> {
-    /// When it began.
+    /// The time of its invocation.
     pub(crate) fn time(&self) -> String {
         seconds(self.op.start_ns())
     }
 
     /// `client 4 wrote 17 to k7 through n1: ok after 3.1 ms`.
     pub(crate) fn sentence(&self) -> String {
-        let room = Room(if self.proof { usize::MAX } else { CONTEXT_CHARS_MAX });
+        let phrases = Phrases { chars_max: if self.proof { usize::MAX } else { CONTEXT_CHARS_MAX } };
         let op = &self.op;
         let who = op.invocation.session().map_or_else(|| "someone".to_owned(), |s| format!("client {s}"));
         let through = op.node().map(|n| format!(" through {n}")).unwrap_or_default();
         let region = op.invocation.extra().region.as_ref().map(|r| format!(" in {r}")).unwrap_or_default();
-        format!("{who} {}{through}{region}: {}", room.action(op), room.ending(op))
+        format!("{who} {}{through}{region}: {}", phrases.action(op), phrases.completion(op))
     }
 }
 
-/// `write 17`, `read → 12`, `cas 3 → 5`: what a bar in a picture says.
+/// `write 17`, `read → 12`, `cas 3 → 5`: the label of a bar in a diagram.
 pub(crate) fn label(op: &Operation<'_>) -> String {
     let argument = &*op.invocation.value;
     let pair = argument.as_array().filter(|pair| pair.len() == 2);
@@ -123,7 +121,7 @@ pub(crate) fn label(op: &Operation<'_>) -> String {
     }
 }
 
-/// What a restore asked for: `backup 3`, `the table as of 4.100 s`.
+/// The source of a restore: `backup 3`, `the table as of 4.100 s`.
 fn source(argument: &Value) -> String {
     match Request::from_value(argument).map(|request| request.source) {
         Some(Source::Backup(id)) => format!("backup {id}"),
@@ -132,7 +130,7 @@ fn source(argument: &Value) -> String {
     }
 }
 
-/// A value in a few letters: of balances their total, of a long list how long it is.
+/// A short form of a value: balances become their total, and a long list its length.
 fn brief(value: &Value) -> String {
     if value.is_null() {
         return "nothing".to_owned();
@@ -149,7 +147,7 @@ fn length(list: &Value) -> usize {
     list.as_array().map_or(0, Vec::len)
 }
 
-/// The sum of balances, by account.
+/// The sum of a map from accounts to balances.
 fn total(value: &Value) -> Option<i128> {
     let balances = value.as_object().filter(|balances| !balances.is_empty())?;
     balances.values().map(|balance| balance.as_i64().map(i128::from)).sum()
@@ -160,19 +158,22 @@ fn total_read(op: &Operation<'_>, end: &Event) -> Option<i128> {
     total(&end.value).filter(|_| op.invocation.key.is_none())
 }
 
-/// How much a transfer moves, from where to where.
+/// A transfer's amount, source and destination.
 fn transfer(value: &Value) -> Option<(i64, &str, &str)> {
     Some((value.get("amount")?.as_i64()?, value.get("from")?.as_str()?, value.get("to")?.as_str()?))
 }
 
-/// How many characters of each value and name a sentence has room for.
+/// Writes the phrases of a sentence.
 #[derive(Clone, Copy)]
-struct Room(usize);
+struct Phrases {
+    /// Each value and name is truncated to this length.
+    chars_max: usize,
+}
 
-impl Room {
-    /// What it tried to do.
+impl Phrases {
+    /// The invocation: `wrote 17 to k7`.
     fn action(self, op: &Operation<'_>) -> String {
-        let key = op.invocation.key.as_ref().map(|key| clip(&key.to_string(), self.0));
+        let key = op.invocation.key.as_ref().map(|key| clip(&key.to_string(), self.chars_max));
         let on = |preposition: &str| key.as_ref().map(|k| format!("{preposition}{k}")).unwrap_or_default();
         let argument = &*op.invocation.value;
         match (op.invocation.f.as_str(), argument) {
@@ -191,21 +192,22 @@ impl Room {
             }
             ("transfer", value) if transfer(value).is_some() => {
                 let (amount, from, to) = transfer(value).unwrap_or_default();
-                format!("moved {amount} from {} to {}", clip(from, self.0), clip(to, self.0))
+                format!("moved {amount} from {} to {}", clip(from, self.chars_max), clip(to, self.chars_max))
             }
-            (f, Value::Null) => format!("did {}{}", clip(f, self.0), on(" on ")),
-            (f, value) => format!("did {} {}{}", clip(f, self.0), self.value(value), on(" on ")),
+            (f, Value::Null) => format!("did {}{}", clip(f, self.chars_max), on(" on ")),
+            (f, value) => format!("did {} {}{}", clip(f, self.chars_max), self.value(value), on(" on ")),
         }
     }
 
-    /// What came of it.
-    fn ending(self, op: &Operation<'_>) -> String {
+    /// The outcome: `ok after 3.1 ms`.
+    fn completion(self, op: &Operation<'_>) -> String {
         let Some(end) = op.completion else {
             return "no response, so it may have been applied".to_owned();
         };
         let after =
             op.end_ns().map(|ns| format!(" after {}", duration(ns - op.start_ns()))).unwrap_or_default();
-        let error = end.error_name().map(|name| format!(" ({})", clip(name, self.0))).unwrap_or_default();
+        let error =
+            end.error_name().map(|name| format!(" ({})", clip(name, self.chars_max))).unwrap_or_default();
         match op.outcome() {
             Outcome::Ok => {
                 let balances = total_read(op, end).map(|_| format!(": {}", self.value(&end.value)));
@@ -248,7 +250,7 @@ impl Room {
         if value.is_null() { "nothing".to_owned() } else { self.value(value) }
     }
 
-    /// A value as JSON, with room for a line to break between the items of a list; balances as people list them.
+    /// A value as JSON, with spaces at which a list can wrap. Balances are listed in the natural order of their accounts.
     fn value(self, value: &Value) -> String {
         let text = match value {
             Value::Array(items) => {
@@ -265,7 +267,7 @@ impl Room {
             }
             other => other.to_string(),
         };
-        clip(&text, self.0)
+        clip(&text, self.chars_max)
     }
 }
 
@@ -273,12 +275,12 @@ fn read_value<'a>(op: &Operation<'a>) -> Option<&'a Value> {
     op.completion.filter(|_| op.outcome() == Outcome::Ok).map(|end| &*end.value)
 }
 
-/// A text, cut to the length of a label.
+/// Truncates a text to the length of a label.
 pub(crate) fn clipped(text: &str) -> String {
     clip(text, LABEL_CHARS_MAX)
 }
 
-/// A text of at most so many characters, and a sign where there were more.
+/// Truncates a text to `chars_max` characters, and adds an ellipsis if it was longer.
 pub(crate) fn clip(text: &str, chars_max: usize) -> String {
     match text.char_indices().nth(chars_max) {
         Some((end, _)) => format!("{}…", &text[..end]),
@@ -305,7 +307,7 @@ mod tests {
 
     use super::*;
 
-    fn told(f: &str, value: &Value, kind: EventType, change: impl Fn(&mut Event)) -> (String, String) {
+    fn describe(f: &str, value: &Value, kind: EventType, change: impl Fn(&mut Event)) -> (String, String) {
         let mut invoke = Event::new(Process::Client(4), EventType::Invoke, f, value.clone());
         invoke.key = Some("k7".into());
         invoke.node = Some("n1".into());
@@ -317,17 +319,17 @@ mod tests {
     }
 
     #[test]
-    fn operations_are_told_in_plain_words() {
+    fn operations_are_described_in_plain_words() {
         let plain = |_: &mut Event| ();
         let found = |value: Value| move |e: &mut Event| e.value = value.clone().into();
         let cases = [
             (
-                told("write", &json!(17), EventType::Ok, |e| e.observed = Some(json!(9).into())),
+                describe("write", &json!(17), EventType::Ok, |e| e.observed = Some(json!(9).into())),
                 "client 4 wrote 17 to k7 through n1: ok after 3.10 ms, replacing 9",
                 "write 17",
             ),
             (
-                told("write", &Value::Null, EventType::Info, |e| {
+                describe("write", &Value::Null, EventType::Info, |e| {
                     e.error = Some(json!(["timeout", 1]).into());
                 }),
                 "client 4 deleted k7 through n1: indeterminate (timeout) after 3.10 ms: it may or may not \
@@ -335,32 +337,32 @@ mod tests {
                 "delete",
             ),
             (
-                told("read", &Value::Null, EventType::Ok, found(json!("x"))),
+                describe("read", &Value::Null, EventType::Ok, found(json!("x"))),
                 "client 4 read k7 through n1: found \"x\" after 3.10 ms",
                 "read \"x\"",
             ),
             (
-                told("read", &Value::Null, EventType::Ok, plain),
+                describe("read", &Value::Null, EventType::Ok, plain),
                 "client 4 read k7 through n1: found nothing after 3.10 ms",
                 "read nothing",
             ),
             (
-                told("cas", &json!([1, null]), EventType::Fail, |e| e.observed = Some(json!(2).into())),
+                describe("cas", &json!([1, null]), EventType::Fail, |e| e.observed = Some(json!(2).into())),
                 "client 4 set k7 from 1 to nothing through n1: rejected after 3.10 ms, because the value was 2",
                 "cas 1 → nothing",
             ),
             (
-                told("add", &json!(5), EventType::Ok, plain),
+                describe("add", &json!(5), EventType::Ok, plain),
                 "client 4 added 5 to k7 through n1: ok after 3.10 ms",
                 "add 5",
             ),
             (
-                told(REPLICA_READ, &Value::Null, EventType::Ok, plain),
+                describe(REPLICA_READ, &Value::Null, EventType::Ok, plain),
                 "client 4 read the replica of k7 through n1: found nothing after 3.10 ms",
                 "holds nothing",
             ),
             (
-                told("txn", &json!([["r", 1, null]]), EventType::Ok, found(json!([["r", 1, 5]]))),
+                describe("txn", &json!([["r", 1, null]]), EventType::Ok, found(json!([["r", 1, 5]]))),
                 "client 4 did txn [[\"r\",1,null]] on k7 through n1: ok, [[\"r\",1,5]], after 3.10 ms",
                 "txn [[\"r\",1,5]]",
             ),
@@ -371,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_label_is_clipped_between_letters() {
+    fn a_long_label_is_clipped_between_characters() {
         assert_eq!(clipped(&"é".repeat(100)).chars().count(), LABEL_CHARS_MAX + 1);
     }
 

@@ -1,4 +1,4 @@
-//! `growler list WHAT`: what there is.
+//! `growler list WHAT`: prints a catalogue.
 
 use clap::Args;
 use growler_results::formats::Format;
@@ -50,7 +50,7 @@ impl ListCommand {
     }
 }
 
-/// The catalogue, every row an object with at least `name` and `about`.
+/// The catalogue. Every row is an object with at least `name` and `about`.
 fn rows(what: What) -> serde_json::Result<Vec<Value>> {
     let value = match what {
         What::Workloads => workloads()?,
@@ -69,7 +69,7 @@ fn rows(what: What) -> serde_json::Result<Vec<Value>> {
     }
 }
 
-/// The workloads, each with what is promised to it and why.
+/// The workloads, each with the consistency model that each target guarantees for it, and why.
 fn workloads() -> serde_json::Result<Value> {
     let row = |workload: &Description| {
         let mut row = serde_json::to_value(workload)?;
@@ -80,7 +80,7 @@ fn workloads() -> serde_json::Result<Value> {
     growler_workloads::workloads().iter().map(|workload| row(workload)).collect()
 }
 
-/// The promises; that of sessions with the guarantees that the quorum store gives, and why.
+/// The consistency models. The row `sessions` also lists the quorum store's session guarantees, and why they hold.
 fn promises() -> serde_json::Result<Value> {
     let mut rows = serde_json::to_value(growler_checker::promise::catalogue())?;
     let of_sessions = rows.as_array_mut().into_iter().flatten().find(|row| row["name"] == "sessions");
@@ -92,21 +92,21 @@ fn promises() -> serde_json::Result<Value> {
 
 /// One line per row: its name, and its description up to the first colon or semicolon.
 fn summaries(rows: &[Value]) -> Vec<String> {
-    let width = rows.iter().map(|row| words(&row["name"]).len()).max().unwrap_or(0);
+    let width = rows.iter().map(|row| plain_text(&row["name"]).len()).max().unwrap_or(0);
     let line = |row: &Value| {
-        let about = words(&row["about"]);
+        let about = plain_text(&row["about"]);
         let end = [": ", "; "].iter().filter_map(|mark| about.find(mark)).min().unwrap_or(about.len());
         let store = match row["stores"].as_array().map(Vec::as_slice) {
             // A workload also runs on endpoints, so a store's name would mislead there.
-            Some([only]) if row["promised"].is_null() => format!(" [{}]", words(only)),
+            Some([only]) if row["promised"].is_null() => format!(" [{}]", plain_text(only)),
             _ => String::new(),
         };
-        format!("{:<width$}  {}{store}", words(&row["name"]), &about[..end])
+        format!("{:<width$}  {}{store}", plain_text(&row["name"]), &about[..end])
     };
     rows.iter().map(line).collect()
 }
 
-/// Name and description first, then whatever else a row has, one line each.
+/// Each row's name and description, then one line for each of its other fields.
 fn table(rows: &[Value]) -> String {
     let name = |row: &Value| row["name"].as_str().unwrap_or_default().to_owned();
     let width = rows.iter().map(|r| name(r).len()).max().unwrap_or(0);
@@ -127,7 +127,7 @@ fn table(rows: &[Value]) -> String {
                 );
                 continue;
             }
-            lines.push(format!("{:<width$}    {field}: {}", "", words(value)));
+            lines.push(format!("{:<width$}    {field}: {}", "", plain_text(value)));
         }
     }
     lines.join("\n")
@@ -140,14 +140,14 @@ fn promised(row: &Value) -> String {
     format!("guaranteed on {}{when}: {}; {}", text("system"), text("promise"), text("why"))
 }
 
-fn words(value: &Value) -> String {
+fn plain_text(value: &Value) -> String {
     match value {
         Value::String(s) => s.clone(),
         Value::Array(items) if items.is_empty() => "–".to_owned(),
         Value::Array(items) => {
             let separator =
                 if items.iter().any(|i| i.as_str().is_some_and(|s| s.starts_with('-'))) { " " } else { ", " };
-            items.iter().map(words).collect::<Vec<_>>().join(separator)
+            items.iter().map(plain_text).collect::<Vec<_>>().join(separator)
         }
         other => other.to_string(),
     }
@@ -160,7 +160,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn workloads_are_listed_with_what_is_promised_to_them_and_why() {
+    fn workloads_are_listed_with_their_guarantees_and_the_reasons() {
         let text = table(&rows(What::Workloads).unwrap());
         assert!(
             text.contains("guaranteed on quorum (resolve=lww): nothing; a cart merges siblings"),
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn every_planted_bug_says_how_to_see_it_and_how_not_to() {
+    fn every_planted_bug_has_options_that_expose_it_and_options_that_do_not() {
         for bug in growler_store::bugs::catalogue() {
             for expected in bug.expect {
                 assert!(growler_checker::anomaly::find(expected).is_some(), "{}: {expected}", bug.name);

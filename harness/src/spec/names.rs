@@ -1,17 +1,16 @@
-//! Names that growler lists, and what was probably meant by one that it does not know.
+//! Checks names against growler's catalogues.
 //!
-//! There is one way to refuse a name, whatever it is a name of: with those that are spelled much like it, as clap does for
-//! options, or else with all there are.
+//! Every unknown name is rejected in the same way: with similar names, as clap does for options, or else with all names.
 
 use anyhow::anyhow;
 use clap::ValueEnum;
 use growler_results::formats::Format;
 
-/// How much alike two names must be (0 to 1, by Jaro) for one to be meant by the other: clap's own measure and bound.
-const ALIKE: f64 = 0.7;
+/// A name is suggested if its Jaro similarity (0 to 1) exceeds this. Clap uses the same measure and threshold.
+const SIMILARITY_MIN: f64 = 0.7;
 
-/// Names that are proposed.
-const PROPOSED: usize = 3;
+/// The most names that are suggested.
+const SUGGESTIONS_MAX: usize = 3;
 
 /// What `growler list` lists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -37,7 +36,7 @@ pub(crate) enum What {
 }
 
 impl What {
-    /// One of them.
+    /// The noun for one entry.
     fn singular(self) -> &'static str {
         match self {
             Self::Workloads => "workload",
@@ -57,7 +56,6 @@ impl What {
         self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
     }
 
-    /// All names.
     fn names(self) -> Vec<&'static str> {
         match self {
             Self::Workloads => growler_workloads::workloads().iter().map(|known| known.name).collect(),
@@ -72,10 +70,10 @@ impl What {
         }
     }
 
-    /// That there is one of this name.
+    /// Checks that the catalogue has this name.
     ///
     /// # Errors
-    /// A sentence with the names that may have been meant.
+    /// If it does not. The message suggests names.
     pub(crate) fn check(self, name: &str) -> anyhow::Result<()> {
         let names = self.names();
         if names.contains(&name) {
@@ -87,15 +85,15 @@ impl What {
     }
 }
 
-/// What to say to somebody who wrote `name`, and should have written one of `names`.
+/// Suggests the `names` that resemble the unknown `name`, or else lists all of them.
 pub(crate) fn proposal(name: &str, names: &[&str]) -> String {
     let mut near: Vec<_> = names.iter().map(|known| (strsim::jaro(name, known), *known)).collect();
-    near.retain(|(alike, _)| *alike > ALIKE);
+    near.retain(|(similarity, _)| *similarity > SIMILARITY_MIN);
     near.sort_by(|(one, _), (other, _)| other.total_cmp(one));
     if near.is_empty() {
         return format!("available: {}", names.join(", "));
     }
-    let near: Vec<_> = near.iter().take(PROPOSED).map(|(_, known)| format!("`{known}`")).collect();
+    let near: Vec<_> = near.iter().take(SUGGESTIONS_MAX).map(|(_, known)| format!("`{known}`")).collect();
     format!("did you mean {}?", near.join(" or "))
 }
 
@@ -104,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_is_refused_with_what_was_probably_meant() {
+    fn an_unknown_name_is_rejected_with_similar_ones() {
         for (what, written, meant) in [
             (What::Workloads, "cas-registr", "`cas-register`"),
             (What::Faults, "partitions", "`partition`"),
@@ -115,17 +113,17 @@ mod tests {
             (What::Settings, "election-timeout", "`election-timeout-ms`"),
             (What::Formats, "jepsen", "`jepsen-edn`"),
         ] {
-            let refusal = what.check(written).unwrap_err().to_string();
-            let asked = format!("unknown {} `{written}`; did you mean {meant}", what.singular());
-            assert!(refusal.starts_with(&asked), "{refusal}");
-            assert!(refusal.contains(&format!("growler list {}", what.plural())), "{refusal}");
+            let error = what.check(written).unwrap_err().to_string();
+            let expected = format!("unknown {} `{written}`; did you mean {meant}", what.singular());
+            assert!(error.starts_with(&expected), "{error}");
+            assert!(error.contains(&format!("growler list {}", what.plural())), "{error}");
             assert!(what.check(meant.trim_matches('`')).is_ok());
         }
     }
 
     #[test]
-    fn where_nothing_is_near_all_names_are_told() {
-        let refusal = What::Faults.check("zzz").unwrap_err().to_string();
-        assert!(refusal.contains("available: partition, "), "{refusal}");
+    fn all_names_are_listed_if_none_is_similar() {
+        let error = What::Faults.check("zzz").unwrap_err().to_string();
+        assert!(error.contains("available: partition, "), "{error}");
     }
 }

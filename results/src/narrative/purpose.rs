@@ -1,8 +1,7 @@
-//! What an operation outside the proof is there for.
+//! Why a context operation is shown.
 //!
-//! A check names such operations because they help a person to see what is wrong, and does not say how. That can be
-//! read off the history: they wrote what another operation of the story saw, or saw what another one wrote. Nothing
-//! else is claimed; where no such tie is found, they are there to be compared.
+//! A check cites such operations to help the reader, but gives no reason. The history often does: the operation wrote
+//! what another one of the story observed, or observed what another one wrote. Otherwise it is shown "for comparison".
 
 use serde_json::Value;
 
@@ -10,26 +9,28 @@ use super::total;
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::history::{Operation, Outcome, REPLICA_READ};
 
-/// The purpose in a few words, by the first of the others that has to do with it.
+/// The purpose in a few words, from the first related operation among `others`.
 pub(super) fn of<'o, 'a: 'o>(op: &Operation<'a>, others: impl Iterator<Item = &'o Operation<'a>>) -> String {
-    { others }.find_map(|other| tie(op, other)).unwrap_or_else(|| match answer(op).and_then(total) {
-        Some(total) => format!("for comparison: a total of {total}"),
-        None if op.outcome() == Outcome::Info => {
-            "indeterminate: it may have been applied in between".to_owned()
+    { others }.find_map(|other| relation(op, other)).unwrap_or_else(|| {
+        match read_result(op).and_then(total) {
+            Some(total) => format!("for comparison: a total of {total}"),
+            None if op.outcome() == Outcome::Info => {
+                "indeterminate: it may have been applied in between".to_owned()
+            }
+            None => "for comparison".to_owned(),
         }
-        None => "for comparison".to_owned(),
     })
 }
 
-/// What one operation has to do with another.
-fn tie(op: &Operation<'_>, other: &Operation<'_>) -> Option<String> {
+/// How `op` relates to `other`, if it does.
+fn relation(op: &Operation<'_>, other: &Operation<'_>) -> Option<String> {
     let index = other.invocation.index;
-    if let Some(value) = brought(op) {
-        let how = if answer(other).is_some_and(|seen| shows(seen, value)) {
+    if let Some(value) = written(op) {
+        let how = if read_result(other).is_some_and(|seen| shows(seen, value)) {
             "read"
-        } else if met(other) == Some(value) {
+        } else if old_image(other) == Some(value) {
             if other.outcome() == Outcome::Ok { "replaced" } else { "observed" }
-        } else if asked_for(other) == Some(value) {
+        } else if required(other) == Some(value) {
             "required"
         } else {
             return None;
@@ -40,16 +41,16 @@ fn tie(op: &Operation<'_>, other: &Operation<'_>) -> Option<String> {
             (_, false) => format!("wrote what {index} {how}"),
         });
     }
-    let seen = answer(op)?;
-    if brought(other).is_some_and(|value| shows(seen, value)) {
+    let seen = read_result(op)?;
+    if written(other).is_some_and(|value| shows(seen, value)) {
         return Some(format!("observed the result of {index}"));
     }
-    (answer(other) == Some(seen) && total(seen).is_none())
+    (read_result(other) == Some(seen) && total(seen).is_none())
         .then(|| format!("observed the same value as {index}"))
 }
 
-/// What it put there, or tried to; null where it deleted.
-fn brought<'a>(op: &Operation<'a>) -> Option<&'a Value> {
+/// The value that it wrote or tried to write. Null for a delete.
+fn written<'a>(op: &Operation<'a>) -> Option<&'a Value> {
     match (op.invocation.f.as_str(), &*op.invocation.value) {
         ("write" | "add", value) => Some(value),
         ("cas", Value::Array(pair)) => pair.get(1),
@@ -57,23 +58,23 @@ fn brought<'a>(op: &Operation<'a>) -> Option<&'a Value> {
     }
 }
 
-/// The value on whose presence it insisted.
-fn asked_for<'a>(op: &Operation<'a>) -> Option<&'a Value> {
+/// The value that a compare-and-set requires.
+fn required<'a>(op: &Operation<'a>) -> Option<&'a Value> {
     op.invocation.value.as_array().filter(|_| op.invocation.f == "cas")?.first()
 }
 
-/// What a read returned.
-fn answer<'a>(op: &Operation<'a>) -> Option<&'a Value> {
+/// The result of a successful read.
+fn read_result<'a>(op: &Operation<'a>) -> Option<&'a Value> {
     let is_read = ["read", FINAL_READ, REPLICA_READ].contains(&op.invocation.f.as_str());
     op.completion.filter(|_| is_read && op.outcome() == Outcome::Ok).map(|end| &*end.value)
 }
 
-/// What a write says that was there before it.
-fn met<'a>(op: &Operation<'a>) -> Option<&'a Value> {
+/// A write's old image.
+fn old_image<'a>(op: &Operation<'a>) -> Option<&'a Value> {
     op.completion?.observed.as_deref()
 }
 
-/// Whether an answer is this value, or a list that has it.
+/// Whether a result is this value, or a list that contains it.
 fn shows(seen: &Value, value: &Value) -> bool {
     seen == value || seen.as_array().is_some_and(|list| list.contains(value))
 }
@@ -86,7 +87,7 @@ mod tests {
     use super::*;
     use growler_checker::history::pair;
 
-    /// What the first operation of a history is there for, beside the second.
+    /// The purpose of a history's first operation, given the others.
     fn first(history: HistoryBuilder) -> String {
         let events = history.events();
         let operations = pair(&events).unwrap();
@@ -94,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn the_purpose_is_what_ties_it_to_the_proof() {
+    fn the_purpose_is_its_relation_to_the_proof() {
         let new = HistoryBuilder::new;
         let read = |history: HistoryBuilder, value: Value| history.invoke(1, "read", ()).ok(1, value);
         assert_eq!(first(read(new().write(0, 1), json!(1))), "wrote what 2 read");
@@ -113,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unanswered_write_may_have_come_in_between() {
+    fn an_indeterminate_write_may_have_come_in_between() {
         let history = HistoryBuilder::new().invoke(0, "write", 4).info(0).write(1, 5);
         assert_eq!(first(history), "indeterminate: it may have been applied in between");
     }

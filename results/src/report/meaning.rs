@@ -1,20 +1,20 @@
-//! What a finding means, and why it must not be: the words of `growler list anomalies` and `growler list promises`.
+//! What a finding means and what forbids it, in the words of `growler list anomalies` and `growler list promises`.
 //!
-//! Most checks hold a system to the promise of the run. Some ask for what is part of every promise, or for what no
-//! promise is about: then it is said who asks for it.
+//! Most checks test the run's consistency model. The others test a rule of every model, an option or AWS's
+//! documentation, and their sentence names that source.
 
 use growler_checker::{anomaly, promise};
 
 use crate::verdict::figures::{CHECK, GOODPUT};
 
-/// What happened, in general: the catalogue's sentence. Empty for a name that this version does not know.
+/// The anomaly's definition in the catalogue. Empty for a name that this version does not know.
 pub(super) fn of(kind: &str) -> &'static str {
     anomaly::find(kind).map_or("", |kind| kind.about)
 }
 
-/// Why what this check found must not be.
+/// The rule that forbids the findings of this check.
 pub(super) fn forbidden(check: &str, promise: &str) -> String {
-    if let Some((_, why)) = BESIDE_THE_PROMISE.iter().chain(DOCUMENTED).find(|(name, _)| *name == check) {
+    if let Some((_, why)) = OUTSIDE_THE_MODEL.iter().chain(DOCUMENTED).find(|(name, _)| *name == check) {
         return (*why).to_owned();
     }
     if check == "provenance" {
@@ -28,13 +28,13 @@ pub(super) fn forbidden(check: &str, promise: &str) -> String {
     }
 }
 
-/// Whether a check is about the promise, and not about what is asked of every system or by an option.
+/// Whether a check tests the consistency model, rather than an option or a requirement on every system.
 pub(super) fn is_of_the_promise(check: &str) -> bool {
-    BESIDE_THE_PROMISE.iter().all(|(name, _)| *name != check)
+    OUTSIDE_THE_MODEL.iter().all(|(name, _)| *name != check)
 }
 
-/// The checks that no promise is about, and who asks for what they hold a system to.
-const BESIDE_THE_PROMISE: &[(&str, &str)] = &[
+/// The checks that test no consistency model, and the source of their rules.
+const OUTSIDE_THE_MODEL: &[(&str, &str)] = &[
     ("placement", "After healing, every partition must be fully replicated on members, in different zones."),
     (
         "recovery",
@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_check_of_every_promise_says_why_its_findings_must_not_be() {
+    fn every_check_of_every_promise_says_what_forbids_its_findings() {
         for model in growler_checker::model::catalogue() {
             for promise in promise::catalogue() {
                 let checks = promise::checks_for(model.name, promise.name).unwrap_or_default();

@@ -34,9 +34,9 @@ const BASIC: [Cause; 7] = [
     Cause::BatchReads,
 ];
 
-/// The second is broken even if the first is the reason: transactions that are not atomic are not serializable either, and a
-/// condition must not see half an update.
-const NO_EXCUSE: [(Cause, Cause); 2] =
+/// Pairs in which the second is a defect even if the first causes it: transactions that are not atomic are not
+/// serializable either, and a condition must not see half an update.
+const NOT_SIDE_EFFECTS: [(Cause, Cause); 2] =
     [(Cause::Atomicity, Cause::Isolation), (Cause::TornItems, Cause::Conditions)];
 
 /// Attributes all findings of an audit. The result is in the same order.
@@ -115,7 +115,7 @@ impl Proven {
         });
         let by_run =
             self.runs.iter().filter(|(root, run)| *run == finding.run.workload && root.damages_data());
-        let is_other = |root: &Cause| *root != cause && !NO_EXCUSE.contains(&(*root, cause));
+        let is_other = |root: &Cause| *root != cause && !NOT_SIDE_EFFECTS.contains(&(*root, cause));
         by_call.chain(by_run).map(|(root, _)| *root).find(is_other)
     }
 }
