@@ -29,7 +29,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use growler_nemesis::{Plan, Recipe};
-use growler_results::objective::Objective;
 use growler_workloads::workload::Description;
 
 pub(crate) use arguments::{Arguments, stored, stored_text};
@@ -73,8 +72,8 @@ pub(crate) struct TestSpec {
     pub(crate) deadlines: Deadlines,
     /// What a restored table is held to.
     pub(crate) restores: Restores,
-    /// What else the run must come to.
-    pub(crate) demands: Demands,
+    /// Whether the first certain violation ends the run. A watch chooses this itself.
+    pub(crate) fail_fast: bool,
     /// Where every random choice comes from.
     pub(crate) seeds: Seeds,
     /// Where runs are kept.
@@ -123,29 +122,6 @@ pub(crate) struct Load {
     pub(crate) timeout: Duration,
     /// Requests, write units and read units after which the load ends.
     pub(crate) caps: [Option<u64>; 3],
-}
-
-/// What a run must come to, besides the promise.
-#[derive(Debug, Clone)]
-pub(crate) struct Demands {
-    /// Anomalies that are no failure.
-    pub(crate) allow: Vec<String>,
-    /// Anomalies of which one must show.
-    pub(crate) expect: Vec<String>,
-    /// The least number of `ok` operations.
-    pub(crate) min_ok: u64,
-    /// The least number of writes that raced.
-    pub(crate) min_exposure: u64,
-    /// The least share of single faults that the checks would have found.
-    pub(crate) min_sensitivity: f64,
-    /// Bounds on staleness and availability.
-    pub(crate) bounds: Bounds,
-    /// Limits on latency, throughput, availability and recovery time.
-    pub(crate) objectives: Vec<Objective>,
-    /// Whether the first certain violation ends the run.
-    pub(crate) fail_fast: bool,
-    /// The time limit for checking, if one was given.
-    pub(crate) check_time: Option<Duration>,
 }
 
 impl TestSpec {

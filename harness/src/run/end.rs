@@ -43,7 +43,7 @@ pub(crate) async fn finish(mut run: Run) -> Finished {
     }
     run.notes.internal.extend(crate::panics::seen());
     let history = read_back(&mut run);
-    let pace = Pace::after(run.clock.elapsed()).limited_to(run.spec.demands.check_time);
+    let pace = Pace::after(run.clock.elapsed()).limited_to(run.spec.options.check_time);
     let evaluation = check(&run, history, &pace).await;
     if let Some(alarm) = &run.notes.alarm {
         let contradiction = fail_fast::contradiction(alarm, &evaluation.checks(), history.events().len());
@@ -68,8 +68,7 @@ pub(crate) async fn finish(mut run: Run) -> Finished {
         end.interrupted = end.interrupted.take().or(late);
     }
     let ended = input.run.as_ref().map(|end| (&run.test, end));
-    let assessment =
-        Assessment::new(&run.spec.demands.objectives, history.operations(), ended, Some(&plan(&run)));
+    let assessment = Assessment::new(&run.spec.options.slo, history.operations(), ended, Some(&plan(&run)));
     let results = write_down(&mut run, input, &assessment, history);
     run.progress.finish();
     Finished { results, folder: run.folder.path().to_owned() }
@@ -88,7 +87,7 @@ fn read_back(run: &mut Run) -> &'static History<'static> {
 /// The workload's checks, and those that its recorded calls allow.
 fn plan_checks(run: &Run, driver: &dyn Criteria, history: &History<'_>) -> Plan {
     let (model, promise) = (run.spec.workload.model, &run.spec.promise);
-    Plan::of_checks(model, promise, driver.checks(promise), history, run.spec.demands.bounds.strict_indexes)
+    Plan::of_checks(model, promise, driver.checks(promise), history, run.spec.options.bounds.strict_indexes)
 }
 
 fn push_once(sentences: &mut Vec<String>, sentence: String) {
@@ -221,17 +220,17 @@ fn coverage(run: &Run, history: &History<'_>, evaluation: &Evaluation) -> Covera
     let events = &events[before..];
     let functions = run.driver.as_ref().map_or_else(Vec::new, |driver| driver.functions());
     let functions: Vec<String> = functions.iter().map(|f| (*f).to_owned()).collect();
-    let demands = &run.spec.demands;
-    let mut covered = Coverage::of(events, &plan(run), &functions, &run.spec.faults.kinds, demands.min_ok);
+    let options = &run.spec.options;
+    let mut covered = Coverage::of(events, &plan(run), &functions, &run.spec.faults.kinds, options.min_ok);
     let anomalies = evaluation.findings().map(|finding| &finding.anomaly);
     covered.exposure = Some(Exposure::of(of_load, anomalies.flat_map(|anomaly| &anomaly.dropped)));
-    let min_exposure = can_race(run, &covered).then_some(demands.min_exposure);
+    let min_exposure = can_race(run, &covered).then_some(options.min_exposure);
     Coverage {
         min_exposure,
         refused: Refused::by_function(events, is_refusal),
         cut: cut(run),
         ending: ending(run, of_load),
-        min_sensitivity: demands.min_sensitivity,
+        min_sensitivity: options.min_sensitivity,
         ..covered
     }
 }

@@ -63,7 +63,7 @@ pub(crate) enum Watching {
 impl Watching {
     /// How this test is; not at all, if nobody asked.
     pub(crate) fn of(spec: &TestSpec, checks: impl FnOnce() -> Vec<Box<dyn Check>>) -> Option<Self> {
-        if !spec.demands.fail_fast {
+        if !spec.fail_fast {
             return None;
         }
         // The monitor of registers does not see indexes.
@@ -79,13 +79,13 @@ impl Watching {
                 Judge::Whole(checks, Vec::new())
             }
         };
-        Some(Self::Again(Again { judge, allow: spec.demands.allow.clone() }))
+        Some(Self::Again(Again { judge, allow: spec.options.allow.clone() }))
     }
 }
 
 /// Whether this test can be watched, if it is to be.
 pub(crate) fn check(spec: &TestSpec) -> anyhow::Result<()> {
-    if !spec.demands.fail_fast {
+    if !spec.fail_fast {
         return Ok(());
     }
     if EVENTUAL.contains(&spec.promise.as_str()) {
@@ -97,7 +97,7 @@ pub(crate) fn check(spec: &TestSpec) -> anyhow::Result<()> {
     }
     let is_online = MODELS.contains(&spec.workload.model);
     let about = |name: &&String| may_rename_to(name) || (is_online && admits(WATCHED_FOR, name));
-    if let Some(allowed) = spec.demands.allow.iter().find(about) {
+    if let Some(allowed) = spec.options.allow.iter().find(about) {
         bail!(
             "--fail-fast stops at the first violation before classifying it, so it cannot honour --allow \
              {allowed}; omit one of the two"

@@ -21,9 +21,9 @@ pub(crate) fn shape(spec: &TestSpec, tables: Tables) -> Shape {
         seed: spec.seeds.stream("generator"),
         tables,
         mode: Mode::of(&spec.promise),
-        terms: terms(&spec.target, spec.demands.bounds),
+        terms: terms(&spec.target, spec.options.bounds),
         convergence: spec.recovery,
-        distrusts_images: spec.demands.allow.iter().any(|name| admits(name, STALE_IMAGE)),
+        distrusts_images: spec.options.allow.iter().any(|name| admits(name, STALE_IMAGE)),
         clocks_jump: spec.faults.kinds.iter().any(|kind| kind == "clock" || kind == "region-clock"),
     }
 }

@@ -14,8 +14,8 @@ use growler_workloads::workload::Description;
 
 use super::client::{self, ClientCommand};
 use super::{
-    ClusterFile, Demands, Endpoints, Faults, Load, Restores, Seeds, Store, Target, TestOptions, TestSpec,
-    What, any_seed, needs, objectives, regions,
+    ClusterFile, Endpoints, Faults, Load, Restores, Seeds, Store, Target, TestOptions, TestSpec, What,
+    any_seed, needs, objectives, regions,
 };
 use crate::error::CommandError;
 
@@ -85,7 +85,7 @@ fn resolve(options: &TestOptions) -> anyhow::Result<TestSpec> {
         faults: Faults { kinds, skipped, window, plan, main_start_ns, recipe },
         load: load(options),
         recovery: options.recovery,
-        demands: demands(options),
+        fail_fast: options.fail_fast,
         seeds: Seeds::new(options.seed.unwrap_or_else(any_seed)),
         out: options.out.clone(),
         options: options.clone(),
@@ -384,19 +384,5 @@ fn load(options: &TestOptions) -> Load {
         ops_per_key: options.ops_per_key,
         timeout: options.timeout,
         caps: [options.max_requests, options.max_write_units, options.max_read_units],
-    }
-}
-
-fn demands(options: &TestOptions) -> Demands {
-    Demands {
-        allow: options.allow.clone(),
-        expect: options.expect.clone(),
-        min_ok: options.min_ok,
-        min_exposure: options.min_exposure,
-        min_sensitivity: options.min_sensitivity,
-        bounds: options.bounds,
-        objectives: options.slo.clone(),
-        fail_fast: options.fail_fast,
-        check_time: options.check_time,
     }
 }

@@ -206,7 +206,7 @@ mod tests {
             let specs = specs(&plan, &RunOptions::default());
             let rounds = specs.chunks(plan.parallel as usize);
             let total: Duration =
-                rounds.map(|runs| runs[0].load.time + runs[0].demands.check_time.unwrap()).sum();
+                rounds.map(|runs| runs[0].load.time + runs[0].options.check_time.unwrap()).sum();
             let time = Duration::from_secs(seconds);
             assert!(specs.len() == runs && total <= time && total > time * 9 / 10, "{total:?} of {time:?}");
         }

@@ -167,8 +167,8 @@ impl Original {
         // With the floors of the long run, a short one would be vacuous once the bug is fixed.
         let load =
             candidate.time.div_duration_f64(first.time) * candidate.clients as f64 / first.clients as f64;
-        let demands = &self.spec.demands;
-        for (name, floor) in [("min-ok", demands.min_ok), ("min-exposure", demands.min_exposure)] {
+        let options = &self.spec.options;
+        for (name, floor) in [("min-ok", options.min_ok), ("min-exposure", options.min_exposure)] {
             if load < 1.0 && floor > 0 {
                 arguments.set(name, &(floor as f64 * load).ceil());
             }

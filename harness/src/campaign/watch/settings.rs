@@ -87,8 +87,8 @@ impl Settings {
         test.rate = test.rate.or((!test.endpoint.is_empty()).then_some(CANARY_RATE));
         let mut spec = TestSpec::of(&test)?;
         check(&options, &spec).usage()?;
-        spec.demands.fail_fast = true;
-        spec.demands.fail_fast = can_monitor(&spec);
+        spec.fail_fast = true;
+        spec.fail_fast = can_monitor(&spec);
         Ok(Self { options, spec, total, fail_fast: test.fail_fast, json: test.json })
     }
 
@@ -98,8 +98,7 @@ impl Settings {
         let rate = spec.load.rate.map_or_else(|| "full rate".to_owned(), |rate| format!("{rate} ops/s"));
         let faults =
             if spec.faults.kinds.is_empty() { "none".to_owned() } else { spec.faults.kinds.join(",") };
-        let late =
-            if spec.demands.fail_fast { "" } else { "; violations show only when a window is checked" };
+        let late = if spec.fail_fast { "" } else { "; violations show only when a window is checked" };
         let (name, window, seed) = (spec.name(), spec.load.time, spec.seeds.root());
         format!("watching {name} at {rate} in windows of {window:?}, faults {faults}, seed {seed}{late}")
     }
@@ -143,7 +142,7 @@ fn check(options: &WatchOptions, spec: &TestSpec) -> anyhow::Result<()> {
             "a watch has hourly caps: use --max-requests-per-hour, --max-write-units-per-hour or --max-read-units-per-hour"
         );
     }
-    if !spec.demands.expect.is_empty() {
+    if !spec.options.expect.is_empty() {
         bail!("--expect: a watch cannot expect an anomaly in every window; use --allow, or `growler test`");
     }
     if let Some(kind) = Property::Corrupts.first_of(&spec.faults.kinds) {

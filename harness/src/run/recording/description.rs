@@ -70,7 +70,7 @@ fn resolved(spec: &TestSpec) -> Vec<(&'static str, Value)> {
         ("max-lag", json!(catch_up.is_bound.then(|| time(catch_up.wait)))),
         ("restore-tolerance", json!(time(spec.restores.tolerance))),
         ("restore-transactions", json!(spec.restores.transactions)),
-        ("fail-fast", json!(spec.demands.fail_fast)),
+        ("fail-fast", json!(spec.fail_fast)),
         ("max-requests", json!(max_requests)),
         ("max-write-units", json!(max_write_units)),
         ("max-read-units", json!(max_read_units)),

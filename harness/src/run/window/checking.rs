@@ -181,7 +181,7 @@ pub(crate) fn check_window(mut spec: TestSpec, folder: &Path) -> Result<Verdict,
     let test: Option<TestFile> = folder.read_json(&folder.test_json()).environment()?;
     let test = test.context("the window has no test.json").environment()?;
     (spec.seeds, spec.faults.kinds) = (Seeds::new(test.seed), faults);
-    let terms = terms(&spec.target, spec.demands.bounds);
+    let terms = terms(&spec.target, spec.options.bounds);
     let criteria = Recorded { model: spec.workload.model, terms, functions, races };
 
     // Nothing is recorded here, but the end of a run closes a recorder.
