@@ -16,138 +16,74 @@ use serde::Serialize;
 
 use self::catalogue::CATALOGUE;
 
-/// A planted bug.
+/// A planted bug. [`Bug::info`] describes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "the catalogue describes each")]
 pub enum Bug {
-    /// See [`catalogue()`].
     AckBeforeQuorum,
-    /// See [`catalogue()`].
     StaleLeaderRead,
-    /// See [`catalogue()`].
     NoFsync,
-    /// See [`catalogue()`].
     NoReplay,
-    /// See [`catalogue()`].
     ConditionIgnored,
-    /// See [`catalogue()`].
     SplitBrain,
-    /// See [`catalogue()`].
     LeaseOnWallClock,
-    /// See [`catalogue()`].
     DeletedComesBack,
-    /// See [`catalogue()`].
     DecidedEarly,
-    /// See [`catalogue()`].
     ImageReadApart,
-    /// See [`catalogue()`].
     HintDropped,
-    /// See [`catalogue()`].
     HintToWrongNode,
-    /// See [`catalogue()`].
     ReadRepairOverwrites,
-    /// See [`catalogue()`].
     PlainVersionVectors,
-    /// See [`catalogue()`].
     VectorPrunedEarly,
-    /// See [`catalogue()`].
     SiblingsCollapsed,
-    /// See [`catalogue()`].
     TombstoneCollectedEarly,
-    /// See [`catalogue()`].
     MerkleRangeSkipped,
-    /// See [`catalogue()`].
     DuplicatesCounted,
-    /// See [`catalogue()`].
     AcknowledgedBeforeW,
-    /// See [`catalogue()`].
     NeverHandsBack,
-    /// See [`catalogue()`].
     NodeBeforeTime,
-    /// See [`catalogue()`].
     TrustsItsClock,
-    /// See [`catalogue()`].
     LocalIndexApart,
-    /// See [`catalogue()`].
     IndexForgetsOnFailover,
-    /// See [`catalogue()`].
     IndexEntryStays,
-    /// See [`catalogue()`].
     IndexOvertaken,
-    /// See [`catalogue()`].
     StreamRecordLost,
-    /// See [`catalogue()`].
     ExpiresRenewed,
-    /// See [`catalogue()`].
     TornTransaction,
-    /// See [`catalogue()`].
     TornRead,
-    /// See [`catalogue()`].
     PresumedCancelled,
-    /// See [`catalogue()`].
     TransactionRepeated,
-    /// See [`catalogue()`].
     CheckNotHeld,
-    /// See [`catalogue()`].
     CancelledLeaves,
-    /// See [`catalogue()`].
     TokenLostOnFailover,
-    /// See [`catalogue()`].
     TokenSeenLate,
-    /// See [`catalogue()`].
     OldAfterCommit,
-    /// See [`catalogue()`].
     ThrottledApplied,
-    /// See [`catalogue()`].
     AddNotAtomic,
-    /// See [`catalogue()`].
     UpdateInHalves,
-    /// See [`catalogue()`].
     PageSkipsOne,
-    /// See [`catalogue()`].
     SilenceNotNoticed,
-    /// See [`catalogue()`].
     AnswersMixedUp,
-    /// See [`catalogue()`].
     ThrottlesAllTables,
-    /// See [`catalogue()`].
     RejectionsCharged,
-    /// See [`catalogue()`].
     ForwarderResends,
-    /// See [`catalogue()`].
     ZonesIgnored,
-    /// See [`catalogue()`].
     ReplicaNotReplaced,
-    /// See [`catalogue()`].
     RemovedReplicaReads,
-    /// See [`catalogue()`].
     CatchUpSkipped,
-    /// See [`catalogue()`].
     SplitLosesWrites,
-    /// See [`catalogue()`].
     SplitForgetsTokens,
-    /// See [`catalogue()`].
     SplitDropsIndexUpdates,
-    /// See [`catalogue()`].
     SplitTruncatesShard,
-    /// See [`catalogue()`].
     RangeDroppedEarly,
-    /// See [`catalogue()`].
     LeavesBeforeHandoff,
-    /// See [`catalogue()`].
     ReplicationCursorSkips,
-    /// See [`catalogue()`].
     RegionsBreakTiesDifferently,
-    /// See [`catalogue()`].
     RegionTombstoneDropped,
-    /// See [`catalogue()`].
     OldWriteEchoes,
-    /// See [`catalogue()`].
     StrongReadStaysLocal,
-    /// See [`catalogue()`].
     RestoreMissesTail,
-    /// See [`catalogue()`].
     RestoreTearsTransaction,
-    /// See [`catalogue()`].
     RestoreSkipsIndex,
 }
 

@@ -21,9 +21,25 @@ use std::sync::LazyLock;
 
 use super::{Bug, BugInfo};
 
-/// All planted bugs.
+/// A [`BugInfo`] whose arguments are written as command lines.
+struct Entry {
+    bug: Bug,
+    name: &'static str,
+    about: &'static str,
+    stores: &'static [&'static str],
+    expect: &'static [&'static str],
+    options: &'static str,
+    quiet: &'static str,
+}
+
+fn info(&Entry { bug, name, about, stores, expect, options, quiet }: &Entry) -> BugInfo {
+    // Runs once per process, for the static below.
+    let arguments = |line: &'static str| &*line.split(' ').collect::<Vec<_>>().leak();
+    BugInfo { bug, name, about, stores, expect, options: arguments(options), quiet: arguments(quiet) }
+}
+
 pub(super) static CATALOGUE: LazyLock<Vec<BugInfo>> = LazyLock::new(|| {
-    [
+    let groups = [
         leader::BUGS,
         membership::BUGS,
         splits::BUGS,
@@ -33,8 +49,8 @@ pub(super) static CATALOGUE: LazyLock<Vec<BugInfo>> = LazyLock::new(|| {
         backups::BUGS,
         quorum::BUGS,
         ring::BUGS,
-    ]
-    .concat()
+    ];
+    groups.into_iter().flatten().map(info).collect()
 });
 
-const REGISTER_ALONE: &[&str] = &["--workload", "register", "--faults", "none"];
+const REGISTER_ALONE: &str = "--workload register --faults none";

@@ -1,11 +1,11 @@
 //! The planted bugs of restores.
 
-use super::{Bug, BugInfo, REGISTER_ALONE};
+use super::{Bug, Entry, REGISTER_ALONE};
 
-const RESTORES: &[&str] = &["--workload", "restore", "--faults", "none"];
+const RESTORES: &str = "--workload restore --faults none";
 
-pub(super) const BUGS: &[BugInfo] = &[
-    BugInfo {
+pub(super) const BUGS: &[Entry] = &[
+    Entry {
         bug: Bug::RestoreMissesTail,
         name: "restore-misses-tail",
         about: "a point-in-time restore stops at the last whole segment of the log before the requested time",
@@ -14,7 +14,7 @@ pub(super) const BUGS: &[BugInfo] = &[
         options: RESTORES,
         quiet: REGISTER_ALONE,
     },
-    BugInfo {
+    Entry {
         bug: Bug::RestoreTearsTransaction,
         name: "restore-tears-transaction",
         about: "a point-in-time restore cuts each partition at a slightly different time",
@@ -23,7 +23,7 @@ pub(super) const BUGS: &[BugInfo] = &[
         options: RESTORES,
         quiet: REGISTER_ALONE,
     },
-    BugInfo {
+    Entry {
         bug: Bug::RestoreSkipsIndex,
         name: "restore-skips-index",
         about: "a restore leaves some items out of global indexes",

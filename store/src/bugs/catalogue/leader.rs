@@ -1,16 +1,16 @@
 //! The bugs of the leader style, and those that both styles have.
 
-use super::{Bug, BugInfo, REGISTER_ALONE};
+use super::{Bug, Entry, REGISTER_ALONE};
 
 /// A bug of what registers know nothing of, and another workload shows.
 const fn shown_by(
-    options: &'static [&'static str],
+    options: &'static str,
     bug: Bug,
     name: &'static str,
     about: &'static str,
     expect: &'static [&'static str],
-) -> BugInfo {
-    BugInfo { bug, name, about, stores: &["leader"], expect, options, quiet: REGISTER_ALONE }
+) -> Entry {
+    Entry { bug, name, about, stores: &["leader"], expect, options, quiet: REGISTER_ALONE }
 }
 
 /// A bug of transactions that the bank shows without faults.
@@ -19,14 +19,14 @@ const fn of_the_bank(
     name: &'static str,
     about: &'static str,
     expect: &'static [&'static str],
-) -> BugInfo {
+) -> Entry {
     // No transactions are there with registers.
-    BugInfo { bug, name, about, stores: &["leader"], expect, options: BANK_ALONE, quiet: REGISTER_ALONE }
+    Entry { bug, name, about, stores: &["leader"], expect, options: BANK_ALONE, quiet: REGISTER_ALONE }
 }
 
-const LISTS_ALONE: &[&str] = &["--workload", "list-append", "--faults", "none"];
-const BANK_ALONE: &[&str] = &["--workload", "bank", "--faults", "none"];
-const INDEX_ALONE: &[&str] = &["--workload", "index", "--faults", "none"];
+const LISTS_ALONE: &str = "--workload list-append --faults none";
+const BANK_ALONE: &str = "--workload bank --faults none";
+const INDEX_ALONE: &str = "--workload index --faults none";
 
 /// What an index shows that is not as the table.
 const OF_INDEXES: &[&str] = &[
@@ -42,26 +42,26 @@ const OF_INDEXES: &[&str] = &[
 /// What a read shows that leaves an item out.
 const MISSED: &[&str] = &["skipped-item", "stale-read", "lost-write", "lost-update", "nonlinearizable"];
 
-pub(super) const BUGS: &[BugInfo] = &[
-    BugInfo {
+pub(super) const BUGS: &[Entry] = &[
+    Entry {
         bug: Bug::AckBeforeQuorum,
         name: "ack-before-quorum",
         about: "an isolated leader acknowledges writes that it has not replicated",
         stores: &["leader"],
         expect: &["lost-write", "lost-update", "resurrected", "double-apply", "stale-read"],
-        options: &["--workload", "register", "--faults", "partition", "--set", "partitions=1"],
+        options: "--workload register --faults partition --set partitions=1",
         quiet: REGISTER_ALONE,
     },
-    BugInfo {
+    Entry {
         bug: Bug::StaleLeaderRead,
         name: "stale-leader-read",
         about: "a deposed leader serves strong reads without consulting a quorum",
         stores: &["leader"],
         expect: &["stale-read"],
-        options: &["--workload", "register", "--faults", "partition", "--set", "partitions=1"],
+        options: "--workload register --faults partition --set partitions=1",
         quiet: REGISTER_ALONE,
     },
-    BugInfo {
+    Entry {
         bug: Bug::NoFsync,
         name: "no-fsync",
         about: "writes are acknowledged before they are synced; a power loss discards them",
@@ -75,29 +75,29 @@ pub(super) const BUGS: &[BugInfo] = &[
             "sibling-lost",
             "unresolved-siblings",
         ],
-        options: &["--workload", "register", "--faults", "kill"],
+        options: "--workload register --faults kill",
         quiet: REGISTER_ALONE,
     },
-    BugInfo {
+    Entry {
         bug: Bug::NoReplay,
         name: "no-replay",
         about: "a restarted node does not replay the log after its last checkpoint",
         stores: &["leader"],
         expect: &["lost-write", "lost-update", "resurrected", "stale-read", "nonlinearizable"],
-        options: &["--workload", "register", "--faults", "kill"],
+        options: "--workload register --faults kill",
         quiet: REGISTER_ALONE,
     },
-    BugInfo {
+    Entry {
         bug: Bug::ConditionIgnored,
         name: "condition-ignored",
         about: "a conditional write is sometimes applied despite a false condition",
         stores: &["leader"],
         expect: &["condition-held-though-it-failed", "phantom-value"],
-        options: &["--workload", "cas-register", "--faults", "none"],
+        options: "--workload cas-register --faults none",
         // Nothing is conditional there.
         quiet: REGISTER_ALONE,
     },
-    BugInfo {
+    Entry {
         bug: Bug::SplitBrain,
         name: "split-brain",
         about: "an isolated leader keeps serving reads and writes",
@@ -110,51 +110,29 @@ pub(super) const BUGS: &[BugInfo] = &[
             "double-apply",
             "nonlinearizable",
         ],
-        options: &["--workload", "register", "--faults", "partition"],
+        options: "--workload register --faults partition",
         quiet: REGISTER_ALONE,
     },
-    BugInfo {
+    Entry {
         bug: Bug::LeaseOnWallClock,
         name: "lease-on-wall-clock",
         about: "the leader lease uses the wall clock; a backward jump revives an isolated leader's lease",
         stores: &["leader"],
         expect: &["stale-read"],
-        options: &[
-            "--workload",
-            "register",
-            "--faults",
-            "partition,clock",
-            "--set",
-            "reads=lease",
-            "--set",
-            "partitions=1",
-            "--timeout",
-            "300ms",
-        ],
-        quiet: &[
-            "--workload",
-            "register",
-            "--faults",
-            "none",
-            "--set",
-            "reads=lease",
-            "--set",
-            "partitions=1",
-            "--timeout",
-            "300ms",
-        ],
+        options: "--workload register --faults partition,clock --set reads=lease --set partitions=1 --timeout 300ms",
+        quiet: "--workload register --faults none --set reads=lease --set partitions=1 --timeout 300ms",
     },
-    BugInfo {
+    Entry {
         bug: Bug::DeletedComesBack,
         name: "deleted-comes-back",
         about: "a deleted item sometimes reappears, as if its tombstone were dropped early",
         stores: &["leader"],
         expect: &["resurrected", "lost-update", "lost-write", "stale-read", "nonlinearizable"],
-        options: &["--workload", "register", "--faults", "none"],
+        options: "--workload register --faults none",
         // Nothing is deleted there.
-        quiet: &["--workload", "set", "--faults", "none"],
+        quiet: "--workload set --faults none",
     },
-    BugInfo {
+    Entry {
         bug: Bug::DecidedEarly,
         name: "decided-early",
         about: "a condition is evaluated before the write is proposed; one conditional write in fifty is \
@@ -169,11 +147,11 @@ pub(super) const BUGS: &[BugInfo] = &[
             "condition-failed-though-it-held",
             "nonlinearizable",
         ],
-        options: &["--workload", "cas-register", "--faults", "none"],
+        options: "--workload cas-register --faults none",
         // Nothing is conditional there.
         quiet: REGISTER_ALONE,
     },
-    BugInfo {
+    Entry {
         bug: Bug::ImageReadApart,
         name: "image-read-apart",
         about: "an unconditional write's old image is not read atomically with the write",
@@ -181,7 +159,7 @@ pub(super) const BUGS: &[BugInfo] = &[
         expect: &["stale-image"],
         options: REGISTER_ALONE,
         // No old item is asked for there.
-        quiet: &["--workload", "set", "--faults", "none"],
+        quiet: "--workload set --faults none",
     },
     shown_by(
         INDEX_ALONE,
@@ -190,10 +168,10 @@ pub(super) const BUGS: &[BugInfo] = &[
         "local index entries are written only with the table's next change",
         OF_INDEXES,
     ),
-    BugInfo {
+    Entry {
         quiet: INDEX_ALONE,
         ..shown_by(
-            &["--workload", "index", "--faults", "kill"],
+            "--workload index --faults kill",
             Bug::IndexForgetsOnFailover,
             "index-forgets-on-failover",
             "a new leader drops global index updates that the old one had not sent",
@@ -215,14 +193,14 @@ pub(super) const BUGS: &[BugInfo] = &[
         OF_INDEXES,
     ),
     shown_by(
-        &["--workload", "stream", "--faults", "none"],
+        "--workload stream --faults none",
         Bug::StreamRecordLost,
         "stream-record-lost",
         "a change is sometimes missing from the stream",
         &["lost-stream-record", "phantom-value", "nonserializable"],
     ),
     shown_by(
-        &["--workload", "ttl", "--faults", "none"],
+        "--workload ttl --faults none",
         Bug::ExpiresRenewed,
         "expires-renewed",
         "an expired item is deleted although its TTL was extended in the meantime",
@@ -240,13 +218,13 @@ pub(super) const BUGS: &[BugInfo] = &[
         "a read transaction ignores concurrent changes to its items",
         &["torn-read", "wrong-total"],
     ),
-    BugInfo {
+    Entry {
         bug: Bug::PresumedCancelled,
         name: "presumed-cancelled",
         about: "a new leader aborts prepared transactions that may have committed",
         stores: &["leader"],
         expect: &["wrong-total", "money-lost", "money-created", "lost-write", "stale-read", "torn-read"],
-        options: &["--workload", "bank", "--faults", "kill"],
+        options: "--workload bank --faults kill",
         quiet: BANK_ALONE,
     },
     of_the_bank(
@@ -255,7 +233,7 @@ pub(super) const BUGS: &[BugInfo] = &[
         "a duplicate commit message applies a transaction twice in one partition",
         &["wrong-total", "money-created", "money-lost", "lost-write", "stale-read", "torn-read"],
     ),
-    BugInfo {
+    Entry {
         bug: Bug::CheckNotHeld,
         name: "check-not-held",
         about: "items that a transaction only checks are not locked until it commits",
@@ -278,16 +256,16 @@ pub(super) const BUGS: &[BugInfo] = &[
             "torn-read",
         ],
     ),
-    BugInfo {
+    Entry {
         bug: Bug::TokenLostOnFailover,
         name: "token-lost-on-failover",
         about: "a new leader forgets ClientRequestTokens, so retries commit again",
         stores: &["leader"],
         expect: &["token-applied-twice", "duplicate-element"],
-        options: &["--workload", "list-append", "--faults", "restart"],
+        options: "--workload list-append --faults restart",
         quiet: LISTS_ALONE,
     },
-    BugInfo {
+    Entry {
         bug: Bug::TokenSeenLate,
         name: "token-seen-late",
         about: "a ClientRequestToken is recorded late, so concurrent retries both commit",
@@ -303,7 +281,7 @@ pub(super) const BUGS: &[BugInfo] = &[
         &["stale-read"],
     ),
     shown_by(
-        &["--workload", "batch", "--faults", "none", "--set", "capacity=50"],
+        "--workload batch --faults none --set capacity=50",
         Bug::ThrottledApplied,
         "throttled-applied",
         "a throttled write is applied anyway",
@@ -317,45 +295,45 @@ pub(super) const BUGS: &[BugInfo] = &[
             "nonlinearizable",
         ],
     ),
-    BugInfo {
+    Entry {
         bug: Bug::AddNotAtomic,
         name: "add-not-atomic",
         about: "UpdateItem is a non-atomic read-modify-write; one of two concurrent updates is lost",
         stores: &["leader"],
         expect: &["lost-increment", "nonlinearizable"],
-        options: &["--workload", "counter", "--faults", "none"],
+        options: "--workload counter --faults none",
         quiet: REGISTER_ALONE,
     },
     shown_by(
-        &["--workload", "item", "--faults", "none"],
+        "--workload item --faults none",
         Bug::UpdateInHalves,
         "update-in-halves",
         "an update sets its attributes in two steps, visible to readers",
         &["torn-item", "phantom-value"],
     ),
     shown_by(
-        &["--workload", "scan", "--faults", "none"],
+        "--workload scan --faults none",
         Bug::PageSkipsOne,
         "page-skips-one",
         "the first item of a continuation page is sometimes skipped",
         MISSED,
     ),
-    BugInfo {
+    Entry {
         bug: Bug::SilenceNotNoticed,
         name: "silence-not-noticed",
         about: "a node keeps using a half-open connection to a peer",
         stores: &["leader"],
         expect: &["not-recovered"],
-        options: &["--workload", "register", "--faults", "connection"],
+        options: "--workload register --faults connection",
         quiet: REGISTER_ALONE,
     },
-    BugInfo {
+    Entry {
         bug: Bug::AnswersMixedUp,
         name: "answers-mixed-up",
         about: "after a reconnect, a pending request receives another request's response",
         stores: &["leader"],
         expect: &["wrong-key", "phantom-value", "stale-image", "stale-read", "lost-write", "not-recovered"],
-        options: &["--workload", "register", "--faults", "connection"],
+        options: "--workload register --faults connection",
         quiet: REGISTER_ALONE,
     },
 ];

@@ -1,23 +1,15 @@
 //! The bugs of the quorum style.
 
-use super::{Bug, BugInfo, REGISTER_ALONE};
+use super::{Bug, Entry, REGISTER_ALONE};
 
 /// What only anti-entropy and read repair would mend.
-const HINTS_ALONE: &[&str] = &[
-    "--workload",
-    "register",
-    "--faults",
-    "partition",
-    "--set",
-    "anti-entropy=off",
-    "--set",
-    "read-repair=off",
-];
+const HINTS_ALONE: &str =
+    "--workload register --faults partition --set anti-entropy=off --set read-repair=off";
 
-const REGISTER_LWW: &[&str] = &["--workload", "register", "--faults", "none", "--set", "resolve=lww"];
+const REGISTER_LWW: &str = "--workload register --faults none --set resolve=lww";
 
-pub(super) const BUGS: &[BugInfo] = &[
-    BugInfo {
+pub(super) const BUGS: &[Entry] = &[
+    Entry {
         bug: Bug::HintDropped,
         name: "hint-dropped",
         about: "a fallback node acknowledges a write without storing a hint",
@@ -26,7 +18,7 @@ pub(super) const BUGS: &[BugInfo] = &[
         options: HINTS_ALONE,
         quiet: REGISTER_ALONE,
     },
-    BugInfo {
+    Entry {
         bug: Bug::HintToWrongNode,
         name: "hint-to-wrong-node",
         about: "hints are delivered to the wrong node and then dropped",
@@ -35,7 +27,7 @@ pub(super) const BUGS: &[BugInfo] = &[
         options: HINTS_ALONE,
         quiet: REGISTER_ALONE,
     },
-    BugInfo {
+    Entry {
         bug: Bug::ReadRepairOverwrites,
         name: "read-repair-overwrites",
         about: "read repair overwrites a replica's newer row",
@@ -48,79 +40,59 @@ pub(super) const BUGS: &[BugInfo] = &[
             "unresolved-siblings",
             "resurrected",
         ],
-        options: &["--workload", "register", "--faults", "none", "--set", "anti-entropy=off"],
-        quiet: &[
-            "--workload",
-            "register",
-            "--faults",
-            "none",
-            "--set",
-            "anti-entropy=off",
-            "--set",
-            "read-repair=off",
-        ],
+        options: "--workload register --faults none --set anti-entropy=off",
+        quiet: "--workload register --faults none --set anti-entropy=off --set read-repair=off",
     },
-    BugInfo {
+    Entry {
         bug: Bug::PlainVersionVectors,
         name: "plain-version-vectors",
         about: "plain version vectors lose a concurrent write: of two writes with the same context through \
              one node, the first is lost",
         stores: &["quorum"],
         expect: &["sibling-lost", "lost-write"],
-        options: &["--workload", "cart", "--faults", "none"],
+        options: "--workload cart --faults none",
         // There vectors do not decide.
         quiet: REGISTER_LWW,
     },
-    BugInfo {
+    Entry {
         bug: Bug::VectorPrunedEarly,
         name: "vector-pruned-early",
         about: "a write's vector clock is truncated to two entries; versions covered by the other entries \
              count as unseen",
         stores: &["quorum"],
         expect: &["false-conflict", "resurrected", "unresolved-siblings", "lost-write", "sibling-lost"],
-        options: &["--workload", "register", "--faults", "none"],
+        options: "--workload register --faults none",
         quiet: REGISTER_LWW,
     },
-    BugInfo {
+    Entry {
         bug: Bug::SiblingsCollapsed,
         name: "siblings-collapsed",
         about: "only the latest concurrent version is kept, despite resolve=siblings",
         stores: &["quorum"],
         expect: &["sibling-lost", "lost-write"],
-        options: &["--workload", "register", "--faults", "none"],
+        options: "--workload register --faults none",
         // There only the latest is to be kept.
         quiet: REGISTER_LWW,
     },
-    BugInfo {
+    Entry {
         bug: Bug::TombstoneCollectedEarly,
         name: "tombstone-collected-early",
         about: "tombstones are collected while a replica is down; that replica may still hold the item",
         stores: &["quorum"],
         expect: &["diverged", "resurrected"],
         options: FORGOTTEN,
-        quiet: &["--workload", "lww", "--faults", "none"],
+        quiet: "--workload lww --faults none",
     },
-    BugInfo {
+    Entry {
         bug: Bug::MerkleRangeSkipped,
         name: "merkle-range-skipped",
         about: "the last quarter of every Merkle tree is never compared",
         stores: &["quorum"],
         expect: &["diverged", "unresolved-siblings"],
-        options: &[
-            "--workload",
-            "register",
-            "--faults",
-            "partition",
-            "--set",
-            "quorum=strict",
-            "--set",
-            "hints=off",
-            "--set",
-            "read-repair=off",
-        ],
+        options: "--workload register --faults partition --set quorum=strict --set hints=off --set read-repair=off",
         quiet: REGISTER_ALONE,
     },
-    BugInfo {
+    Entry {
         bug: Bug::DuplicatesCounted,
         name: "duplicates-counted",
         about: "a coordinator that stores a hint counts twice towards W",
@@ -129,34 +101,19 @@ pub(super) const BUGS: &[BugInfo] = &[
         options: W_OF_A_SESSION,
         quiet: W_OF_A_SESSION_QUIET,
     },
-    BugInfo {
+    Entry {
         bug: Bug::AcknowledgedBeforeW,
         name: "acknowledged-before-w",
         about: "a write is acknowledged before it is replicated",
         stores: &["quorum"],
         expect: &["read-your-writes-violated"],
-        options: &[
-            "--workload",
-            "session",
-            "--faults",
-            "none",
-            "--set",
-            "quorum=strict",
-            "--set",
-            "r=2",
-            "--promise",
-            "sessions",
-            "--allow",
-            "monotonic-reads-violated",
-            "--allow",
-            "monotonic-writes-violated",
-            "--allow",
-            "writes-follow-reads-violated",
-        ],
+        options: "--workload session --faults none --set quorum=strict --set r=2 --promise sessions \
+            --allow monotonic-reads-violated --allow monotonic-writes-violated \
+            --allow writes-follow-reads-violated",
         // The write gets to everybody all the same.
-        quiet: &["--workload", "session", "--faults", "none", "--set", "quorum=strict", "--set", "r=2"],
+        quiet: "--workload session --faults none --set quorum=strict --set r=2",
     },
-    BugInfo {
+    Entry {
         bug: Bug::NeverHandsBack,
         name: "never-hands-back",
         about: "a fallback node never delivers its hints",
@@ -165,95 +122,40 @@ pub(super) const BUGS: &[BugInfo] = &[
         options: HINTS_ALONE,
         quiet: REGISTER_ALONE,
     },
-    BugInfo {
+    Entry {
         bug: Bug::NodeBeforeTime,
         name: "node-before-time",
         about: "last-writer-wins compares node names instead of timestamps",
         stores: &["quorum"],
         expect: &["lost-against-lww", "lost-write", "resurrected", "diverged"],
-        options: &["--workload", "lww", "--faults", "none", "--set", "resolve=lww"],
+        options: "--workload lww --faults none --set resolve=lww",
         // There no version has to win.
-        quiet: &["--workload", "lww", "--faults", "none"],
+        quiet: "--workload lww --faults none",
     },
-    BugInfo {
+    Entry {
         bug: Bug::TrustsItsClock,
         name: "trusts-its-clock",
         about: "a write may get a lower timestamp than the version it replaces; it always takes its \
              coordinator's time",
         stores: &["quorum"],
         expect: &["lost-against-lww", "resurrected"],
-        options: &["--workload", "lww", "--faults", "clock", "--set", "resolve=lww"],
-        quiet: &["--workload", "lww", "--faults", "none", "--set", "resolve=lww"],
+        options: "--workload lww --faults clock --set resolve=lww",
+        quiet: "--workload lww --faults none --set resolve=lww",
     },
 ];
 
 /// What breaks where fewer than W nodes have an acknowledged write: at R + W > N a client reads its own
 /// writes. W = N, so that one owner that is cut off is enough; the longer nobody has noticed, the better.
-const W_OF_A_SESSION: &[&str] = &[
-    "--workload",
-    "session",
-    "--faults",
-    "partition",
-    "--set",
-    "quorum=strict",
-    "--set",
-    "w=3",
-    "--set",
-    "suspect-ms=2000",
-    "--promise",
-    "sessions",
-    "--allow",
-    "monotonic-reads-violated",
-    "--allow",
-    "writes-follow-reads-violated",
-];
+const W_OF_A_SESSION: &str = "--workload session --faults partition --set quorum=strict --set w=3 --set suspect-ms=2000 \
+    --promise sessions --allow monotonic-reads-violated --allow writes-follow-reads-violated";
 /// Where no hints are kept none can be counted.
-const W_OF_A_SESSION_QUIET: &[&str] = &[
-    "--workload",
-    "session",
-    "--faults",
-    "none",
-    "--set",
-    "quorum=strict",
-    "--set",
-    "w=3",
-    "--set",
-    "hints=off",
-    "--promise",
-    "sessions",
-    "--allow",
-    "monotonic-reads-violated",
-    "--allow",
-    "writes-follow-reads-violated",
-];
+const W_OF_A_SESSION_QUIET: &str = "--workload session --faults none --set quorum=strict --set w=3 --set hints=off --promise sessions \
+    --allow monotonic-reads-violated --allow writes-follow-reads-violated";
 
 /// Three nodes, so that whoever is cut off is an owner; many keys that end soon, some of them with a deletion
 /// while an owner is cut off; cuts that last, and tombstones that need not be old. Neither a stand-in nor a
 /// hint holds them back. Much differs after such a cut, and anti-entropy settles partition by partition: with
 /// few of them, and more time, it is done on a slow machine too.
-const FORGOTTEN: &[&str] = &[
-    "--nodes",
-    "3",
-    "--workload",
-    "lww",
-    "--faults",
-    "partition",
-    "--keys",
-    "300",
-    "--ops-per-key",
-    "8",
-    "--recovery",
-    "30s",
-    "--set",
-    "quorum=strict",
-    "--set",
-    "hints=off",
-    "--set",
-    "request-timeout-ms=400",
-    "--set",
-    "suspect-ms=1000",
-    "--set",
-    "tombstones-ms=100",
-    "--set",
-    "partitions=8",
-];
+const FORGOTTEN: &str = "--nodes 3 --workload lww --faults partition --keys 300 --ops-per-key 8 --recovery 30s \
+    --set quorum=strict --set hints=off --set request-timeout-ms=400 --set suspect-ms=1000 \
+    --set tombstones-ms=100 --set partitions=8";

@@ -1,14 +1,13 @@
 //! The planted bugs of ring changes. They show with one replica per key, where no other copy hides the loss.
 
-use super::{Bug, BugInfo};
+use super::{Bug, Entry};
 
-const CHANGING: &[&str] =
-    &["--workload", "set", "--spare-nodes", "2", "--faults", "membership", "--set", "n=1", "--set", "w=1"];
+const CHANGING: &str = "--workload set --spare-nodes 2 --faults membership --set n=1 --set w=1";
 
-const STEADY: &[&str] = &["--workload", "set", "--faults", "none"];
+const STEADY: &str = "--workload set --faults none";
 
-pub(super) const BUGS: &[BugInfo] = &[
-    BugInfo {
+pub(super) const BUGS: &[Entry] = &[
+    Entry {
         bug: Bug::RangeDroppedEarly,
         name: "range-dropped-early",
         about: "when the ring changes, a range's old owner drops it before the new owner has copied it",
@@ -17,7 +16,7 @@ pub(super) const BUGS: &[BugInfo] = &[
         options: CHANGING,
         quiet: STEADY,
     },
-    BugInfo {
+    Entry {
         bug: Bug::LeavesBeforeHandoff,
         name: "leaves-before-handoff",
         about: "a leaving node reports that it has left before it has handed over its ranges and hints",
