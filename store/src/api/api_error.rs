@@ -178,6 +178,11 @@ impl ApiError {
     }
 }
 
+/// A ValidationException with DynamoDB's prefix for invalid parameter values.
+pub(crate) fn invalid(why: impl std::fmt::Display) -> ApiError {
+    ApiError::validation(format!("One or more parameter values were invalid: {why}"))
+}
+
 impl From<BackendError> for ApiError {
     fn from(error: BackendError) -> Self {
         let exception = match &error {

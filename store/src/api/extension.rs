@@ -31,13 +31,7 @@ pub const TIMESTAMP_HEADER: HeaderName = HeaderName::from_static("x-growler-time
 
 /// The extension's headers of one request, each well-formed.
 #[derive(Debug, Default)]
-pub(crate) struct Asked {
-    r: Option<u32>,
-    w: Option<u32>,
-    context: Option<String>,
-    siblings: bool,
-    local: bool,
-}
+pub(crate) struct Asked(Ask);
 
 impl Asked {
     /// Reads the headers of a request.
@@ -54,10 +48,10 @@ impl Asked {
             if context.is_empty() || !context.bytes().all(possible) {
                 return Err(malformed(&CONTEXT_HEADER, context, "send back one that an answer carried"));
             }
-            asked.context = Some(context.to_owned());
+            asked.0.context = Some(context.to_owned());
         }
-        asked.siblings = flag(headers, &SIBLINGS_HEADER, "all")?;
-        asked.local = flag(headers, &REPLICA_HEADER, "local")?;
+        asked.0.siblings = flag(headers, &SIBLINGS_HEADER, "all")?;
+        asked.0.local = flag(headers, &REPLICA_HEADER, "local")?;
         Ok(asked)
     }
 
@@ -68,8 +62,8 @@ impl Asked {
             let (name, number) = part.trim().split_once('=').ok_or_else(wrong)?;
             let number: u32 = number.parse().ok().filter(|number| *number > 0).ok_or_else(wrong)?;
             let place = match name {
-                "r" => &mut self.r,
-                "w" => &mut self.w,
+                "r" => &mut self.0.r,
+                "w" => &mut self.0.w,
                 _ => return Err(wrong()),
             };
             if place.replace(number).is_some() {
@@ -81,34 +75,33 @@ impl Asked {
 
     /// What a GetItem asks for.
     pub(crate) fn of_read(self) -> Result<Ask, ApiError> {
-        if self.context.is_some() {
+        if self.0.context.is_some() {
             return Err(misplaced(&CONTEXT_HEADER, "PutItem, DeleteItem and UpdateItem"));
         }
-        let siblings = self.siblings || self.local;
-        Ok(Ask { r: self.r, w: self.w, siblings, local: self.local, ..Ask::default() })
+        Ok(Ask { siblings: self.0.siblings || self.0.local, ..self.0 })
     }
 
     /// What a write asks for; `old_image`: its answer shows the item as it was.
     pub(crate) fn of_write(self, old_image: bool) -> Result<Ask, ApiError> {
         self.refuse_flags()?;
-        Ok(Ask { r: self.r, w: self.w, context: self.context, old_image, ..Ask::default() })
+        Ok(Ask { old_image, ..self.0 })
     }
 
     /// Operations on several items take none.
     pub(crate) fn of_several(self) -> Result<(), ApiError> {
-        if self.r.is_some() || self.w.is_some() {
+        if self.0.r.is_some() || self.0.w.is_some() {
             return Err(misplaced(&QUORUM_HEADER, "GetItem, PutItem, DeleteItem and UpdateItem"));
         }
-        if self.context.is_some() {
+        if self.0.context.is_some() {
             return Err(misplaced(&CONTEXT_HEADER, "PutItem, DeleteItem and UpdateItem"));
         }
         self.refuse_flags()
     }
 
     fn refuse_flags(&self) -> Result<(), ApiError> {
-        match self {
-            Self { siblings: true, .. } => Err(misplaced(&SIBLINGS_HEADER, "GetItem")),
-            Self { local: true, .. } => Err(misplaced(&REPLICA_HEADER, "GetItem")),
+        match self.0 {
+            Ask { siblings: true, .. } => Err(misplaced(&SIBLINGS_HEADER, "GetItem")),
+            Ask { local: true, .. } => Err(misplaced(&REPLICA_HEADER, "GetItem")),
             _ => Ok(()),
         }
     }

@@ -202,18 +202,13 @@ impl Backend for MemoryBackend {
 
     async fn query(&self, range: QueryRange, _consistency: Consistency) -> Result<Page, BackendError> {
         self.with_table(&range.table, |table| {
-            let found = in_range(&table.items, range.storage_range());
-            if range.forward {
-                page(found, range.max_bytes, range.max_items)
-            } else {
-                page(found.rev(), range.max_bytes, range.max_items)
-            }
+            page(&table.items, range.storage_range(), range.forward, range.max_bytes, range.max_items)
         })
     }
 
     async fn scan(&self, range: ScanRange, _consistency: Consistency) -> Result<Page, BackendError> {
         self.with_table(&range.table, |table| {
-            page(in_range(&table.items, range.storage_range()), range.max_bytes, range.max_items)
+            page(&table.items, range.storage_range(), true, range.max_bytes, range.max_items)
         })
     }
 
@@ -228,12 +223,7 @@ impl Backend for MemoryBackend {
                 Some((key, if range.whole { item.clone() } else { shown }))
             };
             let entries: BTreeMap<Vec<u8>, Item> = table.items.values().filter_map(entry).collect();
-            let found = in_range(&entries, range.keys);
-            Ok(if range.forward {
-                page(found, range.max_bytes, range.max_items)
-            } else {
-                page(found.rev(), range.max_bytes, range.max_items)
-            })
+            Ok(page(&entries, range.keys, range.forward, range.max_bytes, range.max_items))
         })?
     }
 
@@ -260,15 +250,17 @@ impl Backend for MemoryBackend {
     }
 }
 
-fn in_range(items: &BTreeMap<Vec<u8>, Item>, range: KeyRange) -> impl DoubleEndedIterator<Item = &Item> {
-    let found = (!is_void(&range)).then(|| items.range(range));
-    found.into_iter().flatten().map(|(_, item)| item)
-}
-
-fn page<'a>(found: impl Iterator<Item = &'a Item>, max_bytes: usize, max_items: usize) -> Page {
+fn page(
+    items: &BTreeMap<Vec<u8>, Item>,
+    keys: KeyRange,
+    forward: bool,
+    max_bytes: usize,
+    max_items: usize,
+) -> Page {
+    let mut found = (!is_void(&keys)).then(|| items.range(keys)).into_iter().flatten();
     let mut page = Page { partition: PARTITION.to_owned(), ..Page::default() };
     let mut bytes = 0;
-    for item in found {
+    while let Some((_, item)) = if forward { found.next() } else { found.next_back() } {
         bytes += item_size(item);
         if page.items.len() == max_items || (bytes > max_bytes && !page.items.is_empty()) {
             page.more = true;

@@ -8,3 +8,4 @@ pub(crate) mod on_demand;
 pub(crate) mod parameters;
 pub(crate) mod serialization;
 pub(crate) mod start_key;
+mod type_name;

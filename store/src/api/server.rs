@@ -234,10 +234,8 @@ impl Service {
         extension: Option<&Extension>,
     ) -> Response<Bytes> {
         let crc = crc32fast::hash(&body);
-        let mut response = Response::new(Bytes::from(body));
-        *response.status_mut() = status;
+        let mut response = plain(status, JSON, body);
         let headers = response.headers_mut();
-        headers.insert(CONTENT_TYPE, HeaderValue::from_static(JSON));
         headers.insert("x-amz-crc32", HeaderValue::from(crc));
         if let Ok(id) = HeaderValue::from_bytes(&self.request_id()) {
             headers.insert("x-amzn-requestid", id);
@@ -259,8 +257,8 @@ impl Service {
     }
 }
 
-fn plain(status: StatusCode, kind: &'static str, body: String) -> Response<Bytes> {
-    let mut response = Response::new(Bytes::from(body));
+fn plain(status: StatusCode, kind: &'static str, body: impl Into<Bytes>) -> Response<Bytes> {
+    let mut response = Response::new(body.into());
     *response.status_mut() = status;
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));
     response

@@ -3,7 +3,6 @@
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::tables::Described;
 use crate::api::api_error::ApiError;
 use crate::api::arn;
 use crate::api::backend::Backend;
@@ -15,7 +14,7 @@ use crate::api::request::definition::{
 };
 use crate::api::request::serialization::read;
 use crate::api::response::description::{Description, seconds, uuid_text};
-use crate::api::response::reply::{Reply, reply};
+use crate::api::response::reply::{Reply, reply, reply_member};
 use crate::item::definition::TableDefinition;
 use crate::item::throughput::OnDemandLimits;
 use crate::item::{Billing, Index};
@@ -230,7 +229,7 @@ impl Request {
             .describe_table(name.unwrap_or_default())
             .await
             .map_err(|error| ApiError::after_success(&error))?;
-        reply(&Described { table_description: Description::of(&table)?.being_created() }, None)
+        reply_member("TableDescription", &Description::of(&table)?.being_created())
     }
 
     /// Applies the request's name and overrides to the source's definition.

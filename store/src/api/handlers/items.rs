@@ -4,12 +4,11 @@
 //! expressions, then the table and the key. Only then is the backend asked.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use crate::api::api_error::ApiError;
-use crate::api::backend::{Ask, Backend, SiblingVersion, TableDescription, Written, call_items};
+use crate::api::backend::{Ask, Backend, SiblingVersion, Written, call_items};
 use crate::api::extension::Asked;
 use crate::api::request::constraint::Constraints;
 use crate::api::request::item_write::Draft;
@@ -21,9 +20,9 @@ use crate::api::response::collection_metrics::{Collection, ItemCollectionMetrics
 use crate::api::response::consumed_capacity::{ConsumedCapacity, Used};
 use crate::api::response::reply::{Reply, reply};
 use crate::expression::{Condition, Placeholders, Projection, parse_condition, parse_update};
+use crate::item::Item;
 use crate::item::json::{RawItem, Wire};
 use crate::item::size::item_size;
-use crate::item::{Item, TableSchema};
 use crate::mutation::{Action, Mutation};
 
 /// The parameters that every write has.
@@ -71,16 +70,6 @@ struct WriteAnswer<'a> {
     consumed_capacity: Option<ConsumedCapacity>,
     #[serde(skip_serializing_if = "Option::is_none")]
     item_collection_metrics: Option<ItemCollectionMetrics<'a>>,
-}
-
-/// What the answer to a write needs to know of it.
-struct Aim {
-    schema: Arc<TableSchema>,
-    /// The item that came whole, if the capacity is to be told.
-    put: Option<Item>,
-    /// What an update wrote, if only that is to be shown.
-    targets: Option<Projection>,
-    collection: Option<Collection>,
 }
 
 #[derive(Serialize)]
@@ -234,14 +223,9 @@ impl WriteRequest {
     async fn write(&self, backend: &dyn Backend, draft: Draft, ask: &Ask) -> Result<Reply, ApiError> {
         let table = description(backend, self.table()).await?;
         let mutation = draft.mutation(&table.schema)?;
-        let aim = self.aim(table, &mutation);
-        let written = decide(backend, mutation, ask).await?;
-        self.answer_write(written, &aim)
-    }
-
-    fn aim(&self, table: TableDescription, mutation: &Mutation) -> Aim {
         let asked = self.return_item_collection_metrics.as_deref();
         let collection = Collection::asked(asked, &table, &mutation.key.hash);
+        // The item that is put, if capacity is reported; the paths of an update, if only those are returned.
         let (mut put, mut targets) = (None, None);
         match &mutation.action {
             Action::Put(item) => put = self.return_consumed_capacity.as_ref().map(|_| item.clone()),
@@ -250,7 +234,35 @@ impl WriteRequest {
             }
             _ => {}
         }
-        Aim { schema: table.schema, put, targets, collection }
+        let written = decide(backend, mutation, ask).await?;
+        let with_item = self.return_values_on_condition_check_failure.as_deref() == Some("ALL_OLD");
+        let done = match written.reply {
+            Ok(done) => done,
+            Err(refused) => {
+                let mut error = ApiError::refused(refused, written.partition, with_item);
+                if self.is_legacy_update {
+                    legacy::reword(&mut error);
+                }
+                return Err(error.with(written.extension));
+            }
+        };
+        let asked = self.return_consumed_capacity.as_deref();
+        // to measure the items is for nothing if nobody asks
+        let used = asked.map(|_| Used::by_write(&table.schema, &done, put.as_ref()));
+        let consumed_capacity = used.and_then(|used| used.shown(asked, self.table()));
+        let item_collection_metrics = collection.as_ref().map(Collection::metrics);
+        let image = match self.return_values.as_deref() {
+            Some("ALL_OLD" | "UPDATED_OLD") => done.old,
+            Some("ALL_NEW" | "UPDATED_NEW") => done.new,
+            _ => None,
+        };
+        let attributes = match &targets {
+            Some(targets) => image.map(|image| targets.apply(&image)).filter(|part| !part.is_empty()),
+            None => image,
+        };
+        let attributes = attributes.as_ref().map(Wire);
+        let answer = WriteAnswer { attributes, consumed_capacity, item_collection_metrics };
+        Ok(reply(&answer, Some(written.partition))?.with(written.extension))
     }
 
     fn check_fields(&self, what: &str, given: bool) -> Result<(), ApiError> {
@@ -318,37 +330,5 @@ impl WriteRequest {
     /// Whether the answer shows the item as it was.
     fn returns_old(&self) -> bool {
         matches!(self.return_values.as_deref(), Some("ALL_OLD" | "UPDATED_OLD"))
-    }
-
-    /// The answer to a decided write.
-    fn answer_write(&self, written: Written, aim: &Aim) -> Result<Reply, ApiError> {
-        let with_item = self.return_values_on_condition_check_failure.as_deref() == Some("ALL_OLD");
-        let done = match written.reply {
-            Ok(done) => done,
-            Err(refused) => {
-                let mut error = ApiError::refused(refused, written.partition, with_item);
-                if self.is_legacy_update {
-                    legacy::reword(&mut error);
-                }
-                return Err(error.with(written.extension));
-            }
-        };
-        let asked = self.return_consumed_capacity.as_deref();
-        // to measure the items is for nothing if nobody asks
-        let used = asked.map(|_| Used::by_write(&aim.schema, &done, aim.put.as_ref()));
-        let consumed_capacity = used.and_then(|used| used.shown(asked, self.table()));
-        let item_collection_metrics = aim.collection.as_ref().map(Collection::metrics);
-        let image = match self.return_values.as_deref() {
-            Some("ALL_OLD" | "UPDATED_OLD") => done.old,
-            Some("ALL_NEW" | "UPDATED_NEW") => done.new,
-            _ => None,
-        };
-        let attributes = match &aim.targets {
-            Some(targets) => image.map(|image| targets.apply(&image)).filter(|part| !part.is_empty()),
-            None => image,
-        };
-        let attributes = attributes.as_ref().map(Wire);
-        let answer = WriteAnswer { attributes, consumed_capacity, item_collection_metrics };
-        Ok(reply(&answer, Some(written.partition))?.with(written.extension))
     }
 }

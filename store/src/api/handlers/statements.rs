@@ -106,7 +106,10 @@ pub(crate) async fn execute_statement(
     let statement = request.parse()?;
     let start = request.next_token.as_deref().map(|token| request.start(token)).transpose()?;
     let outcome = match &statement {
-        Statement::Select(select) => request.select(backend, select, start, None).await?,
+        Statement::Select(select) => {
+            let schema = schema(backend, &select.table).await?;
+            request.select(backend, &schema, select, start).await?
+        }
         Statement::Write(write) => request.write(backend, write.clone()).await?,
     };
     let answer = StatementAnswer {
@@ -225,7 +228,7 @@ impl StatementRequest {
                 "Select statements within BatchExecuteStatement must specify the primary key in the where clause.",
             ));
         }
-        self.select(backend, &select, None, Some(&schema)).await
+        self.select(backend, &schema, &select, None).await
     }
 
     async fn write(&self, backend: &dyn Backend, write: Write) -> Result<Outcome, ApiError> {
@@ -251,11 +254,7 @@ impl StatementRequest {
         let used = Used::by_write(&schema, &done, put.as_ref());
         let image = returning.and_then(|image| {
             let item = if image.is_new { done.new } else { done.old }?;
-            Some(if let (true, Some(changed)) = (image.is_partial, &changed) {
-                changed.apply(&item)
-            } else {
-                item
-            })
+            Some(changed.filter(|_| image.is_partial).map(|changed| changed.apply(&item)).unwrap_or(item))
         });
         Ok(Outcome { items: image.into_iter().collect(), last_key: None, used, partition: written.partition })
     }
@@ -264,14 +263,10 @@ impl StatementRequest {
     async fn select(
         &self,
         backend: &dyn Backend,
+        schema: &TableSchema,
         select: &Select,
         start: Option<Item>,
-        known: Option<&TableSchema>,
     ) -> Result<Outcome, ApiError> {
-        let schema = match known {
-            Some(schema) => schema.clone().into(),
-            None => schema(backend, &select.table).await?,
-        };
         let index = select.index.as_deref().and_then(|name| schema.extras.index(name));
         let (hash, range) = index.map_or((&schema.hash, &schema.range), |index| (&index.hash, &index.range));
         let (hash, range) = (hash.parts(), range.as_ref().map(KeyAttribute::parts).unwrap_or_default());
@@ -286,8 +281,8 @@ impl StatementRequest {
         };
         let shape = Shape { filter, ..Shape::default() };
         let found = match &key_condition {
-            Some(condition) => page.query(backend, &schema, condition, &shape, start).await?,
-            None => page.scan(backend, &schema, &shape, start, None).await?,
+            Some(condition) => page.query(backend, schema, condition, &shape, start).await?,
+            None => page.scan(backend, schema, &shape, start, None).await?,
         };
         Ok(Outcome {
             items: found.items.into_iter().map(|item| select.shown(item)).collect(),

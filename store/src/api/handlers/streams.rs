@@ -5,7 +5,6 @@
 //! and goes on as long as the records do.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -15,8 +14,8 @@ use crate::api::backend::Backend;
 use crate::api::exception::Exception;
 use crate::api::request::constraint::Constraints;
 use crate::api::request::definition::KeySchemaElement;
-use crate::api::response::description::view_name;
-use crate::api::response::reply::{Reply, reply};
+use crate::api::response::description::{seconds, view_name};
+use crate::api::response::reply::{Reply, reply, reply_member};
 use crate::api::response::stream_record::Told;
 use crate::item::{Stream, TableSchema};
 use crate::record::{ShardPart, ShardRead};
@@ -72,12 +71,6 @@ struct ListedStream {
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct Described {
-    stream_description: Description,
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "PascalCase")]
 struct Description {
     #[serde(flatten)]
     stream: ListedStream,
@@ -109,22 +102,10 @@ struct Range {
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct Iterator {
-    shard_iterator: String,
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "PascalCase")]
 struct Records {
     records: Vec<Told>,
     #[serde(skip_serializing_if = "Option::is_none")]
     next_shard_iterator: Option<String>,
-}
-
-/// A stream that there is, with its table.
-struct Found {
-    schema: Arc<TableSchema>,
-    stream: Stream,
 }
 
 pub(crate) async fn list_streams(backend: &dyn Backend, request: StreamRequest) -> Result<Reply, ApiError> {
@@ -171,7 +152,7 @@ pub(crate) async fn describe_stream(
         constraints.one_of("shardFilter.type", filter.r#type.as_deref(), &["CHILD_SHARDS"]);
     }
     constraints.finish()?;
-    let Found { schema, stream } = request.stream(backend).await?;
+    let (schema, stream) = find_stream(backend, request.arn(), "DescribeStream").await?;
     let parent = request.shard_filter.as_ref().and_then(|filter| filter.shard_id.as_deref());
     let start = match &request.exclusive_start_shard_id {
         Some(id) => read_shard_id(id, &stream)?.saturating_add(1),
@@ -192,12 +173,12 @@ pub(crate) async fn describe_stream(
         stream: listed(&schema.name, &stream),
         stream_status: if stream.is_on { "ENABLED" } else { "DISABLED" },
         stream_view_type: view_name(stream.view),
-        creation_request_date_time: Duration::from_millis(stream.created_ms).as_secs_f64(),
+        creation_request_date_time: seconds(stream.created_ms),
         key_schema: KeySchemaElement::all(schema.key_attributes()),
         last_evaluated_shard_id: shards.last().filter(|_| !is_last).map(|shard| shard.shard_id.clone()),
         shards,
     };
-    reply(&Described { stream_description: description }, None)
+    reply_member("StreamDescription", &description)
 }
 
 /// None if the partition has not heard of the stream yet, or was closed before it.
@@ -234,7 +215,7 @@ pub(crate) async fn get_shard_iterator(
     let kinds = ["TRIM_HORIZON", "LATEST", "AT_SEQUENCE_NUMBER", "AFTER_SEQUENCE_NUMBER"];
     constraints.one_of("shardIteratorType", request.shard_iterator_type.as_deref(), &kinds);
     constraints.finish()?;
-    let Found { schema, stream } = request.stream(backend).await?;
+    let (schema, stream) = find_stream(backend, request.arn(), "DescribeStream").await?;
     let shard = read_shard_id(request.shard_id.as_deref().unwrap_or_default(), &stream)?;
     let part = part(backend, &schema.name, shard, &stream, 0, 0).await?;
     let kind = request.shard_iterator_type.as_deref().unwrap_or_default();
@@ -258,7 +239,7 @@ pub(crate) async fn get_shard_iterator(
         }
     };
     let arn = arn::of_stream(&schema.name, &stream);
-    reply(&Iterator { shard_iterator: iterator(&arn, shard, from) }, None)
+    reply_member("ShardIterator", &iterator(&arn, shard, from))
 }
 
 pub(crate) async fn get_records(backend: &dyn Backend, request: StreamRequest) -> Result<Reply, ApiError> {
@@ -272,7 +253,7 @@ pub(crate) async fn get_records(backend: &dyn Backend, request: StreamRequest) -
     let from: u64 = from.and_then(|from| from.parse().ok()).ok_or_else(wrong)?;
     let shard: u32 = shard.and_then(|shard| shard.parse().ok()).ok_or_else(wrong)?;
     let arn = arn.ok_or_else(wrong)?;
-    let Found { schema, stream } = found(backend, arn, "GetRecords").await?;
+    let (schema, stream) = find_stream(backend, arn, "GetRecords").await?;
     let part = part(backend, &schema.name, shard, &stream, from, limit(request.limit, MAX_RECORDS)).await?;
     check_trimmed(from, &part)?;
     let next = part.records.last().map_or(from, |(at, _)| at + 1);
@@ -287,13 +268,17 @@ pub(crate) async fn get_records(backend: &dyn Backend, request: StreamRequest) -
 }
 
 impl StreamRequest {
-    async fn stream(&self, backend: &dyn Backend) -> Result<Found, ApiError> {
-        found(backend, self.stream_arn.as_deref().unwrap_or_default(), "DescribeStream").await
+    fn arn(&self) -> &str {
+        self.stream_arn.as_deref().unwrap_or_default()
     }
 }
 
-/// The stream of a name.
-async fn found(backend: &dyn Backend, arn: &str, operation: &str) -> Result<Found, ApiError> {
+/// The stream with this ARN, and its table.
+async fn find_stream(
+    backend: &dyn Backend,
+    arn: &str,
+    operation: &str,
+) -> Result<(Arc<TableSchema>, Stream), ApiError> {
     let none = || {
         let message = format!("Requested resource not found: Stream: {arn} not found");
         ApiError::new(Exception::ResourceNotFound, message)
@@ -302,7 +287,7 @@ async fn found(backend: &dyn Backend, arn: &str, operation: &str) -> Result<Foun
     let schema = backend.describe_table(table).await.map_err(|_| none())?.schema;
     let stream = schema.extras.streams.iter().find(|stream| arn::of_stream(table, stream) == arn);
     let stream = stream.cloned().ok_or_else(none)?;
-    Ok(Found { schema, stream })
+    Ok((schema, stream))
 }
 
 async fn part(

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::tags::{Tag, tag_map};
-use crate::api::api_error::ApiError;
+use crate::api::api_error::{ApiError, invalid};
 use crate::api::arn;
 use crate::api::backend::Backend;
 use crate::api::request::constraint::Constraints;
@@ -13,7 +13,7 @@ use crate::api::request::definition::{
 };
 use crate::api::request::on_demand::OnDemandThroughput;
 use crate::api::response::description::Description;
-use crate::api::response::reply::{Reply, reply};
+use crate::api::response::reply::{Reply, reply, reply_member};
 use crate::item::definition::{Settings, TableDefinition};
 use crate::item::{Billing, Extras, Index, Projected, TableSchema};
 
@@ -60,18 +60,6 @@ pub(crate) struct ListRequest {
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-pub(crate) struct Described {
-    pub(crate) table_description: Description,
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct Table {
-    table: Description,
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "PascalCase")]
 struct Listed {
     table_names: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -89,12 +77,12 @@ pub(crate) async fn create_table(backend: &dyn Backend, request: CreateRequest) 
     let name = schema.name.clone();
     let description = backend.create_table(schema).await?;
     tracing::debug!(table = name, "created table");
-    reply(&Described { table_description: Description::of(&description)?.being_created() }, None)
+    reply_member("TableDescription", &Description::of(&description)?.being_created())
 }
 
 pub(crate) async fn describe_table(backend: &dyn Backend, request: TableRequest) -> Result<Reply, ApiError> {
     let description = backend.describe_table(&request.name()?).await?;
-    reply(&Table { table: Description::of(&description)? }, None)
+    reply_member("Table", &Description::of(&description)?)
 }
 
 pub(crate) async fn delete_table(backend: &dyn Backend, request: TableRequest) -> Result<Reply, ApiError> {
@@ -106,7 +94,7 @@ pub(crate) async fn delete_table(backend: &dyn Backend, request: TableRequest) -
     }
     let description = backend.delete_table(&name).await?;
     tracing::debug!(table = description.schema.name, "deleted table");
-    reply(&Described { table_description: Description::of(&description)?.being_deleted() }, None)
+    reply_member("TableDescription", &Description::of(&description)?.being_deleted())
 }
 
 pub(crate) async fn list_tables(backend: &dyn Backend, request: ListRequest) -> Result<Reply, ApiError> {
@@ -130,10 +118,6 @@ impl TableRequest {
         constraints.finish()?;
         Ok(arn::table_name(&self.table_name.unwrap_or_default())?.to_owned())
     }
-}
-
-fn invalid(text: impl std::fmt::Display) -> ApiError {
-    ApiError::validation(format!("One or more parameter values were invalid: {text}"))
 }
 
 impl CreateRequest {

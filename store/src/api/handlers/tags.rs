@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::api::api_error::ApiError;
+use crate::api::api_error::{ApiError, invalid};
 use crate::api::arn;
 use crate::api::backend::{Backend, BackendError};
 use crate::api::exception::Exception;
-use crate::api::response::reply::{Reply, reply};
+use crate::api::response::reply::{Reply, reply_member};
 use crate::compat::table::is_reserved;
 use crate::item::TableSchema;
 use crate::item::definition::TableDefinition;
@@ -34,12 +34,6 @@ pub(crate) struct TagRequest {
 pub(crate) struct Tag {
     key: String,
     value: String,
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct Tags {
-    tags: Vec<Tag>,
 }
 
 pub(crate) async fn tag_resource(backend: &dyn Backend, request: TagRequest) -> Result<Reply, ApiError> {
@@ -76,13 +70,8 @@ pub(crate) async fn untag_resource(backend: &dyn Backend, request: TagRequest) -
 pub(crate) async fn list_tags(backend: &dyn Backend, request: TagRequest) -> Result<Reply, ApiError> {
     let table = request.table("ListTagsOfResource")?;
     let found = backend.describe_table(table).await.map_err(|error| request.not_found(error))?;
-    let tags = TableDefinition::of(&found.schema)?
-        .schema
-        .extras
-        .tags
-        .into_iter()
-        .map(|(key, value)| Tag { key, value });
-    reply(&Tags { tags: tags.collect() }, None)
+    let tags = TableDefinition::of(&found.schema)?.schema.extras.tags;
+    reply_member("Tags", &tags.into_iter().map(|(key, value)| Tag { key, value }).collect::<Vec<_>>())
 }
 
 impl TagRequest {
@@ -127,14 +116,14 @@ async fn alter(
 pub(crate) fn tag_map(tags: &[Tag]) -> Result<BTreeMap<String, String>, ApiError> {
     for Tag { key, value } in tags {
         if is_reserved(key) || key.chars().count() > MAX_KEY || value.chars().count() > MAX_VALUE {
-            return Err(ApiError::validation(format!(
-                "One or more parameter values were invalid: a tag's key has 1 to {MAX_KEY} characters, its value at most {MAX_VALUE}: {key}"
+            return Err(invalid(format!(
+                "a tag's key has 1 to {MAX_KEY} characters, its value at most {MAX_VALUE}: {key}"
             )));
         }
     }
     let map: BTreeMap<_, _> = tags.iter().map(|tag| (tag.key.clone(), tag.value.clone())).collect();
     if map.len() < tags.len() {
-        return Err(ApiError::validation("One or more parameter values were invalid: Duplicate tag keys"));
+        return Err(invalid("Duplicate tag keys"));
     }
     if map.len() > MAX_TAGS { Err(too_many().into()) } else { Ok(map) }
 }

@@ -7,7 +7,7 @@ use crate::api::api_error::ApiError;
 use crate::api::arn;
 use crate::api::backend::{Backend, BackendError};
 use crate::api::request::constraint::Constraints;
-use crate::api::response::reply::{Reply, reply};
+use crate::api::response::reply::{Reply, reply_member};
 use crate::item::TableSchema;
 
 /// UpdateTimeToLive's parameters.
@@ -23,18 +23,6 @@ pub(crate) struct UpdateRequest {
 struct Specification {
     enabled: Option<bool>,
     attribute_name: Option<String>,
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct Updated {
-    time_to_live_specification: Specification,
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct Described {
-    time_to_live_description: Description,
 }
 
 #[derive(Serialize)]
@@ -73,11 +61,11 @@ pub(crate) async fn update(backend: &dyn Backend, request: UpdateRequest) -> Res
         Ok(schema)
     };
     backend.alter_table(arn::table_name(&request.table_name.unwrap_or_default())?, &change).await?;
-    reply(&Updated { time_to_live_specification: asked }, None)
+    reply_member("TimeToLiveSpecification", &asked)
 }
 
 pub(crate) async fn describe(backend: &dyn Backend, request: TableRequest) -> Result<Reply, ApiError> {
     let attribute_name = backend.describe_table(&request.name()?).await?.schema.extras.expiry.clone();
     let time_to_live_status = if attribute_name.is_some() { "ENABLED" } else { "DISABLED" };
-    reply(&Described { time_to_live_description: Description { time_to_live_status, attribute_name } }, None)
+    reply_member("TimeToLiveDescription", &Description { time_to_live_status, attribute_name })
 }

@@ -23,10 +23,11 @@ use crate::api::backend::{
 use crate::api::exception::Exception;
 use crate::api::request::constraint::Constraints;
 use crate::api::request::parameters::description;
-use crate::api::response::consumed_capacity::{Used, UsedByTable};
+use crate::api::response::consumed_capacity::{ConsumedCapacity, Used, UsedByTable};
+use crate::api::response::reply::{Reply, reply};
 use crate::item::json::Wire;
 use crate::item::size::item_size;
-use crate::item::{Item, PrimaryKey, SchemaMismatch, TableSchema};
+use crate::item::{Item, PrimaryKey, SchemaMismatch};
 use crate::mutation::{Action, Mutation, MutationRefused};
 use crate::partiql::StatementError;
 
@@ -55,8 +56,20 @@ struct ItemResponse<'a> {
     item: Option<Wire<'a, Item>>,
 }
 
-fn responses(items: &[Option<Item>]) -> Vec<ItemResponse<'_>> {
-    items.iter().map(|item| ItemResponse { item: item.as_ref().map(Wire) }).collect()
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct ItemsResponse<'a> {
+    responses: Vec<ItemResponse<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    consumed_capacity: Option<Vec<ConsumedCapacity>>,
+}
+
+fn respond(
+    items: &[Option<Item>],
+    consumed_capacity: Option<Vec<ConsumedCapacity>>,
+) -> Result<Reply, ApiError> {
+    let responses = items.iter().map(|item| ItemResponse { item: item.as_ref().map(Wire) }).collect();
+    reply(&ItemsResponse { responses, consumed_capacity }, None)
 }
 
 /// The constraint on how many parts there are.
@@ -214,13 +227,4 @@ impl Change {
 /// What a read of an item used.
 fn used_by_read(item: Option<&Item>) -> Used {
     Used::by_read(item.map_or(0, item_size), Consistency::Strong)
-}
-
-/// The schema of a table that was looked up.
-fn schema<'a>(
-    tables: &'a BTreeMap<String, TableDescription>,
-    name: &str,
-) -> Result<&'a TableSchema, ApiError> {
-    let table = tables.get(name).map(|table| table.schema.as_ref());
-    table.ok_or_else(|| ApiError::new(Exception::ResourceNotFound, "Requested resource not found"))
 }

@@ -9,8 +9,8 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::global_tables::{ReplicaUpdate, replica_change, update_replicas};
-use super::tables::{Described, add_global};
-use crate::api::api_error::ApiError;
+use super::tables::add_global;
+use crate::api::api_error::{ApiError, invalid};
 use crate::api::arn;
 use crate::api::backend::{Backend, BackendError};
 use crate::api::features::Features;
@@ -20,7 +20,7 @@ use crate::api::request::definition::{
 };
 use crate::api::request::on_demand::OnDemandThroughput;
 use crate::api::response::description::{Description, definitions};
-use crate::api::response::reply::{Reply, reply};
+use crate::api::response::reply::{Reply, reply_member};
 use crate::item::definition::TableDefinition;
 use crate::item::throughput::{OnDemand, OnDemandLimits};
 use crate::item::{Billing, Index, TableSchema};
@@ -76,7 +76,7 @@ pub(crate) async fn update_table(
         let change = replica_change(request.replicas(), request.multi_region_consistency.as_deref())?;
         update_replicas(backend, features, table, &change).await?
     };
-    reply(&Described { table_description: Description::of(&description)? }, None)
+    reply_member("TableDescription", &Description::of(&description)?)
 }
 
 impl IndexUpdate {
@@ -94,17 +94,13 @@ impl IndexUpdate {
     }
 }
 
-fn invalid(text: impl std::fmt::Display) -> BackendError {
-    BackendError::Validation(format!("One or more parameter values were invalid: {text}"))
-}
-
 /// The parts of a definition say what is wrong in the API's words; a change of a table says it in those of the backend.
 fn refused(error: ApiError) -> BackendError {
     BackendError::Validation(error.message)
 }
 
 /// An attribute has one type in all keys, or no item with it could be written.
-fn check_types(schema: &TableSchema, index: &Index) -> Result<(), BackendError> {
+fn check_types(schema: &TableSchema, index: &Index) -> Result<(), ApiError> {
     let parts = index.key_parts();
     for old in schema.key_attributes().cloned().chain(schema.extras.indexes().flat_map(Index::key_parts)) {
         if let Some(new) = parts.iter().find(|new| new.name == old.name && new.kind != old.kind) {
@@ -176,17 +172,15 @@ impl AlterRequest {
             || self.deletion_protection_enabled.is_some()
             || self.encryption.is_some()
             || self.table_class.is_some();
-        match (self.replicas().is_empty(), asks) {
-            (false, true) => {
-                return Err(invalid("ReplicaUpdates cannot be combined with other changes").into());
-            }
-            (false, false) => return Ok(()),
-            (true, _) if self.multi_region_consistency.is_some() => {
-                return Err(
-                    invalid("MultiRegionConsistency needs ReplicaUpdates that create replicas").into()
-                );
-            }
-            (true, _) => {}
+        if !self.replicas().is_empty() {
+            return if asks {
+                Err(invalid("ReplicaUpdates cannot be combined with other changes"))
+            } else {
+                Ok(())
+            };
+        }
+        if self.multi_region_consistency.is_some() {
+            return Err(invalid("MultiRegionConsistency needs ReplicaUpdates that create replicas"));
         }
         if !asks {
             return Err(ApiError::validation(
@@ -194,9 +188,7 @@ impl AlterRequest {
             ));
         }
         if self.billing_mode.as_deref() == Some("PROVISIONED") && self.provisioned_throughput.is_none() {
-            return Err(
-                invalid("ProvisionedThroughput must be specified when BillingMode is PROVISIONED").into()
-            );
+            return Err(invalid("ProvisionedThroughput must be specified when BillingMode is PROVISIONED"));
         }
         if let Some(throughput) = &self.provisioned_throughput {
             throughput.units()?;
@@ -204,13 +196,14 @@ impl AlterRequest {
         let mut names = BTreeSet::new();
         for update in self.updates() {
             let Some(name) = update.name() else {
-                return Err(invalid("One of GlobalSecondaryIndexUpdate.Update, GlobalSecondaryIndexUpdate.Create, GlobalSecondaryIndexUpdate.Delete must not be null").into());
+                return Err(invalid(
+                    "One of GlobalSecondaryIndexUpdate.Update, GlobalSecondaryIndexUpdate.Create, GlobalSecondaryIndexUpdate.Delete must not be null",
+                ));
             };
             if !names.insert(name) {
                 return Err(invalid(format!(
                     "Only one global secondary index update per index is allowed simultaneously. Index: {name}"
-                ))
-                .into());
+                )));
             }
         }
         Ok(())
@@ -243,7 +236,9 @@ impl AlterRequest {
         let without = schema.extras.global.iter().find(|index| index.throughput.is_none());
         if let (Billing::Provisioned { .. }, Some(index)) = (schema.billing, without) {
             let name = &index.name;
-            return Err(invalid(format!("ProvisionedThroughput must be specified for index: {name}")));
+            return Err(refused(invalid(format!(
+                "ProvisionedThroughput must be specified for index: {name}"
+            ))));
         }
         self.change_stream(&mut schema)?;
         schema.extras.is_protected = self.deletion_protection_enabled.unwrap_or(was.extras.is_protected);
@@ -282,7 +277,7 @@ impl AlterRequest {
             known.extend(definitions(schema));
             let keys = index.global_keys(Definitions(&known)).map_err(refused)?;
             let index = index.index(keys).map_err(refused)?;
-            check_types(schema, &index)?;
+            check_types(schema, &index).map_err(refused)?;
             return add_global(schema, Index { is_ready: false, ..index }).map_err(refused);
         }
         let units = update.update.as_ref().and_then(|index| index.provisioned_throughput.as_ref());
@@ -296,9 +291,9 @@ impl AlterRequest {
         let place = schema.extras.global.iter().position(|index| index.name == name);
         let place = place.ok_or(BackendError::IndexNotFound)?;
         match units {
-            Some(_) if schema.billing == Billing::PayPerRequest => Err(invalid(
+            Some(_) if schema.billing == Billing::PayPerRequest => Err(refused(invalid(
                 "Neither ReadCapacityUnits nor WriteCapacityUnits can be specified when BillingMode is PAY_PER_REQUEST",
-            )),
+            ))),
             Some(units) => {
                 schema.extras.global[place].throughput = Some(units.units().map_err(refused)?);
                 Ok(())

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::constraint::Constraints;
 use super::on_demand::OnDemandThroughput;
-use crate::api::api_error::ApiError;
+use crate::api::api_error::{ApiError, invalid};
 use crate::item::composite::MAX_PARTS;
 use crate::item::{Billing, Index, KeyAttribute, KeyType, Projected, Stream, View};
 
@@ -74,10 +74,6 @@ pub(crate) type Keys = (KeyAttribute, Option<KeyAttribute>);
 /// All attributes that a request defines.
 #[derive(Clone, Copy)]
 pub(crate) struct Definitions<'a>(pub(crate) &'a [AttributeDefinition]);
-
-fn invalid(text: impl std::fmt::Display) -> ApiError {
-    ApiError::validation(format!("One or more parameter values were invalid: {text}"))
-}
 
 fn wrong_keys(text: &str) -> ApiError {
     ApiError::validation(format!("Invalid KeySchema: {text}"))

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 
 use super::constraint::Constraints;
-use crate::api::api_error::ApiError;
+use crate::api::api_error::{ApiError, invalid};
 use crate::expression::{
     Comparator, Condition, KeyCondition, Operand, Path, Projection, SetOperand, SetValue, Update,
     UpdateError, order,
@@ -66,10 +66,6 @@ pub(crate) struct Expectation {
 pub(crate) struct AttributeUpdate {
     action: Option<String>,
     value: Option<RawValue>,
-}
-
-fn invalid(text: impl std::fmt::Display) -> ApiError {
-    ApiError::validation(format!("One or more parameter values were invalid: {text}"))
 }
 
 /// The constraints on a filter, or on conditions on keys.

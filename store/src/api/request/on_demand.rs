@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::api::api_error::ApiError;
+use crate::api::api_error::{ApiError, invalid};
 use crate::item::Billing;
 use crate::item::throughput::{OnDemand, OnDemandLimits};
 
@@ -33,8 +33,6 @@ impl OnDemandThroughput {
         billing: Billing,
         index: Option<&str>,
     ) -> Result<(), ApiError> {
-        let invalid =
-            |text| ApiError::validation(format!("One or more parameter values were invalid: {text}"));
         let limit = |name: &str, asked: Option<i64>, old: Option<u64>| match asked {
             None => Ok(old),
             Some(NO_LIMIT) => Ok(None),

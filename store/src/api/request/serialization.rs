@@ -6,18 +6,14 @@
 //! says anything about mistakes, and structures must carry the names that DynamoDB has for them
 //! (`#[serde(rename = "…")]` where ours differ), since its texts name them.
 
-mod access;
-mod name;
-
 use std::fmt;
 
 use serde::Deserializer;
-use serde::de::{DeserializeOwned, Error, MapAccess, SeqAccess, Visitor};
+use serde::de::{DeserializeOwned, DeserializeSeed, Error, MapAccess, SeqAccess, Visitor};
 use serde::forward_to_deserialize_any;
 use serde_json::error::Category;
 
-use self::access::Inside;
-use self::name::{name_of_map, structure};
+use super::type_name::{name_of_map, structure};
 use crate::api::api_error::ApiError;
 use crate::api::exception::Exception;
 
@@ -257,5 +253,45 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Found<V> {
             _ => return Err(A::Error::custom("Start of structure or map found where not expected")),
         };
         self.visitor.visit_map(Inside { inner: map, place })
+    }
+}
+
+/// The elements of a list, or the entries of a map or structure.
+struct Inside<A> {
+    inner: A,
+    place: Place,
+}
+
+/// One of them.
+struct Seed<S> {
+    seed: S,
+    place: Place,
+}
+
+impl<'de, S: DeserializeSeed<'de>> DeserializeSeed<'de> for Seed<S> {
+    type Value = S::Value;
+
+    fn deserialize<D: Deserializer<'de>>(self, inner: D) -> Result<S::Value, D::Error> {
+        self.seed.deserialize(Checked { inner, place: self.place })
+    }
+}
+
+impl<'de, A: SeqAccess<'de>> SeqAccess<'de> for Inside<A> {
+    type Error = A::Error;
+
+    fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, A::Error> {
+        self.inner.next_element_seed(Seed { seed, place: self.place })
+    }
+}
+
+impl<'de, A: MapAccess<'de>> MapAccess<'de> for Inside<A> {
+    type Error = A::Error;
+
+    fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, A::Error> {
+        self.inner.next_key_seed(seed)
+    }
+
+    fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, A::Error> {
+        self.inner.next_value_seed(Seed { seed, place: self.place })
     }
 }

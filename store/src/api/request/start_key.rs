@@ -45,8 +45,13 @@ pub(crate) fn of_query(
         )));
     }
     let fits = sort.storage_range(&start.hash).contains(&start.storage_key());
+    check_in_query(sort, fits, start.hash == *hash).map(|()| start)
+}
+
+/// Rejects a start key unless its sort key `fits` the query's condition and its hash key is the query's.
+pub(crate) fn check_in_query(sort: &SortCondition, fits: bool, is_same_hash: bool) -> Result<(), ApiError> {
     let wrong = match sort {
-        _ if fits && start.hash == *hash => return Ok(start),
+        _ if fits && is_same_hash => return Ok(()),
         SortCondition::Any => {
             "The provided starting key is outside query boundaries based on provided conditions"
         }

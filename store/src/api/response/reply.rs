@@ -1,6 +1,8 @@
 //! A successful answer before it becomes HTTP: its JSON, the partition that gave it, and what a store with
 //! versions says besides.
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 
 use crate::api::api_error::ApiError;
@@ -29,4 +31,9 @@ pub(crate) fn reply<T: Serialize>(answer: &T, partition: Option<String>) -> Resu
         // The operation took place; only its answer is lost. That is a 500 and nothing milder.
         Err(error) => Err(ApiError::new(Exception::InternalServerError, error.to_string()).at(partition)),
     }
+}
+
+/// A response whose only member is `name`.
+pub(crate) fn reply_member(name: &str, value: &impl Serialize) -> Result<Reply, ApiError> {
+    reply(&BTreeMap::from([(name, value)]), None)
 }

@@ -95,6 +95,24 @@ impl Bodies {
         }
     }
 
+    fn read_all(&self, mut packed: impl Read) -> Result<Held<'_>, ApiError> {
+        let (mut plain, mut piece) = (self.nothing(), [0; 4096]);
+        loop {
+            let read = packed.read(&mut piece).map_err(|error| {
+                refused(&format!("the body is not what its Content-Encoding says: {error}"))
+            })?;
+            if read == 0 {
+                return Ok(plain);
+            }
+            plain.add(&piece[..read]).map_err(|no_body| match no_body {
+                NoBody::TooLarge => refused(&format!(
+                    "the unpacked body has more than {MAX_REQUEST} bytes; send less at once"
+                )),
+                other => other.into(),
+            })?;
+        }
+    }
+
     fn nothing(&self) -> Held<'_> {
         Held { bodies: self, bytes: Vec::new(), place: None }
     }
@@ -142,26 +160,6 @@ impl<'a> Held<'a> {
                 "the Content-Encoding `{}` is not known; send gzip, deflate or none",
                 String::from_utf8_lossy(other)
             ))),
-        }
-    }
-}
-
-impl Bodies {
-    fn read_all(&self, mut packed: impl Read) -> Result<Held<'_>, ApiError> {
-        let (mut plain, mut piece) = (self.nothing(), [0; 4096]);
-        loop {
-            let read = packed.read(&mut piece).map_err(|error| {
-                refused(&format!("the body is not what its Content-Encoding says: {error}"))
-            })?;
-            if read == 0 {
-                return Ok(plain);
-            }
-            plain.add(&piece[..read]).map_err(|no_body| match no_body {
-                NoBody::TooLarge => refused(&format!(
-                    "the unpacked body has more than {MAX_REQUEST} bytes; send less at once"
-                )),
-                other => other.into(),
-            })?;
         }
     }
 }

@@ -115,10 +115,9 @@ pub(crate) async fn batch_write_item(
         match outcome {
             Ok(more) => {
                 *used.entry(table).or_default() += more;
-                let metrics = collection.as_ref().map(Collection::metrics);
-                metrics
-                    .into_iter()
-                    .for_each(|more| item_collection_metrics.entry(table).or_default().push(more));
+                if let Some(collection) = collection {
+                    item_collection_metrics.entry(table).or_default().push(collection.metrics());
+                }
             }
             Err(_) => unprocessed_items.entry(table).or_default().push(write),
         }

@@ -6,12 +6,13 @@
 use std::ops::RangeBounds;
 
 use super::{Found, MAX_PAGE, PageRequest, Shape, composite};
-use crate::api::api_error::ApiError;
+use crate::api::api_error::{ApiError, invalid};
 use crate::api::backend::{Backend, IndexRange, call_items};
 use crate::api::request::parameters::consistency;
+use crate::api::request::start_key;
 use crate::expression::KeyCondition;
 use crate::item::key::{KeyRange, resume_at, segment_range};
-use crate::item::{Index, Item, KeyValue, Projected, SchemaMismatch, SortCondition, TableSchema};
+use crate::item::{Index, Item, KeyValue, Projected, SchemaMismatch, TableSchema};
 
 /// An index that a request reads.
 pub(super) struct Indexed<'a> {
@@ -62,7 +63,9 @@ impl<'a> Indexed<'a> {
         let forward = request.scan_index_forward != Some(false);
         if let Some(start) = start {
             let at = self.key_of(&start)?;
-            self.check_start(&start, &at, &hash, &sort)?;
+            let own = self.index.hash.value_in(&start);
+            let fits = own.as_ref().is_some_and(|own| Index::storage_range(own, &sort).contains(&at));
+            start_key::check_in_query(&sort, fits, own.as_ref() == Some(&hash))?;
             keys = resume_at(keys, at, forward);
         }
         shape.check_filter_of_query(|name| self.index.is_key(name))?;
@@ -119,11 +122,11 @@ impl<'a> Indexed<'a> {
             Projected::Keys => &[][..],
             Projected::Also(names) => names,
         };
-        let (name, invalid) = (&self.index.name, "One or more parameter values were invalid");
+        let name = &self.index.name;
         let wants_all = request.select.as_deref() == Some("ALL_ATTRIBUTES");
         if wants_all && self.is_global {
-            return Err(ApiError::validation(format!(
-                "{invalid}: Select type ALL_ATTRIBUTES is not supported for global secondary index {name} because its projection type is not ALL"
+            return Err(invalid(format!(
+                "Select type ALL_ATTRIBUTES is not supported for global secondary index {name} because its projection type is not ALL"
             )));
         }
         let is_key = |attribute: &String| self.schema.is_key(attribute) || self.index.is_key(attribute);
@@ -132,23 +135,21 @@ impl<'a> Indexed<'a> {
             asked.filter(|root| !is_key(root) && !also.contains(root)).map(String::as_str).collect();
         if !missing.is_empty() && self.is_global {
             let missing = missing.join(", ");
-            return Err(ApiError::validation(format!(
-                "{invalid}: Global secondary index {name} does not project [{missing}]"
-            )));
+            return Err(invalid(format!("Global secondary index {name} does not project [{missing}]")));
         }
         Ok(wants_all || !missing.is_empty())
     }
 
     /// A starting key has the keys of the index and those of the table, and nothing else.
     fn check_own(&self, start: &Item) -> Result<(), ApiError> {
-        let invalid = || ApiError::validation("The provided starting key is invalid");
+        let wrong = || ApiError::validation("The provided starting key is invalid");
         let own = self.index.key_parts();
         let others = self.schema.key_attributes().filter(|key| !own.contains(key));
         if start.len() != own.len() + others.count() {
-            return Err(invalid());
+            return Err(wrong());
         }
         for attribute in &own {
-            let value = start.get(&attribute.name).ok_or_else(invalid)?;
+            let value = start.get(&attribute.name).ok_or_else(wrong)?;
             if KeyValue::from_attribute(value).is_none_or(|key| key.kind() != attribute.kind) {
                 return Err(SchemaMismatch::NotTheKey.into());
             }
@@ -163,27 +164,6 @@ impl<'a> Indexed<'a> {
             let why = SchemaMismatch::NotTheKey;
             ApiError::validation(format!("The provided starting key is invalid: {why}"))
         })
-    }
-
-    /// A query can only have come to an entry that it shows.
-    fn check_start(
-        &self,
-        start: &Item,
-        at: &Vec<u8>,
-        hash: &KeyValue,
-        sort: &SortCondition,
-    ) -> Result<(), ApiError> {
-        let own = self.index.hash.value_in(start);
-        let fits = own.as_ref().is_some_and(|own| Index::storage_range(own, sort).contains(at));
-        let wrong = match sort {
-            _ if fits && own.as_ref() == Some(hash) => return Ok(()),
-            SortCondition::Any => {
-                "The provided starting key is outside query boundaries based on provided conditions"
-            }
-            _ if fits => "The query can return at most one row and cannot be restarted",
-            _ => "The provided starting key does not match the range key predicate",
-        };
-        Err(ApiError::validation(wrong))
     }
 }
 

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
-use super::{ItemResponse, all_valid, constrain_parts, read, responses, schema, tables, used_by_read};
+use super::{all_valid, constrain_parts, read, respond, tables, used_by_read};
 use crate::api::api_error::ApiError;
 use crate::api::backend::Backend;
 use crate::api::request::constraint::Constraints;
 use crate::api::request::parameters::{Shown, check_scalars, key_map};
-use crate::api::response::consumed_capacity::{ConsumedCapacity, UsedByTable, shown_of_transaction};
-use crate::api::response::reply::{Reply, reply};
+use crate::api::response::consumed_capacity::{UsedByTable, shown_of_transaction};
+use crate::api::response::reply::Reply;
 use crate::expression::Projection;
 use crate::item::Item;
 use crate::item::json::RawItem;
@@ -37,14 +37,6 @@ struct Get {
     expression_attribute_names: Option<BTreeMap<String, String>>,
 }
 
-#[derive(Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct TransactGetAnswer<'a> {
-    responses: Vec<ItemResponse<'a>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    consumed_capacity: Option<Vec<ConsumedCapacity>>,
-}
-
 pub(crate) async fn transact_get_items(
     backend: &dyn Backend,
     mut request: TransactGetRequest,
@@ -62,7 +54,7 @@ pub(crate) async fn transact_get_items(
     }
     let tables = tables(backend, gets.iter().map(|(table, ..)| table.as_str())).await?;
     let key = |(table, key, projection): &(String, Item, Option<Projection>)| {
-        let schema = schema(&tables, table)?;
+        let schema = &tables[table].schema;
         check_scalars(schema, projection.iter().flat_map(|projection| &projection.0))?;
         Ok((schema.name.clone(), schema.key_of_map(key)?))
     };
@@ -77,7 +69,7 @@ pub(crate) async fn transact_get_items(
     }
     let asked = request.return_consumed_capacity.as_deref();
     let consumed_capacity = shown_of_transaction(asked, &used, true);
-    reply(&TransactGetAnswer { responses: responses(&items), consumed_capacity }, None)
+    respond(&items, consumed_capacity)
 }
 
 impl TransactGetRequest {

@@ -1,17 +1,17 @@
 //! ExecuteTransaction: statements that take place together, or read as of one moment.
 
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
 use super::{
-    Change, ItemResponse, all_valid, all_valid_changes, constrain_parts, constrain_token, read, responses,
-    schema, tables, used_by_read, write,
+    Change, all_valid, all_valid_changes, constrain_parts, constrain_token, read, respond, tables,
+    used_by_read, write,
 };
 use crate::api::api_error::ApiError;
 use crate::api::backend::Backend;
 use crate::api::handlers::statements::StatementRequest;
 use crate::api::request::constraint::Constraints;
-use crate::api::response::consumed_capacity::{ConsumedCapacity, UsedByTable, shown_of_transaction};
-use crate::api::response::reply::{Reply, reply};
+use crate::api::response::consumed_capacity::{UsedByTable, shown_of_transaction};
+use crate::api::response::reply::Reply;
 use crate::partiql::{self, Select, Statement, Write};
 
 #[derive(Debug, Default, Deserialize)]
@@ -20,14 +20,6 @@ pub(crate) struct TransactionRequest {
     transact_statements: Option<Vec<StatementRequest>>,
     client_request_token: Option<String>,
     return_consumed_capacity: Option<String>,
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct TransactionAnswer<'a> {
-    responses: Vec<ItemResponse<'a>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    consumed_capacity: Option<Vec<ConsumedCapacity>>,
 }
 
 pub(crate) async fn execute_transaction(
@@ -66,7 +58,7 @@ impl TransactionRequest {
     async fn select(&self, backend: &dyn Backend, selects: &[Select]) -> Result<Reply, ApiError> {
         let tables = tables(backend, selects.iter().map(|select| select.table.as_str())).await?;
         let found = |select: &Select| {
-            let schema = schema(&tables, &select.table)?;
+            let schema = &tables[&select.table].schema;
             let (key, filter) = select.one_item(schema)?;
             Ok(((schema.name.clone(), key), filter))
         };
@@ -81,7 +73,7 @@ impl TransactionRequest {
         }
         let asked = self.return_consumed_capacity.as_deref();
         let consumed_capacity = shown_of_transaction(asked, &used, true);
-        reply(&TransactionAnswer { responses: responses(&items), consumed_capacity }, None)
+        respond(&items, consumed_capacity)
     }
 
     async fn write(&self, backend: &dyn Backend, writes: Vec<(Write, bool)>) -> Result<Reply, ApiError> {
@@ -98,6 +90,6 @@ impl TransactionRequest {
         let used = write(backend, &changes, self.client_request_token.clone(), with_images).await?;
         let consumed_capacity = shown_of_transaction(asked, &used, false).filter(|all| !all.is_empty());
         let nothing = vec![None; changes.len()];
-        reply(&TransactionAnswer { responses: responses(&nothing), consumed_capacity }, None)
+        respond(&nothing, consumed_capacity)
     }
 }

@@ -3,11 +3,9 @@
 //! A visitor of a map does not say what is in it. So it is given a map with one entry, whose value names the type that it is
 //! wanted for instead of being one.
 
-use std::fmt;
-
 use serde::Deserializer;
-use serde::de::value::StrDeserializer;
-use serde::de::{DeserializeSeed, Error, MapAccess, SeqAccess, Visitor};
+use serde::de::value::{Error as Name, StrDeserializer};
+use serde::de::{DeserializeSeed, Error as _, MapAccess, SeqAccess, Visitor};
 use serde::forward_to_deserialize_any;
 
 /// A structure, as DynamoDB calls it.
@@ -17,26 +15,8 @@ pub(super) fn structure(name: &str) -> String {
 
 /// A map, by the visitor for it.
 pub(super) fn name_of_map<'de, V: Visitor<'de>>(visitor: V) -> String {
-    let named = visitor.visit_map(Probe).err().map(|name| name.0).unwrap_or_default();
+    let named = visitor.visit_map(Probe).err().map(|name| name.to_string()).unwrap_or_default();
     format!("java.util.Map<java.lang.String, {named}>")
-}
-
-/// The name, which comes out as an error.
-#[derive(Debug)]
-struct Name(String);
-
-impl fmt::Display for Name {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for Name {}
-
-impl Error for Name {
-    fn custom<T: fmt::Display>(text: T) -> Self {
-        Self(text.to_string())
-    }
 }
 
 /// A value that names what it is wanted for; also the map and the list that have such a value in them.
@@ -65,17 +45,17 @@ impl<'de> Deserializer<'de> for Probe {
     type Error = Name;
 
     fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value, Name> {
-        Err(Name("java.lang.String".to_owned()))
+        Err(Name::custom("java.lang.String"))
     }
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Name> {
         visitor.visit_some(self)
     }
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Name> {
-        Err(Name(name_of_map(visitor)))
+        Err(Name::custom(name_of_map(visitor)))
     }
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Name> {
-        let named = visitor.visit_seq(self).err().map(|name| name.0).unwrap_or_default();
-        Err(Name(format!("java.util.List<{named}>")))
+        let named = visitor.visit_seq(self).err().map(|name| name.to_string()).unwrap_or_default();
+        Err(Name::custom(format!("java.util.List<{named}>")))
     }
     fn deserialize_struct<V: Visitor<'de>>(
         self,
@@ -83,7 +63,7 @@ impl<'de> Deserializer<'de> for Probe {
         _: &'static [&'static str],
         _: V,
     ) -> Result<V::Value, Name> {
-        Err(Name(structure(name)))
+        Err(Name::custom(structure(name)))
     }
 
     forward_to_deserialize_any! {
