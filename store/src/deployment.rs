@@ -2,22 +2,13 @@
 //!
 //! Callers construct `Plan` and the modes' `Options` field by field, so those cannot grow. This type can.
 
-mod capacity;
-mod cells;
-mod placement;
-mod splits;
-
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::world::Disk;
+use sha2::{Digest, Sha256};
 
-pub(crate) use capacity::{CapacityOptions, Scaling};
-pub(crate) use cells::CellOptions;
-pub use cells::cell_of_table;
-pub(crate) use placement::PlacementOptions;
-pub(crate) use splits::SplitOptions;
+use crate::world::Disk;
 
 /// What a node needs besides its plan. The default is a founder in a cluster without zones. Settings come from
 /// `node::deployment`.
@@ -56,4 +47,92 @@ impl Deployment {
     pub fn set_regions(&mut self, regions: BTreeMap<String, String>) {
         self.regions = regions;
     }
+}
+
+/// How replicas are placed.
+#[derive(Clone, Debug)]
+pub(crate) struct PlacementOptions {
+    /// Replicas per partition in a new cluster; none: one per founder.
+    pub(crate) replicas: Option<u32>,
+    /// How long a node may be unreachable before other nodes take over its replicas.
+    pub(crate) replace_after: Duration,
+}
+
+impl Default for PlacementOptions {
+    fn default() -> Self {
+        Self { replicas: None, replace_after: Duration::from_secs(600) }
+    }
+}
+
+/// The settings of partition splits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct SplitOptions {
+    /// The bytes of items and index entries above which a partition splits.
+    pub(crate) size: Option<u64>,
+    /// The requests per second above which it splits.
+    pub(crate) heat: Option<u64>,
+    /// The time over which that rate is measured.
+    pub(crate) window: Duration,
+    /// No split starts once there are so many open partitions.
+    pub(crate) max_partitions: u32,
+}
+
+impl Default for SplitOptions {
+    fn default() -> Self {
+        Self { size: Some(16_000_000), heat: None, window: Duration::from_secs(10), max_partitions: 64 }
+    }
+}
+
+/// The settings of per-table capacity. A number for `capacity` is in the leader mode's `Options`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct CapacityOptions {
+    /// Whether each table's own throughput is enforced.
+    pub(crate) per_table: bool,
+    /// How long unused capacity is saved.
+    pub(crate) burst: Duration,
+    pub(crate) scaling: Option<Scaling>,
+    /// The most requests that a node works on at a time.
+    pub(crate) max_requests: usize,
+    /// How long a request may wait for its turn.
+    pub(crate) queue_timeout: Duration,
+}
+
+/// The settings of auto scaling.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Scaling {
+    /// The time over which use is averaged.
+    pub(crate) window: Duration,
+    /// Capacity is not lowered below this.
+    pub(crate) min: u64,
+    /// Capacity is not raised above this.
+    pub(crate) max: u64,
+}
+
+impl Default for CapacityOptions {
+    fn default() -> Self {
+        Self {
+            per_table: false,
+            burst: Duration::from_secs(300),
+            scaling: None,
+            max_requests: 1024,
+            queue_timeout: Duration::from_millis(1500),
+        }
+    }
+}
+
+/// The settings of cells.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct CellOptions {
+    /// The cell of each node, by name. Empty without cells.
+    pub(crate) nodes: BTreeMap<String, String>,
+}
+
+/// Which of `cells` holds the table of this name; none if there are no cells. Their order and repetitions do not matter.
+///
+/// This is rendezvous hashing. Stored tables depend on it, so it must never change.
+#[must_use]
+pub fn cell_of_table<'a>(table: &str, cells: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    cells.into_iter().max_by_key(|cell| -> [u8; 32] {
+        Sha256::new().chain_update(cell).chain_update([0]).chain_update(table).finalize().into()
+    })
 }

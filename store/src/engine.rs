@@ -239,7 +239,7 @@ impl Engine {
 
     /// A snapshot of `group`, to be read chunk by chunk.
     pub fn snapshot(&self, group: GroupId) -> GroupSnapshot {
-        self.inner.tables.snapshot(group)
+        GroupSnapshot::new(self.read(group))
     }
 
     /// An empty file for a snapshot that is being received.

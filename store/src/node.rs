@@ -7,7 +7,6 @@
 //! Logging goes through `tracing`; whoever owns the process decides where to. `info` is on by default, so it is for
 //! rare events (recovery, elections, membership), never for requests.
 
-mod files;
 mod host;
 mod settings;
 
@@ -23,7 +22,7 @@ use rand::Rng as _;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-pub use files::besides_clients;
+pub use host::besides_clients;
 pub(crate) use settings::parse_leader;
 pub use settings::{
     Limits, SettingError, SettingInfo, Style, UnknownStyle, complete_settings, deployment, limits, settings,
@@ -158,7 +157,7 @@ async fn run_as<M: member::Member>(
     };
     let clients = Clients {
         listen: config.client_listen.to_string(),
-        bounds: files::bounds(config.peers.len().max(deployment.regions.len())),
+        bounds: host::bounds(config.peers.len().max(deployment.regions.len())),
     };
     let world = host::world(config, &deployment)?;
     Ok(Node::<M>::start_in(plan, deployment, clients, world).await?.serve(shutdown).await?)

@@ -16,10 +16,9 @@ mod keys;
 mod lexer;
 mod parser;
 mod statement;
-mod target;
 mod value;
 
 pub use error::StatementError;
+pub(crate) use lexer::table_of;
 pub use parser::parse_statement;
 pub use statement::{Change, Column, Image, Select, Statement, Write};
-pub(crate) use target::table_of;

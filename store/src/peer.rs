@@ -16,7 +16,6 @@
 //! by it whether a write may be sent elsewhere, so `NotSent` must never be claimed wrongly. Nothing
 //! is sent twice.
 
-mod connector;
 mod frame;
 mod handshake;
 mod link;
@@ -29,7 +28,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use connector::Connector;
+pub(crate) use link::Connector;
 pub(crate) use listener::GREETINGS;
 pub use secret::{Secret, SecretError};
 #[doc(hidden)]

@@ -10,7 +10,6 @@
 //! What a part must never do: keep global state, or reach around another part (a disk that asks the
 //! host for the time, a clock that draws randomness).
 
-mod acceptor;
 mod clock;
 mod clock_page;
 mod disk;
@@ -21,6 +20,7 @@ mod manual_clock;
 mod memory_disk;
 mod net;
 mod rng;
+mod seldom;
 mod sim_disk;
 mod sim_net;
 mod spawn;
@@ -28,7 +28,6 @@ mod volatile_disk;
 
 use std::sync::Arc;
 
-pub(crate) use acceptor::Seldom;
 pub use clock::{Clock, HostClock, Mono, WallNanos};
 pub use clock_page::{ClockPage, ClockPageError};
 pub use disk::{Disk, DiskFile, DiskLock, OpenMode};
@@ -37,6 +36,7 @@ pub(crate) use http_timer::HttpTimer;
 pub use manual_clock::ManualClock;
 pub use net::{BoxStream, Listener, Net, Stream, TokioNet};
 pub use rng::Rng;
+pub(crate) use seldom::Seldom;
 pub use sim_disk::{Crash, SimDisk};
 pub use sim_net::SimNet;
 pub use spawn::{InlineSpawn, Job, OneThread, Spawn, Task, TokioSpawn};

@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::api::{Service, server};
 use crate::bugs::{self, Bug, Bugs};
-use crate::expression::{KeyCondition, KeyConditionError, Placeholders, parse_condition};
+use crate::expression::{Condition, KeyCondition, KeyConditionError, Placeholders, parse_condition};
 use crate::item::PrimaryKey;
 use crate::leader::member::LeaderMember;
 use crate::leader::options::{Options, Reads, Timing};
@@ -22,6 +22,7 @@ use crate::leader::runtime::{CONTEXT, NodeContext};
 use crate::leader::store::LeaderStore;
 use crate::member::{Member as _, MemberError, Plan};
 use crate::node::{NodeError, SettingError, Style, complete_settings, parse_leader};
+use crate::partiql::{Select, StatementError};
 use crate::peer::{Link, Links, Secret};
 use crate::quorum::member::QuorumMember;
 use crate::quorum::membership::Membership;
@@ -298,5 +299,25 @@ impl QuorumStore {
         let page =
             id.and_then(|id| self.replica().page(id, &(Bound::Unbounded, Bound::Unbounded), limits).ok());
         page.map(|(rows, _)| rows).unwrap_or_default()
+    }
+}
+
+impl KeyCondition {
+    /// Reads the legacy `KeyConditions` of a query on a table.
+    pub fn of_each(
+        conditions: impl IntoIterator<Item = (String, Condition)>,
+    ) -> Result<Self, KeyConditionError> {
+        Self::of_legacy_query(conditions, false)
+    }
+}
+
+impl Select {
+    /// Splits `WHERE` into a key condition and a filter, for keys of one attribute each.
+    pub fn by_key(
+        &self,
+        hash: &str,
+        range: Option<&str>,
+    ) -> Result<(Option<KeyCondition>, Option<Condition>), StatementError> {
+        self.by_key_parts(&[hash], range.as_slice())
     }
 }

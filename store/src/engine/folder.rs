@@ -71,12 +71,7 @@ pub(super) fn write(disk: &dyn Disk, node: &str, format: Format) -> Result<(), E
 }
 
 fn check(disk: &dyn Disk, node: &str) -> Result<Format, EngineError> {
-    let read = || {
-        let file = disk.open(Path::new(VERSION_FILE), OpenMode::Existing)?;
-        let mut bytes = vec![0; usize::try_from(file.len()?).map_err(io::Error::other)?];
-        file.read_at(0, &mut bytes)?;
-        Ok(bytes)
-    };
+    let read = || disk.open(Path::new(VERSION_FILE), OpenMode::Existing)?.read_all();
     let bytes = read().map_err(EngineError::io("read", VERSION_FILE))?;
     let text = String::from_utf8_lossy(&bytes);
     let mut lines = text.lines();

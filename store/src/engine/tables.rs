@@ -194,11 +194,6 @@ impl Tables {
         receiver.await.map_err(stopped)?
     }
 
-    /// A snapshot of one group as it is now; it stays as it is while the group goes on.
-    pub(super) fn snapshot(&self, group: GroupId) -> GroupSnapshot {
-        GroupSnapshot::new(self.read(group))
-    }
-
     /// The last log index of `group` that a checkpoint covers.
     pub(super) fn durable_index(&self, group: GroupId) -> Option<u64> {
         self.inner.durable.lock().applied.get(&group).map(|(index, _)| *index)

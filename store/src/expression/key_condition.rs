@@ -168,18 +168,7 @@ impl KeyCondition {
         Self::checked(keys, reads_index)
     }
 
-    /// The same of conditions by name, one for each, as they came before expressions. That no key can answer one is told
-    /// only when the table is known.
-    ///
-    /// # Errors
-    /// There are none, or more than two.
-    pub fn of_each(
-        conditions: impl IntoIterator<Item = (String, Condition)>,
-    ) -> Result<Self, KeyConditionError> {
-        Self::of_legacy_query(conditions, false)
-    }
-
-    /// The same for a query that may read an index.
+    /// Reads the legacy `KeyConditions`, one per attribute. An operator that keys lack is reported only once the table is known.
     pub(crate) fn of_legacy_query(
         conditions: impl IntoIterator<Item = (String, Condition)>,
         reads_index: bool,

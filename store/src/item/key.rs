@@ -318,7 +318,7 @@ pub fn is_void(range: &KeyRange) -> bool {
 }
 
 /// The upper bound of the keys that start with `prefix`.
-pub(super) fn after_prefix(prefix: &[u8]) -> Bound<Vec<u8>> {
+pub(crate) fn after_prefix(prefix: &[u8]) -> Bound<Vec<u8>> {
     match prefix.iter().rposition(|byte| *byte != 0xff) {
         Some(last) => {
             let mut end = prefix[..=last].to_vec();

@@ -2,8 +2,12 @@
 
 use std::sync::Arc;
 
+use nix::sys::resource::{Resource, getrlimit};
+
 use super::{NodeConfig, NodeError};
+use crate::api::Bounds;
 use crate::deployment::Deployment;
+use crate::peer::GREETINGS;
 use crate::world::{Clock, Disk, HostClock, HostDisk, Rng, TokioNet, TokioSpawn, VolatileDisk, World};
 
 /// The world of a process.
@@ -32,4 +36,28 @@ pub(super) fn resident_bytes() -> Option<u64> {
     let pages: u64 = std::fs::read_to_string("/proc/self/statm").ok()?.split(' ').nth(1)?.parse().ok()?;
     let page = nix::unistd::sysconf(nix::unistd::SysconfVar::PAGE_SIZE).ok()??;
     Some(pages * u64::try_from(page).ok()?)
+}
+
+/// Standard streams, the runtime's own, signals.
+const OF_A_PROCESS: u64 = 32;
+/// The log, tables, locks and clock page, and segments of the log that are being replaced.
+const OF_DATA: u64 = 24;
+/// Two nodes keep two connections in each direction, and dial a new one before the old one has ended.
+const PER_PEER: u64 = 8;
+/// Few clients are better than none, where there is less than all that may be needed.
+const FEWEST_CLIENTS: usize = 8;
+
+/// The most files that a node with so many peers has open beside its clients' connections.
+#[must_use]
+pub fn besides_clients(peers: usize) -> u64 {
+    OF_A_PROCESS + OF_DATA + GREETINGS as u64 + PER_PEER * peers as u64
+}
+
+/// The client limits of a node with this many peers. A node that runs out of file descriptors cannot write its log and
+/// exits, so clients get only those that nothing else may need.
+pub(super) fn bounds(peers: usize) -> Bounds {
+    let bounds = Bounds::default();
+    let Ok((limit, _)) = getrlimit(Resource::RLIMIT_NOFILE) else { return bounds };
+    let left = usize::try_from(limit.saturating_sub(besides_clients(peers))).unwrap_or(usize::MAX);
+    Bounds { connections: left.clamp(FEWEST_CLIENTS, bounds.connections), ..bounds }
 }

@@ -4,11 +4,9 @@
 //! values. A setting that a node cannot run with is refused before anything starts, by its name and with
 //! what to do.
 
-mod capacity;
+mod deployment;
 mod leader;
-mod placement;
 mod quorum;
-mod splits;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -59,9 +57,7 @@ impl Style {
     /// The settings that it has.
     fn settings(self) -> impl Iterator<Item = &'static SettingInfo> {
         let catalogues: &[&[SettingInfo]] = match self {
-            Self::Leader => {
-                &[leader::CATALOGUE, placement::CATALOGUE, splits::CATALOGUE, capacity::CATALOGUE]
-            }
+            Self::Leader => &[leader::CATALOGUE, deployment::CATALOGUE],
             Self::Quorum => &[quorum::CATALOGUE],
         };
         catalogues.iter().copied().flatten()
@@ -208,12 +204,12 @@ pub fn complete_settings(
 pub fn deployment(style: Style, given: &BTreeMap<String, String>) -> Result<Deployment, SettingError> {
     let (given, mut deployment) = (Given::new(style, given)?, Deployment::default());
     if style == Style::Leader {
-        deployment.placement = placement::parse(&given)?;
-        deployment.splits = splits::parse(&given)?;
-        deployment.capacity = capacity::parse(&given)?;
+        deployment.placement = deployment::placement(&given)?;
+        deployment.splits = deployment::splits(&given)?;
+        deployment.capacity = deployment::capacity(&given)?;
         deployment.archive_interval = Some(given.seconds("archive-interval", 1, 300)?);
     } else {
-        deployment.placement.replace_after = placement::replace_after(&given)?;
+        deployment.placement.replace_after = deployment::replace_after(&given)?;
     }
     Ok(deployment)
 }

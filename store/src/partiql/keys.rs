@@ -14,20 +14,8 @@ use crate::mutation::{Action, Mutation};
 const MAX_HASH_VALUES: usize = 50;
 
 impl Select {
-    /// The condition on the keys, if there is one, and what is left for a filter. `hash` and `range` are the names of the
-    /// keys by which the table, or the index, is ordered.
-    ///
-    /// # Errors
-    /// The condition is none on keys, or the order is not one of them.
-    pub fn by_key(
-        &self,
-        hash: &str,
-        range: Option<&str>,
-    ) -> Result<(Option<KeyCondition>, Option<Condition>), StatementError> {
-        self.by_key_parts(&[hash], range.as_slice())
-    }
-
-    /// The same for keys that may have several attributes each.
+    /// Splits `WHERE` into a key condition, if there is one, and a filter. `hash` and `range` name the attributes of the keys
+    /// of the table or index. Fails if `ORDER BY` does not fit them.
     pub(crate) fn by_key_parts(
         &self,
         hash: &[&str],

@@ -199,7 +199,8 @@ impl<'a> Parser<'a> {
             self.update().map(Statement::Write)
         } else if self.take_word("DELETE") {
             self.expect_word("FROM")?;
-            self.write(Change::Delete).map(Statement::Write)
+            let table = self.name()?;
+            self.rest_of_write(table, Change::Delete).map(Statement::Write)
         } else if self.take_word("EXISTS") {
             self.expect("(")?;
             self.expect_word("SELECT")?;
@@ -261,11 +262,6 @@ impl<'a> Parser<'a> {
             Some(reason) => Err(StatementError::Overlap(Box::new(reason))),
             None => self.rest_of_write(table, Change::Update(update)),
         }
-    }
-
-    fn write(&mut self, change: Change) -> Result<Write, StatementError> {
-        let table = self.name()?;
-        self.rest_of_write(table, change)
     }
 
     fn rest_of_write(&mut self, table: String, change: Change) -> Result<Write, StatementError> {

@@ -100,12 +100,12 @@ pub trait Clock: Debug + Send + Sync + 'static {
 }
 
 /// The clock of a process on a real machine. Clones share one state.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct HostClock {
     inner: Arc<Inner>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Inner {
     page: Option<Mutex<CachedPage>>,
     highest: AtomicU64,
@@ -121,7 +121,7 @@ struct CachedPage {
 impl HostClock {
     /// The host's clock as it is.
     pub fn new() -> Self {
-        HostClock { inner: Arc::new(Inner { page: None, highest: AtomicU64::new(0) }) }
+        Self::default()
     }
 
     /// The host's clock bent by the page in the file `path`.
@@ -132,19 +132,11 @@ impl HostClock {
         let file = PageFile::open(path)?;
         let page = file.read()?;
         let cached = CachedPage { file, page, read_at: host_mono() };
-        Ok(HostClock {
-            inner: Arc::new(Inner { page: Some(Mutex::new(cached)), highest: AtomicU64::new(0) }),
-        })
+        Ok(Self { inner: Arc::new(Inner { page: Some(Mutex::new(cached)), ..Inner::default() }) })
     }
 
     fn page(&self) -> Option<ClockPage> {
         self.inner.page.as_ref().map(|cached| cached.lock().fresh())
-    }
-}
-
-impl Default for HostClock {
-    fn default() -> Self {
-        HostClock::new()
     }
 }
 
@@ -168,7 +160,7 @@ impl Clock for HostClock {
     fn now(&self) -> Mono {
         let page = self.page();
         let host = host_mono();
-        let bent = page.map_or(host, |page| add_signed(host, page.gain_at(host)));
+        let bent = page.map_or(host, |page| host.saturating_add_signed(page.gain_at(host)));
         let before = self.inner.highest.fetch_max(bent, Ordering::Relaxed);
         Mono(bent.max(before))
     }
@@ -197,10 +189,6 @@ impl Clock for HostClock {
             }
         })
     }
-}
-
-fn add_signed(value: u64, delta: i64) -> u64 {
-    value.saturating_add_signed(delta)
 }
 
 fn host_clock(id: ClockId) -> i64 {

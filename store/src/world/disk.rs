@@ -104,3 +104,10 @@ pub trait DiskFile: Debug + Send + Sync + 'static {
     /// later success says nothing about it.
     fn sync(&self) -> io::Result<()>;
 }
+
+impl dyn DiskFile {
+    pub(crate) fn read_all(&self) -> io::Result<Vec<u8>> {
+        let mut bytes = vec![0; usize::try_from(self.len()?).map_err(io::Error::other)?];
+        self.read_at(0, &mut bytes).map(|()| bytes)
+    }
+}

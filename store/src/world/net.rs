@@ -9,13 +9,15 @@ use std::fmt::Debug;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
+use nix::sys::socket::{setsockopt, sockopt::TcpUserTimeout};
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::acceptor::Door;
+use super::seldom::Seldom;
 
 /// A byte stream in both directions.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
@@ -96,17 +98,54 @@ impl Net for TokioNet {
     }
 
     async fn listen(&self, address: &str) -> io::Result<Box<dyn Listener>> {
-        Ok(Box::new(Door::new(TcpListener::bind(address).await?)))
+        Ok(Box::new(Acceptor { listener: TcpListener::bind(address).await?, trouble: Seldom::default() }))
     }
 }
 
+/// How long to wait before a connection is taken after one could not be.
+const PAUSE: Duration = Duration::from_millis(50);
+
+/// How long the other side may leave unread what it was sent, before the connection ends, in milliseconds.
+const UNREAD_MS: u32 = 60_000;
+
+/// A TCP listener that retries after errors. A process without free file descriptors fails every `accept` at once, so it
+/// pauses between attempts, in the host's time, and limits its log messages. Open connections are unaffected.
+#[derive(Debug)]
+struct Acceptor {
+    listener: TcpListener,
+    trouble: Seldom,
+}
+
 #[async_trait]
-impl Listener for Door {
-    async fn accept(&mut self) -> BoxStream {
-        Box::new(self.next().await)
+impl Listener for Acceptor {
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        self.listener.local_addr()
     }
 
-    fn local_addr(&self) -> io::Result<SocketAddr> {
-        self.listener().local_addr()
+    async fn accept(&mut self) -> BoxStream {
+        loop {
+            match self.listener.accept().await {
+                Ok((stream, _)) => {
+                    if let Err(error) = set_up(&stream) {
+                        tracing::debug!(%error, "a connection keeps the system's settings");
+                    }
+                    return Box::new(stream);
+                }
+                Err(error) => {
+                    if self.trouble.is_due() {
+                        tracing::warn!(
+                            "no connection can be taken: {error}; it is tried again and again, and those that there are \
+                             go on. If too many files are open, raise the limit (`ulimit -n`)"
+                        );
+                    }
+                    tokio::time::sleep(PAUSE).await;
+                }
+            }
+        }
     }
+}
+
+fn set_up(stream: &TcpStream) -> io::Result<()> {
+    stream.set_nodelay(true)?;
+    Ok(setsockopt(stream, TcpUserTimeout, &UNREAD_MS)?)
 }

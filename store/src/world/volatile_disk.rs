@@ -200,9 +200,7 @@ impl CachedFile {
     /// Makes `target`, empty, the file's base: it gets what was synced so far.
     fn move_to(&self, target: Arc<dyn DiskFile>) -> io::Result<()> {
         let mut state = self.state.lock();
-        let mut synced = vec![0; usize::try_from(state.base.len()?).map_err(io::Error::other)?];
-        state.base.read_at(0, &mut synced)?;
-        target.write_at(0, &synced)?;
+        target.write_at(0, &state.base.read_all()?)?;
         target.sync()?;
         state.base = target;
         Ok(())

@@ -16,6 +16,7 @@ use rpds::RedBlackTreeMapSync;
 use super::keys::KeyBounds;
 use super::refused;
 use crate::engine::EngineError;
+use crate::item::key::is_void;
 
 /// In which order a scan goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,7 +101,7 @@ impl Buffered {
         direction: Direction,
         visit: Visit<'_>,
     ) -> Result<(), EngineError> {
-        if is_backwards(bounds) {
+        if is_void(bounds) {
             return Ok(());
         }
         let bounds = as_slices(bounds);
@@ -159,15 +160,4 @@ impl Buffered {
 
 pub(super) fn as_slices(bounds: &KeyBounds) -> (Bound<&[u8]>, Bound<&[u8]>) {
     (bounds.0.as_ref().map(Vec::as_slice), bounds.1.as_ref().map(Vec::as_slice))
-}
-
-/// Whether the range begins behind its end, which neither the file nor the map accepts.
-fn is_backwards(bounds: &KeyBounds) -> bool {
-    match bounds {
-        (Bound::Included(start), Bound::Included(end)) => start > end,
-        (Bound::Included(start) | Bound::Excluded(start), Bound::Included(end) | Bound::Excluded(end)) => {
-            start >= end
-        }
-        _ => false,
-    }
 }

@@ -4,6 +4,7 @@
 use std::ops::Bound;
 
 use crate::engine::{GroupId, TableId};
+use crate::item::key::after_prefix;
 
 /// A range of encoded keys of one table.
 #[derive(Clone, Copy, Debug)]
@@ -36,7 +37,7 @@ pub(super) fn meta(group: GroupId, name: &str) -> Vec<u8> {
 
 /// The range that begins with `prefix`.
 pub(super) fn with_prefix(prefix: &[u8]) -> KeyBounds {
-    (Bound::Included(prefix.to_vec()), successor(prefix))
+    (Bound::Included(prefix.to_vec()), after_prefix(prefix))
 }
 
 /// The part of a table that `range` names.
@@ -46,18 +47,6 @@ pub(super) fn in_table(group: GroupId, table: TableId, range: &KeyRange<'_>) -> 
     let start = if range.start == Bound::Unbounded { first } else { whole(range.start) };
     let end = if range.end == Bound::Unbounded { after } else { whole(range.end) };
     (start, end)
-}
-
-/// The end of all keys that begin with `prefix`.
-fn successor(prefix: &[u8]) -> Bound<Vec<u8>> {
-    let mut next = prefix.to_vec();
-    while let Some(last) = next.pop() {
-        if last < u8::MAX {
-            next.push(last + 1);
-            return Bound::Excluded(next);
-        }
-    }
-    Bound::Unbounded
 }
 
 /// The name in a metadata key.

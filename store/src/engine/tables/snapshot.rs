@@ -58,7 +58,7 @@ impl From<Spool> for GroupSnapshot {
 }
 
 impl GroupSnapshot {
-    pub(super) fn new(read: GroupRead) -> Self {
+    pub(in crate::engine) fn new(read: GroupRead) -> Self {
         Self { source: Source::Tables(Box::new(Export { read, number: 0, stage: Stage::Meta })) }
     }
 

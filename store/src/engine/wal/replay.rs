@@ -73,12 +73,7 @@ pub(super) fn replay(disk: &dyn Disk) -> Result<Replayed, EngineError> {
 
 pub(super) fn read(disk: &dyn Disk, number: SegmentNumber) -> Result<Bytes, EngineError> {
     let path = segment::path(number);
-    let read = || {
-        let file = disk.open(&path, OpenMode::Existing)?;
-        let mut bytes = vec![0; usize::try_from(file.len()?).map_err(std::io::Error::other)?];
-        file.read_at(0, &mut bytes)?;
-        Ok(bytes)
-    };
+    let read = || disk.open(&path, OpenMode::Existing)?.read_all();
     read().map(Bytes::from).map_err(EngineError::io("read", &path))
 }
 
