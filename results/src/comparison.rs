@@ -98,7 +98,7 @@ fn regressions(comparison: &Comparison) -> Vec<String> {
     reasons
 }
 
-/// Why the absence of a regression proves too little: B lacks evidence that A has.
+/// Why B's lack of regressions is inconclusive: it lacks evidence that A has.
 fn gaps(comparison: &Comparison, pairs: &[(Option<&Row>, Option<&Row>)]) -> Vec<String> {
     let undecided = comparison.guarantees.iter().filter(|change| change.status == GuaranteeStatus::Undecided);
     let mut reasons: Vec<String> =

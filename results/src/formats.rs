@@ -1,15 +1,16 @@
-//! Histories in other tools' formats: readers, and a writer so that other tools can judge ours.
+//! Reads and writes histories in other tools' formats.
 //!
-//! A history from another tool becomes the same [`ReadHistory`] that growler records itself
-//! (`docs/contract.md#histories`); from there on nobody knows where it came from. [`read`] guesses the format
-//! from the first bytes, or is told. Readers stream: beyond the events they hold one form or one line. What
-//! is malformed is refused with the file, the line and the reason, and never with a panic; only a last line
-//! that was not written to its end is forgiven, with a warning.
+//! Every format is read into the same [`ReadHistory`] that growler records itself (`docs/contract.md#histories`). [`read`]
+//! detects the format from the first bytes, unless it is given. Readers stream: besides the events, they hold one form or
+//! one line. Malformed input is rejected with the file, the line and the reason, and never panics. Only a truncated last
+//! line is tolerated, with a warning.
 //!
-//! [`edn`] is the notation, [`values`] what its values become, [`jepsen_edn`], [`porcupine`] and [`json_array`] the
-//! formats, [`independent`] the keys inside Jepsen's values, [`collect`] the shape of a history; [`mod@export`] and [`perfetto`] write. The
-//! notation has a reader of its own: the one on crates.io wants the whole file as one text and counts lines
-//! from wherever it was called, and a history can be larger than memory allows to hold twice.
+//! [`edn`] parses EDN, and [`values`] converts its values. [`jepsen_edn`], [`porcupine`] and [`json_array`] read the
+//! formats, [`independent`] extracts keys from Jepsen's values, and [`collect`] assembles the history. [`mod@export`] and
+//! [`perfetto`] write.
+//!
+//! The EDN parser on crates.io is not used: it needs the whole file in one string, which may not fit in memory beside the
+//! events, and counts lines only from where it was called.
 
 mod collect;
 mod edn;
@@ -48,7 +49,7 @@ pub enum Format {
     JepsenEdn,
     /// Jepsen's `history.txt`.
     JepsenTxt,
-    /// Jepsen's log, as of its test of etcd, which Porcupine's tests have.
+    /// Jepsen's log output, as in Porcupine's etcd tests.
     PorcupineEtcd,
     /// Porcupine's key-value files.
     PorcupineKv,
@@ -59,7 +60,7 @@ pub enum Format {
 /// A format as `growler list formats` shows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Info {
-    /// Its name, as `--format` takes it.
+    /// Its name for `--format`.
     pub name: &'static str,
     /// What it is, in one sentence.
     pub about: &'static str,
@@ -70,7 +71,7 @@ pub struct Info {
 }
 
 impl Format {
-    /// Those that growler reads. The length is part of the public API, so new formats go in [`Self::all`].
+    /// The formats that growler reads. The length is part of the public API, so new formats go in [`Self::all`].
     pub const ALL: [Self; 7] = [
         Self::Jsonl,
         Self::JsonlZst,
@@ -81,12 +82,12 @@ impl Format {
         Self::PorcupineKv,
     ];
 
-    /// All of them, including those that are only written.
+    /// All formats, including those that are only written.
     pub fn all() -> impl Iterator<Item = Self> {
         Self::ALL.into_iter().chain([Self::Perfetto])
     }
 
-    /// What it is.
+    /// Its name and description.
     #[must_use]
     pub const fn info(self) -> Info {
         match self {
@@ -148,8 +149,8 @@ impl Format {
         Self::all().find(|format| format.info().name == name)
     }
 
-    /// The model that a history in this format has where it holds no operation to tell it. For Jepsen's it is
-    /// the one that Knossos takes then.
+    /// The default data model, for a history without operations to infer one from. For Jepsen's formats it is Knossos'
+    /// default.
     #[must_use]
     pub fn model(self) -> Option<&'static str> {
         match self {
@@ -160,23 +161,22 @@ impl Format {
     }
 }
 
-/// Reads the history at `path`, which may be a run's folder, and says in which format it was.
+/// Reads the history at `path`, which may be a run directory, and returns it with its format.
 ///
-/// `format` is what it is said to be; without it the first bytes tell, and for an empty file its name.
-/// Compressed files are recognised whatever else is said.
+/// Without `format`, the first bytes decide, or the name of an empty file. Compression is always detected.
 ///
 /// # Errors
-/// [`ReadError`] when there is no such file, or something in it is no event.
+/// [`ReadError`] when the file is missing or malformed.
 pub fn read(path: &Path, format: Option<Format>) -> Result<(Format, ReadHistory), ReadError> {
     let Source { file, compressed, text: mut input } = Source::open(path)?;
     let (guessed, strange) = match input.fill_buf() {
         Ok(head) => (guess(head, &file), !head.trim_ascii_start().starts_with(b"{")),
-        // Cut so short that nothing comes out: the reader says it.
+        // Too truncated to decompress anything. The reader reports that.
         Err(_) => (Format::Jsonl, false),
     };
     let history = match format {
         Some(format) => read_from(input, &file, format),
-        // What is only guessed is not held to it.
+        // A guessed dialect is not enforced.
         None if guessed == Format::PorcupineKv => read_from(input, &file, Format::JepsenEdn),
         None => read_from(input, &file, guessed).map_err(|mut error| {
             if guessed == Format::Jsonl && strange {
@@ -189,10 +189,10 @@ pub fn read(path: &Path, format: Option<Format>) -> Result<(Format, ReadHistory)
     Ok((if compressed && format == Format::Jsonl { Format::JsonlZst } else { format }, history))
 }
 
-/// Reads a history from bytes that are not compressed. `file` is what errors call them.
+/// Reads a history from uncompressed bytes. `file` names them in errors.
 ///
 /// # Errors
-/// [`ReadError`] when something in them is no event.
+/// [`ReadError`] when they are malformed.
 pub fn read_from(mut input: impl BufRead, file: &Path, format: Format) -> Result<ReadHistory, ReadError> {
     skip_mark(&mut input);
     let size = || file.metadata().map_or(0, |file| file.len());
@@ -211,7 +211,7 @@ pub fn read_from(mut input: impl BufRead, file: &Path, format: Format) -> Result
     }
 }
 
-/// Says in which file a flaw is.
+/// Adds the file to a parse error.
 fn named(file: &Path, read: Result<ReadHistory, Flaw>) -> Result<ReadHistory, ReadError> {
     read.map_err(|flaw| ReadError {
         file: file.to_owned(),
@@ -220,8 +220,8 @@ fn named(file: &Path, read: Result<ReadHistory, Flaw>) -> Result<ReadHistory, Re
     })
 }
 
-/// The format that a file's first bytes look like. What looks like nothing is left to the reader of our own
-/// format, which says in which line it is no JSON.
+/// Guesses the format from a file's first bytes, or else from its name. The default is JSON Lines, whose reader reports the
+/// first invalid line.
 fn guess(head: &[u8], file: &Path) -> Format {
     let by_name = match file.extension().and_then(|extension| extension.to_str()) {
         Some("edn") => Format::JepsenEdn,
@@ -242,12 +242,12 @@ fn guess(head: &[u8], file: &Path) -> Format {
     }
 }
 
-/// On each line of Jepsen's `history.txt` stands the type behind the process.
+/// In Jepsen's `history.txt`, the second word of each line is the type.
 fn is_jepsen_txt(head: &[u8]) -> bool {
     porcupine::TYPES.contains(&porcupine::second_word(head))
 }
 
-/// Porcupine's key-value histories are EDN with a key and functions of their own.
+/// Porcupine's key-value histories are EDN with a `:key` and their own functions.
 fn edn_dialect(head: &[u8]) -> Format {
     let has_function = [":f :get", ":f :put", ":f :append"].iter().any(|f| contains(head, f));
     if has_function && contains(head, ":key ") { Format::PorcupineKv } else { Format::JepsenEdn }

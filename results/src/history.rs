@@ -1,8 +1,8 @@
-//! Histories on disk: written while the test runs, read back afterwards.
+//! Histories on disk: written while the test runs, and read back afterwards.
 //!
-//! A history is UTF-8 JSON Lines, one event a line, in real-time order (`docs/contract.md#histories`). The
-//! [`Recorder`] appends; [`read_history`] reads, plain or compressed. Whatever happens to the harness, the
-//! file is a prefix of the one order, and all its complete lines are good.
+//! A history is UTF-8 JSON Lines, one event per line, in real-time order (`docs/contract.md#histories`). The [`Recorder`]
+//! appends, and [`read_history`] reads plain or compressed files. Even if the harness crashes, the file is a prefix of the
+//! full history, and all its complete lines are valid.
 
 mod order;
 mod reader;
@@ -21,18 +21,18 @@ pub use writer::{RecordError, Recorder, Written};
 #[allow(deprecated)]
 pub use crate::deprecated::History;
 
-/// The names of a history in a run's folder, in the order of preference.
+/// The names of a history in a run directory, in the order of preference.
 const OWN: [&str; 2] = ["history.jsonl", "history.jsonl.zst"];
 
-/// Those in a folder of Jepsen's store.
+/// The same in a directory of Jepsen's store.
 const JEPSENS: [&str; 2] = ["history.edn", "history.txt"];
 
-/// The history that growler wrote into a folder, if there is one.
+/// The history that growler wrote into a directory, if there is one.
 pub(crate) fn find_own(folder: &Path) -> Option<PathBuf> {
     find(folder, &OWN)
 }
 
-/// The history in a folder, growler's own or Jepsen's.
+/// The history in a directory, growler's own or Jepsen's.
 fn find_in(folder: &Path) -> Option<PathBuf> {
     find_own(folder).or_else(|| find(folder, &JEPSENS))
 }

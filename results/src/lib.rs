@@ -1,11 +1,11 @@
 //! What growler keeps of a run and what it shows of it.
 //!
-//! A run leaves a folder behind ([`run`]). Into it go the history, appended while the test runs
+//! A run leaves a directory behind ([`run`]). Into it go the history, appended while the test runs
 //! ([`history`]), the description of the test ([`test_file`]), the faults ([`plan`]) and, at the end, the
 //! verdict ([`verdict`]). From these four files, and from nothing else, come the figures ([`performance`],
 //! [`series`], [`availability`]) and everything that is made for people and for CI: the HTML page ([`report`]), JUnit
 //! ([`junit`]) and the summary in Markdown ([`summary`]). Histories come from other tools too, and go to them
-//! ([`formats`]). What comes from elsewhere is shown as [`visible`] says. Many runs that are judged as one have a folder of their own ([`suite`]).
+//! ([`formats`]). What comes from elsewhere is shown as [`visible`] says. Many runs that are judged as one have a directory of their own ([`suite`]).
 //!
 //! Two rules hold throughout. What was recorded is never lost: files are appended to or replaced whole,
 //! never rewritten in place. And what is derived is a pure function of the files: the same run gives the

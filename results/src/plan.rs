@@ -1,7 +1,7 @@
-//! The faults of a run as the report reads them: `plan.json` (`docs/contract.md#plans`).
+//! The faults of a run: `plan.json` (`docs/contract.md#plans`).
 //!
-//! The nemesis writes the file; this is a reader's own view of it, tolerant of what it does not know, so
-//! that a report can be made of runs from other versions.
+//! The nemesis writes the file. These types read it and ignore unknown fields, so that runs of other versions can be
+//! reported.
 
 use std::collections::BTreeSet;
 
@@ -22,49 +22,49 @@ pub struct PlanFile {
     pub faults: Vec<FaultEntry>,
 }
 
-/// One fault: what was meant, what happened, and the proof.
+/// One fault: its plan, its outcome and its evidence.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct FaultEntry {
     /// Its kind: `partition`, `kill`, `pause`, `clock`, ….
     pub fault: String,
-    /// The nodes that it was aimed at.
+    /// The nodes that it targeted.
     #[serde(default)]
     pub targets: Vec<String>,
-    /// The particulars, by kind.
+    /// Details, which depend on the kind.
     #[serde(default)]
     pub detail: Value,
     /// Planned start and end, ns since the run began.
     #[serde(default, deserialize_with = "timestamp::read")]
     pub planned: Option<(u64, u64)>,
-    /// Actual start and end, ns since the run began. Absent where it never started; the end is null where
-    /// it was still in force when the run ended.
+    /// Actual start and end, ns since the run began. Absent if it never started. The end is null if it was still active when
+    /// the run ended.
     #[serde(default, deserialize_with = "timestamp::read")]
     pub actual: Option<(u64, Option<u64>)>,
-    /// What became of it; absent until the run is over.
+    /// Its outcome. Absent until the run is over.
     #[serde(default)]
     pub outcome: Option<FaultOutcome>,
     /// Why it was skipped, or is indeterminate.
     #[serde(default)]
     pub reason: Option<String>,
-    /// What shows that it took effect.
+    /// The evidence that it took effect.
     #[serde(default)]
     pub evidence: Value,
 }
 
-/// What became of a planned fault.
+/// The outcome of a planned fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum FaultOutcome {
     /// It took effect, and there is evidence.
     Installed,
-    /// It was not tried; the reason says why.
+    /// It was not attempted. `reason` says why.
     Skipped,
-    /// It was requested, but nothing shows that it bit.
+    /// It was requested, but there is no evidence that it took effect.
     Indeterminate,
 }
 
 impl FaultOutcome {
-    /// The word in the file.
+    /// Its name in the file.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -75,15 +75,15 @@ impl FaultOutcome {
     }
 }
 
-/// What somebody told of (`growler mark`).
+/// The kind of an annotation from `growler mark`.
 pub const TOLD: &str = "told";
 
-/// The name by which a grudge calls the clients.
+/// The name of the clients in a grudge.
 const CLIENTS: &str = "clients";
 
 impl PlanFile {
-    /// How many faults took effect, of how many, and the kinds of these, each with what they were confined to. What somebody else
-    /// did, and told, does not count.
+    /// The number of faults that took effect, the number of all faults, and the kinds that took effect, each with its
+    /// [reach](FaultEntry::reach). Annotations do not count.
     #[must_use]
     pub fn took_effect(&self) -> (usize, usize, Vec<String>) {
         let own = || self.faults.iter().filter(|fault| fault.fault != TOLD);
@@ -97,10 +97,10 @@ impl PlanFile {
     }
 }
 
-/// What is said beside a fault that touched no link between nodes.
+/// The suffix for a fault that affected no link between nodes.
 const CLIENT_LINKS: &str = " (client links only)";
 
-/// Why a fault was skipped whose time had not come when the run was stopped: the nemesis' own words.
+/// The nemesis' reason for skipping a fault that was not yet due when the run stopped.
 pub const NOT_REACHED: &str = "the run was stopped early, before its time had come";
 
 /// The faults whose effect outlasts their heal: they restart nodes, or change their data or the cluster's shape.
@@ -119,7 +119,7 @@ const LASTING: [&str; 11] = [
 ];
 
 impl FaultEntry {
-    /// Whether the run was over before it was due.
+    /// Whether the run ended before it was due.
     #[must_use]
     pub fn is_unreached(&self) -> bool {
         // Plans of 32d22bc and earlier have only the reason.
@@ -128,8 +128,8 @@ impl FaultEntry {
             && self.evidence["reached"].as_bool().map_or_else(is_old_reason, |reached| !reached)
     }
 
-    /// Whether it touched nothing but the links between clients and nodes: all that can be broken where the nodes
-    /// are not ours.
+    /// Whether it affected only links between clients and nodes. Those are the only links that growler can break if it does
+    /// not run the nodes.
     #[must_use]
     pub fn is_of_clients_only(&self) -> bool {
         let clients = |name: &Value| name == CLIENTS;
@@ -142,20 +142,20 @@ impl FaultEntry {
         grudge.is_some_and(|grudge| !grudge.is_empty() && grudge.iter().all(of_clients))
     }
 
-    /// What is to be said beside its name or its targets, wherever it is named: ` (client links only)`, or nothing.
+    /// The suffix for its name or targets: ` (client links only)`, or nothing.
     #[must_use]
     pub fn reach(&self) -> &'static str {
         if self.is_of_clients_only() { CLIENT_LINKS } else { "" }
     }
 
-    /// Which of its kind it is, where the kind does not say enough: the name of one of the user's own, what was told, how
-    /// connections break, how files are damaged.
+    /// The variant within its kind: the name of a custom fault, the text of an annotation, or the type of connection fault,
+    /// file damage or change.
     #[must_use]
     pub fn particular(&self) -> Option<&str> {
         ["text", "name", "flaw", "damage", "change"].iter().find_map(|field| self.detail.get(field)?.as_str())
     }
 
-    /// Its kind, and which of that kind it is: `custom split`.
+    /// Its kind and variant: `custom split`.
     #[must_use]
     pub fn name(&self) -> String {
         self.particular().map_or_else(|| self.fault.clone(), |one| format!("{} {one}", self.fault))
@@ -168,8 +168,8 @@ impl FaultEntry {
         format!("{}{targets}{}", self.name(), self.reach())
     }
 
-    /// When it was in force, ns since the run began: `None` where it never was. `run_end_ns` stands in for
-    /// the end of one that was never healed.
+    /// When it was active, ns since the run began. `None` if it never was. A fault that was never healed ends at
+    /// `run_end_ns`.
     #[must_use]
     pub fn window(&self, run_end_ns: u64) -> Option<(u64, u64)> {
         if self.outcome == Some(FaultOutcome::Skipped) {
@@ -190,7 +190,7 @@ impl FaultEntry {
         Some((start, next.map_or(end, |next| next.max(end))))
     }
 
-    /// Whether it was in force at some moment of the interval, ends included.
+    /// Whether it was active at any time in the closed interval.
     #[must_use]
     pub fn overlaps(&self, from_ns: u64, to_ns: u64, run_end_ns: u64) -> bool {
         self.window(run_end_ns).is_some_and(|(start, end)| start <= to_ns && end >= from_ns)

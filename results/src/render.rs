@@ -1,4 +1,4 @@
-//! Renders a finished run: the JUnit and Markdown reports, and the entry point that also writes the HTML report.
+//! Writes the reports of a finished run: JUnit, Markdown and HTML.
 
 pub(crate) mod all_reports;
 pub mod junit;

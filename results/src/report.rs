@@ -1,10 +1,8 @@
-//! The report of a run: one HTML file that opens from disk, needs no network and keeps no secrets.
+//! The HTML report of a run: one file that opens from disk, needs no network and contains no secrets.
 //!
-//! Rust computes what is to be seen (numbers, words, places along the time axis); the template under
-//! `page/` draws it, and escapes every value, since values come from the system under test. Charts and the
-//! counterexample are inline SVG, there without any script; the scripts add zoom, a readout under the
-//! pointer, and the timeline of single operations. Nothing here looks at a clock or at the machine: the
-//! same run gives the same bytes.
+//! Rust computes the numbers, texts and positions. The templates under `page/` draw them, and escape every value, because
+//! values come from the system under test. Charts and counterexamples are inline SVG and need no script. The scripts add
+//! zoom, tooltips and the timeline of operations. The output depends only on the run's files.
 
 mod axis;
 mod cause;
@@ -40,7 +38,7 @@ use crate::series::{bucket_for, series};
 use crate::verdict::Results;
 use growler_checker::history::History;
 
-/// The page's templates, by the names under which they include one another.
+/// The report's templates, by the names under which they include one another. The first is the page.
 const TEMPLATES: [(&str, &str); 17] = [
     ("page.html", include_str!("report/page/page.html")),
     ("findings.html", include_str!("report/page/findings.html")),
@@ -63,7 +61,7 @@ const TEMPLATES: [(&str, &str); 17] = [
 
 pub(crate) const STYLE: &str =
     concat!(include_str!("report/page/style.css"), include_str!("report/page/exchanges.css"));
-/// What only the report of an eventually consistent store needs.
+/// Styles that only the report of an eventually consistent store needs.
 const CONVERGENCE_STYLE: &str = include_str!("report/page/convergence.css");
 const EXPLORER_STYLE: &str = include_str!("report/page/explorer/explorer.css");
 
@@ -75,14 +73,14 @@ pub fn build(run: &RunFolder) -> Result<PathBuf, ReportError> {
     open(run, |contents| build_from(contents, run))
 }
 
-/// The same from what was read before.
+/// Like [`build`], from contents that were already read.
 pub(crate) fn build_from(contents: &Contents<'_>, run: &RunFolder) -> Result<PathBuf, ReportError> {
     let page = render(contents, &run.path().to_string_lossy())?;
     run.write_bytes(&run.index_html(), page.as_bytes())?;
     Ok(run.index_html())
 }
 
-/// Writes a page about a history that is no run's, and what `growler check` found in it.
+/// Writes the report of a bare history, with the results of `growler check`.
 ///
 /// # Errors
 /// [`ReportError`] when the page cannot be written.
@@ -104,7 +102,7 @@ pub fn page_of(file: &Path, history: &History<'_>, results: &Results, to: &Path)
     Ok(crate::files::run::replace_file(to, page.as_bytes())?)
 }
 
-/// The page's text. `folder` is where the run is, for the commands that it tells.
+/// Renders the page. `folder` is the run's path, for the commands that it shows.
 fn render(contents: &Contents<'_>, folder: &str) -> Result<String, ReportError> {
     let operations = contents.operations;
     let axis = axis::Axis::new(contents.end_ns());
@@ -154,7 +152,8 @@ fn render(contents: &Contents<'_>, folder: &str) -> Result<String, ReportError> 
     environment.get_template("page.html").and_then(|template| template.render(page)).map_err(failed)
 }
 
-/// Templates by name. What they print is escaped as their names' ends ask for: `.html`.
+/// Renders the first of `templates`, which may include the others. Names must end in `.html`, which turns on escaping.
+/// `what` names the output in errors.
 pub(crate) fn environment(
     templates: &[(&'static str, &'static str)],
 ) -> Result<Environment<'static>, minijinja::Error> {

@@ -1,44 +1,44 @@
-//! Rates, latencies and counts of a history. Pure: the same operations give the same figures.
+//! Rates, latencies and counts of a history. They depend only on the operations.
 
 use std::collections::BTreeMap;
 
 use growler_checker::history::{Event, Operation, Outcome};
 
-/// Figures in equal slices of the run.
+/// Figures in equal time buckets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Series {
-    /// The length of a slice, ns.
+    /// The length of a bucket, ns.
     pub bucket_ns: u64,
-    /// The slices, from the beginning of the run.
+    /// The buckets, from the start of the run.
     pub buckets: Vec<Bucket>,
 }
 
-/// One slice: the operations that ended in it.
+/// The operations that completed in one bucket.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Bucket {
-    /// Those that happened.
+    /// Those that succeeded.
     pub ok: u64,
-    /// Those that certainly did not.
+    /// Those that definitely failed.
     pub fail: u64,
-    /// Those that may or may not have happened.
+    /// Those that are indeterminate.
     pub info: u64,
-    /// Latency of those that were served; `None` where none was.
+    /// The latency of those that were served. `None` if none was.
     pub latency: Option<Latency>,
 }
 
-/// Quantiles of a set of latencies, exact, ns.
+/// Exact quantiles of a set of latencies, ns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Latency {
-    /// Half are no longer.
+    /// The median.
     pub p50_ns: u64,
-    /// 99 of 100 are no longer.
+    /// The 99th percentile.
     pub p99_ns: u64,
-    /// The longest.
+    /// The maximum.
     pub max_ns: u64,
 }
 
 impl Latency {
-    /// The quantiles of the given latencies, which it sorts. `None` of nothing.
+    /// Sorts the latencies and returns their quantiles. `None` if there are none.
     #[must_use]
     pub fn of(latencies_ns: &mut [u64]) -> Option<Self> {
         latencies_ns.sort_unstable();
@@ -47,13 +47,13 @@ impl Latency {
     }
 }
 
-/// Nearest rank: the smallest value that at least so many thousandths do not exceed.
+/// The nearest-rank percentile, with the rank in thousandths.
 pub(crate) fn percentile(sorted: &[u64], permille: u64) -> Option<u64> {
     let rank = (sorted.len() as u64 * permille).div_ceil(1000).max(1);
     sorted.get(rank as usize - 1).copied()
 }
 
-/// Slices that suit a run of this length: at most 300, of a length that people count in.
+/// A round bucket length that gives a run at most 300 buckets.
 #[must_use]
 pub fn bucket_for(run_ns: u64) -> u64 {
     const MS: u64 = 1_000_000;
@@ -62,7 +62,7 @@ pub fn bucket_for(run_ns: u64) -> u64 {
     fits.map_or_else(|| run_ns.div_ceil(300), |ms| ms * MS)
 }
 
-/// Slices a run of length `run_ns` by the ends of its operations. One that never ended is in none.
+/// Puts operations into buckets by their completion times. Those that never completed are left out.
 #[must_use]
 pub fn series(operations: &[Operation<'_>], bucket_ns: u64, run_ns: u64) -> Series {
     let bucket_ns = bucket_ns.max(1);
@@ -87,20 +87,20 @@ pub fn series(operations: &[Operation<'_>], bucket_ns: u64, run_ns: u64) -> Seri
     Series { bucket_ns, buckets }
 }
 
-/// How the operations of one function ended.
+/// The outcomes of one function's operations.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FunctionCounts {
     /// Invocations.
     pub ops: u64,
-    /// Those that happened.
+    /// Those that succeeded.
     pub ok: u64,
-    /// Those that certainly did not, because their condition did not hold.
+    /// Those that failed because their condition was false.
     pub condition_failed: u64,
-    /// Those that certainly did not, for other reasons.
+    /// Those that definitely failed for other reasons.
     pub fail: u64,
-    /// Those that may or may not have happened.
+    /// Those that are indeterminate.
     pub info: u64,
-    /// The errors met, by name.
+    /// The number of errors, by name.
     pub errors: BTreeMap<String, u64>,
     /// Latency of those that were served.
     pub latency: Option<Latency>,
@@ -149,7 +149,7 @@ mod tests {
         [invoke.clone(), Event { time: to, kind, error: error.map(Into::into), ..invoke }]
     }
 
-    /// Who never heard how its operation ended has no other.
+    /// A process cannot continue after an indeterminate operation.
     fn with_own_processes(events: Vec<Event>) -> Vec<Event> {
         let own = |(at, event): (usize, Event)| Event { process: Process::Client(at as u64 / 2), ..event };
         events.into_iter().enumerate().map(own).collect()

@@ -1,15 +1,12 @@
-//! What a suite leaves behind: many runs, judged as one.
+//! The files and reports of a suite: many runs with one verdict.
 //!
-//! A suite is a table. Its rows are tests, its columns seeds, and each cell is a run of `growler test` with a
-//! folder of its own. `suite.json` ([`SuiteFile`]) holds all of it: what was to be run, how each run ended and
-//! where it lies, and the figures that were asked for. It is written again after every run, so that a suite
-//! which was cut short tells how far it came. From it, and from nothing else, come the page ([`page`]), JUnit
-//! ([`junit`]), the summary in Markdown ([`summary`]) and the table on standard output ([`table`]); where the
-//! suite draws a map, [`Figure`] says what of it and [`map`] where each number goes.
+//! A suite is a table. Rows are tests, columns are seeds, and each cell is a run of `growler test` with its own directory.
+//! `suite.json` ([`SuiteFile`]) holds the planned runs, their verdicts and paths, and the requested figures. It is rewritten
+//! after every run, so an interrupted suite shows its progress. The HTML report ([`page`]), JUnit ([`junit`]), Markdown
+//! ([`summary`]) and the text table depend only on that file. A suite may also draw a map of [`Figure`]s.
 //!
-//! How a run counts is decided in one place, [`fn@count`], and the one verdict of the suite is the gravest that
-//! counts, in the order of [`Verdict::combine`](crate::Verdict::combine). Nothing here starts a run, and nothing
-//! makes a red one green.
+//! One function, `count`, decides how a run counts. The suite's verdict is the most severe of those, by
+//! [`Verdict::combine`](crate::Verdict::combine). This module starts no runs.
 
 mod count;
 mod figure;

@@ -1,4 +1,4 @@
-//! Text for people: escaping of untrusted input, redaction of secrets, number formatting and hints for I/O errors.
+//! Text for users: escaping of untrusted input, redaction of secrets, number formatting and hints for I/O errors.
 
 pub(crate) mod io_hint;
 pub mod secrets;

@@ -1,9 +1,7 @@
-//! The verdict of a run: what the checks, the faults and the accidents of a run come to, as one word and
-//! one exit code.
+//! The verdict of a run: one name and one exit code, from its checks, its coverage and how it ended.
 //!
-//! [`Verdict`] is the table of `docs/contract.md#exit-codes`. [`fn@judge`] is the only place where a verdict
-//! is decided: a pure function of everything that bears on it, whether a run has just ended or is judged
-//! again from its files ([`RunEnd`]). [`Results`] is the file that keeps the verdict.
+//! [`Verdict`] is the table in `docs/contract.md#exit-codes`, and [`Results`] is the file that stores it. The verdict is a
+//! pure function of its input, whether a run has just ended or is checked again from its files ([`RunEnd`]).
 
 mod counts;
 mod coverage;
@@ -96,7 +94,7 @@ impl Verdict {
         }
     }
 
-    /// The word in `results.json`.
+    /// Its name in `results.json`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -111,14 +109,14 @@ impl Verdict {
         }
     }
 
-    /// The one that wins where both apply: 1, 255, 130, 4, 2, 3, 0, in this order. `usage` ends a command before most
-    /// else can apply; what was found wrong until then stays a violation.
+    /// The verdict that wins if both apply. By exit code, the order is 1, 254, 255, 130, 4, 2, 3, 0. So a violation that was
+    /// found before a usage error is still reported.
     #[must_use]
     pub fn combine(self, other: Self) -> Self {
         if self.precedence() <= other.precedence() { self } else { other }
     }
 
-    /// The sign that stands beside the name: colour never speaks alone.
+    /// The symbol next to its name, so that colour is never the only signal.
     pub(crate) fn sign(self) -> &'static str {
         match self {
             Self::Pass => "✓",
@@ -128,7 +126,7 @@ impl Verdict {
         }
     }
 
-    /// The place in the order, 0 wins.
+    /// The lowest wins.
     fn precedence(self) -> u8 {
         match self {
             Self::Violation => 0,

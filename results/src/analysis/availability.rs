@@ -1,18 +1,16 @@
-//! Error-free seconds: the share of seconds in which a part of the system refused nothing. The figure `availability`, a share
-//! of requests, is in [`crate::analysis::performance`].
+//! Error-free seconds: the fraction of seconds in which a node or partition served every operation. The figure
+//! `availability`, a fraction of requests, is in [`crate::analysis::performance`].
 //!
-//! Counted by seconds, not by operations, because a part that refuses everything is asked less often. A
-//! second of a node (or a partition) is *asked* when an operation sent to it began, ran or ended in it, and
-//! *refused* when one that it did not serve did. Seconds in which nobody asked count for nothing.
+//! Seconds are counted instead of operations, because a part that fails gets fewer requests. A second is *asked* if an
+//! operation on the part began, ran or ended in it, and *refused* if one of those was not served. Seconds without operations
+//! are ignored.
 //!
-//! Beside the share over the whole run there is the one over its calm: the seconds that no fault, nor the
-//! recovery after one, touches. There, an operation that overlaps such a disturbance is nobody's fault but
-//! the nemesis's, and is left out.
+//! A second fraction covers only the *calm* seconds, outside faults and their recoveries. It ignores operations that overlap
+//! those.
 //!
-//! A run of weeks, or one with thousands of nodes, is counted in slices of several seconds, so that no run takes more
-//! than [`SLICES_MAX`] of them.
+//! A very long run, or one with thousands of nodes, is counted in slices of several seconds: see [`SLICES_MAX`].
 //!
-//! The partition of an operation whose answer named none (a refusal, mostly) is that of its key's other
+//! If a response names no partition, as most errors do not, the operation counts for the partition of its key's other
 //! operations.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -25,13 +23,12 @@ use crate::plan::PlanFile;
 use crate::text::words::counted_up;
 use growler_checker::history::Operation;
 
-/// Nanoseconds in a second.
 const SECOND: u64 = 1_000_000_000;
 
-/// About so many slices there are of all nodes together, and of all partitions.
+/// The approximate limit on the slices of all nodes together, and of all partitions.
 const SLICES_MAX: u64 = 1 << 21;
 
-/// Nodes or partitions as people count them.
+/// Nodes or partitions in natural order: `n2` before `n10`.
 pub(crate) fn in_order(parts: &BTreeMap<String, Part>) -> impl Iterator<Item = (&String, &Part)> {
     let mut parts: Vec<_> = parts.iter().collect();
     parts.sort_by(|(a, _), (b, _)| counted_up(a).cmp(&counted_up(b)));
@@ -41,7 +38,7 @@ pub(crate) fn in_order(parts: &BTreeMap<String, Part>) -> impl Iterator<Item = (
 /// The availability of nodes and partitions.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Availability {
-    /// By node asked.
+    /// By the node that received the request.
     pub nodes: BTreeMap<String, Part>,
     /// By partition.
     pub partitions: BTreeMap<String, Part>,
@@ -50,9 +47,9 @@ pub struct Availability {
 /// The availability of one part of the system.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Part {
-    /// What happened in each second of the run, from its beginning.
+    /// The state of each second, from the start of the run.
     pub seconds: Vec<Second>,
-    /// How long each of these is, ns: several seconds where the run is too long for so many.
+    /// The length of each entry, ns. It is several seconds in a very long run.
     pub second_ns: u64,
     /// Over the whole run.
     pub overall: Share,
@@ -60,29 +57,29 @@ pub struct Part {
     pub calm: Share,
 }
 
-/// What happened to a part in one second.
+/// The state of a part in one second.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Second {
-    /// Nobody asked it.
+    /// It received no operation.
     #[default]
     Unasked,
-    /// It refused nothing.
+    /// It served every operation.
     Served,
-    /// It refused an operation.
+    /// It did not serve some operation.
     Refused,
 }
 
-/// Seconds without a refusal, of those asked.
+/// Error-free seconds, out of those with operations.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Share {
-    /// Seconds without a refused operation.
+    /// Seconds in which every operation was served.
     pub served: u64,
-    /// Seconds in which it was asked.
+    /// Seconds with at least one operation.
     pub asked: u64,
 }
 
 impl Share {
-    /// As a number from 0 to 1; `None` where it was never asked.
+    /// The fraction, from 0 to 1. `None` if there were no operations.
     #[must_use]
     pub fn value(self) -> Option<f64> {
         (self.asked > 0).then(|| self.served as f64 / self.asked as f64)
@@ -95,8 +92,8 @@ impl Share {
     }
 }
 
-/// When a fault was in force or the system was coming back from one: disjoint windows in order, ns since
-/// the run began. A heal whose recovery nobody measured ends the disturbance.
+/// When a fault was active or the system was recovering from one: disjoint, ordered windows, in ns since the run began. If
+/// no recovery was measured, the window ends with the heal.
 #[must_use]
 pub fn disturbances(plan: &PlanFile, timings: &Timings, run_ns: u64) -> Vec<(u64, u64)> {
     // A fault's window opens when its injection is complete, but requests fail from the moment that it begins.
@@ -158,12 +155,11 @@ pub(crate) fn is_available(op: &Operation<'_>) -> bool {
     op.is_served() || ended_normally
 }
 
-/// The partition that each key was last seen in.
 fn partitions_of_keys<'a>(operations: &[Operation<'a>]) -> HashMap<&'a Key, &'a str> {
     operations.iter().filter_map(|op| Some((op.invocation.key.as_ref()?, op.partition()?))).collect()
 }
 
-/// Counts the seconds of the parts of one kind, given each operation with its part.
+/// Computes the availability of all nodes or all partitions. Each operation comes with the name of its part.
 fn parts(
     operations: &[(&str, &Operation<'_>)],
     disturbed: &[(u64, u64)],
@@ -198,8 +194,8 @@ fn parts(
     finished.collect()
 }
 
-/// How many operations were under way: by how many more than in the second before. An operation costs the same
-/// however long it took.
+/// The number of operations in flight in each second, stored as differences, so that adding a long operation costs no more
+/// than a short one.
 struct Tally {
     served: Vec<i32>,
     refused: Vec<i32>,
@@ -233,7 +229,7 @@ impl Tally {
     }
 }
 
-/// Whether one of the ordered, disjoint windows shares a moment with the interval.
+/// Whether one of the ordered, disjoint windows overlaps the closed interval.
 pub(crate) fn overlaps(windows: &[(u64, u64)], from: u64, to: u64) -> bool {
     let next = windows.partition_point(|&(_, end)| end < from);
     windows.get(next).is_some_and(|&(start, _)| start <= to)
@@ -247,7 +243,8 @@ mod tests {
     use super::*;
     use growler_checker::history::pair;
 
-    /// An operation on node and key, over tenths of seconds; the answer names a partition.
+    /// An operation with times in tenths of a second. `answer` is the partition that its response names; without one it is
+    /// indeterminate.
     fn op(node: &str, key: &str, from: u64, to: u64, answer: Option<&str>) -> [Event; 2] {
         let mut invoke = Event::new(Process::Client(0), EventType::Invoke, "read", Value::Null);
         invoke.node = Some(node.into());
@@ -278,7 +275,7 @@ mod tests {
             op("n1", "b", 71, 72, None),
         ]
         .concat();
-        // Who never heard how its operation ended has no other.
+        // A process cannot continue after an indeterminate operation.
         let own = |(at, event): (usize, Event)| Event { process: Process::Client(at as u64 / 2), ..event };
         let events: Vec<Event> = events.into_iter().enumerate().map(own).collect();
         let disturbed = [(2 * SECOND, 5 * SECOND - 1)];

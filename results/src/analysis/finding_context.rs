@@ -1,6 +1,6 @@
 //! When a finding happened, and the faults and leaders of that time. The report and the bug report share it.
 //!
-//! It says what coincided with the finding, never what caused it.
+//! It shows what coincided with the finding, not what caused it.
 
 mod leadership;
 
@@ -40,14 +40,14 @@ pub(crate) struct Situation<'a> {
     pub(crate) active: Vec<&'a FaultEntry>,
     /// The faults that ended shortly before it, or else the last one, with how long before. The latest comes first.
     pub(crate) healed: Vec<(&'a FaultEntry, u64)>,
-    /// By partition, the most eventful first.
+    /// By partition: those with overlapping claims first, then those whose leader changed.
     pub(crate) leadership: Vec<Leadership<'a>>,
     pub(crate) end_ns: u64,
     has_plan: bool,
 }
 
 impl<'a> Situation<'a> {
-    /// `since_ns` moves the beginning back, to an earlier operation that matters. `None` if the finding has no time.
+    /// `since_ns` extends the span back to an earlier operation. `None` if the finding has no time.
     pub(crate) fn of(contents: &'a Contents<'a>, anomaly: &Anomaly, since_ns: Option<u64>) -> Option<Self> {
         let end_ns = contents.end_ns();
         let (incident, (from, to)) = incident(contents, anomaly, end_ns)?;
@@ -108,7 +108,7 @@ impl<'a> Situation<'a> {
     }
 }
 
-/// A fault's name and targets, fit to be shown.
+/// A fault's name and targets, shortened and escaped.
 pub(crate) fn title(fault: &FaultEntry) -> String {
     visible(&clip(&fault.title(), TITLE_CHARS_MAX)).into_owned()
 }

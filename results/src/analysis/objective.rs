@@ -19,7 +19,7 @@ use crate::verdict::{Judgement, Results, RunEnd, Verdict, VerdictInput, run_find
 pub use growler_checker::anomaly::SLO_MISSED;
 pub use limit::Objective;
 
-/// The performance of a run, and how it did against its objectives.
+/// The performance of a run, and its result for each objective.
 #[derive(Debug, Clone, Default)]
 pub struct Assessment {
     performance: Option<Performance>,
@@ -39,7 +39,7 @@ impl Assessment {
     ) -> Self {
         let test = run.map(|(test, _)| test);
         let performance = measure(operations, test, plan);
-        // An endpoint that went away or a full disk is no slow system.
+        // An unreachable endpoint or a full disk must not count as a slow system.
         let is_broken = run.is_some_and(|(_, end)| {
             end.interrupted.is_some() || !end.environment.is_empty() || !end.usage.is_empty()
         });
@@ -67,13 +67,13 @@ impl Assessment {
         self.performance.as_ref()
     }
 
-    /// Judges as [`Results::new`] does, with the objectives and the return of goodput after surges as further checks.
+    /// Decides the verdict as [`Results::new`] does, with two more checks: the objectives, and goodput after surges.
     #[must_use]
     pub fn results(&self, judgement: &Judgement, admits: &dyn Fn(&str, &str) -> bool) -> Results {
         self.decide(judgement.into(), admits)
     }
 
-    /// The same from typed input.
+    /// Decides the verdict, with two more checks: the objectives, and goodput after surges.
     #[doc(hidden)]
     #[must_use]
     pub fn decide(&self, mut input: VerdictInput, admits: &dyn Fn(&str, &str) -> bool) -> Results {

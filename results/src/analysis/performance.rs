@@ -40,15 +40,15 @@ pub fn measure(
     Some(performance)
 }
 
-/// What became of goodput after each surge of a run.
+/// Whether goodput returned after each surge of a run.
 pub(crate) fn aftermaths(operations: &[Operation<'_>], test: &TestFile, plan: &PlanFile) -> Vec<Aftermath> {
     let has_surges = plan.faults.iter().any(|fault| fault.fault == surge::SURGE);
     let load = has_surges.then(|| Load::of(operations, Some(test), Some(plan))).flatten();
     load.map(|load| surge::aftermaths(&load, test, plan)).unwrap_or_default()
 }
 
-/// The figures of a recorded run in `count` consecutive periods of equal length, computed from its history. With a count
-/// of 1 they are those of the whole run, also for a run from before `results.json` held them. Empty if no load ran.
+/// The figures of a recorded run in `count` consecutive periods of equal length, computed from its history. A count of 1
+/// gives those of the whole run, even if its `results.json` has none. Empty if no load ran.
 ///
 /// # Errors
 /// [`ReportError`] when the history cannot be read.
@@ -63,7 +63,7 @@ pub fn slices(run: &RunFolder, count: usize) -> Result<Vec<Performance>, ReportE
     })
 }
 
-/// The figures that a report shows: the stored ones, else those of the history.
+/// The figures that a report shows: the stored ones, or else computed from the history.
 pub(crate) fn shown<'c>(contents: &'c Contents<'_>) -> Option<Cow<'c, Performance>> {
     let stored = contents.results.as_ref().and_then(|results| results.performance.as_ref());
     let measured = || measure(contents.operations, contents.test.as_ref(), contents.plan.as_ref());

@@ -26,7 +26,7 @@ impl Answer {
         }
     }
 
-    /// The verdict whose colour it has.
+    /// The CSS class for its colour.
     fn style(self) -> &'static str {
         match self {
             Self::Kept => "pass",
@@ -69,7 +69,7 @@ fn tally<'a>(counts: impl Iterator<Item = (&'a String, u64)>) -> String {
 }
 
 impl CauseGroup {
-    /// What the cause's entry lists, with labels.
+    /// The labelled details of a cause.
     fn facts(&self) -> Vec<(&'static str, String)> {
         let anomalies = |side_effect| {
             let findings = self.findings.iter().filter(|finding| finding.side_effect == side_effect);
@@ -123,7 +123,7 @@ impl Audit {
         summary::with_table(suite, &self.preamble(), &names, &rows)
     }
 
-    /// What every report says beneath the verdict.
+    /// The lines below the verdict in every report.
     fn preamble(&self) -> Vec<String> {
         let skipped = format!("left out by --only or --skip: {}", self.skipped.join(", "));
         self.reasons.iter().cloned().chain((!self.skipped.is_empty()).then_some(skipped)).collect()

@@ -1,4 +1,4 @@
-//! Compares anomalies and guarantees. An anomaly is a proof, so one instance makes it new: no statistics apply.
+//! Compares anomalies and guarantees. An anomaly is a proof, so one instance makes it new, and no statistics apply.
 
 use std::collections::BTreeSet;
 

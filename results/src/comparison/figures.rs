@@ -1,4 +1,4 @@
-//! Compares the performance figures of each row: times and rates as logarithms, availability as it is.
+//! Compares the performance figures of each row. Times and rates are compared as logarithms, availability directly.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,7 +62,7 @@ fn is_headline(figure: &Figure) -> bool {
     figure.operation.is_none() && figure.scope != Scope::Faults && !is_minor
 }
 
-/// A metric's noise floor, as a multiple of `--noise`. Tails vary more than medians, and all varies more under faults,
+/// A metric's noise floor, as a multiple of `--noise`. Tails vary more than medians. Everything varies more under faults,
 /// whose effect depends on which node was the leader.
 fn floor(metric: Metric, under_faults: bool) -> f64 {
     let healthy = match metric {

@@ -12,7 +12,7 @@ use crate::files::test_file::TestFile;
 use crate::suite::{self, SuiteFile};
 use crate::verdict::{Results, Verdict};
 
-/// The slices into which a row's only run is cut.
+/// The number of slices for a row that has only one run.
 const SLICES: usize = 6;
 
 /// The verdicts after which figures do not describe a whole, meaningful run.
@@ -48,7 +48,6 @@ impl InputError {
     }
 }
 
-/// One side of a comparison.
 pub(super) struct Input {
     pub(super) kind: Kind,
     pub(super) side: Side,
@@ -75,7 +74,7 @@ pub(super) struct Run {
     pub(super) test: Option<TestFile>,
     /// Whether it has no readable result, or was interrupted.
     pub(super) is_missing: bool,
-    /// Whether the absence of an anomaly means something.
+    /// Whether the run shows that an anomaly is absent.
     pub(super) is_conclusive: bool,
     pub(super) anomalies: BTreeMap<String, Found>,
     /// Its figures, if they are comparable.
@@ -171,7 +170,7 @@ impl Run {
             (None, _) => return Self::missing(listed.seed, "it did not finish".to_owned()),
             (Some(verdict), path) => (verdict, path),
         };
-        // Its row is only measured or expects this verdict, or an audit knows the anomalies.
+        // The row is only measured or expects this verdict, or an audit lists the anomalies as known.
         let is_excused = listed.counts_as.is_some_and(|verdict| verdict != Verdict::Violation);
         let read = |path: &String| -> Result<Self, ReportError> {
             let folder = RunFolder::open(&directory.join(path))?;

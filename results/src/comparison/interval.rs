@@ -1,9 +1,10 @@
 //! The confidence interval of a difference between two means, with runs as the unit of replication.
 //!
-//! A side's mean varies for two reasons. Its runs differ, which their spread shows; but a few runs can agree by luck, so
-//! that spread counts as at least the noise floor. And its runs share the machine's state of that moment, which no
-//! spread within a side can show, so the floor is added once more, and more runs do not reduce it. The interval is
-//! Welch's, with Bonferroni's correction for the number of figures.
+//! A side's mean varies for two reasons. First, its runs differ. Their spread shows this, but a few runs can agree by
+//! chance, so the spread counts as at least the noise floor. Second, its runs share the machine's state at that time. No
+//! spread within a side shows this, so the floor is added once more, and more runs do not reduce it.
+//!
+//! The interval is Welch's, with Bonferroni's correction for the number of figures.
 
 use statrs::distribution::{ContinuousCDF, StudentsT};
 
@@ -64,7 +65,7 @@ impl Variance {
             let (variance, uncertainty) = observed(&sample.runs);
             Self { total: variance.max(least), uncertainty, basis: Basis::Runs }
         } else if sample.slices.len() >= SLICES_MIN {
-            // Slices show only the noise within the run; that between runs comes on top.
+            // Slices show only the noise within the run, so the noise between runs is added.
             let (variance, uncertainty) = observed(&sample.slices);
             Self { total: variance + least, uncertainty, basis: Basis::Slices }
         } else {
@@ -74,7 +75,7 @@ impl Variance {
 }
 
 impl Difference {
-    /// Of independent runs. Neither side may be empty.
+    /// The difference between independent runs. Neither side may be empty.
     pub(super) fn independent(a: &Sample, b: &Sample, floor: f64) -> Self {
         let (of_a, of_b) = (Variance::of(a, floor), Variance::of(b, floor));
         let variance = Variance {
@@ -85,7 +86,7 @@ impl Difference {
         Self::new(mean(&b.runs) - mean(&a.runs), &variance, floor)
     }
 
-    /// Of two or more pairs of runs. What the runs of a pair have in common cancels.
+    /// The difference between two or more pairs of runs. Noise that a pair shares cancels.
     pub(super) fn paired(a: &[f64], b: &[f64], floor: f64) -> Self {
         let runs = a.iter().zip(b).map(|(a, b)| b - a).collect();
         let differences = Sample { runs, slices: Vec::new() };

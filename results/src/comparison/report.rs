@@ -21,7 +21,7 @@ use crate::verdict::Verdict;
 
 const TEMPLATES: [(&str, &str); 1] = [("comparison.html", include_str!("comparison.html"))];
 
-/// The chart of an interval spans this factor in each direction; for availability, this share.
+/// The chart of an interval spans this factor in each direction; for availability, this fraction.
 const CHART_FACTOR: f64 = 4.0;
 const CHART_SHARE: f64 = 0.25;
 

@@ -44,7 +44,7 @@ fn settings(input: &Input, row: &Row) -> Option<BTreeMap<String, String>> {
     all.insert("parallel".to_owned(), json!(input.parallel));
     all.insert("host".to_owned(), json!(test.host));
     all.insert("versions".to_owned(), json!(test.versions));
-    // Checkouts lie in different directories.
+    // Checkouts are in different directories.
     if let Some(Value::String(path)) = all.get_mut("cluster") {
         *path = Path::new(path.as_str()).file_name().unwrap_or_default().to_string_lossy().into_owned();
     }
@@ -62,7 +62,7 @@ fn settings(input: &Input, row: &Row) -> Option<BTreeMap<String, String>> {
     Some(flat)
 }
 
-/// `None` for an option that is off, which equals one that an earlier release did not have.
+/// `None` for an option that is off, so that it equals an option that an earlier release did not have.
 fn text(value: &Value) -> Option<String> {
     match value {
         Value::Null | Value::Bool(false) => None,

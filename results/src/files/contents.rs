@@ -1,7 +1,7 @@
-//! What a run's folder holds, read for those who show it.
+//! Reads a run directory, to report on it or to check it again.
 //!
-//! Only the history is needed. A file that is missing or cannot be read leaves a note, and what depends on
-//! it says so; a report of half a run is worth more than none.
+//! A report needs only the history. A missing or unreadable file leaves a note, because a partial report is better than
+//! none.
 
 use std::sync::OnceLock;
 
@@ -20,7 +20,7 @@ use crate::history::{ReadError, ReadHistory, read_history};
 use crate::plan::PlanFile;
 use crate::verdict::Results;
 
-/// Why something cannot be shown.
+/// Why a report cannot be written.
 #[derive(Debug, thiserror::Error)]
 pub enum ReportError {
     /// A file of the run cannot be read or written.
@@ -29,39 +29,39 @@ pub enum ReportError {
     /// The history cannot be read.
     #[error(transparent)]
     History(#[from] ReadError),
-    /// There is no verdict to show.
+    /// The run has no verdict.
     #[error("{} has no results.json: the run did not finish; `growler check {}` checks what it recorded", .0, .0)]
     NoResults(String),
-    /// What was to be written cannot be rendered.
+    /// Rendering failed.
     #[error("cannot render {what}: {reason} (a bug in growler)")]
     Render {
         /// What was being rendered.
         what: &'static str,
-        /// Why it cannot be.
+        /// The renderer's error.
         reason: String,
     },
 }
 
-/// Everything that a run's folder tells.
+/// The contents of a run directory.
 #[derive(Debug)]
 pub(crate) struct Contents<'h> {
     pub(crate) test: Option<TestFile>,
     pub(crate) plan: Option<PlanFile>,
     pub(crate) results: Option<Results>,
     pub(crate) exchanges: Option<ExchangesFile>,
-    /// In the order of their beginnings.
+    /// Ordered by start.
     pub(crate) leaders: Vec<Tenure>,
     pub(crate) logs: Logs,
     pub(crate) events: &'h [Event],
     pub(crate) operations: &'h [Operation<'h>],
     /// What is missing, as sentences.
     pub(crate) notes: Vec<String>,
-    /// What checking the history again finds, once a finding without facts needs it.
+    /// The findings from checking the history again. Computed when a finding without facts needs them.
     pub(crate) rechecked: OnceLock<Vec<Finding>>,
 }
 
 impl<'h> Contents<'h> {
-    /// Reads the folder but for its history, which somebody has read already.
+    /// Reads everything but the history, which the caller has read.
     pub(crate) fn read(
         run: &RunFolder,
         history: &'h History<'_>,
@@ -93,12 +93,12 @@ impl<'h> Contents<'h> {
         Ok(contents)
     }
 
-    /// The facts of an anomaly that a check found: the stored ones, or else those from checking the history again.
+    /// The facts of an anomaly: the stored ones, or else those from checking the history again.
     pub(crate) fn facts(&self, check: &str, anomaly: &Anomaly) -> &Facts {
         self.with_facts(check, anomaly).map_or(&Facts::Unstated, |finding| &finding.facts)
     }
 
-    /// The finding that has these facts.
+    /// The finding that [`Self::facts`] come from.
     pub(crate) fn with_facts(&self, check: &str, anomaly: &Anomaly) -> Option<&Finding> {
         let stored = self.finding(check, anomaly);
         let again = || {
@@ -122,13 +122,13 @@ impl<'h> Contents<'h> {
         checked.or(self.test.as_ref().map(|test| &test.promise)).map_or("", String::as_str)
     }
 
-    /// What is missing, and what the verdict has noted.
+    /// The notes about missing files, then those of the verdict.
     pub(crate) fn all_notes(&self) -> Vec<String> {
         let noted = self.results.iter().flat_map(|results| &results.notes);
         self.notes.iter().chain(noted).cloned().collect()
     }
 
-    /// When the last thing happened, ns since the run began.
+    /// The time of the last event or phase, ns since the run began.
     pub(crate) fn end_ns(&self) -> u64 {
         let history = self.events.iter().map(|e| e.time).max();
         let phases = self.test.iter().flat_map(|t| &t.timings.phases).map(|p| p.end_ns).max();
@@ -151,7 +151,7 @@ fn optional<T: DeserializeOwned>(
     Ok(None)
 }
 
-/// Reads all of a run's folder, and shows it. Events that are no history have no operations to show, and a note says why.
+/// Reads a run directory and passes it to `show`. An invalid history gives no operations, and a note.
 pub(crate) fn open<T>(
     run: &RunFolder,
     show: impl FnOnce(&Contents<'_>) -> Result<T, ReportError>,
@@ -164,7 +164,7 @@ pub(crate) fn open<T>(
     show(&Contents::read(run, &history, warnings)?)
 }
 
-/// The verdict of a run, for those who cannot do without.
+/// The results of a run, which must exist.
 pub(crate) fn results_of(run: &RunFolder) -> Result<Results, ReportError> {
     run.read_json(&run.results_json())?
         .ok_or_else(|| ReportError::NoResults(run.path().display().to_string()))

@@ -1,4 +1,4 @@
-//! Who led what, and when: `leaders.jsonl`. Each line lists all claims from its time on.
+//! The leader of each partition over time: `leaders.jsonl`. Each line lists all claims from its time on.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read};
@@ -14,10 +14,10 @@ const FILE: &str = "leaders.jsonl";
 const BYTES_MAX: u64 = 16 << 20;
 const TENURES_MAX: usize = 20_000;
 
-/// A time in which one node claimed to lead one partition. Tenures of one partition may overlap.
+/// A period in which one node claimed to lead one partition. Tenures of one partition may overlap.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Tenure {
-    /// Empty where the system names none.
+    /// Empty if the system names no partitions.
     pub(crate) partition: String,
     pub(crate) node: String,
     /// Nanoseconds since the run began.
@@ -38,8 +38,7 @@ struct Claim {
     node: String,
 }
 
-/// The tenures up to `end_ns`, in the order of their beginnings. Many runs have no such file, so only a damaged one
-/// gets a note.
+/// The tenures up to `end_ns`, ordered by start. Many runs have no such file, so only a damaged one gets a note.
 pub(crate) fn read(directory: &Path, end_ns: u64, notes: &mut Vec<String>) -> Vec<Tenure> {
     let mut bytes = Vec::new();
     match run_file::open(directory, FILE).and_then(|file| file.take(BYTES_MAX).read_to_end(&mut bytes)) {
@@ -55,7 +54,7 @@ fn parse(bytes: &[u8], end_ns: u64, notes: &mut Vec<String>) -> Vec<Tenure> {
     let text = String::from_utf8_lossy(bytes).replace("\r\n", "\n");
     let lines = text.trim_start_matches('\u{feff}').split(['\n', '\r']).zip(1_u64..);
     let mut tenures: Vec<Tenure> = Vec::new();
-    // The current claims, with their places in `tenures`.
+    // The current claims, with their indexes in `tenures`.
     let mut current: BTreeMap<Claim, usize> = BTreeMap::new();
     let (mut now, mut malformed, mut first_malformed) = (0, 0, 0);
     for (line, number) in lines.filter(|(line, _)| !line.trim().is_empty()) {

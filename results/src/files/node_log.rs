@@ -18,7 +18,7 @@ pub(crate) use times::Times;
 
 const NODES_MAX: usize = 64;
 const CLIENTS_MAX: usize = 1_024;
-/// Bytes that are read of all `node.times` together.
+/// The most bytes that are read from all `node.times` together.
 const TIMES_BYTES_MAX: u64 = 128 << 20;
 
 #[derive(Debug, Default)]
@@ -30,7 +30,7 @@ pub(crate) struct Logs {
 
 #[derive(Debug)]
 pub(crate) struct Log {
-    /// The node's or the client's name, fit to be shown.
+    /// The node's or the client's name, shortened and escaped.
     pub(crate) name: String,
     /// Relative to the run directory.
     pub(crate) path: PathBuf,
@@ -104,7 +104,7 @@ impl Log {
         if range.is_empty() {
             return Ok(Vec::new());
         }
-        // The byte before the range says whether a line begins with it.
+        // The preceding byte shows whether the range starts at a line's beginning.
         let from = range.start.saturating_sub(1);
         let to = range.end.saturating_add(line::BYTES_MAX as u64).min(self.size);
         let mut file = run_file::open(&self.directory, &self.path)?;

@@ -1,4 +1,4 @@
-//! The facts of findings that were stored without any, as earlier releases did. They come from checking the history again.
+//! Recovers the facts of findings that earlier releases stored without any, by checking the history again.
 
 use growler_checker::Options;
 use growler_checker::anomaly::Anomaly;
@@ -11,13 +11,13 @@ use growler_checker::internal::{Plan, diagnose_findings};
 use crate::files::test_file::TestFile;
 use crate::verdict::Results;
 
-/// What the checks that found something then find in these events today. Nothing, if they are no history of the run's model.
+/// Repeats the checks that had findings. Empty if the events are not a valid history of the run's model.
 pub(crate) fn findings(events: &[Event], test: Option<&TestFile>, results: &Results) -> Vec<Finding> {
     let recorded = |name: fn(&TestFile) -> &String| test.map(name).filter(|name| !name.is_empty()).cloned();
     let mut options = Options::default();
     options.model = recorded(|test| &test.model);
     options.promise = recorded(|test| &test.promise);
-    // Without it, a run that was checked with it would lose a finding. The others only gain one that matches nothing.
+    // A run that was checked with this option needs it. Other runs only gain a finding that matches no stored one.
     options.strict_indexes = true;
     let Ok(history) = History::new(events) else { return Vec::new() };
     let Ok(mut plan) = Plan::new(&history, &options) else { return Vec::new() };
@@ -35,10 +35,10 @@ pub(crate) fn findings(events: &[Event], test: Option<&TestFile>, results: &Resu
     found
 }
 
-/// Prepares a stored finding that today is counted under another with the same cause, so that it can be diagnosed again.
+/// Prepares a stored finding for a new diagnosis, if today's checker merges it into another with the same cause.
 fn prepare_merged(stored: &mut Finding, found: &[Finding]) {
     let Anomaly { kind, context, .. } = &mut stored.anomaly;
-    // Reads that repeat one append were a finding each, and that diagram needs nothing but the facts.
+    // Each read that repeated one append was a finding of its own. Its diagram needs only the facts.
     let is_same_append = |other: &&Finding| {
         matches!(&other.facts, Facts::Isolation(IsolationFacts::RepeatedElement { write, .. })
             if other.names().any(|name| name == kind) && write.op.index().is_some_and(|at| context.contains(&at)))
@@ -51,10 +51,11 @@ fn prepare_merged(stored: &mut Finding, found: &[Finding]) {
     }
 }
 
-/// The finding that has an anomaly's proof. Of several, the one with its name: a later release may have corrected that.
+/// The finding with the same proof as an anomaly. The same name is preferred but not required, because a later release may
+/// have corrected it.
 pub(crate) fn matching<'f>(findings: &'f [Finding], check: &str, anomaly: &Anomaly) -> Option<&'f Finding> {
     let has_proof = |finding: &&Finding| {
-        // A run knew its bank's initial total. Here that comes from the first snapshot, which joins the proof.
+        // A run knew its bank's initial total. Here the total comes from the first snapshot, which is added to the proof.
         let ops = &finding.anomaly.ops;
         let is_same = *ops == anomaly.ops || (check == "bank" && ops.get(1..) == Some(&anomaly.ops[..]));
         finding.check == check && finding.anomaly.key == anomaly.key && is_same

@@ -1,6 +1,6 @@
 //! A run as its files tell it, for those who judge it again.
 //!
-//! A history that lies beside a `test.json` is a run's, however it was named: by the folder, through `latest`,
+//! A history that lies beside a `test.json` is a run's, however it was named: by the directory, through `latest`,
 //! by the file itself or by a link to it. What cannot be read is an error and never "no run": a run taken for
 //! a bare history would be judged by half of the rules.
 
@@ -12,10 +12,14 @@ use crate::files::run::{RunError, RunFolder, real};
 use crate::files::test_file::TestFile;
 use crate::verdict::{Results, RunEnd};
 
-/// A run that was recorded.
+/// A recorded run, for checking it again.
+///
+/// A history next to a `test.json` belongs to a run, whether it was named by its directory, by `latest`, by its file or by a
+/// link. An unreadable file is an error, not "no run": a run mistaken for a bare history would skip the checks of the run
+/// itself.
 #[derive(Debug)]
 pub struct RecordedRun {
-    /// Its folder, without symbolic links.
+    /// Its directory, without symbolic links.
     pub folder: RunFolder,
     /// Its description.
     pub test: TestFile,
@@ -35,10 +39,10 @@ impl RecordedRun {
         }
     }
 
-    /// The run that a history is of, which is named by its file or its folder. None for a bare history.
+    /// The run of a history, given as a file or a directory. `None` for a bare history.
     ///
     /// # Errors
-    /// [`RunError`] when a file of the run cannot be read, or holds something else.
+    /// [`RunError`] when a file of the run is unreadable or malformed.
     pub fn of(history: &Path) -> Result<Option<Self>, RunError> {
         let history = real(history);
         let folder = if history.is_dir() { &history } else { history.parent().unwrap_or(&history) };

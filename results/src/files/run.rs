@@ -1,16 +1,14 @@
-//! The folder of a run: where each file is, and how files get there.
+//! The run directory: the paths of its files, and how they are written.
 //!
-//! `<out>/<test name>/<start time>/` belongs to one run and to no other: creating the last folder either
-//! succeeds for exactly one caller or fails, so two starts in the same millisecond, of one process or of
-//! two, get two folders. `<out>/latest` names the newest; it is a symbolic link, or a plain file
-//! that holds the path where somebody made it so.
+//! `<out>/<test name>/<start time>/` belongs to one run. Creating it succeeds for exactly one caller, so two runs that start
+//! in the same millisecond get different directories. `<out>/latest` names the newest run. It is a symbolic link, but a
+//! plain file that holds the path is accepted too.
 //!
-//! `<out>` may be a folder that belongs to everybody. So what another user put there is never followed or replaced: a link in
-//! the place of a test's folder is refused, one in the place of a temporary file gets out of the way of another name, and
-//! a `latest` that is theirs stays theirs.
+//! `<out>` may be world-writable, so another user's files are never followed or replaced. Their link in place of a test's
+//! directory is an error, a temporary name that is taken is skipped, and their `latest` is left alone.
 //!
-//! Files other than the history are replaced whole: written beside their place and renamed onto it. A
-//! reader sees the old file or the new one, never half of either.
+//! Files other than the history are written under a temporary name and then renamed. A reader sees the whole old file or the
+//! whole new one.
 
 use std::fs;
 use std::io::{self, Read, Write};
@@ -26,29 +24,28 @@ use crate::files::schema::{SCHEMA, Versioned, too_new};
 use crate::text::io_hint::advice;
 use crate::verdict::Verdict;
 
-/// The name of the link to the newest run.
 const LATEST: &str = "latest";
 
-/// A run's folder (`docs/contract.md#the-folder-of-a-run`).
+/// A run directory (`docs/contract.md#the-folder-of-a-run`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RunFolder {
     path: PathBuf,
 }
 
-/// Why a run's folder could not be made, found, read or written.
+/// Why a run directory could not be created, found, read or written.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
-    /// The file system refused.
+    /// An I/O error.
     #[error("cannot {doing} {}: {source}; {}", path.display(), advice(source))]
     Io {
-        /// What was being done, as a verb: `create`, `read`, `write`.
+        /// The action that failed: `create`, `read`, `write`.
         doing: &'static str,
-        /// The file or folder concerned.
+        /// The file or directory concerned.
         path: PathBuf,
-        /// What the file system said.
+        /// The operating system's error.
         source: io::Error,
     },
-    /// The path given is no run's folder.
+    /// The path is not a run directory.
     #[error(
         "{} is not a run: it has neither history.jsonl nor test.json; pass the directory that a test \
          printed on its last line, or <out>/latest", path.display()
@@ -57,7 +54,7 @@ pub enum RunError {
         /// The path as given.
         path: PathBuf,
     },
-    /// The test's name leaves nothing to name a folder with.
+    /// The test's name cannot be used as a directory name.
     #[error(
         "{name:?} is not a valid directory name: use letters, digits, '-', '_' and '.', and not \"latest\""
     )]
@@ -65,7 +62,7 @@ pub enum RunError {
         /// The name as given.
         name: String,
     },
-    /// A file of the run does not hold what it should.
+    /// A file of the run is malformed.
     #[error("{} is malformed: {reason}; it was edited, or written by another version of growler", path.display())]
     Malformed {
         /// The file.
@@ -73,7 +70,7 @@ pub enum RunError {
         /// What is wrong, and where.
         reason: String,
     },
-    /// A file of the run says of itself that this growler would misread it.
+    /// A file of the run has a newer schema version than this growler reads.
     #[error(
         "{} was written by a newer growler (its schema is {schema}, and this one reads up to {SCHEMA}): update growler",
         path.display()
@@ -87,8 +84,8 @@ pub enum RunError {
 }
 
 impl RunError {
-    /// The verdict of a command that ends with this error: `environment` where the file system refused,
-    /// `usage` where what was given is wrong.
+    /// The verdict of a command that ends with this error: `environment` for an I/O error, `usage` for a missing or invalid
+    /// input.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
         match self {
@@ -107,22 +104,21 @@ pub(crate) fn io_error(doing: &'static str, path: &Path) -> impl FnOnce(io::Erro
 }
 
 impl RunFolder {
-    /// Makes the folder of a new run, `<out>/<test name>/<start time>/`, and points `<out>/latest` at it.
+    /// Creates the directory of a new run, `<out>/<test name>/<start time>/`, and points `<out>/latest` at it.
     ///
-    /// Characters of the test's name that are awkward in a path become `-`.
+    /// Characters in the name other than ASCII letters, digits and `-_.` become `-`.
     ///
     /// # Errors
-    /// [`RunError::Io`] when a folder or the link cannot be made, [`RunError::TestName`] when nothing usable
-    /// is left of the name.
+    /// [`RunError::Io`] when a directory or the link cannot be created, [`RunError::TestName`] when the name is not usable.
     pub fn create(out: &Path, test_name: &str, started: jiff::Timestamp) -> Result<Self, RunError> {
         create_folder(out, test_name, started).map(|path| Self { path })
     }
 
-    /// Opens the folder of a run that exists: the folder itself, `<out>/latest`, or any file directly in it.
-    /// Links are followed, so that the name which is shown and kept stays this run's.
+    /// Opens an existing run, given its directory, `<out>/latest`, or any file directly in it. Links are resolved, so the
+    /// path keeps naming this run.
     ///
     /// # Errors
-    /// [`RunError::Io`] when there is nothing at the path, [`RunError::NotARun`] when it is something else.
+    /// [`RunError::Io`] when the path does not exist, [`RunError::NotARun`] when it is not a run.
     pub fn open(path: &Path) -> Result<Self, RunError> {
         let meta = fs::metadata(path).map_err(io_error("open", path))?;
         let folder = if meta.is_dir() {
@@ -144,18 +140,18 @@ impl RunFolder {
         }
     }
 
-    /// The folder at this path, whatever is in it.
+    /// The directory at this path, unchecked.
     pub(crate) fn at(path: PathBuf) -> Self {
         Self { path }
     }
 
-    /// The folder.
+    /// The directory.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// What to tell the user where `<out>/latest` is another user's and so does not name this run.
+    /// A warning for the user, if `<out>/latest` belongs to another user and so does not point to this run.
     #[must_use]
     pub fn latest_elsewhere(&self) -> Option<String> {
         let latest = self.path.parent()?.with_file_name(LATEST);
@@ -180,7 +176,7 @@ impl RunFolder {
         self.path.join("history.jsonl")
     }
 
-    /// The history that is there: `history.jsonl`, else `history.jsonl.zst`.
+    /// The history that exists: `history.jsonl`, or else `history.jsonl.zst`.
     #[must_use]
     pub fn find_history(&self) -> Option<PathBuf> {
         crate::history::find_own(&self.path)
@@ -210,7 +206,7 @@ impl RunFolder {
         self.path.join("index.html")
     }
 
-    /// The verdict as JUnit's XML.
+    /// The verdict as JUnit XML.
     #[must_use]
     pub fn junit_xml(&self) -> PathBuf {
         self.path.join("junit.xml")
@@ -222,20 +218,20 @@ impl RunFolder {
         self.path.join("summary.md")
     }
 
-    /// The folder of a node's logs, made if it is not there.
+    /// The directory of a node's logs, created if necessary.
     ///
     /// # Errors
-    /// [`RunError::Io`] when it cannot be made, [`RunError::TestName`] when the node's name cannot name it.
+    /// [`RunError::Io`] when it cannot be created, [`RunError::TestName`] when the node's name is not usable.
     pub fn node(&self, node: &str) -> Result<PathBuf, RunError> {
         let path = self.path.join("nodes").join(folder_name(node)?);
         fs::create_dir_all(&path).map_err(io_error("create", &path))?;
         Ok(path)
     }
 
-    /// Replaces a file by `value`, which is an object, as indented JSON with its version.
+    /// Replaces a file with `value` as indented JSON, and adds the schema version. `value` must serialize as an object.
     ///
     /// # Errors
-    /// [`RunError::Io`] when it cannot be written; what was there before is still there then.
+    /// [`RunError::Io`] when it cannot be written. The old file is then unchanged.
     pub fn write_json<T: Serialize>(&self, path: &Path, value: &T) -> Result<(), RunError> {
         let mut bytes = serde_json::to_vec_pretty(&Versioned::new(value))
             .map_err(|e| RunError::Malformed { path: path.to_owned(), reason: e.to_string() })?;
@@ -243,10 +239,10 @@ impl RunFolder {
         self.write_bytes(path, &bytes)
     }
 
-    /// Replaces a file by `bytes`.
+    /// Replaces a file with `bytes`.
     ///
     /// # Errors
-    /// [`RunError::Io`] when it cannot be written; what was there before is still there then.
+    /// [`RunError::Io`] when it cannot be written. The old file is then unchanged.
     pub fn write_bytes(&self, path: &Path, bytes: &[u8]) -> Result<(), RunError> {
         replace_file(path, bytes)
     }
@@ -260,11 +256,11 @@ impl RunFolder {
     }
 }
 
-/// Reads a JSON file of a run, a suite or an audit. `None` where there is none.
+/// Reads a JSON file of a run, a suite or an audit. `None` if it does not exist.
 ///
 /// # Errors
 /// [`RunError::Io`] when it cannot be read, [`RunError::Newer`] when only a newer growler can read it,
-/// [`RunError::Malformed`] when it holds something else.
+/// [`RunError::Malformed`] when it is not valid.
 pub fn read_json<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, RunError> {
     let malformed = |reason| RunError::Malformed { path: path.to_owned(), reason };
     let mut bytes = Vec::new();
@@ -285,13 +281,13 @@ pub fn read_json<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, RunError
     serde_json::from_slice(bytes).map(Some).map_err(|e| malformed(e.to_string()))
 }
 
-/// The longest path that a file system takes.
+/// The longest path that a file system accepts.
 const PATH_BYTES_MAX: u64 = 4096;
 
-/// The longest file of a run but for its history.
+/// The size limit of a run's JSON files.
 const JSON_BYTES_MAX: u64 = 32 << 20;
 
-/// Whether there is room for what a JSON text holds. Strings may hold JSON, which does not count.
+/// Checks that the parsed JSON would stay within the memory limits. JSON inside strings does not count.
 fn check_room(json: &[u8]) -> Result<(), Full> {
     let mut room = Room::default();
     room.read(json.len());
@@ -309,7 +305,7 @@ fn check_room(json: &[u8]) -> Result<(), Full> {
     Ok(())
 }
 
-/// The path without symbolic links; a relative one stays relative where it is below the current folder.
+/// Resolves symbolic links. A relative path stays relative if it is below the current directory.
 pub(crate) fn real(path: &Path) -> PathBuf {
     let path = if path.as_os_str().is_empty() { Path::new(".") } else { path };
     let Ok(real) = path.canonicalize() else { return path.to_owned() };
@@ -322,7 +318,7 @@ pub(crate) fn real(path: &Path) -> PathBuf {
     }
 }
 
-/// Makes `<out>/<name>/<start time>/`, which is no one else's, and points `<out>/latest` at it.
+/// Creates a new `<out>/<name>/<start time>/`, and points `<out>/latest` at it.
 pub(crate) fn create_folder(out: &Path, name: &str, started: jiff::Timestamp) -> Result<PathBuf, RunError> {
     let name = folder_name(name)?;
     let tests = out.join(&name);
@@ -351,15 +347,15 @@ pub(crate) fn create_folder(out: &Path, name: &str, started: jiff::Timestamp) ->
     }
 }
 
-/// Whether a test or a suite of this name can have a folder.
+/// Checks that a test's or suite's name can be used as a directory name.
 ///
 /// # Errors
-/// [`RunError::TestName`] when nothing usable is left of it.
+/// [`RunError::TestName`] when it cannot.
 pub fn check_name(name: &str) -> Result<(), RunError> {
     folder_name(name).map(drop)
 }
 
-/// A name for a folder: what is awkward in a path becomes `-`.
+/// A directory name, in which unsafe characters become `-`.
 pub(crate) fn folder_name(name: &str) -> Result<String, RunError> {
     let clean: String =
         name.chars().map(|c| if c.is_ascii_alphanumeric() || "-_.".contains(c) { c } else { '-' }).collect();
@@ -367,7 +363,7 @@ pub(crate) fn folder_name(name: &str) -> Result<String, RunError> {
     if usable && clean != LATEST { Ok(clean) } else { Err(RunError::TestName { name: name.to_owned() }) }
 }
 
-/// Writes beside the file and renames onto it.
+/// Replaces a file atomically: writes a temporary file next to it, and renames that.
 pub(crate) fn replace_file(path: &Path, bytes: &[u8]) -> Result<(), RunError> {
     let (temporary, mut file) =
         make_beside(path, |path| fs::File::create_new(path)).map_err(io_error("write", path))?;
@@ -377,20 +373,20 @@ pub(crate) fn replace_file(path: &Path, bytes: &[u8]) -> Result<(), RunError> {
         fs::rename(&temporary, path)
     })();
     written.map_err(|source| {
-        // The first error is the one to tell; a temporary file that stays is harmless.
+        // The first error is the one to report. A leftover temporary file is harmless.
         let _ = fs::remove_file(&temporary);
         io_error("write", path)(source)
     })
 }
 
-/// Makes something in the same folder, to be renamed onto `path`, under a name that no reader looks for. `make` must fail
-/// where there is anything already: what somebody else put there is passed over.
+/// Creates a temporary entry next to `path`, to be renamed to it. `make` must fail if its path exists; the next name is then
+/// tried.
 ///
 /// # Errors
-/// What `make` says, but that there is something.
+/// Those of `make`, except `AlreadyExists`.
 pub fn make_beside<T>(path: &Path, make: impl Fn(&Path) -> io::Result<T>) -> io::Result<(PathBuf, T)> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    // Threads of one process write at the same time too.
+    // Threads of one process need distinct names too.
     static WRITTEN: AtomicU64 = AtomicU64::new(0);
     loop {
         let number = WRITTEN.fetch_add(1, Ordering::Relaxed);
@@ -402,7 +398,7 @@ pub fn make_beside<T>(path: &Path, make: impl Fn(&Path) -> io::Result<T>) -> io:
     }
 }
 
-/// Whether what is at this path, be it a link, belongs to another user.
+/// Whether the entry at this path belongs to another user. Links are not followed.
 fn is_foreign(path: &Path) -> bool {
     path.symlink_metadata().is_ok_and(|found| found.uid() != nix::unistd::geteuid().as_raw())
 }
@@ -413,7 +409,7 @@ pub(crate) fn point_latest(out: &Path, target: &Path) -> Result<(), RunError> {
         .map_err(io_error("write", &link))?;
     let Err(why) = fs::rename(&temporary, &link) else { return Ok(()) };
     let _ = fs::remove_file(&temporary);
-    // Where everybody may write, nobody may replace what is another's. No run fails for want of a second name.
+    // In a shared directory, another user's link cannot be replaced. That must not fail the run.
     if why.kind() == io::ErrorKind::PermissionDenied && is_foreign(&link) {
         return Ok(());
     }

@@ -1,4 +1,4 @@
-//! Opens the optional files of a run directory, which may come from anybody.
+//! Opens the optional files of a run directory, which is untrusted input.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -27,7 +27,7 @@ pub(crate) fn list(directory: &Path, relative: &str) -> io::Result<Vec<OsString>
     Ok(names)
 }
 
-/// A symbolic link must not bring another file into a report.
+/// Resolves a path that must stay inside `directory`, so that a symbolic link cannot bring another file into a report.
 pub(crate) fn inside(directory: &Path, relative: &Path) -> io::Result<PathBuf> {
     let path = directory.join(relative).canonicalize()?;
     if !path.starts_with(directory.canonicalize()?) {

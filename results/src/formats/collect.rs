@@ -1,8 +1,8 @@
-//! Puts events that were read in another tool's format into the shape of a history.
+//! Assembles a history from events in another tool's format.
 //!
-//! What the formats leave out is filled in: an index by position, a time from the event before. Clients with
-//! names get numbers. Nothing that may be an operation is left out. What the formats cannot have meant is refused with the line at fault: indexes that go back, a process with two operations
-//! open. The rules of pairing are the checker's own ([`pair`]); here they only get line numbers.
+//! A missing index comes from the event's position, and a missing time from the previous event. Named clients get numbers.
+//! No possible operation is dropped. Decreasing indexes, or a process with two open operations, are rejected with their
+//! line. The pairing rules are the checker's ([`pair`]); this module only adds line numbers.
 
 use std::collections::HashMap;
 
@@ -19,29 +19,28 @@ use crate::history::timestamp;
 #[derive(Debug, Default)]
 pub(super) struct Collector {
     history: ReadHistory,
-    /// Where each event began: 32 bits are enough for the lines of a file that fits into memory.
+    /// The first line of each event. 32 bits suffice for a file that fits in memory.
     lines: Vec<u32>,
     numbering: Option<Numbering>,
     unnamed: Option<Unnamed>,
-    /// Processes that have names, in the order in which they came. Until the end they have numbers from
-    /// [`NAMED`] on.
+    /// The names of processes, in order of first appearance.
     names: Vec<String>,
-    /// The place of each in that order.
+    /// The index of each name in `names`.
     places: HashMap<String, u64>,
 }
 
 /// Greater than every number that a format can give a process.
 const NAMED: u64 = 1 << 63;
 
-/// So many names are told.
+/// The most names that a warning lists.
 const TOLD: usize = 5;
 
-/// Who an event is of, as a format has it.
+/// An event's process, as the file gives it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Who {
     Numbered(u64),
     Nemesis,
-    /// By its text in the file: `:a` and `"a"` are two.
+    /// The name as it is written: `:a` and `"a"` differ.
     Named(String),
 }
 
@@ -52,7 +51,7 @@ enum Numbering {
     ByPosition,
 }
 
-/// What an event may leave out.
+/// The fields that an event may omit.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Said {
     pub(super) index: Option<u64>,
@@ -61,7 +60,7 @@ pub(super) struct Said {
 }
 
 impl Collector {
-    /// Adds what comes next in the file.
+    /// Adds the next event of the file.
     pub(super) fn push(&mut self, mut event: Event, said: Said, at: Position) -> Result<(), Flaw> {
         let numbering = if said.index.is_some() { Numbering::Own } else { Numbering::ByPosition };
         if *self.numbering.get_or_insert(numbering) != numbering {
@@ -89,7 +88,7 @@ impl Collector {
         Ok(())
     }
 
-    /// Gives an event its process. Where the whole history has none each operation gets one of its own.
+    /// Sets an event's process. If the history has no processes, each operation gets its own.
     fn name_process(&mut self, event: &mut Event, who: Option<Who>, at: Position) -> Result<(), Flaw> {
         if self.is_empty() && who.is_none() {
             self.unnamed = Some(Unnamed::default());
@@ -121,22 +120,20 @@ impl Collector {
         place
     }
 
-    /// Makes room for about so many events in all, since a list that grows is there twice while it moves.
+    /// Reserves space for about this many events, because a growing vector needs twice its memory while it moves.
     pub(super) fn reserve(&mut self, events: usize) {
         let _ = self.history.events.try_reserve_exact(events);
     }
 
-    /// Whether there is no event yet.
     pub(super) fn is_empty(&self) -> bool {
         self.history.events.is_empty()
     }
 
-    /// Something was forgiven.
     pub(super) fn warn(&mut self, warning: String) {
         self.history.warnings.push(warning);
     }
 
-    /// The whole history.
+    /// Validates the history and returns it.
     pub(super) fn finish(mut self) -> Result<ReadHistory, Flaw> {
         self.number_the_named();
         let only_completions = has_only_completions(&self.history.events);
@@ -172,8 +169,8 @@ impl Collector {
         }
     }
 
-    /// Gives the named clients the numbers after the last one that is taken. A name under which nothing but
-    /// `:info` is told invokes nothing: it is a nemesis' by another name, unless it completes transactions.
+    /// Gives the named clients the numbers after the highest one in use. A name that has only `:info` events, none of them a
+    /// transaction, invokes nothing and is treated as a nemesis.
     fn number_the_named(&mut self) {
         if self.names.is_empty() {
             return;
@@ -214,8 +211,8 @@ impl Collector {
     }
 }
 
-/// Some tools call a transaction `read` where all of its steps are reads, and `write` where none is. It is one all the same,
-/// if all others are. Says whether anything was called otherwise.
+/// Some tools call a read-only transaction `read`, and a write-only one `write`. If all invocations are transactions, this
+/// renames them to `txn`. Returns whether any name changed.
 fn call_transactions_by_their_name(events: &mut [Event]) -> bool {
     let is_client = |event: &&mut Event| event.process != Process::Nemesis;
     let mut calls =
@@ -231,7 +228,6 @@ fn call_transactions_by_their_name(events: &mut [Event]) -> bool {
     all && otherwise
 }
 
-/// The event that an error of pairing is about.
 fn index_of(error: &PairError) -> u64 {
     match *error {
         PairError::StillOpen { index, .. }
@@ -243,10 +239,10 @@ fn index_of(error: &PairError) -> u64 {
     }
 }
 
-/// So many operations of nobody may be open at once: each completion is compared with all of them.
+/// The most open operations in a history without processes. Each completion is compared with all of them.
 const OPEN_MAX: usize = 1_000;
 
-/// Operations of a history that names no processes. Each gets a process of its own.
+/// The operations of a history without processes. Each gets its own process.
 #[derive(Debug, Default)]
 struct Unnamed {
     next: u64,
@@ -255,8 +251,7 @@ struct Unnamed {
 }
 
 impl Unnamed {
-    /// Whose event this is: a new process for an invocation, and for a completion that of the only open
-    /// operation that it can be of.
+    /// A new process for an invocation. For a completion, the process of the only open operation that matches it.
     fn process_of(&mut self, event: &Event) -> Result<u64, String> {
         if event.kind == EventType::Invoke {
             if self.open.len() == OPEN_MAX {

@@ -1,12 +1,11 @@
 //! Extensible data notation (EDN), as Clojure's tools write it.
 //!
-//! [`Reader`] takes bytes from a stream and gives one form after the other, so a file of any length needs
-//! the memory of its longest form. Every form knows where it began, because whoever meets a malformed one
-//! wants to be sent to its line. Beyond the notation's own document it reads what Clojure's printer writes:
-//! `#:ns{…}` for maps of qualified keywords, hexadecimal and octal numbers, `##Inf`.
+//! [`Reader`] returns one form at a time from a stream, so memory is bounded by the longest form. Each form has its
+//! position, for error messages. Beyond the specification, it reads what Clojure's printer writes: `#:ns{…}` for maps of
+//! qualified keywords, hexadecimal and octal numbers, and `##Inf`.
 //!
-//! It must never panic and never recurse without limit, whatever the bytes are. It must never guess: what
-//! is no EDN is refused with its line, its column and what was expected there.
+//! It never panics or recurses without limit, whatever the input. It never guesses: invalid EDN is rejected with the line,
+//! the column and what was expected.
 
 mod reader;
 mod token;
@@ -15,13 +14,13 @@ use std::fmt;
 
 pub(super) use reader::Reader;
 
-/// Forms may be nested this deep; deeper ones are refused, before the stack ends.
+/// The deepest nesting that is accepted, which prevents a stack overflow.
 pub(super) const DEEPEST: usize = 100;
 
-/// So many forms may be in one; there are a million elements in no operation.
+/// The most forms inside one top-level form. No operation has a million elements.
 pub(super) const FORMS_MAX: usize = 1 << 20;
 
-/// A place in a file, both counted from 1; columns are characters.
+/// A line and a column, both from 1. Columns count characters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Position {
     pub(super) line: u64,
@@ -39,7 +38,6 @@ pub(super) struct Form {
     pub(super) node: Node,
 }
 
-/// What a form is.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Node {
     Nil,
@@ -47,8 +45,7 @@ pub(super) enum Node {
     /// An integer of 64 bits.
     Int(i64),
     Float(f64),
-    /// A number that neither holds: a greater integer, a ratio, an exact decimal, an infinity. In its text
-    /// as Clojure prints it.
+    /// Any other number, as Clojure prints it: a larger integer, a ratio, an exact decimal or an infinity.
     Number(String),
     Text(String),
     Char(char),
@@ -58,14 +55,14 @@ pub(super) enum Node {
     List(Vec<Form>),
     Vector(Vec<Form>),
     Set(Vec<Form>),
-    /// No key comes twice, as far as keys are keywords.
+    /// Its keyword keys are distinct, as far as the reader checks them.
     Map(Vec<(Form, Form)>),
-    /// The tag without its hash, and what it is on.
+    /// The tag without its `#`, and the tagged form.
     Tagged(String, Box<Form>),
 }
 
 impl Node {
-    /// What it is, for messages.
+    /// A description for error messages.
     pub(super) fn describe(&self) -> String {
         match self {
             Self::Nil => "nil".to_owned(),
@@ -91,7 +88,7 @@ impl Node {
 pub(super) struct Flaw {
     pub(super) at: Position,
     pub(super) reason: String,
-    /// Nothing is wrong but that the input ends here: its writer was killed, or it was copied in part.
+    /// Whether the only problem is that the input ends here, as when its writer was killed.
     pub(super) cut: bool,
 }
 

@@ -1,20 +1,19 @@
-//! Writes a history in another tool's format, so that other tools can judge it too.
+//! Writes a history in another tool's format, so that other tools can check it too.
 //!
-//! Jepsen's EDN is what Knossos and Elle read: one map an event, one event a line. Every field of ours is
-//! kept, those that Jepsen has no name for as further keys, which its tools ignore. With a key per object the
-//! values become pairs `[key value]`, as `jepsen.independent` makes them; `--key` writes one object alone,
-//! with plain values, which is what Knossos' own command line judges. A delete is a write of `nil`. Elle takes for read whatever a
-//! transaction of unknown outcome says of a read, so what such a one had only asked to meet is left out.
+//! Knossos and Elle read Jepsen's EDN: one map per event, one event per line. Fields that Jepsen lacks become extra keys,
+//! which its tools ignore. If objects have keys, values become pairs `[key value]`, as in `jepsen.independent`. `--key`
+//! writes one object with plain values, which Knossos' command line needs. A delete is a write of `nil`. Elle treats every
+//! read in an indeterminate transaction as observed, so the values that its conditions required are removed.
 //!
-//! What is lost on the way to Knossos, whose models are weaker than ours:
+//! Knossos' models are weaker than growler's, and lose information:
 //!
-//! - It removes every `:fail`, so a condition that failed although it held cannot be seen.
-//! - It ignores `:observed`: what a write replaced, and what a failed condition met.
-//! - It takes a read of `nil` for a read of which nothing is known, so a missing item is never a violation.
-//! - It knows no eventually consistent reads and would hold them to the strong promise.
+//! - It removes every `:fail`, so it cannot see a condition that failed although it was true.
+//! - It ignores `:observed`: the value that a write replaced, or that a failed condition found.
+//! - It treats a read of `nil` as unknown, so a missing item is never a violation.
+//! - It has no eventually consistent reads, and would check them as strongly consistent.
 //!
-//! A verdict that rests on one of these is confirmed through [`ExportOptions::for_knossos`] ([`knossos`]):
-//! then what an operation showed is written as an operation that Knossos understands.
+//! To confirm a verdict that depends on these, [`ExportOptions::for_knossos`] rewrites each observation as an operation that
+//! Knossos understands ([`knossos`]).
 
 mod edn_text;
 mod knossos;
@@ -37,11 +36,11 @@ use edn_text::{name, value as edn};
 /// How a history is written.
 #[derive(Debug, Clone)]
 pub struct ExportOptions {
-    /// In which format.
+    /// The output format.
     pub format: Format,
     /// Only the object of this key, and the nemesis.
     pub key: Option<String>,
-    /// Say everything in operations that Knossos' registers have.
+    /// Rewrites operations into those that Knossos' registers support.
     pub for_knossos: bool,
 }
 
@@ -50,7 +49,7 @@ pub struct ExportOptions {
 pub struct Exported {
     /// Events written.
     pub events: u64,
-    /// Operations left out, because the format has nothing that promises as little.
+    /// Operations left out because the format cannot express their weaker guarantee.
     pub left_out: u64,
 }
 
@@ -66,27 +65,27 @@ pub enum ExportError {
     /// No event has this key.
     #[error("no operation has the key `{key}`; available: {}", known.join(", "))]
     NoSuchKey {
-        /// The key that was asked for.
+        /// The requested key.
         key: String,
-        /// Some that there are.
+        /// Some of the keys that exist.
         known: Vec<String>,
     },
-    /// Two keys look the same.
+    /// A number and a string both match the key.
     #[error("the number {0} and the string \"{0}\" are both keys of this history, so --key is ambiguous")]
     TwoKeys(String),
-    /// The history is none.
+    /// The events do not form a valid history.
     #[error(transparent)]
     Pair(#[from] PairError),
-    /// It has operations that no register of Knossos has.
+    /// The history has an operation that Knossos' registers lack.
     #[error(
         "`{0}` is not supported by Knossos' registers, which have read, write and cas; export without \
          --for knossos"
     )]
     NotForKnossos(String),
-    /// Knossos reads one format.
+    /// Knossos reads only EDN.
     #[error("Knossos reads jepsen-edn, not {0}")]
     KnossosReadsEdn(&'static str),
-    /// The file or the disk refused.
+    /// An I/O error.
     #[error("cannot write the history: {0}")]
     Io(#[from] io::Error),
 }
@@ -99,7 +98,7 @@ fn written() -> String {
 /// Writes `events` to `out`.
 ///
 /// # Errors
-/// [`ExportError`] when the options do not fit the history, or `out` refuses.
+/// [`ExportError`] when the options do not fit the history, or writing fails.
 pub fn export(
     events: &[Event],
     options: &ExportOptions,
@@ -152,7 +151,7 @@ pub fn export_annotated(
     Ok(Exported { events: chosen.len() as u64, left_out: 0 })
 }
 
-/// The events of one object, and of whoever is no client.
+/// The events of one object, and those of the nemesis.
 fn of_key(events: &[Event], asked: &str) -> Result<Vec<Event>, ExportError> {
     let keys: BTreeSet<&Key> = events.iter().filter_map(|event| event.key.as_ref()).collect();
     let mut fitting = keys.iter().filter(|key| key.to_string() == asked);
@@ -235,7 +234,7 @@ fn write_edn(
     out.flush()
 }
 
-/// A transaction whose reads say nothing.
+/// A transaction with the values of its reads removed.
 fn unanswered(steps: &Value) -> Value {
     let mut steps = steps.clone();
     let reads = steps.as_array_mut().into_iter().flatten().filter(|step| step[0] == "r" || step[0] == "read");
@@ -243,7 +242,7 @@ fn unanswered(steps: &Value) -> Value {
     steps
 }
 
-/// One event, up to its closing bracket.
+/// Writes one event, without its closing brace.
 fn write_event(
     line: &mut String,
     event: &Event,

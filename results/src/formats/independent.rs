@@ -1,18 +1,16 @@
 //! Histories of many independent objects, as `jepsen.independent` writes them.
 //!
-//! Jepsen lifts a test of one register to many by making every value a pair of a key and the value proper:
-//! a read is invoked with `[k nil]`, a compare-and-set with `[k [old new]]`. In the file such a pair is a
-//! plain vector of two, so it has to be recognised. That is safe only where nothing else can be meant, and
-//! then it must be all or nothing:
+//! Jepsen extends a test of one register to many by making every value a pair of a key and a value: a read is invoked with
+//! `[k nil]`, and a compare-and-set with `[k [old new]]`. In the file such a pair is an ordinary vector, so it must be
+//! recognised. A history is split only if that is unambiguous for all of it:
 //!
-//! - every client's invocation carries a pair whose first member is an integer or a text;
+//! - every client invocation has a pair whose first element is an integer or a string;
 //! - none of them is a transaction, whose value is a list of steps;
-//! - at least one invocation is impossible otherwise: one of `[k nil]` (a plain read asks nothing), or a
-//!   `cas` of `[k [old new]]`;
-//! - every `ok` answers with a pair of the same key as its invocation.
+//! - at least one invocation has no other reading: `[k nil]` (a plain read has no argument), or a `cas` of `[k [old new]]`;
+//! - every `ok` has a pair with the same key as its invocation.
 //!
-//! Anything else is left as it is. A history of writes alone is never split, because `[1 2]` may be a value
-//! like any other; but nothing in it can be refuted either.
+//! A history of only writes is never split, because `[1 2]` may be an ordinary value. Such a history cannot be invalid
+//! anyway.
 
 use std::collections::HashMap;
 
@@ -30,7 +28,7 @@ pub(super) fn split(events: &mut [Event]) -> bool {
         let Process::Client(process) = event.process else { continue };
         let invoked = if event.kind == EventType::Invoke { None } else { open.remove(&process) };
         let own = pair_of(&event.value, &mut names).map(|(key, _)| key);
-        // What is not `ok` may carry anything, or nothing.
+        // A completion other than `ok` may have any value, or none.
         let key = match (invoked, own) {
             (Some(invoked), own) => {
                 if own.as_ref() == Some(&invoked) {

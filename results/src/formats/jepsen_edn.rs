@@ -1,4 +1,4 @@
-//! Jepsen's histories: one EDN map an event.
+//! Jepsen's histories: one EDN map per event.
 //!
 //! ```text
 //! {:type :invoke, :process 0, :f :read, :value nil, :time 3291485317, :index 0}
@@ -6,16 +6,15 @@
 //! {:type :info,   :process :nemesis, :f :start, :value nil}
 //! ```
 //!
-//! One map a line, or all of them in a vector or list; plain maps or records (`#jepsen.history.Op{…}`). Real
-//! time is the order in the file, as in Jepsen. What differs from growler's own histories:
+//! The maps are one per line, or in one vector or list, and may be records (`#jepsen.history.Op{…}`). As in Jepsen, the
+//! order in the file is the real-time order. The differences from growler's own histories are:
 //!
-//! - `:nemesis` is no client, and its events are only shown. Other clients may have names instead of numbers.
-//! - Jepsen's `:fail` says that the operation did not happen, and nothing else: not what the condition met,
-//!   not even that it was evaluated. So nothing that such a history says becomes `observed`, and an error
-//!   that is spelled like growler's `condition-failed` is put into an array, where it means nothing.
+//! - `:nemesis` is not a client, and its events are only shown. Clients may have names instead of numbers.
+//! - `:fail` means only that the operation did not happen, not that its condition was evaluated. So nothing becomes
+//!   `observed`, and an error spelled like growler's `condition-failed` is wrapped in an array, which checks ignore.
 //! - `:final? true` marks a final read, as `"via": "final"` does.
 //! - Keys may be inside the values ([`super::independent`]).
-//! - Transactions may leave out their `:f`, or all their invocations, as in Elle's examples; events may leave out the `:process`.
+//! - Transactions may omit `:f`, or all invocations, as in Elle's examples. Events may omit `:process`.
 //!
 //! Porcupine's key-value histories are the same with `:key`, and only `get`, `put` and `append`.
 
@@ -33,7 +32,6 @@ use super::edn::{Flaw, Form, Node, Position, Reader};
 use super::values::Words;
 use crate::history::ReadHistory;
 
-/// Which dialect is expected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Dialect {
     Jepsen,
@@ -47,7 +45,7 @@ impl Dialect {
     }
 }
 
-/// After so many events, the number of all is estimated.
+/// The total number of events is estimated after this many.
 const SAMPLE: usize = 4_096;
 
 /// Reads a history to its end. `size` is the number of bytes expected, or 0.
@@ -79,7 +77,7 @@ pub(super) fn read(input: impl Read, size: u64, dialect: Dialect) -> Result<Read
         let form = match forms.next() {
             Ok(Some(form)) => form,
             Ok(None) => break,
-            // Where nothing is whole there is nothing to judge.
+            // A truncation is tolerated only after at least one complete event.
             Err(flaw) if !collector.is_empty() && forms.only_the_last_line_is_cut(&flaw) => {
                 let line = forms.position().line;
                 collector.warn(format!(
@@ -99,7 +97,7 @@ pub(super) fn read(input: impl Read, size: u64, dialect: Dialect) -> Result<Read
     collector.finish()
 }
 
-/// What a map says, field by field.
+/// The known fields of an event's map.
 #[derive(Default)]
 struct Fields {
     process: Option<Form>,
@@ -157,13 +155,13 @@ impl Fields {
     }
 }
 
-/// One operation's event, and what it left out.
+/// Converts a map to an event, and the fields that the collector fills in.
 fn event_of(form: Form, words: &mut Words) -> Result<(Event, Said), Flaw> {
     let at = form.at;
     let fields = Fields::of(form)?;
     let who = fields.process.as_ref().map(who_of).transpose()?;
     let kind = kind_of(fields.kind.as_ref(), at)?;
-    // What is only told by a process with a name may be a nemesis' as well.
+    // An `:info` event of a named process may belong to a nemesis.
     let is_client = match &who {
         Some(Who::Named(_)) => kind != EventType::Info,
         who => *who != Some(Who::Nemesis),
@@ -180,7 +178,7 @@ fn event_of(form: Form, words: &mut Words) -> Result<(Event, Said), Flaw> {
         None => Value::Null,
     };
     let f = words.names.name(&f);
-    // The collector says whose it is.
+    // The collector sets the process.
     let mut event = Event::new(Process::Nemesis, kind, f, value);
     if is_client {
         event.key = fields.key.map(|key| key_of(key, words)).transpose()?;
@@ -194,7 +192,7 @@ fn event_of(form: Form, words: &mut Words) -> Result<(Event, Said), Flaw> {
     event.via = fields.is_final.filter(|form| form.node == Node::Bool(true)).map(|_| words.names.name(FINAL));
     let said = Said {
         index: match &fields.index {
-            // Old versions of Jepsen write -1 before indexes are given.
+            // Old versions of Jepsen write -1 for events that have no index yet.
             Some(form) => match whole(form) {
                 Some(n) => u64::try_from(n).ok(),
                 None => return Err(Flaw::new(form.at, "an :index should be an integer")),
@@ -210,7 +208,6 @@ fn event_of(form: Form, words: &mut Words) -> Result<(Event, Said), Flaw> {
     Ok((event, said))
 }
 
-/// Whose an event is.
 pub(super) fn who_of(form: &Form) -> Result<Who, Flaw> {
     match (&form.node, whole(form)) {
         (_, Some(n)) if n >= 0 => Ok(Who::Numbered(n.unsigned_abs())),
@@ -244,7 +241,7 @@ pub(super) fn kind_of(form: Option<&Form>, operation: Position) -> Result<EventT
     }
 }
 
-/// The name of a function. A nemesis' may be anything, since it is only shown.
+/// The name of a function. A nemesis may use any form, because its events are only shown.
 pub(super) fn function_of(form: &Form, is_client: bool, words: &mut Words) -> Result<String, Flaw> {
     match name_of(form) {
         Some(name) => Ok(name.to_owned()),
@@ -256,7 +253,7 @@ pub(super) fn function_of(form: &Form, is_client: bool, words: &mut Words) -> Re
     }
 }
 
-/// Why an operation is not `ok`, in a spelling that says nothing to a checker.
+/// An operation's error, in a form that no check interprets.
 pub(super) fn error_of(form: Form, words: &mut Words) -> Result<Value, Flaw> {
     Ok(match words.plain(form)? {
         Value::String(text) if text != "condition-failed" => Value::String(text),
@@ -265,9 +262,8 @@ pub(super) fn error_of(form: Form, words: &mut Words) -> Result<Value, Flaw> {
     })
 }
 
-/// An argument as `docs/contract.md#functions-and-values` has it. The accounts of a transfer are texts, like
-/// the keys of the balances that a read returns; the steps of a transaction are `r` and `w`, which Knossos
-/// calls `:read` and `:write`.
+/// Normalises an argument (`docs/contract.md#functions-and-values`). A transfer's accounts become strings, like the keys of
+/// the balances that a read returns. Knossos' transaction steps `:read` and `:write` become `r` and `w`.
 fn argument(f: &str, mut value: Value) -> Value {
     if f == "transfer" {
         for end in ["from", "to"] {

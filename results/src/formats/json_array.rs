@@ -1,9 +1,8 @@
 //! A whole history as one JSON array of growler's events.
 //!
-//! That is how programs print a history that do not write it line by line. The array is read element by element,
-//! and each element as if it were a line of its own (`Names::event`), so that the same is accepted, and the same
-//! refused, as in a file of lines. `serde_json` reads a stream byte by byte, so it gets only what is left when the
-//! [`Splitter`] stops: the last element, or one that something is wrong with.
+//! Each element is parsed like a line (`Names::event`), so an array accepts and rejects the same events as JSON Lines.
+//! `serde_json` reads a stream byte by byte, so it gets only what the [`Splitter`] leaves: the input from the last element,
+//! or from the first problem.
 
 use std::cell::Cell;
 use std::io::{self, BufRead, Read};
@@ -51,14 +50,14 @@ pub(super) fn read(mut input: impl BufRead, file: &Path) -> Result<ReadHistory, 
 /// Bytes that the [`Splitter`] reads at once.
 const CHUNK_BYTES: u64 = 256 << 10;
 
-/// Takes events off the front of the array.
+/// Parses events from the front of the array.
 #[derive(Default)]
 struct Splitter {
-    /// What was read and not taken. The comma after the last event taken has become the opening bracket.
+    /// The unconsumed input. The comma after the last parsed event has been replaced by an opening bracket.
     text: Vec<u8>,
-    /// The line ends before it.
+    /// The number of lines before `text`.
     line: u64,
-    /// The bytes before it in its line.
+    /// The number of bytes before `text` in its line.
     column: usize,
 }
 
@@ -89,7 +88,7 @@ impl Splitter {
                 return Ok(());
             }
             if is_first {
-                // A list that grows is there twice while it moves.
+                // A growing vector needs twice its memory while it moves.
                 let _ = events.try_reserve_exact(usize::try_from(size).unwrap_or(0) / (taken / events.len()));
             }
             let text = &self.text[..taken];
@@ -100,13 +99,13 @@ impl Splitter {
     }
 }
 
-/// The object that an array begins with and the place of the comma after it, if another object follows.
+/// An array's first object and the offset of the comma after it, if another object follows.
 fn first_element(array: &[u8]) -> Option<(&[u8], usize)> {
     fn skip_blank(text: &[u8]) -> &[u8] {
         &text[text.iter().take_while(|byte| matches!(byte, b' ' | b'\n' | b'\r' | b'\t')).count()..]
     }
     let text = skip_blank(skip_blank(array).strip_prefix(b"[")?);
-    // A brace within a string may end it too early. Then it is no JSON, and the parser decides.
+    // A brace inside a string may end it too early. It is then invalid JSON, and the parser takes over.
     let mut depth = 0_i64;
     let last = memchr::memchr2_iter(b'{', b'}', text).find(|&at| {
         depth += if text[at] == b'{' { 1 } else { -1 };
@@ -117,22 +116,22 @@ fn first_element(array: &[u8]) -> Option<(&[u8], usize)> {
     skip_blank(after.strip_prefix(b",")?).starts_with(b"{").then_some((element, array.len() - after.len()))
 }
 
-/// The event, with the index and time that it has after these.
+/// Fills in the event's index and time, given the events before it.
 fn placed(mut event: Event, before: &[Event]) -> Result<Event, String> {
     place(std::slice::from_mut(&mut event), before.last()).map_err(|(_, reason)| reason)?;
     Ok(event)
 }
 
-/// Where the parser is.
+/// How far the parser has read.
 #[derive(Default)]
 struct Place {
-    /// Line ends so far.
+    /// Newlines so far.
     line: Cell<u64>,
     /// Bytes since the last element.
     bytes: Cell<usize>,
 }
 
-/// A text whose reader is watched. The parser takes byte by byte, and none before it needs it.
+/// Tracks the parser's progress. This is exact, because the parser reads one byte at a time and does not read ahead.
 struct Watched<'p, R> {
     input: R,
     place: &'p Place,
@@ -156,7 +155,7 @@ struct Elements<'e> {
     place: &'e Place,
     names: Names,
     events: &'e mut Vec<Event>,
-    /// The first element that is no event: its line, and why.
+    /// The line of the first invalid element, and the reason.
     flaw: &'e mut Option<(u64, String)>,
 }
 

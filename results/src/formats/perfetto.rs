@@ -1,7 +1,7 @@
 //! Writes a history as a trace for Perfetto, in Chrome's JSON trace event format.
 //!
-//! Each node is a process of the trace, and each client a thread of every node that it called. One more process holds
-//! the run's [`Annotations`], the nemesis' events and the throughput.
+//! Each node is a process of the trace, and each client is a thread of every node that it called. One more process holds the
+//! run's [`Annotations`], the nemesis' events and the throughput.
 
 mod annotations;
 mod writer;

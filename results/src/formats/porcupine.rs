@@ -1,4 +1,4 @@
-//! Operations as Jepsen prints them, one a line: its `history.txt`, and its log, of which Porcupine's tests have some.
+//! Operations as Jepsen prints them, one per line: in `history.txt`, and in its log, which Porcupine's tests use.
 //!
 //! ```text
 //! INFO  jepsen.util - 0   :invoke :write 3
@@ -7,11 +7,12 @@
 //! INFO  jepsen.util - 1   :fail   :cas   [3 1]
 //! ```
 //!
-//! One event a line, its parts separated by blanks: the process, the type, the function, the value, and
-//! perhaps an error. The parts are EDN, but for the error: that is printed as it is, any words on any number of lines. Of
-//! `:info` and `:fail` the value may be the reason (`:timed-out`) instead. In `history.txt` that is all. A log has the
-//! logger's name before it, and between these lines whatever else was printed: that is skipped, and counted in a warning,
-//! unless it tells of an operation, which is refused.
+//! The fields are separated by whitespace: the process, the type, the function, the value, and an optional error. They are
+//! EDN, except the error, which may be any text on any number of lines. For `:info` and `:fail`, the reason (`:timed-out`)
+//! may replace the value.
+//!
+//! A log also has the logger's name before each operation, and other output between them. That output is skipped and counted
+//! in a warning. If it looks like an operation, it is rejected.
 
 use std::io::{BufRead, ErrorKind, Read};
 
@@ -24,25 +25,24 @@ use super::jepsen_edn::{error_of, function_of, kind_of, who_of};
 use super::values::Words;
 use crate::history::{EVENT_BYTES_MAX, ReadHistory, TOO_LONG};
 
-/// The loggers that tell operations: that of Jepsen's first ten years, and the one since then.
+/// The names of Jepsen's logger for operations: the old one and the current one.
 pub(super) const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];
 
-/// What stands in a file beside the operations.
+/// What a file contains besides the operations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Beside {
-    /// Nothing.
+    /// Nothing: `history.txt`.
     Nothing,
-    /// The logger's name before each, and lines of others.
+    /// The logger's name before each operation, and other log lines.
     ALog,
 }
 
-/// Reads a file to its end.
 pub(super) fn read(mut input: impl BufRead, beside: Beside) -> Result<ReadHistory, Flaw> {
     let mut collector = Collector::default();
     let mut words = Words::default();
     let mut line = Vec::new();
     let mut others = 0_u64;
-    // Whether the error of the last operation may go on in the next line.
+    // Whether the last operation's error may continue on the next line.
     let mut in_error = false;
     for number in 1.. {
         let at = Position { line: number, column: 1 };
@@ -70,7 +70,7 @@ pub(super) fn read(mut input: impl BufRead, beside: Beside) -> Result<ReadHistor
                 collector.push(event, Said { process: Some(who), ..Said::default() }, at)?;
             }
             Ok(None) => others += 1,
-            // Only the last line has no end.
+            // Only the last line can lack a newline.
             Err(flaw) if flaw.cut && !whole => {
                 collector.warn(format!("the last line ({number}) was dropped: it is truncated"));
             }
@@ -89,12 +89,12 @@ pub(super) fn read(mut input: impl BufRead, beside: Beside) -> Result<ReadHistor
 
 const NO_LINE: &str = "no log line such as `INFO  jepsen.util - 0 :invoke :read nil`";
 
-/// What stands behind the process.
+/// The types of events, which follow the process.
 pub(super) const TYPES: [&[u8]; 4] = [b":invoke", b":ok", b":fail", b":info"];
 
-/// A line of a log that another logger wrote, or nobody: it must tell of no operation, since none may be left out.
+/// Skips a line that is not from Jepsen's logger. One that looks like an operation is an error, because none may be dropped.
 fn not_of_jepsen<T>(line: &[u8], at: Position) -> Result<Option<T>, Flaw> {
-    // What is `:info` may be a nemesis', and a type without a function behind it is a word of something else.
+    // An `:info` may belong to a nemesis, and a type that no function follows is ordinary text.
     let words: Vec<&[u8]> = line.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty()).collect();
     let tells = |words: &[&[u8]]| TYPES[..3].contains(&words[0]) && words[1].starts_with(b":");
     if words.windows(2).any(tells) {
@@ -104,7 +104,7 @@ fn not_of_jepsen<T>(line: &[u8], at: Position) -> Result<Option<T>, Flaw> {
     Ok(None)
 }
 
-/// The event that a line tells behind what stands before, and whose it is.
+/// Parses the event in `after`, and its process. `before` is the line's prefix.
 fn event_of((before, after): (&[u8], &[u8]), at: Position, words: &mut Words) -> Result<(Event, Who), Flaw> {
     let column = String::from_utf8_lossy(before).chars().count() as u64 + 1;
     let at = Position { column, ..at };
@@ -129,14 +129,14 @@ fn event_of((before, after): (&[u8], &[u8]), at: Position, words: &mut Words) ->
         Some(value) => words.value(value)?,
         None => Value::Null,
     };
-    // The collector says whose it is.
+    // The collector sets the process.
     let mut event = Event::new(Process::Nemesis, kind, words.names.name(&f), value);
     event.error = error.map(Into::into);
     Ok((event, who))
 }
 
-/// The error that stands behind the value: a form, or the words of an exception. Behind what is `:ok` and has no tab
-/// before it nothing should stand.
+/// Parses the error after the value: a form, or an exception's message. Such a message needs a tab before it, unless the
+/// type is `:info` or `:fail`.
 fn error_behind(mut forms: Reader<&[u8]>, kind: EventType, words: &mut Words) -> Result<Option<Value>, Flaw> {
     let rest = String::from_utf8_lossy(forms.rest()).into_owned();
     let form = forms.next_within();
@@ -154,21 +154,21 @@ fn error_behind(mut forms: Reader<&[u8]>, kind: EventType, words: &mut Words) ->
     }
 }
 
-/// Whether the last part of a line tells why, and not what.
+/// Whether the last field of a line is an error instead of a value.
 fn is_reason(form: &Form, kind: EventType) -> bool {
     matches!(kind, EventType::Info | EventType::Fail) && matches!(form.node, Node::Keyword(_) | Node::Text(_))
 }
 
-/// What stands before and behind the logger's name and its dash, where that tells of an operation.
+/// Splits a line after the logger's name and its dash, if an operation follows.
 fn after_logger(line: &[u8]) -> Option<(&[u8], &[u8])> {
     let blank = |at: usize| line.get(at).is_none_or(u8::is_ascii_whitespace);
     let behind = |logger: &str| {
         let at = line.windows(logger.len()).position(|window| window == logger.as_bytes())? + logger.len();
-        // Else it is the beginning of a longer name.
+        // Otherwise it is the beginning of a longer name.
         (blank(at) || line[at] == b':').then_some(at)
     };
     let mut at = LOGGERS.into_iter().find_map(behind)?;
-    // A dash or a colon of its own ends the name: `- 0`, `: 0`, but not `-1` or `:nemesis`.
+    // A separate dash or colon ends the name: `- 0`, `: 0`, but not `-1` or `:nemesis`.
     while at < line.len() && (blank(at) || b"-:".contains(&line[at]) && blank(at + 1)) {
         at += 1;
     }
@@ -176,7 +176,7 @@ fn after_logger(line: &[u8]) -> Option<(&[u8], &[u8])> {
     second_word(told).starts_with(b":").then_some((before, told))
 }
 
-/// The second word of a line, which is the type where an operation is told.
+/// The second word of a line. In an operation it is the type.
 pub(super) fn second_word(line: &[u8]) -> &[u8] {
     line.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty()).nth(1).unwrap_or_default()
 }

@@ -6,7 +6,8 @@ use growler_checker::history::Process;
 
 use crate::history::ReadHistory;
 
-/// Replaces the hashes that stand for names by the numbers after the last one that is taken.
+/// Numbers the processes that a JSON history names with strings, as the collector does for EDN. The parser has left a hash
+/// of each name, and they get the numbers after the highest one in use.
 pub(super) fn number(mut history: ReadHistory) -> ReadHistory {
     if !history.events.iter().any(|event| event.process.is_named()) {
         return history;

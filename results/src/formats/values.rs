@@ -1,11 +1,12 @@
-//! What EDN's values become in a history, whose values are JSON.
+//! Converts EDN values to the JSON values of a history.
 //!
-//! Two values must be equal here exactly if they were equal there, or a verdict would be about another
-//! history. Keywords, symbols and characters become their bare text, because that is how growler spells
-//! functions, accounts and micro-operations; so `:x` and `"x"` would become one. [`Words`] remembers what
-//! each word was and refuses a history in which a word is two things. Integers beyond 64 bits, ratios and
-//! exact decimals become their text, tagged values an object with the tag as its only key, sets their
-//! elements in a fixed order. How much room all of them take is counted ([`growler_checker::history::Room`]).
+//! Two values must be equal after conversion exactly if they were equal before, or the verdict would be about another
+//! history. Keywords, symbols and characters become strings, because growler spells functions, accounts and micro-operations
+//! that way. That would merge `:x` and `"x"`, so [`Words`] records each word's kind, and rejects a word that appears as two
+//! kinds.
+//!
+//! Integers beyond 64 bits, ratios and exact decimals become strings. A tagged value becomes an object with the tag as its
+//! only key, and a set becomes a sorted array. Their memory is bounded by [`growler_checker::history::Room`].
 
 use std::collections::HashMap;
 
@@ -14,7 +15,7 @@ use serde_json::{Map, Number, Value};
 
 use super::edn::{Flaw, Form, Node, Position};
 
-/// What a word was where it was read.
+/// The EDN type of a word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum WordKind {
     Text,
@@ -36,16 +37,16 @@ impl WordKind {
     }
 }
 
-/// Turns forms into JSON values, and remembers what each word was.
+/// Converts forms to JSON values, and records each word's kind.
 #[derive(Debug, Default)]
 pub(super) struct Words {
     pub(super) seen: HashMap<Box<str>, WordKind>,
-    /// Functions, keys and nodes, which come again and again.
+    /// Interns functions, keys and nodes.
     pub(super) names: Names,
 }
 
 impl Words {
-    /// A value that checks compare: refused where it would be mistaken for another one.
+    /// Converts a value that checks compare. Fails if it could be confused with another value.
     pub(super) fn value(&mut self, form: Form) -> Result<Value, Flaw> {
         self.convert(form, 0)
     }
@@ -90,7 +91,7 @@ impl Words {
         })
     }
 
-    /// A value that is only shown.
+    /// Converts a value that is only shown.
     pub(super) fn plain(&mut self, form: Form) -> Result<Value, Flaw> {
         let mut all = |items: Vec<Form>| {
             let values = items.into_iter().map(|item| {
@@ -120,7 +121,7 @@ impl Words {
         })
     }
 
-    /// JSON's keys are texts.
+    /// JSON's keys are strings.
     fn key_text(&mut self, key: Form) -> Result<String, Flaw> {
         Ok(match self.plain(key)? {
             Value::String(text) => text,
@@ -128,12 +129,12 @@ impl Words {
         })
     }
 
-    /// There is one more element of a collection.
+    /// Counts an element of a collection against the memory limit.
     fn element(&mut self, at: Position) -> Result<(), Flaw> {
         self.names.room.element().map_err(|full| Flaw::new(at, full.to_string()))
     }
 
-    /// There is one more map.
+    /// Counts a map against the memory limit.
     fn object(&mut self, entries: &[(Form, Form)]) -> Result<(), Flaw> {
         let Some((first, _)) = entries.first() else { return Ok(()) };
         let room = &mut self.names.room;
@@ -141,7 +142,7 @@ impl Words {
         counted.map_err(|full| Flaw::new(first.at, full.to_string()))
     }
 
-    /// What a word was where it first came.
+    /// The kind with which a word first appeared.
     pub(super) fn first_kind(&mut self, word: &str, sort: WordKind) -> WordKind {
         self.seen.get(word).copied().unwrap_or_else(|| {
             self.seen.insert(word.into(), sort);
@@ -169,7 +170,7 @@ fn scalar(node: &Node) -> Value {
     match *node {
         Node::Bool(b) => Value::Bool(b),
         Node::Int(n) => Value::Number(n.into()),
-        // The reader keeps infinities as words, so every float is a number of JSON.
+        // The reader keeps infinities as strings, so every float is a valid JSON number.
         Node::Float(n) => Number::from_f64(n).map_or(Value::Null, Value::Number),
         _ => Value::Null,
     }
@@ -179,7 +180,7 @@ fn tagged(tag: &str, inner: Value) -> Value {
     Value::Object(Map::from_iter([(format!("#{tag}"), inner)]))
 }
 
-/// A set has no order, so equal sets get the same one: numbers by size, then the others by their text.
+/// Sorts a set, so that equal sets give equal arrays: integers by value, then the rest by their text.
 fn sorted(mut values: Vec<Value>) -> Value {
     values.sort_by_cached_key(|value| (value.as_i64().is_none(), value.as_i64(), value.to_string()));
     Value::Array(values)

@@ -1,9 +1,8 @@
-//! Which of two events came first, where a history's lines and its times do not say the same.
+//! Orders the events of a history whose lines and times disagree.
 //!
-//! Lines are in the order of time: that is the format. A file that was joined from the logs of several threads is not, and
-//! judged line by line it would be another history, red or green by chance. So a history whose times go back further than
-//! [`SLACK`] is refused until somebody says which of the two counts. Recorders that take the time before they take the lock
-//! are off by less.
+//! The format requires lines in time order. A file merged from the logs of several threads may not be, and checking it line
+//! by line would give an arbitrary verdict. So if times go back by more than [`SLACK`], the user must choose an [`Order`].
+//! Recorders that read the clock before they take the lock stay within the slack.
 
 use std::collections::BTreeMap;
 
@@ -11,16 +10,16 @@ use growler_checker::history::{CONDITION_FAILED, Event, EventType, Process};
 
 use super::ReadHistory;
 
-/// By so much the time of an event may be before that of an earlier line, ns. Jepsen's own histories are off by up to 2 ms, on
-/// slow machines by 100 ms.
+/// How far an event's time may precede that of an earlier line, ns. Jepsen's own histories are off by up to 2 ms, or 100 ms
+/// on slow machines.
 const SLACK: u64 = 200_000_000;
 
-/// What says which event came first.
+/// What determines the order of events.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
-    /// The order of the lines, whatever the times are.
+    /// The order of the lines, regardless of the times.
     Lines,
-    /// The times; lines decide between equal ones.
+    /// The times. The order of the lines breaks ties.
     Time,
 }
 
@@ -40,10 +39,10 @@ pub struct Contradiction {
 }
 
 impl ReadHistory {
-    /// The history in this order; without one, in that of its lines, if the times agree.
+    /// Puts the history in this order. Without one, it keeps the order of the lines if the times agree with it.
     ///
     /// # Errors
-    /// [`Contradiction`] where nothing is said, and the times do not agree.
+    /// [`Contradiction`] when no order is given and the times disagree.
     pub fn ordered(mut self, by: Option<Order>) -> Result<Self, Contradiction> {
         match by {
             Some(Order::Lines) => {}
@@ -59,7 +58,7 @@ impl ReadHistory {
 
 fn contradiction(events: &[Event]) -> Option<Contradiction> {
     let mut latest = 0_u64;
-    // An invocation that comes too early counts unless it fails: Jepsen writes such a pair after a failed reconnect.
+    // An early invocation is tolerated if it fails: Jepsen writes such a pair after a failed reconnect.
     let mut early = BTreeMap::new();
     for event in events.iter().filter(|event| matches!(event.process, Process::Client(_))) {
         if let Some(invocation) = early.remove(&event.process)
@@ -87,7 +86,7 @@ mod tests {
 
     use super::*;
 
-    /// A write and a later read, the lines of which were swapped, `apart` ns from each other.
+    /// A write and a read `apart` ns later, with their lines swapped.
     fn joined(apart: u64) -> ReadHistory {
         let mut events = HistoryBuilder::new().write(0, 1).read(1, 1).events();
         events.rotate_left(2);

@@ -1,12 +1,11 @@
-//! Reads a history: JSON Lines, plain or compressed, from growler or from another tool.
+//! Reads a history in JSON Lines, plain or compressed.
 //!
-//! A line is taken or refused by itself, and a refusal names the file, the line and the reason. One thing is
-//! forgiven: the last line may be cut short, because the writer was killed. It is dropped with a warning.
-//! A line in the middle never is, nor a last one that is whole and wrong: a history with a hole proves
-//! nothing.
+//! Each line is accepted or rejected on its own, and an error names the file, the line and the reason. A truncated last
+//! line, as a killed writer leaves, is dropped with a warning. Any other invalid line is an error, because a history with a
+//! gap proves nothing.
 //!
-//! The file is read in `blocks` of whole lines, which are parsed (`parse`) on all processors and put together
-//! in their order: neither events nor errors depend on how many there are.
+//! The file is read in `blocks` of whole lines, which `parse` handles on all CPUs and returns in order. Events and errors do
+//! not depend on the number of CPUs.
 
 mod blocks;
 mod parse;
@@ -27,7 +26,7 @@ use crate::history::timestamp;
 pub struct ReadHistory {
     /// The events, in real-time order, `index` increasing.
     pub events: Vec<Event>,
-    /// What was forgiven, as sentences.
+    /// Problems that were tolerated, as sentences.
     pub warnings: Vec<String>,
 }
 
@@ -37,25 +36,25 @@ pub struct ReadHistory {
 pub struct ReadError {
     /// The file.
     pub file: PathBuf,
-    /// The line, from 1; `None` where no single line is at fault.
+    /// The line, from 1. `None` if no single line is at fault.
     pub line: Option<u64>,
     /// What is wrong, and what to do.
     pub reason: String,
 }
 
-/// Reads the history at `path`, which may be a run's folder.
+/// Reads the history at `path`, which may be a run directory.
 ///
-/// Events without `index` are numbered by position, those without `time` take the time of the one before.
+/// Events without `index` are numbered by position. Those without `time` get the previous event's time.
 ///
 /// # Errors
-/// [`ReadError`] when there is no such file, or a line of it is no event.
+/// [`ReadError`] when the file is missing or malformed.
 pub fn read_history(path: &Path) -> Result<ReadHistory, ReadError> {
     let mut source = Source::open(path)?;
     skip_mark(&mut source.text);
     read_lines(&source.file, source.text)
 }
 
-/// Reads lines until the end, or until the end of what the writer got out.
+/// Reads lines up to the end of the input, or up to a truncated last line.
 pub(crate) fn read_lines(file: &Path, input: impl Read) -> Result<ReadHistory, ReadError> {
     thread::scope(|scope| {
         let mut blocks = Pipeline::new(scope, input);
@@ -64,7 +63,7 @@ pub(crate) fn read_lines(file: &Path, input: impl Read) -> Result<ReadHistory, R
         let refuse = |line: u64, reason| ReadError { file: file.to_owned(), line: Some(line + 1), reason };
         while let Some(mut block) = blocks.next() {
             if history.events.is_empty() {
-                // A list of a gigabyte that grows is there twice while it moves. To guess wrong costs no more than that.
+                // A growing vector needs twice its memory while it moves. A wrong estimate costs no more than that.
                 let bytes = file.metadata().map_or(0, |file| file.len());
                 let _ = history.events.try_reserve_exact(block.events_in(bytes));
             }
@@ -95,10 +94,10 @@ fn dropped(line: u64, why: &str) -> String {
     format!("the last line ({}) was dropped: {why}", line + 1)
 }
 
-/// For those who write their own: times are whole nanoseconds, and may be left out.
+/// An example for users who write their own histories.
 const EXAMPLE: &str = r#"{"process":0,"type":"invoke","f":"write","key":"k","value":1,"time":1204000}, with `time` in whole ns"#;
 
-/// serde counts lines within the one line that it sees; only the column means something.
+/// Describes a parse error. serde sees one line at a time, so only its column is meaningful.
 pub(crate) fn reason(error: &serde_json::Error) -> String {
     let message = error.to_string();
     let message = message.rsplit_once(" at line ").map_or(message.as_str(), |(m, _)| m);
@@ -108,8 +107,8 @@ pub(crate) fn reason(error: &serde_json::Error) -> String {
     format!("not JSON: {message} (column {})", error.column())
 }
 
-/// Fills in what the lines did not say: an index (which is absent, or 0, only once) and a time. Gives the
-/// place of the first event that cannot stand after the one before it, and why.
+/// Fills in missing indexes and times. An index of 0 counts as missing, except in the first event. On an error, returns the
+/// position of the first invalid event, and the reason.
 pub(crate) fn place(events: &mut [Event], before: Option<&Event>) -> Result<(), (usize, String)> {
     let mut before = before.map(|event| (event.index, event.time));
     for (at, event) in events.iter_mut().enumerate() {

@@ -1,9 +1,13 @@
-//! The text of a history, wherever it is: in a file or a folder, plain or compressed, with what it may cost.
+//! Opens a history, given as a file or a directory, plain or compressed.
 //!
-//! Histories come from anywhere, and some are made to do harm. Everyone who reads one comes through here or keeps
-//! these bounds himself: an event is no longer than [`EVENT_BYTES_MAX`], a compressed file gives only so much text
-//! ([`Unpacked`]), a time lies within a life span ([`crate::history::timestamp`]). What the values of that text may take in memory
-//! is the matter of [`growler_checker::history::Room`]. Each refusal says what to do with a history that is real.
+//! Histories are untrusted input, so every reader must enforce these limits:
+//!
+//! - An event has at most [`EVENT_BYTES_MAX`] bytes.
+//! - A compressed file expands by a bounded factor ([`Unpacked`]).
+//! - Times are bounded ([`crate::history::timestamp`]).
+//! - The memory of parsed values is bounded ([`growler_checker::history::Room`]).
+//!
+//! Each error says what to do if the history is genuine.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
@@ -11,23 +15,22 @@ use std::path::{Path, PathBuf};
 
 use super::{ReadError, find_in};
 
-/// The longest event, in bytes of text: a read of a million elements.
+/// The size limit of an event's text, which allows a read of a million elements.
 pub(crate) const EVENT_BYTES_MAX: usize = 8 << 20;
 
-/// What is wrong with a longer one.
+/// The error for a longer event.
 pub(crate) const TOO_LONG: &str =
     "an event cannot be longer than 8 MiB: a history has one event per line or per form";
 
-/// Bytes read at once.
 const BUFFER_BYTES: usize = 64 << 10;
 
 /// The first bytes of a zstd frame.
 const ZSTD: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 
-/// The mark that some editors put before a text in UTF-8.
+/// The UTF-8 byte order mark, which some editors add.
 pub(crate) const MARK: [u8; 3] = [0xef, 0xbb, 0xbf];
 
-/// The first bytes of what is no text, and what to do then.
+/// The magic numbers of unsupported files, and advice for each.
 const NO_TEXT: [(&[u8], &str); 8] = [
     (&[0x1f, 0x8b], "it is compressed with gzip: decompress it with `gunzip` first"),
     (b"\xfd7zXZ", "it is compressed with xz: decompress it with `unxz` first"),
@@ -36,24 +39,21 @@ const NO_TEXT: [(&[u8], &str); 8] = [
     (&[0xff, 0xfe], "it is text in UTF-16: convert it with `iconv -f UTF-16 -t UTF-8` first"),
     (&[0xfe, 0xff], "it is text in UTF-16: convert it with `iconv -f UTF-16 -t UTF-8` first"),
     (b"JEPSEN", OF_JEPSEN),
-    // A map in Fressian, with names.
+    // A Fressian map with names.
     (&[0xc0, 0xec], OF_JEPSEN),
 ];
 
 const OF_JEPSEN: &str = "it is Jepsen's binary format: use the history.edn or history.txt next to it";
 
-/// A history that is open.
 pub(crate) struct Source {
-    /// The file, where a folder was named.
+    /// The file itself, even if a directory was given.
     pub(crate) file: PathBuf,
-    /// Whether it is compressed.
     pub(crate) compressed: bool,
-    /// Its text.
     pub(crate) text: Box<dyn BufRead>,
 }
 
 impl Source {
-    /// Opens the history at `path`: a file, or a folder that holds one.
+    /// Opens the history at `path`: a file, or a directory that holds one.
     pub(crate) fn open(path: &Path) -> Result<Self, ReadError> {
         let refuse = |reason: String| ReadError { file: path.to_owned(), line: None, reason };
         let file = if path.is_dir() {
@@ -85,26 +85,25 @@ impl Source {
     }
 }
 
-/// Passes over the [`MARK`] before a text.
+/// Skips a byte order mark.
 pub(crate) fn skip_mark(text: &mut impl BufRead) {
-    // What cannot be read is told by whoever reads on.
+    // The next read reports any error.
     if text.fill_buf().is_ok_and(|head| head.starts_with(&MARK)) {
         text.consume(MARK.len());
     }
 }
 
-/// A compressed text, as far as it is one that somebody recorded.
+/// Decompresses a history, with a limit on its expansion.
 ///
-/// The events of a history differ, and so it shrinks to a tenth or a twentieth. A file that was made to fill the
-/// memory of who opens it gives thousands of times its size.
+/// A real history compresses by a factor of 10 to 20. A decompression bomb expands by thousands.
 struct Unpacked<R: BufRead> {
     decoder: zstd::stream::read::Decoder<'static, Counted<R>>,
     text: u64,
 }
 
-/// So much text any file may give.
+/// Any file may expand to this size.
 const TEXT_BYTES: u64 = 8 << 20;
-/// And so many times its size.
+/// Beyond that, it may expand by this factor.
 const TEXT_PER_BYTE: u64 = 32;
 
 impl<R: BufRead> Unpacked<R> {
@@ -133,7 +132,6 @@ impl<R: BufRead> Read for Unpacked<R> {
     }
 }
 
-/// Counts what is taken.
 struct Counted<R> {
     input: R,
     taken: u64,

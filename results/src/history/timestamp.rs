@@ -1,16 +1,15 @@
-//! Times since the beginning of a run, as files tell them: nanoseconds, and no more than a life span.
+//! Validates times from files: nanoseconds since the start of a run, up to 292 years.
 //!
-//! Files come from anywhere, and whoever draws an axis up to a time must be able to rely on it. So every time that is
-//! read passes [`check`]; the fields of a run's files do by [`read`]. What lies within two of them can be added
-//! without a thought.
+//! Files are untrusted input, and reports draw axes up to their times. So every time passes [`check`], and fields of a run's
+//! files use [`read`]. The sum of two valid times cannot overflow.
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 
-/// The latest one: 292 years. Histories whose times count from 1970 lie within it.
+/// 292 years, which also allows histories whose times count from 1970.
 const LATEST_NS: u64 = i64::MAX.unsigned_abs();
 
-/// Whether something can have happened then; if not, why.
+/// Checks that a time is within the limit.
 pub(crate) fn check(time_ns: u64) -> Result<(), String> {
     if time_ns <= LATEST_NS {
         return Ok(());
@@ -20,7 +19,7 @@ pub(crate) fn check(time_ns: u64) -> Result<(), String> {
     ))
 }
 
-/// Reads a field that holds one or several times.
+/// Deserializes and checks a field that holds one or several times.
 pub(crate) fn read<'de, D: Deserializer<'de>, T: Deserialize<'de> + Times>(json: D) -> Result<T, D::Error> {
     let times = T::deserialize(json)?;
     check(times.latest()).map_err(D::Error::custom)?;
@@ -29,7 +28,7 @@ pub(crate) fn read<'de, D: Deserializer<'de>, T: Deserialize<'de> + Times>(json:
 
 /// One or several times.
 pub(crate) trait Times {
-    /// The latest of them, 0 where there is none.
+    /// The latest of them, or 0 if there is none.
     fn latest(&self) -> u64;
 }
 

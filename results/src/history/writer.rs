@@ -1,14 +1,11 @@
-//! Records events in the order in which they happen, and puts them on disk at once.
+//! Records events in real-time order, and writes them to disk continuously.
 //!
-//! [`Recorder::record`] takes a lock, gives the event its place and its time, and serialises it into a
-//! buffer: the order of the buffer *is* real time, so nothing may come between place and buffer. A thread
-//! of its own swaps the buffer for an empty one every few milliseconds and appends it to the file, so that
-//! a worker never waits for the disk. Once the bytes are handed to the kernel they survive `kill -9` of the
-//! harness; what is lost is at most the last [`FLUSH_EVERY`].
+//! [`Recorder::record`] assigns an event's index and time and serialises it into a buffer, all under one lock, so the buffer
+//! is in real-time order. A separate thread swaps the buffer and appends it to the file, so workers never wait for the disk.
+//! Bytes that reached the kernel survive a `kill -9` of the harness, which loses at most the last [`FLUSH_EVERY`].
 //!
-//! When the disk refuses (full, say), the file is cut back to its last complete line, nothing more is
-//! written, and [`Recorder::failure`] tells so from then on. It must never write a later event after a lost
-//! one: a history with a hole proves nothing.
+//! After a write error, such as a full disk, the file is truncated to its last complete line, nothing more is written, and
+//! [`Recorder::failure`] reports the error. No event may follow a lost one, because a history with a gap proves nothing.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
@@ -32,11 +29,11 @@ const WAKE_BYTES: usize = 1 << 20;
 #[derive(Clone)]
 pub struct Recorder {
     shared: Arc<Shared>,
-    /// Ends the writing thread when the last clone goes.
+    /// Stops the writing thread when the last clone is dropped.
     writer: Arc<WriterThread>,
 }
 
-/// What a recording came to.
+/// The size of a recorded history.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Written {
     /// Events in the file.
@@ -51,16 +48,16 @@ pub enum RecordError {
     /// The history could not be written.
     #[error("cannot {doing} the history {}: {message}; {advice}", path.display())]
     Io {
-        /// What was being done, as a verb.
+        /// The action that failed, as a verb.
         doing: &'static str,
         /// The history's file.
         path: PathBuf,
-        /// What the file system said.
+        /// The operating system's error.
         message: String,
         /// What to do about it.
         advice: &'static str,
     },
-    /// An event came after the end of the recording, and is not in the history.
+    /// An event arrived after the recording had ended, and is not in the history.
     #[error(
         "an event was recorded after the end of the history: a worker outlived the run (a bug in growler)"
     )]
@@ -70,7 +67,7 @@ pub enum RecordError {
     Event(String),
 }
 
-/// Where the bytes go. A file; in tests also one that fills up.
+/// The output: a file, or in tests a disk that fills up.
 trait Sink: Send {
     fn append(&mut self, bytes: &[u8]) -> io::Result<usize>;
     fn cut(&mut self, len: u64) -> io::Result<()>;
@@ -101,7 +98,7 @@ struct Shared {
 
 #[derive(Default)]
 struct State {
-    /// Complete lines, not yet handed to the kernel.
+    /// Complete lines that are not yet written.
     buffer: Vec<u8>,
     next_index: u64,
     last_time: u64,
@@ -116,10 +113,10 @@ struct WriterThread {
 }
 
 impl Recorder {
-    /// Starts a history in a new file. `clock` gives ns since the run began and never goes back.
+    /// Starts a history in a new file. `clock` returns ns since the run began, and must be monotonic.
     ///
     /// # Errors
-    /// [`RecordError::Io`] when the file exists or cannot be made.
+    /// [`RecordError::Io`] when the file exists or cannot be created.
     pub fn create(path: &Path, clock: impl Fn() -> u64 + Send + Sync + 'static) -> Result<Self, RecordError> {
         let file = OpenOptions::new()
             .append(true)
@@ -150,11 +147,10 @@ impl Recorder {
         Ok(Self { shared, writer: Arc::new(writer) })
     }
 
-    /// Gives the event its place (`index`) and its `time`, records it, and returns it with both.
+    /// Sets the event's `index` and `time`, records it, and returns it.
     ///
-    /// Call it before the first byte of a request is sent and after the last byte of the answer is read.
-    /// It does not wait for the disk. After a failure the event is numbered but not kept: see
-    /// [`Self::failure`].
+    /// Call it before the first byte of a request is sent, and after the last byte of the response is read. It does not wait
+    /// for the disk. After a failure the event is numbered but not stored: see [`Self::failure`].
     pub fn record(&self, mut event: Event) -> Event {
         let mut state = self.shared.lock();
         event.index = state.next_index;
@@ -183,8 +179,8 @@ impl Recorder {
         event
     }
 
-    /// Why recording stopped, if it did. What was recorded before is on disk, a clean prefix. The driver
-    /// asks now and then and ends the run. Costs an atomic load while all is well.
+    /// Why recording stopped, if it did. The file then holds a prefix of the history. The driver polls this and ends the
+    /// run. Without a failure it costs one atomic load.
     #[must_use]
     pub fn failure(&self) -> Option<RecordError> {
         if !self.shared.failed.load(Ordering::Acquire) {
@@ -193,7 +189,7 @@ impl Recorder {
         self.shared.lock().failure.clone()
     }
 
-    /// Ends the recording: all events are in the file, and the file on the disk, when it returns.
+    /// Ends the recording. When it returns, all events are written and synced.
     ///
     /// # Errors
     /// The failure, if there was one.
@@ -225,7 +221,7 @@ impl Shared {
         self.failed.store(true, Ordering::Release);
     }
 
-    /// The writing thread: hands over what is buffered until the recording ends or the disk refuses.
+    /// The writing thread: appends the buffer until the recording ends or a write fails.
     fn write_until_end(&self, mut sink: Box<dyn Sink>) {
         let mut batch = Vec::new();
         let mut written = Written::default();
@@ -279,12 +275,12 @@ fn count_lines(written: &mut Written, lines: &[u8]) {
     written.bytes += lines.len() as u64;
 }
 
-/// Removes the half line at the end of what was appended, and passes the error on.
+/// Removes the incomplete last line, and returns the error.
 fn cut_back(sink: &mut dyn Sink, written: &mut Written, appended: &[u8], e: io::Error) -> io::Result<()> {
     let whole = appended.iter().rposition(|&b| b == b'\n').map_or(0, |i| i + 1);
     count_lines(written, &appended[..whole]);
     if whole < appended.len() {
-        // If even this fails, readers drop the half line with a warning.
+        // If this fails too, readers drop the incomplete line with a warning.
         let _ = sink.cut(written.bytes);
     }
     Err(e)
@@ -319,7 +315,7 @@ mod tests {
 
     use super::*;
 
-    /// A disk with room for so many bytes.
+    /// A disk with a fixed capacity.
     #[derive(Clone)]
     struct Disk {
         bytes: Arc<Mutex<Vec<u8>>>,

@@ -9,8 +9,8 @@ use crate::files::run::RunFolder;
 use crate::render::{junit, summary};
 use crate::report;
 
-/// Writes `junit.xml`, `summary.md` and `index.html` of a run with this history, and appends the summary to
-/// `step_summary`, the file that `GITHUB_STEP_SUMMARY` names. One that fails keeps no other from being written.
+/// Writes a run's `junit.xml`, `summary.md` and `index.html`, and appends the summary to `step_summary`, the file that
+/// `GITHUB_STEP_SUMMARY` names. If one report fails, the others are still written.
 #[must_use]
 pub fn show(run: &RunFolder, history: &History<'_>, step_summary: Option<&Path>) -> Vec<ReportError> {
     let mut failures: Vec<_> = junit::write(run).err().into_iter().collect();

@@ -1,9 +1,9 @@
-//! The verdict as JUnit's XML, which every CI shows.
+//! The verdict as JUnit XML, for CI systems.
 //!
-//! A suite is the run, a case a check on the workload. A refuted promise is a `failure`; what kept growler
-//! from an answer, or the answer from a meaning, is an `error`, and its type is the verdict. What was not done
-//! is `skipped`. Whatever is no pass makes at least one case red, so that a CI which looks at this file alone
-//! cannot be greener than the exit code. What is told holds keys and values, so each line of it is made [`visible()`].
+//! The run is a test suite, and each check is a case. A violation is a `failure`. Any other verdict but a pass is an `error`
+//! whose type is the verdict. A check that did not run is `skipped`. Every verdict but a pass fails at least one case, so
+//! the file never looks better than the exit code. Messages contain keys and values, so each line passes through
+//! [`visible()`].
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use crate::text::visible::visible;
 use crate::verdict::figures::{CHECK, Evaluation, Status};
 use crate::verdict::{Expectations, Results, Verdict, total_of};
 
-/// Anomalies of a check whose explanations are told.
+/// The most explanations that are listed for one check.
 const TOLD_MAX: usize = 5;
 
 /// Writes `junit.xml` from `results.json` and `test.json`.
@@ -35,7 +35,7 @@ pub fn write(run: &RunFolder) -> Result<(), ReportError> {
     Ok(run.write_bytes(&run.junit_xml(), xml.as_bytes())?)
 }
 
-/// The file's text. Characters that XML does not know are left out.
+/// Renders the file. Characters that are invalid in XML are left out.
 ///
 /// # Errors
 /// [`ReportError::Render`] on a defect of the XML writer.
@@ -99,7 +99,7 @@ fn properties(results: &Results, test: &TestFile) -> Vec<(&'static str, String)>
     properties
 }
 
-/// Why a check gave no answer, where it was not carried out.
+/// Why a check did not run, if it did not.
 fn not_done<'c>(name: &str, check: &'c CheckResult, cut_short: bool) -> Option<&'c str> {
     match (name, check.valid) {
         ("recovery", Validity::Valid) if cut_short => {
@@ -143,7 +143,7 @@ fn objective_status(evaluation: &Evaluation, expectations: &Expectations) -> Tes
     red(kind, name, &evaluation.explanation, std::slice::from_ref(&evaluation.explanation))
 }
 
-/// The case of the run itself: red for what no single check says.
+/// The case for the run itself. It fails unless the verdict is a pass, or a violation that another case reports.
 fn whole_status(results: &Results, told: bool) -> TestCaseStatus {
     let kind = match results.verdict {
         Verdict::Pass => return TestCaseStatus::success(),
@@ -160,14 +160,14 @@ fn whole_status(results: &Results, told: bool) -> TestCaseStatus {
     red(kind, results.verdict.name(), first, &results.reasons)
 }
 
-/// A red case. Its description has a line for each of `lines`.
+/// A failed case, with `lines` as its description.
 pub(crate) fn red(kind: NonSuccessKind, type_name: &str, message: &str, lines: &[String]) -> TestCaseStatus {
     let mut status = TestCaseStatus::non_success(kind);
     status.set_type(type_name).set_message(visible(message).as_ref()).set_description(text(lines));
     status
 }
 
-/// One line of each.
+/// Escapes and joins lines.
 pub(crate) fn text(lines: &[String]) -> String {
     lines.iter().map(|line| visible(line)).collect::<Vec<_>>().join("\n")
 }

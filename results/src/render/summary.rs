@@ -1,7 +1,7 @@
-//! The verdict in Markdown: the page that a pull request shows.
+//! The verdict in Markdown, for pull requests.
 //!
-//! Verdict first, then a table, then the counterexample in at most ten lines, then how to run it again.
-//! Whatever comes from the system under test is escaped: a value cannot become a link, a tag or a heading.
+//! It has the verdict, a table, at most ten lines of the counterexample, and the commands that repeat the run. Text from the
+//! system under test is escaped, so a value cannot become a link, a tag or a heading.
 
 use std::fmt::Write as _;
 use std::fs::OpenOptions;
@@ -23,7 +23,7 @@ use crate::verdict::{Results, Verdict, by_kind, failure_lines, on_keys, total_of
 /// Lines of the counterexample.
 const LINES_MAX: usize = 10;
 
-/// Characters of one of them: a CI shows a mebibyte at most. The report has all.
+/// The most characters in one line, because a CI shows at most 1 MiB. The HTML report has the full text.
 const LINE_CHARS_MAX: usize = 10_000;
 
 /// Writes `summary.md`, and appends it to `step_summary`, the file that `GITHUB_STEP_SUMMARY` names.
@@ -35,7 +35,7 @@ pub fn write(run: &RunFolder, step_summary: Option<&Path>) -> Result<(), ReportE
     open(run, |contents| write_from(contents, run, step_summary))
 }
 
-/// The same from what was read before.
+/// Like [`write()`], from contents that were already read.
 pub(crate) fn write_from(
     contents: &Contents<'_>,
     run: &RunFolder,
@@ -46,7 +46,7 @@ pub(crate) fn write_from(
     Ok(append_to(step_summary, &text)?)
 }
 
-/// Appends a summary to the file that `GITHUB_STEP_SUMMARY` names, where it names one.
+/// Appends a summary to the file that `GITHUB_STEP_SUMMARY` names, if any.
 ///
 /// # Errors
 /// [`RunError::Io`] when it cannot be written.
@@ -57,7 +57,6 @@ pub fn append_to(step_summary: Option<&Path>, text: &str) -> Result<(), RunError
     append.and_then(|mut file| file.write_all(text.as_bytes())).map_err(io)
 }
 
-/// The file's text.
 fn render(contents: &Contents<'_>, folder: &str) -> String {
     let Some(results) = &contents.results else { return String::new() };
     let mut text = String::new();
@@ -100,7 +99,7 @@ fn heading(text: &mut String, contents: &Contents<'_>, results: &Results) {
     }
 }
 
-/// A sign that no other verdict has, and what a verdict other than pass and violation means.
+/// Each verdict's emoji, and an explanation of those other than pass and violation.
 fn meaning(verdict: Verdict) -> (&'static str, &'static str) {
     match verdict {
         Verdict::Pass => ("✅", ""),
@@ -226,7 +225,7 @@ fn counterexample(text: &mut String, contents: &Contents<'_>, results: &Results,
     let _ = writeln!(text, "\nActive faults: {faults}.");
 }
 
-/// A block of code that ends where it should, whatever is in it.
+/// Appends a code block, with a fence that its contents cannot close.
 pub(crate) fn fenced(text: &mut String, code: &str) {
     let mut fence = "```".to_owned();
     while code.contains(&fence) {
@@ -235,7 +234,7 @@ pub(crate) fn fenced(text: &mut String, code: &str) {
     let _ = writeln!(text, "{fence}sh\n{code}\n{fence}");
 }
 
-/// Text that Markdown and HTML leave as it is, on one line.
+/// Escapes text for Markdown and HTML, on one line.
 pub(crate) fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in visible(text).chars() {

@@ -1,17 +1,16 @@
-//! The time axis that everything in the report shares: where a moment lies, and which moments to name.
+//! The time axis that all parts of the report share: positions and ticks.
 
 use serde::Serialize;
 
-/// About how many ticks a run gets before anyone zooms in.
+/// The approximate number of ticks before zooming.
 const TICKS: u64 = 10;
 
-/// The time of a run, from 0 to its end.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Axis {
     pub(super) run_ns: u64,
 }
 
-/// A named moment.
+/// A labelled time.
 #[derive(Debug, Serialize)]
 pub(super) struct Tick {
     /// Per cent of the axis.
@@ -19,7 +18,7 @@ pub(super) struct Tick {
     pub(super) label: String,
 }
 
-/// A stretch of the axis: per cent of the whole run, and in microseconds for the script that zooms.
+/// An interval of the axis: in per cent of the run, and in microseconds for the zoom script.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 pub(super) struct Stretch {
     pub(super) at: f64,
@@ -29,31 +28,29 @@ pub(super) struct Stretch {
 }
 
 impl Axis {
-    /// Of a run that ended at `end_ns`.
     pub(super) fn new(end_ns: u64) -> Self {
         Self { run_ns: end_ns.max(1) }
     }
 
-    /// Where a moment lies, per cent, to a thousandth.
+    /// The position of a time, in per cent.
     pub(super) fn at(self, ns: u64) -> f64 {
         rounded(ns.min(self.run_ns) as f64 / self.run_ns as f64 * 100.0)
     }
 
-    /// Where an interval lies.
+    /// The position of an interval.
     pub(super) fn stretch(self, from_ns: u64, to_ns: u64) -> Stretch {
         let at = self.at(from_ns);
         let [from_us, to_us] = [from_ns, to_ns.max(from_ns)].map(|ns| ns.min(self.run_ns) / 1000);
         Stretch { at, width: rounded((self.at(to_ns) - at).max(0.0)), from_us, to_us }
     }
 
-    /// Round moments.
     pub(super) fn ticks(self) -> Vec<Tick> {
         let moments = round_moments(0, self.run_ns, TICKS).into_iter();
         moments.map(|(ns, label)| Tick { at: self.at(ns), label }).collect()
     }
 }
 
-/// Round moments between two, at most so many and one more, with their names.
+/// At most `most + 1` round times in an interval, with their labels.
 pub(super) fn round_moments(from_ns: u64, to_ns: u64, most: u64) -> Vec<(u64, String)> {
     const MS: u64 = 1_000_000;
     let length = to_ns.saturating_sub(from_ns).max(1);
@@ -72,7 +69,7 @@ pub(super) fn round_moments(from_ns: u64, to_ns: u64, most: u64) -> Vec<(u64, St
     moments.map(|ns| (ns, format!("{:.digits$} s", ns as f64 / 1e9))).collect()
 }
 
-/// To a thousandth, so that pages are small and the same everywhere.
+/// Rounds to three decimals, so that pages are small and equal on all platforms.
 pub(super) fn rounded(x: f64) -> f64 {
     (x * 1000.0).round() / 1000.0
 }

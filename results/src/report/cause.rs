@@ -1,4 +1,4 @@
-//! From a finding to its cause: the faults, the leaders and the nodes' log lines of its time.
+//! The context of a finding: the faults, the leaders and the nodes' log lines at its time.
 
 mod excerpt;
 mod links;
@@ -19,14 +19,13 @@ use links::Link;
 pub(super) use links::node_logs;
 use table::Table;
 
-/// `cause.html` shows `finding.cause`, and `node-logs.html` shows `node_logs`.
 pub(super) const TEMPLATES: [(&str, &str); 2] = [
     ("cause.html", include_str!("page/cause.html")),
     ("node-logs.html", include_str!("page/cause-logs.html")),
 ];
 pub(super) const STYLE: &str = include_str!("page/cause.css");
 
-/// Entries of one list: faults, partitions or tenures.
+/// The most entries in a list of faults, partitions or tenures.
 const LISTED_MAX: usize = 8;
 const SENTENCE_CHARS_MAX: usize = 240;
 
@@ -39,14 +38,14 @@ pub(super) struct Cause {
     has_plan: bool,
     active: Vec<String>,
     healed: Vec<String>,
-    /// The crashes until then, which explain why a node is silent.
+    /// The crashes up to that time, which explain why a node logged nothing.
     crashes: Vec<String>,
     leaders: Vec<Leader>,
     /// Partitions beyond those in `leaders`.
     more_partitions: usize,
     log: Table,
     links: Vec<Link>,
-    /// What the timeline is to show.
+    /// The key and period that the timeline should show.
     key: Option<String>,
     from_us: u64,
     to_us: u64,
@@ -59,7 +58,7 @@ struct Leader {
     tenures: Vec<String>,
 }
 
-/// `since_ns` moves the beginning back, to an earlier operation that the finding shows. `None` if it has no time.
+/// `since_ns` extends the period back to an earlier operation that the finding shows. `None` if the finding has no time.
 pub(super) fn cause(contents: &Contents<'_>, anomaly: &Anomaly, since_ns: Option<u64>) -> Option<Cause> {
     let situation = Situation::of(contents, anomaly, since_ns)?;
     let (from, to) = situation.span;

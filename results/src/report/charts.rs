@@ -1,8 +1,7 @@
 //! Rate and latency over time, as paths for inline SVG.
 //!
-//! A chart's box is 1000 wide and 100 high and is stretched to its place; what must not be stretched (labels,
-//! ticks) is text beside it, placed in per cent. So charts need no script, print well, and are the same
-//! bytes for the same run.
+//! A chart is 1000 units wide and 100 high, and is stretched to fit. Labels and ticks must not stretch, so they are separate
+//! text, placed in per cent. Charts therefore need no script, and print well.
 
 use std::fmt::Write as _;
 
@@ -15,12 +14,11 @@ use crate::text::words::{count, duration};
 const WIDTH: f64 = 1000.0;
 const HEIGHT: f64 = 100.0;
 
-/// One chart.
 #[derive(Debug, Serialize)]
 pub(super) struct Chart {
     pub(super) title: &'static str,
     pub(super) unit: &'static str,
-    /// A sentence for those who cannot see it.
+    /// Alternative text.
     pub(super) about: String,
     pub(super) curves: Vec<Curve>,
     pub(super) ticks: Vec<YTick>,
@@ -35,7 +33,7 @@ pub(super) struct Curve {
     pub(super) path: String,
 }
 
-/// A named height, per cent from the bottom.
+/// A labelled height, in per cent from the bottom.
 #[derive(Debug, Serialize)]
 pub(super) struct YTick {
     pub(super) at: f64,
@@ -131,7 +129,7 @@ fn heights(values: &[f64], top: f64) -> Vec<Option<f64>> {
     values.iter().map(|v| Some(rounded(v / top * HEIGHT))).collect()
 }
 
-/// The next round number: 1, 2 or 5 times a power of ten.
+/// Rounds up to 1, 2 or 5 times a power of ten.
 pub(super) fn nice(x: f64) -> f64 {
     let power = 10_f64.powf(x.log10().floor());
     [1.0, 2.0, 5.0, 10.0].into_iter().map(|step| step * power).find(|top| *top >= x).unwrap_or(x)
@@ -141,12 +139,12 @@ fn linear_ticks(top: f64) -> Vec<YTick> {
     linear_ticks_of(top, |v| if v < 10.0 && v.fract() != 0.0 { format!("{v:.1}") } else { count(v as u64) })
 }
 
-/// The foot, the middle and the top of a scale.
+/// The bottom, middle and top of a scale.
 pub(super) fn linear_ticks_of(top: f64, label: impl Fn(f64) -> String) -> Vec<YTick> {
     [0.0, 0.5, 1.0].map(|part| YTick { at: part * 100.0, label: label(part * top) }).into()
 }
 
-/// A stepped curve through the slices. Where a slice has no value the line breaks; an area closes at the foot.
+/// A stepped curve through the buckets. A line breaks at a bucket without a value. An area is closed along the bottom.
 fn steps(series: &Series, run_ns: u64, heights: &[Option<f64>], area: bool) -> String {
     let x = |slot: usize| {
         let ns = (slot as u64).saturating_mul(series.bucket_ns).min(run_ns);

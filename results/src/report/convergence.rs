@@ -1,9 +1,7 @@
-//! How consistent a store was that promises no single order of everything: what the checks of eventual
-//! consistency counted, in words, tables and one chart.
+//! The section on eventual consistency: the statistics of its checks, as text, tables and one chart.
 //!
-//! Each check says in its stats what it judged and what it measured; here these numbers get their names and
-//! units. A number that a check did not give is left out, never guessed, and a run without these checks has no
-//! such section. What the numbers mean is for the checks to say; the notes below repeat it in a sentence.
+//! This module gives the numbers in each check's `stats` their labels and units. A missing number is left out, never
+//! guessed, and a run without these checks has no such section. The checks define what the numbers mean.
 
 mod blocks;
 mod staleness;
@@ -16,7 +14,6 @@ use super::charts::YTick;
 use crate::files::contents::Contents;
 use stats::Stats;
 
-/// The whole section.
 #[derive(Debug, Serialize)]
 pub(super) struct Section {
     title: &'static str,
@@ -27,25 +24,25 @@ pub(super) struct Section {
 #[derive(Debug, Default, Serialize)]
 struct Block {
     title: &'static str,
-    /// The check's answer: `held`, `broken`, `unknown`, or `measured` where it held nothing to anything.
+    /// The check's result: `held`, `broken`, `unknown`, `not checked`, or `measured` if it had no bound.
     answer: &'static str,
-    /// Whether the check had no bound to judge by.
+    /// Whether the check had no bound to enforce.
     only_measured: bool,
     figures: Vec<Figure>,
     tables: Vec<Table>,
     chart: Option<Chart>,
     notes: Vec<String>,
-    /// What the check could not decide, in its own words.
+    /// The check's reasons for what it could not decide.
     undecided: Vec<String>,
 }
 
-/// One number that is worth a large print.
+/// A number that is shown in large type.
 #[derive(Debug, Default, Serialize)]
 struct Figure {
     name: &'static str,
     value: String,
     note: String,
-    /// Whether it speaks against the store.
+    /// Whether it indicates a problem.
     bad: bool,
 }
 
@@ -55,7 +52,7 @@ struct Table {
     caption: &'static str,
     head: Vec<&'static str>,
     rows: Vec<TableRow>,
-    /// Whether it is shown only on demand.
+    /// Whether it starts collapsed.
     folded: bool,
 }
 
@@ -66,7 +63,7 @@ struct TableRow {
     bad: bool,
 }
 
-/// Probabilities over the time since a write. Its box is 1000 wide and 100 high, as in the other charts.
+/// Probabilities over the time since a write. It is 1000 units wide and 100 high, like the other charts.
 #[derive(Debug, Serialize)]
 struct Chart {
     about: String,
@@ -82,10 +79,10 @@ struct Curve {
     path: String,
 }
 
-/// Names what is in a check's stats.
+/// Builds a block from a check's stats.
 type Tell = fn(&Stats<'_>) -> Block;
 
-/// The checks that have a block, in the order in which they are told.
+/// The checks that have a block, in display order.
 const CHECKS: [(&str, Tell); 9] = [
     ("convergence", blocks::convergence),
     ("set-full", blocks::sets),
@@ -98,12 +95,12 @@ const CHECKS: [(&str, Tell); 9] = [
     ("availability", blocks::availability),
 ];
 
-/// Whether a check's numbers are told in the section.
+/// Whether this section shows a check's stats.
 pub(super) fn tells(check: &str) -> bool {
     CHECKS.iter().any(|(name, _)| *name == check)
 }
 
-/// The section; none where none of the checks ran, or none counted anything.
+/// `None` if none of these checks ran, or none counted anything.
 pub(super) fn section(contents: &Contents<'_>) -> Option<Section> {
     let checks = &contents.results.as_ref()?.checks;
     let block = |&(name, tell): &(&str, Tell)| {

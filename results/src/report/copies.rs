@@ -32,7 +32,7 @@ impl From<String> for Cell {
     }
 }
 
-/// The statistics of the conflicts, and what sets each apart.
+/// For each statistic of conflicts: its name, and its section's id and title.
 const CONFLICTS: [(&str, &str, &str); 2] = [
     ("conflicts_without_skew", "conflicts", "Writes that lost a conflict, without a clock fault"),
     ("conflicts_with_skew", "conflicts-skewed", "Writes that lost a conflict during a clock fault"),

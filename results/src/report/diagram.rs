@@ -1,4 +1,5 @@
-//! The picture that suits a finding's kind. Each quotes the history and marks the contradiction that a check found; none judges.
+//! The diagram for each kind of finding. A diagram quotes the history and marks the contradiction that a check found. It
+//! does no checking of its own.
 
 mod cycle;
 mod elements;

@@ -1,7 +1,7 @@
-//! The findings: what was found, what its name means and why it must not be, and the proof in words and pictures.
+//! The findings: each one's name, its meaning, why it is forbidden, and its counterexample as text and diagrams.
 //!
-//! Each has a number, so that it can be linked to (`#finding-3`), and so has each operation, by its index in the
-//! history (`#op-46397`). The words of a proof are whole. What was allowed is told after what was not.
+//! Each finding has an anchor by its number (`#finding-3`), and each operation by its index (`#op-46397`). The sentences of
+//! a counterexample are not shortened. Allowed findings come last.
 
 use std::collections::BTreeSet;
 
@@ -23,13 +23,12 @@ use crate::verdict::Results;
 use crate::verdict::numbering;
 use growler_checker::history::Operation;
 
-/// Findings that are told, unless there are more kinds. The others are counted.
+/// The most findings that are shown, unless there are more kinds. The others are counted.
 const TOLD_MAX: usize = 12;
 
-/// Kinds of which the first finding is told.
+/// The most kinds whose first finding is shown.
 const KINDS_MAX: usize = 40;
 
-/// What all checks found, told and untold.
 #[derive(Debug, Serialize)]
 pub(super) struct Findings {
     groups: Vec<Group>,
@@ -38,7 +37,7 @@ pub(super) struct Findings {
 }
 
 impl Findings {
-    /// Whether any of them is told by the replicas of its key.
+    /// Whether any finding shows the replicas of its key.
     pub(super) fn show_replicas(&self) -> bool {
         self.groups.iter().flat_map(|group| &group.told).any(|finding| finding.replicas.is_some())
     }
@@ -57,7 +56,7 @@ struct Group {
 
 #[derive(Debug, Serialize)]
 struct Finding {
-    /// From 1: its place on the page, and its address.
+    /// Its number on the page, from 1, which is also its anchor.
     number: usize,
     kind: String,
     key: String,
@@ -66,25 +65,25 @@ struct Finding {
     count: u64,
     /// The other causes that fit.
     also_fits: String,
-    /// The sentences of others of its name, where these name no operations either.
+    /// The explanations of other findings with its name, if they name no operations either.
     others: Vec<String>,
     /// What its name means, in a few words and in full.
     title: &'static str,
     meaning: &'static str,
-    /// Why it must not be.
+    /// Why it is forbidden.
     forbidden: String,
     /// Whether it is no failure, because it was allowed or expected.
     allowed: bool,
-    /// The circle of before and after that the proof closes, in sentences.
+    /// The cycle of precedences in the counterexample, as sentences.
     circle: Vec<String>,
     steps: Vec<StepRow>,
     untold: usize,
-    /// What was set aside after it, so that the rest could be judged.
+    /// The observations that were excluded so that the rest could be checked.
     dropped: String,
-    /// The picture of its kind. The operations over time are then folded away.
+    /// The diagram for its kind. With one, the timeline of operations starts collapsed.
     diagram: Option<Diagram>,
     picture: Option<Picture>,
-    /// The replicas of the key, where the anomaly is about these. It takes the picture's place.
+    /// The replicas of the key, if the anomaly is about them. They replace the picture.
     replicas: Option<Replicas>,
     cause: Option<Cause>,
     exchanges: Option<exchanges::Section>,
@@ -93,28 +92,27 @@ struct Finding {
 #[derive(Debug, Serialize)]
 struct StepRow {
     index: u64,
-    /// Whether this is the first row of the page that is about the operation: the one that its address leads to.
+    /// Whether this is the page's first row for the operation, which gets its anchor.
     first: bool,
     time: String,
     sentence: String,
-    /// What it is there for, where it is no part of the proof.
+    /// Why it is shown, if it is not part of the proof.
     purpose: Option<String>,
     outcome: &'static str,
 }
 
-/// The anomalies that are told, in the order of their numbers, with their checks' names. Of those of a name that name no
-/// operations only the first: it speaks for the others.
+/// The anomalies that are shown, in the order of their numbers, with their checks' names. Those of one name that name no
+/// operations count as one.
 pub(super) fn told<'c>(contents: &'c Contents<'_>) -> impl Iterator<Item = (&'c str, &'c Anomaly)> {
     let kinds: BTreeSet<&str> = anomalies(contents).map(|(_, anomaly)| anomaly.kind.as_str()).collect();
     contents.results.iter().flat_map(numbering::findings).take(kinds.len().clamp(TOLD_MAX, KINDS_MAX))
 }
 
-/// All anomalies, the most telling first.
+/// All anomalies, in display order.
 pub(super) fn anomalies<'c>(contents: &'c Contents<'_>) -> impl Iterator<Item = (&'c str, &'c Anomaly)> {
     contents.results.iter().flat_map(|results| results.all_worth_telling())
 }
 
-/// Tells the findings.
 pub(super) fn findings(
     contents: &Contents<'_>,
     folder: &str,
@@ -157,7 +155,7 @@ fn counts(contents: &Contents<'_>, kind: &str) -> (usize, usize) {
     (total.unwrap_or(usize::MAX), anomalies(contents).filter(|(_, anomaly)| anomaly.kind == kind).count())
 }
 
-/// One of them. `seen` are the operations that already have a row on the page.
+/// Builds one finding. `seen` holds the operations that already have a row on the page.
 fn finding(
     contents: &Contents<'_>,
     check: &str,
@@ -216,7 +214,7 @@ fn step_row(story: &Story<'_>, step: &Step<'_>, seen: &mut BTreeSet<u64>) -> Ste
     }
 }
 
-/// One step of a circle, as a sentence.
+/// One edge of a cycle, as a sentence.
 fn precedence(two: &Precedence) -> String {
     let Precedence { before, after, ended, began } = two;
     format!("{before} preceded {after}: operation {ended} completed before {began} started")
@@ -230,7 +228,7 @@ fn all_set_aside(dropped: &[Dropped]) -> String {
     join_and(&parts, "and")
 }
 
-/// An observation that the rest of the object was judged without.
+/// Describes an observation that was excluded so that the rest of the object could be checked.
 fn set_aside(dropped: &Dropped) -> String {
     let about = dropped.about.iter().map(Value::to_string).collect::<Vec<_>>();
     let about = if about.is_empty() { String::new() } else { format!(" of {}", join_and(&about, "and")) };

@@ -1,4 +1,4 @@
-//! The first screen: the verdict, what it is about, and how to run it again.
+//! The top of the report: the verdict, the test, and how to run it again.
 
 use std::collections::BTreeMap;
 
@@ -13,14 +13,14 @@ use crate::text::words::{count, duration, join_and, moment};
 use crate::verdict::figures::{Metric, Performance, Scope};
 use crate::verdict::{OpCounts, Results, Verdict};
 
-/// What the first screen says, but for the counterexample.
+/// The top of the report, without the counterexample.
 #[derive(Debug, Serialize)]
 pub(super) struct Overview {
     title: String,
     name: String,
     started: String,
     versions: String,
-    /// The verdict's name, which is also its style; `none` where there is no verdict.
+    /// The verdict's name, which is also its CSS class. `none` if there is no verdict.
     verdict: &'static str,
     sign: &'static str,
     lead: String,
@@ -36,7 +36,7 @@ struct Fact {
     value: String,
 }
 
-/// One number of the run that is worth a large print.
+/// A number that is shown in large type.
 #[derive(Debug, Serialize)]
 struct Figure {
     name: &'static str,
@@ -50,7 +50,6 @@ struct Command {
     line: String,
 }
 
-/// Gathers the first screen.
 pub(super) fn overview(contents: &Contents<'_>, folder: &str, performance: Option<&Performance>) -> Overview {
     let test = contents.test.as_ref();
     let verdict = contents.results.as_ref().map(|results| results.verdict);
@@ -72,7 +71,7 @@ pub(super) fn overview(contents: &Contents<'_>, folder: &str, performance: Optio
     }
 }
 
-/// The reasons that no finding below tells.
+/// The reasons that do not repeat a finding.
 fn reasons(contents: &Contents<'_>) -> Vec<String> {
     contents.results.iter().flat_map(Results::other_reasons).map(str::to_owned).collect()
 }

@@ -1,9 +1,8 @@
-//! The counterexample as a picture: a lane for each client, a bar from invocation to completion.
+//! The counterexample as a picture: a lane for each client, and a bar from each invocation to its completion.
 //!
-//! Operations that prove something may lie seconds apart and take a millisecond each, so time is not to
-//! scale here. The order is exact, and that is what a proof is about: every moment that begins or ends
-//! something has a place of its own, in the history's order, and a long gap is wider than a short one, up
-//! to a limit. Bars are wide enough for their label. The impossible one is marked, and context gives way where room is short.
+//! Operations may lie seconds apart and take a millisecond each, so time is not to scale. The order, which is what a proof
+//! depends on, is exact: each start and end has its own position, and a longer pause gets a wider gap, up to a limit. Bars
+//! are wide enough for their labels. The impossible operation is marked, and context is dropped if space is short.
 
 mod call;
 mod contradiction;
@@ -36,7 +35,7 @@ const WIDTH_MAX: f64 = 1200.0;
 const LETTER: f64 = 7.3;
 /// Room in a bar beside its label: padding and the sign of its outcome.
 const PADDING: f64 = 34.0;
-/// The least distance between two named moments.
+/// The least distance between two tick labels.
 const TICK: f64 = 84.0;
 
 /// What the template draws. Everything in pixels.
@@ -96,7 +95,7 @@ struct Bar {
     label: String,
     detail: String,
     outcome: &'static str,
-    /// Whether it never ended.
+    /// Whether it never completed.
     open: bool,
     proof: bool,
     marked: bool,
@@ -115,11 +114,11 @@ struct Band {
 struct Moment {
     x: f64,
     label: String,
-    /// Whether its name has no room to its right.
+    /// Whether its label has no room on its right.
     last: bool,
 }
 
-/// A moment that has a place: the beginning or the end of an operation or of a fault.
+/// A point on the axis: the start or end of an operation or a fault.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Mark {
     Start(usize),
@@ -128,7 +127,7 @@ enum Mark {
     FaultEnd(usize),
 }
 
-/// Draws a story, with the contradiction of its anomaly.
+/// Draws a counterexample, and marks its anomaly's contradiction.
 pub(super) fn draw(story: &Story<'_>, anomaly: &Anomaly, facts: &Facts, run_end_ns: u64) -> Picture {
     let contradiction = contradiction::find(anomaly, facts, story);
     let is_needed = |step: &Step<'_>| {
@@ -200,9 +199,9 @@ fn lay_out(story: &Story<'_>, contradiction: Option<&Contradiction>, run_end_ns:
     }
 }
 
-/// The lanes' names, and each step's lane with its bar, which is as narrow as its text allows and has no place yet.
+/// The lanes' names, and each step's lane and bar. A bar has its minimum width and no position yet.
 ///
-/// Clients come in the order in which they first do something. Those with context only share the last lanes.
+/// Clients are in order of their first operation. Those with only context share the last lanes.
 fn lanes(story: &Story<'_>) -> (Vec<String>, Vec<(usize, Bar)>) {
     let steps = &story.steps;
     let has_proof = |session| steps.iter().any(|step| step.proof && step.op.session() == session);
@@ -269,7 +268,7 @@ fn arrow(from: &Bar, to: &Bar) -> Arrow {
     Arrow { path, x: to.x, y, marked: from.marked || to.marked }
 }
 
-/// Every mark with its time and its place, in order, and the place of the right edge.
+/// Every mark with its time and position, in order, and the position of the right edge.
 fn places(
     story: &Story<'_>,
     bars: &[(usize, Bar)],
@@ -306,7 +305,7 @@ fn places(
     (places, end)
 }
 
-/// The marks in the history's order. A fault's begin or end comes before the first mark that is later.
+/// The marks in the history's order. A fault's start or end comes before the first later mark.
 fn marks(story: &Story<'_>, run_end_ns: u64) -> Vec<(Mark, u64)> {
     let mut ordered: Vec<(u64, Mark, u64)> = Vec::new();
     for (i, step) in story.steps.iter().enumerate() {
@@ -329,12 +328,12 @@ fn marks(story: &Story<'_>, run_end_ns: u64) -> Vec<(Mark, u64)> {
     marks
 }
 
-/// The room that a pause in the history gets: more for a longer one, within limits.
+/// The width of a pause: larger for a longer one, within limits.
 fn gap(ns: u64) -> f64 {
     (8.0 + 4.0 * (1.0 + ns as f64 / 1e6).log2()).min(48.0)
 }
 
-/// Names as many moments as fit. At the right edge a name stands before its moment.
+/// Labels as many times as fit. At the right edge, a label is left of its position.
 fn ticks(story: &Story<'_>, places: &[(Mark, u64, f64)], stretch: f64, end: f64) -> Vec<Moment> {
     if story.span.1 == 0 {
         // The history has no times.

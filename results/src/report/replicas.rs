@@ -1,9 +1,9 @@
-//! A key whose replicas did not come to hold what they should: what each of them holds, side by side, which
-//! acknowledged writes some of them lack, and how it came about.
+//! A key whose replicas did not converge correctly: their contents side by side, the acknowledged writes that some lack, and
+//! the events that led there.
 //!
-//! The finding's facts name the key's final reads. The writes before them and the faults in between are looked up in the
-//! history, which is quoted and compared, never judged: which of two replicas is right is not said here, and a write is
-//! called missing only where the answers themselves show it ([`missing`]).
+//! The finding's facts name the key's final reads. The earlier writes and the faults come from the history. This module does
+//! no checking: it does not decide which replica is right, and calls a write missing only if the responses show that
+//! ([`missing`]).
 
 mod cells;
 mod missing;
@@ -26,21 +26,21 @@ use growler_checker::history::{Event, Operation, Outcome};
 use missing::Missing;
 use picture::KeyPicture;
 
-/// The error of a node that has no part in a key.
+/// The error of a node that is not a replica of the key.
 const NOT_A_REPLICA: &str = "not-a-replica";
 
-/// The checks whose anomalies are about the end of a key.
+/// The checks whose anomalies are about a key's final state.
 const CHECKS: [&str; 2] = ["convergence", "resurrection"];
 
 /// What the template shows of one key.
 #[derive(Debug, Serialize)]
 pub(super) struct Replicas {
-    /// Whether each replica was asked by itself.
+    /// Whether each replica was read directly.
     asked: bool,
-    /// Which of the columns any answer fills.
+    /// The columns that any response fills.
     columns: Columns,
     rows: Vec<Row>,
-    /// Nodes that have no part in the key.
+    /// Nodes that are not replicas of the key.
     others: String,
     missing: Missing,
     picture: KeyPicture,
@@ -58,26 +58,26 @@ struct Columns {
     siblings: bool,
 }
 
-/// One replica, or one read that stands in for an unknown one.
+/// One replica, or one ordinary read of an unknown replica.
 #[derive(Debug, Serialize)]
 struct Row {
     node: String,
     cells: Cells,
     read: String,
     index: u64,
-    /// Whether the anomaly rests on this answer.
+    /// Whether this response is part of the proof.
     proof: bool,
 }
 
-/// The answers that show the end of the key.
+/// The reads that show the key's final state.
 struct Answers<'a> {
     asked: bool,
-    /// By node, or in order.
+    /// Sorted by node for replica reads, and otherwise in the history's order.
     all: Vec<Operation<'a>>,
     others: BTreeSet<&'a str>,
 }
 
-/// Looks up the key of an anomaly that is about the end of it; none for others, or where nobody read it then.
+/// The replicas of an anomaly's key. `None` if it is not about the final state, or the key has no final reads.
 pub(super) fn replicas(
     check: &str,
     anomaly: &Anomaly,
@@ -119,7 +119,7 @@ pub(super) fn replicas(
     })
 }
 
-/// The operations of the key that the anomaly rests on.
+/// The key's operations that are part of the proof.
 fn named<'o, 'a>(
     anomaly: &'o Anomaly,
     of_key: &'o [Operation<'a>],
@@ -127,8 +127,8 @@ fn named<'o, 'a>(
     of_key.iter().filter(|op| anomaly.ops.contains(&op.invocation.index))
 }
 
-/// The final reads. Where the facts name none, as for some findings of earlier releases, the last answer of every node that
-/// was asked for its own, or else the reads that the anomaly names.
+/// The final reads. If the facts name none, as for some findings of earlier releases, these are each node's last replica
+/// read, or else the reads that the anomaly names.
 fn answers<'a>(anomaly: &Anomaly, final_reads: &[Op], of_key: &[Operation<'a>]) -> Option<Answers<'a>> {
     let replica_reads = of_key.iter().filter(|op| op.is_replica_read());
     let last: BTreeMap<&str, &Operation<'a>> =

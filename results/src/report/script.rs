@@ -3,7 +3,7 @@
 //! The modules share one scope. So an `import` takes one line and renames nothing, `export` only prefixes a
 //! declaration, and no two modules declare the same name.
 
-/// Each after those that it imports.
+/// Each module comes after those that it imports.
 const MODULES: [&str; 17] = [
     include_str!("page/history.js"),
     include_str!("page/explorer/dom.js"),

@@ -1,4 +1,4 @@
-//! How much the run would have shown: a bar for each kind of fault, and what hid the rest.
+//! The run's sensitivity: a bar for each kind of mutation, and the reasons why some were not detected.
 
 use growler_checker::sensitivity::{Tally, reason};
 use serde::Serialize;
@@ -7,7 +7,6 @@ use crate::files::contents::Contents;
 use crate::text::words::{count, share};
 use crate::verdict::{by_kind, within};
 
-/// One kind of fault.
 #[derive(Debug, Serialize)]
 pub(super) struct Row {
     kind: String,
@@ -18,7 +17,7 @@ pub(super) struct Row {
     rest: Vec<Hidden>,
 }
 
-/// Faults that were not refuted, for one reason.
+/// The mutations that went undetected for one reason.
 #[derive(Debug, Serialize)]
 struct Hidden {
     count: String,
@@ -26,7 +25,7 @@ struct Hidden {
     about: &'static str,
 }
 
-/// The rows; none where nothing was measured.
+/// A row for each kind of mutation. Empty if nothing was measured.
 pub(super) fn rows(contents: &Contents<'_>) -> Vec<Row> {
     let Some(results) = &contents.results else { return Vec::new() };
     let row = |(kind, tally): (&str, &Tally)| {

@@ -1,4 +1,4 @@
-//! The tables of the report: what is drawn above them, in words and numbers, and what cannot be drawn.
+//! The report's tables: the data behind the charts, and the checks, faults and settings.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,6 @@ use crate::series::by_function;
 use crate::text::words::{count, counted_up, duration, join_and, seconds, share};
 use growler_checker::history::Operation;
 
-/// All tables.
 #[derive(Debug, Serialize)]
 pub(super) struct Tables {
     checks: Vec<Check>,
@@ -71,7 +70,7 @@ struct RecoveryRow {
     answer: &'static str,
 }
 
-/// The slowest recovery of each partition, a row each, through each node.
+/// The slowest recovery of each partition (rows) through each node (columns).
 #[derive(Debug, Serialize)]
 struct Matrix {
     nodes: Vec<String>,
@@ -95,7 +94,6 @@ struct Setting {
     value: String,
 }
 
-/// Fills the tables.
 pub(super) fn tables(
     contents: &Contents<'_>,
     operations: &[Operation<'_>],
@@ -183,8 +181,8 @@ fn fault(fault: &FaultEntry) -> Fault {
     }
 }
 
-/// JSON as a phrase: plain fields first, then nested ones. What is false is left out, what is true is named,
-/// and `shape` needs no name: `isolate, bytes dropped: 81 200, grudge (n1: n2 n3)`.
+/// JSON as a phrase, with plain fields before nested ones. False fields are left out, true ones are only named, and `shape`
+/// has no label: `isolate, bytes dropped: 81 200, grudge (n1: n2 n3)`.
 fn in_words(value: &Value) -> String {
     match value {
         Value::Null | Value::Bool(false) => String::new(),

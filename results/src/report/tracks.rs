@@ -1,4 +1,4 @@
-//! The run over time: phases, faults, recoveries, leaders, charts and availability, one under the other on one axis.
+//! The run over time: phases, faults, recoveries, leaders, charts and availability, stacked on one axis.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use crate::text::visible::visible;
 use crate::text::words::{duration, seconds, share};
 use growler_checker::history::Operation;
 
-/// Rows of a leader track. Further claims at one time share the last.
+/// The most rows in a leader track. Further concurrent claims share the last row.
 const LEADER_ROWS_MAX: usize = 4;
 
 /// Everything that is drawn along the time axis.
@@ -26,7 +26,7 @@ pub(super) struct Tracks {
     ticks: Vec<Tick>,
     phases: Vec<Labelled>,
     anomalies: Vec<Found>,
-    /// When any fault was in force, for the shade behind the charts.
+    /// When any fault was active, for the shading behind the charts.
     shades: Vec<Stretch>,
     faults: Vec<FaultTrack>,
     recoveries: Vec<Back>,
@@ -35,35 +35,34 @@ pub(super) struct Tracks {
     availability: Vec<Strip>,
 }
 
-/// A named stretch.
 #[derive(Debug, Serialize)]
 pub(super) struct Labelled {
     place: Stretch,
     label: String,
-    /// The whole truth, shown on demand.
+    /// The tooltip.
     about: String,
 }
 
-/// Where an anomaly lies.
+/// The time span of an anomaly.
 #[derive(Debug, Serialize)]
 struct Found {
     place: Stretch,
     about: String,
-    /// The number of its finding, where the page tells it.
+    /// The number of its finding, if the page shows it.
     finding: Option<usize>,
 }
 
-/// How long the system took to serve again.
+/// The time from a heal until the system served again.
 #[derive(Debug, Serialize)]
 struct Back {
     place: Stretch,
     label: String,
     about: String,
-    /// The room for the label: from its end to the next one.
+    /// The room for the label: from the bar's end to the next heal.
     after: Stretch,
 }
 
-/// Who led one partition.
+/// The leaders of one partition.
 #[derive(Debug, Serialize)]
 struct LeaderTrack {
     partition: String,
@@ -113,7 +112,6 @@ struct StripRun {
     state: &'static str,
 }
 
-/// Lays out a run.
 pub(super) fn tracks(
     contents: &Contents<'_>,
     operations: &[Operation<'_>],
@@ -147,8 +145,7 @@ fn phases(contents: &Contents<'_>, axis: Axis) -> Vec<Labelled> {
     labelled.collect()
 }
 
-/// The anomalies, most telling last, so that these lie on top. Those that the page tells have the numbers of their
-/// findings.
+/// The anomalies in reverse order, so that the most important are drawn on top.
 fn anomalies(contents: &Contents<'_>, operations: &[Operation<'_>], axis: Axis) -> Vec<Found> {
     let told: Vec<_> = findings::told(contents).map(|(_, anomaly)| anomaly).collect();
     let number = |anomaly| told.iter().position(|told| std::ptr::eq(*told, anomaly)).map(|at| at + 1);
@@ -194,7 +191,7 @@ fn about_fault(fault: &FaultEntry, run_ns: u64) -> String {
     format!("{}: {}{reason}", fault_sentence(fault, run_ns), outcome_name(fault))
 }
 
-/// The word for what became of a fault.
+/// The name of a fault's outcome.
 pub(super) fn outcome_name(fault: &FaultEntry) -> &'static str {
     fault.outcome.map_or("planned", FaultOutcome::name)
 }
@@ -253,7 +250,7 @@ fn strips(availability: &Availability, axis: Axis) -> Vec<Strip> {
     nodes.chain(partitions).collect()
 }
 
-/// Joins equal seconds. Seconds in which nobody asked are left blank.
+/// Joins equal seconds. Seconds without operations are left blank.
 fn runs(part: &Part, axis: Axis) -> Vec<StripRun> {
     let mut runs = Vec::new();
     let mut from = 0;

@@ -60,7 +60,6 @@ pub(super) fn start_in_name(directory: &Path) -> Option<Timestamp> {
     Offset::UTC.to_timestamp(time.parse::<DateTime>().ok()?).ok()
 }
 
-/// The result of a search.
 #[derive(Debug, Default)]
 pub(super) struct Found {
     /// Relative to the searched directory.
@@ -98,7 +97,7 @@ pub(super) fn search(root: &Path) -> Result<Found, RunError> {
             found.notes.push(format!("{} was not searched: {error}", path.display()));
         }
     }
-    // `latest` comes last, so that a run keeps its more lasting name.
+    // `latest` comes last, so that a run is listed under its permanent name.
     links.sort_by_cached_key(|link| (link.ends_with("latest"), link.clone()));
     let mut seen = BTreeSet::new();
     for link in links {

@@ -20,7 +20,7 @@ use crate::verdict::Verdict;
 
 const TEMPLATE: &str = include_str!("index.html");
 
-/// How the page begins. Only a file that begins so is replaced, so this must not change.
+/// The start of the page. Only a file that starts with this is replaced, so it must not change.
 const SIGNATURE: &str = "<!doctype html>\n<!-- growler runs index -->";
 
 /// The most characters in a cell or a note.
@@ -30,7 +30,7 @@ const TEXT_CHARS_MAX: usize = 1_000;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum PageError {
-    /// Its place belongs to something else, or the directory is read-only.
+    /// Another file has its name, or the directory is read-only.
     #[error("{} was not written: {reason}", path.display())]
     Skipped {
         /// The page.

@@ -12,7 +12,6 @@ const CELL_CHARS_MAX: usize = 36;
 /// The most workloads, systems or seeds that a cell names. More are counted.
 const NAMED_MAX: usize = 2;
 
-/// A column.
 pub(super) struct Column {
     pub(super) title: &'static str,
     pub(super) text: fn(&Entry) -> String,
@@ -20,7 +19,6 @@ pub(super) struct Column {
     pub(super) number: Option<fn(&Entry) -> Option<u64>>,
 }
 
-/// The columns, from left to right.
 pub(super) const COLUMNS: [Column; 11] = [
     Column { title: "Start (UTC)", text: start, number: None },
     Column { title: "Name", text: name, number: None },

@@ -1,27 +1,27 @@
-//! How one run counts in its suite: the only place where a suite looks away from a run's own verdict.
+//! How one run counts in its suite. This is the only place where a suite overrides a run's verdict.
 //!
-//! A row may be measured rather than judged, and a row may expect a verdict. Neither hides what has nothing to
-//! do with the promise that was tested: a defect of growler, an interruption and a failing environment count
-//! always, also where a violation outranks them in the run's own verdict.
+//! A row may be only measured, or may expect a verdict. Neither hides a problem that is unrelated to the system under test:
+//! a defect of growler, an interruption or a failure of the environment always counts, even if a violation outranks it in
+//! the run's own verdict.
 
 use crate::text::words::join_and;
 use crate::verdict::Verdict;
 
-/// How a run ended, as far as it bears on the suite.
+/// The verdicts of a run.
 #[derive(Debug, Clone, Copy)]
 pub struct Ending<'a> {
     /// The run's verdict.
     pub verdict: Verdict,
-    /// What applied to it as well ([`crate::Results::also`]), and to the measurements of its history.
+    /// The outranked verdicts of the run ([`crate::Results::also`]) and of the measurements of its history.
     pub also: &'a [Verdict],
 }
 
-/// The verdict that counts, and the reason where it is another one than the run's own.
+/// The verdict that a run counts as, and a reason if it missed the expected one.
 ///
-/// - Not judged: only trouble counts.
-/// - Expected: that verdict is the pass of this row. Any other answer is a violation, as with
-///   `growler test --expect`; trouble stays what it is.
-/// - Else the run's own verdict, and trouble of its measurements.
+/// - If the row is only measured, only verdicts that are unrelated to the system under test count.
+/// - If it expects a verdict, that one is a pass. Any other result of the checks is a violation, as with
+///   `growler test --expect`, and unrelated verdicts stay as they are.
+/// - Otherwise the run's own verdict counts, combined with the unrelated verdicts of its measurements.
 #[must_use]
 pub fn count(ending: Ending<'_>, judge: bool, expect: Option<Verdict>) -> (Verdict, Option<String>) {
     let applied = || [ending.verdict].into_iter().chain(ending.also.iter().copied());

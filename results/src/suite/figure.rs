@@ -1,9 +1,8 @@
-//! A figure of a run that a map shows: where it stands, what it is called, and how several become one.
+//! A figure in a suite's map: its path, its label, and how several runs are aggregated.
 //!
-//! Figures are named by paths into one object per run: what `results.json` holds, and beside it `measured`,
-//! which holds the same of every further promise by the promise's name. So `checks.linearizable.valid` is the
-//! run's own check, and `measured.linearizable.valid` the one that was only measured. A figure may be the share
-//! of one number in another.
+//! A path refers to one object per run: the contents of `results.json`, plus `measured`, which has the results for each
+//! additional consistency model by name. So `checks.linearizable.valid` is the run's own check, and
+//! `measured.linearizable.valid` is one that was only measured. A figure may be the ratio of two numbers.
 
 use std::fmt;
 
@@ -75,21 +74,24 @@ pub enum Over {
     Max,
 }
 
-/// Several runs' values of a figure, as one.
+/// A figure's value over several runs.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Whole {
     /// No run has it.
     Missing,
-    /// Numbers.
     Number(f64),
-    /// Answers of checks: how many held, could not be decided, were broken.
-    Answers { held: usize, unknown: usize, broken: usize },
-    /// Anything else: the different ones.
+    /// The numbers of valid, unknown and invalid results of a check.
+    Answers {
+        held: usize,
+        unknown: usize,
+        broken: usize,
+    },
+    /// The distinct values of any other type.
     Words(String),
 }
 
 impl Unit {
-    /// Whether it measures time, whose colours follow the logarithm.
+    /// Whether it is a time, whose colours follow a logarithmic scale.
     pub(super) fn is_a_time(self) -> bool {
         matches!(self, Self::Ns | Self::Ms)
     }
@@ -101,10 +103,10 @@ impl<'de> Deserialize<'de> for Figure {
     }
 }
 
-/// A figure as its path, or with all that is to be said of it.
+/// Deserializes a figure from a path or a table.
 struct PathOrTable;
 
-/// A figure in full.
+/// A figure in its table form.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Full {
@@ -154,7 +156,7 @@ fn value_at<'a>(document: &'a Value, path: &str) -> Option<&'a Value> {
 }
 
 impl Figure {
-    /// This figure of a run. None where it has none, or where what it is a share of is nothing.
+    /// This figure's value in a run. `None` if it is missing, or its divisor is missing or zero.
     #[must_use]
     pub fn of_run(&self, document: &Value) -> Option<Value> {
         let value = value_at(document, &self.path)?;
@@ -163,7 +165,7 @@ impl Figure {
         Some(Value::from(value.as_f64()? / whole))
     }
 
-    /// Several runs' values as one.
+    /// Aggregates the values of several runs.
     pub(super) fn whole<'a>(&self, values: impl IntoIterator<Item = &'a Value>) -> Whole {
         let present: Vec<&Value> = values.into_iter().filter(|value| !value.is_null()).collect();
         if present.is_empty() {
@@ -190,7 +192,7 @@ impl Figure {
         Whole::Words(words.join(", "))
     }
 
-    /// A whole in words.
+    /// Formats an aggregate.
     pub(super) fn words(&self, whole: &Whole) -> String {
         match whole {
             Whole::Missing => "–".to_owned(),
@@ -208,7 +210,7 @@ impl Figure {
         }
     }
 
-    /// A number of this figure, as people read it.
+    /// Formats a number in this figure's unit.
     pub(super) fn number(&self, number: f64) -> String {
         match self.unit {
             Unit::Share => format!("{} %", digits(number * 100.0)),
@@ -219,7 +221,7 @@ impl Figure {
     }
 }
 
-/// A number to three digits; whole ones in full.
+/// Formats a number to three digits, or from 1000 up as an integer.
 fn digits(number: f64) -> String {
     let size = number.abs();
     if !number.is_finite() {

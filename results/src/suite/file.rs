@@ -1,7 +1,7 @@
-//! `suite.json`: what a suite was to run, and how each run ended.
+//! `suite.json`: a suite's planned runs, and how each ended.
 //!
-//! Runs that have not ended have no verdict; neither has a suite that is still going on, or that was killed.
-//! Paths are relative to the suite's folder, so that the folder can be moved and uploaded whole.
+//! An unfinished run has no verdict, and neither has a suite that is still running or was killed. Paths are relative to the
+//! suite's directory, so that it can be moved or uploaded.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use super::shard::{Merge, Shard};
 use crate::files::schema::Versioned;
 use crate::verdict::{OpCounts, Verdict};
 
-/// Runs whose reasons the suite tells. The others are counted.
+/// The most runs whose reasons are listed. The others are counted.
 const TOLD_MAX: usize = 20;
 
 /// `suite.json`, and what `growler suite --json` prints.
@@ -148,7 +148,7 @@ pub struct Measured {
 }
 
 impl SuiteFile {
-    /// Decides how one run counts and what its row comes to, once the run has ended.
+    /// Sets how a finished run counts, and updates its row's verdict.
     pub fn note_end(&mut self, row: usize, run: usize) {
         let Some(row) = self.rows.get_mut(row) else { return };
         let (judge, expect) = (row.judge, row.expect_verdict);
@@ -162,8 +162,8 @@ impl SuiteFile {
         row.verdict = row.runs.iter().filter_map(|run| run.counts_as).reduce(Verdict::combine);
     }
 
-    /// Decides the suite's verdict, once no run goes on. What was not started then never will be: that is an
-    /// interruption, unless a missing or unfinished shard explains it, which is a failure of the environment.
+    /// Decides the suite's verdict, once no run is active. Runs that never started make it interrupted, unless a missing or
+    /// unfinished shard explains them, which is a failure of the environment.
     pub fn conclude(&mut self) {
         let runs = || self.rows.iter().flat_map(|row| &row.runs);
         let not_started = runs().filter(|run| run.verdict.is_none()).count();
@@ -196,7 +196,7 @@ impl SuiteFile {
         self.shard.map_or_else(|| self.name.clone(), |shard| format!("{} (shard {shard})", self.name))
     }
 
-    /// The rows to show: a shard leaves out those of which it has no run.
+    /// The rows to show. A shard omits rows in which it has no run.
     pub(super) fn own_rows(&self) -> impl Iterator<Item = &Row> {
         self.rows.iter().filter(|row| self.shard.is_none() || !row.runs.is_empty())
     }
@@ -225,24 +225,24 @@ impl SuiteFile {
         self.partial_note().into_iter().chain(notes)
     }
 
-    /// The file's bytes: indented JSON and a line end.
+    /// The file's contents: indented JSON and a newline.
     ///
     /// # Errors
-    /// None in practice; a map with keys that are no strings would be one.
+    /// None in practice: only a map with keys that are not strings would cause one.
     pub fn to_json(&self) -> Result<String, serde_json::Error> {
         serde_json::to_string_pretty(&Versioned::new(self)).map(|json| json + "\n")
     }
 }
 
 impl Run {
-    /// Whether the target could not run it, and that is no failure. Only an audit excuses a run so.
+    /// Whether the target could not run it, and that counts as a pass. Only an audit allows this.
     pub(super) fn is_skipped(&self) -> bool {
         self.verdict == Some(Verdict::Usage) && self.counts_as == Some(Verdict::Pass)
     }
 }
 
 impl Row {
-    /// The value of an option by its long name, of a setting by `set.NAME`. Several values are joined.
+    /// The value of an option by its long name, or of a setting by `set.NAME`. Several values are joined.
     #[must_use]
     pub fn option(&self, name: &str) -> Option<String> {
         let value = match name.strip_prefix("set.") {
@@ -256,7 +256,7 @@ impl Row {
         })
     }
 
-    /// The endpoints that it tests. None where it tests the bundled store.
+    /// The endpoints that it tests. Empty for the bundled store.
     #[must_use]
     pub fn endpoints(&self) -> Vec<&str> {
         let urls = match self.options.get("endpoint") {
@@ -267,7 +267,7 @@ impl Row {
         urls.iter().filter_map(Value::as_str).collect()
     }
 
-    /// How often which verdict came out, in the order in which verdicts combine: `violation × 2, pass × 1`.
+    /// The number of runs with each verdict, in order of first appearance: `violation × 2, pass × 1`.
     #[must_use]
     pub fn verdicts(&self) -> String {
         let mut seen: Vec<(Option<Verdict>, usize)> = Vec::new();

@@ -1,4 +1,4 @@
-//! The folder of a suite, `<out>/<suite name>/<start time>/`: where each of its files is.
+//! The directory of a suite, `<out>/<suite name>/<start time>/`, and the paths of its files.
 
 use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
@@ -9,19 +9,18 @@ use crate::files::run::{
 };
 use crate::files::run_file;
 
-/// A suite's folder.
+/// A suite's directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SuiteFolder {
     path: PathBuf,
 }
 
 impl SuiteFolder {
-    /// Makes the folder of a new suite, with the folders of its runs, its logs and its measurements, and points
+    /// Creates the directory of a new suite, with subdirectories for its runs, logs and measurements, and points
     /// `<out>/latest` at it.
     ///
     /// # Errors
-    /// [`RunError::Io`] when a folder or the link cannot be made, [`RunError::TestName`] when nothing usable
-    /// is left of the name.
+    /// [`RunError::Io`] when a directory or the link cannot be created, [`RunError::TestName`] when the name is not usable.
     pub fn create(out: &Path, name: &str, started: jiff::Timestamp) -> Result<Self, RunError> {
         let folder = Self { path: create_folder(out, name, started)? };
         folder.create_parts()?;
@@ -33,7 +32,7 @@ impl SuiteFolder {
         parts.iter().try_for_each(|part| fs::create_dir_all(part).map_err(io_error("create", part)))
     }
 
-    /// The directory at this path, whatever is in it.
+    /// The directory at this path, unchecked.
     #[must_use]
     pub fn at(path: &Path) -> Self {
         Self { path: path.to_owned() }
@@ -75,7 +74,7 @@ impl SuiteFolder {
         }
     }
 
-    /// Reads `suite.json`, which may come from anybody. None if there is none.
+    /// Reads `suite.json`, which is untrusted input. `None` if it does not exist.
     ///
     /// # Errors
     /// Those of [`read_json`], and [`RunError::Malformed`] if a path in it leads out of the directory.
@@ -112,25 +111,25 @@ impl SuiteFolder {
         exists.then(|| self.path.join(relative))
     }
 
-    /// The folder.
+    /// The directory.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Everything about the suite.
+    /// The suite's description and results.
     #[must_use]
     pub fn suite_json(&self) -> PathBuf {
         self.path.join("suite.json")
     }
 
-    /// The page.
+    /// The HTML report.
     #[must_use]
     pub fn index_html(&self) -> PathBuf {
         self.path.join("index.html")
     }
 
-    /// The verdicts as JUnit's XML.
+    /// The verdicts as JUnit XML.
     #[must_use]
     pub fn junit_xml(&self) -> PathBuf {
         self.path.join("junit.xml")
@@ -142,19 +141,19 @@ impl SuiteFolder {
         self.path.join("summary.md")
     }
 
-    /// Where the runs are kept, `--out` of each.
+    /// The directory of the runs, which is their `--out`.
     #[must_use]
     pub fn runs(&self) -> PathBuf {
         self.path.join("runs")
     }
 
-    /// What each run said on standard error.
+    /// The directory of each run's standard error.
     #[must_use]
     pub fn logs(&self) -> PathBuf {
         self.path.join("logs")
     }
 
-    /// What the measurements answered.
+    /// The directory of the measurements' results.
     #[must_use]
     pub fn measured(&self) -> PathBuf {
         self.path.join("measured")
@@ -163,7 +162,7 @@ impl SuiteFolder {
     /// Replaces one of the files.
     ///
     /// # Errors
-    /// [`RunError::Io`] when it cannot be written; what was there before is still there then.
+    /// [`RunError::Io`] when it cannot be written. The old file is then unchanged.
     pub fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), RunError> {
         replace_file(path, bytes)
     }
@@ -179,7 +178,7 @@ impl SuiteFolder {
         self.write(&self.suite_json(), text.as_bytes())
     }
 
-    /// A path as seen from this folder, for links; as it is where it lies elsewhere.
+    /// A path relative to this directory, for links. A path outside it is unchanged.
     #[must_use]
     pub fn relative(&self, path: &Path) -> String {
         path.strip_prefix(&self.path).unwrap_or(path).display().to_string()

@@ -1,9 +1,8 @@
-//! A suite as JUnit's XML: one case for each run.
+//! A suite as JUnit XML, with one case for each run.
 //!
-//! Whatever is no pass for the suite is a red case: a `failure` where a promise was refuted, else an `error` whose
-//! type is the verdict. What was never started is skipped, and then the suite itself is a red case, so that a CI
-//! which looks at this file alone cannot be greener than the exit code. A run that is only measured is green, and says in
-//! its output what was found.
+//! A run that does not count as a pass fails its case: a `failure` for a violation, and otherwise an `error` whose type is
+//! the verdict. A run that never started is skipped, and a case for the suite itself then fails, so the file never looks
+//! better than the exit code. A run that is only measured passes, and its output lists what was found.
 
 use std::time::Duration;
 
@@ -16,7 +15,7 @@ use crate::render::junit::{red, text};
 use crate::text::visible::visible;
 use crate::verdict::Verdict;
 
-/// The file's text. Characters that XML does not know are left out.
+/// Renders the file. Characters that are invalid in XML are left out.
 ///
 /// # Errors
 /// [`ReportError::Render`] on a defect of the XML writer.
@@ -48,7 +47,7 @@ pub fn render(suite: &SuiteFile) -> Result<String, ReportError> {
     report.to_string().map_err(|e| ReportError::Render { what: "junit.xml", reason: e.to_string() })
 }
 
-/// The suite itself, where it fails for a reason that is not one of its runs.
+/// A case for the suite itself, if it fails for a reason other than its runs.
 fn whole(suite: &SuiteFile, verdict: Verdict, why: &str) -> TestCase {
     let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
     status.set_type(verdict.name()).set_message(visible(why).as_ref());

@@ -1,9 +1,8 @@
-//! The map of a suite: for every figure a row of panels, for every panel a grid of cells, one for each pair of
-//! values along the axes.
+//! The map of a suite: a row of panels for each figure, and in each panel a cell for each pair of values on the axes.
 //!
-//! The colour of a cell says how good its number is among all numbers of that figure, so that panels can be
-//! compared; the number stands in the cell, so that nobody needs the colour. What several runs share a cell
-//! for (seeds, and options that are neither axis nor panel) becomes one number as the figure says.
+//! A cell's colour ranks its number among all numbers of that figure, so panels can be compared. The cell also shows the
+//! number. Runs that share a cell (seeds, and options that are neither axis nor panel) are aggregated as the figure
+//! specifies.
 
 use std::collections::BTreeSet;
 
@@ -12,21 +11,21 @@ use serde::Serialize;
 use super::figure::{Better, Figure, Unit, Whole};
 use super::file::{Map, Row, SuiteFile};
 
-/// Shades of a cell, from the best to the worst.
+/// The number of shades from the best value to the worst.
 const SHADES: usize = 6;
 
-/// One figure, drawn.
+/// The map of one figure.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Drawn {
-    /// What it is called.
+    /// Its label.
     pub label: String,
-    /// Where it stands in a run's results, and what it is divided by.
+    /// Its path in a run's results, and that of its divisor.
     pub path: String,
-    /// How several runs became one number, and what the shades follow.
+    /// A description of the aggregation and the shading.
     pub about: String,
-    /// The best and the worst number, in words; none where the figure has no numbers that differ.
+    /// The best and the worst number, formatted. `None` unless the numbers differ.
     pub scale: Option<(String, String)>,
-    /// Whether cells are answers, and not numbers.
+    /// Whether the cells are results of checks instead of numbers.
     pub answers: bool,
     /// Whether there are cells without a number.
     pub holes: bool,
@@ -39,12 +38,11 @@ pub struct Drawn {
 /// One grid.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Panel {
-    /// What all its rows have in common, apart from the axes.
+    /// The option values that select it.
     pub title: String,
-    /// Where several options tell panels apart and a new value of the first one begins here: that value. A line
-    /// of panels begins here, which all have it.
+    /// The value of the first panel option, if there are several and this panel starts a line of panels with that value.
     pub line: Option<String>,
-    /// The title without the line's value.
+    /// The title without the value in `line`.
     pub caption: String,
     /// The values along x.
     pub xs: Vec<String>,
@@ -55,28 +53,28 @@ pub struct Panel {
 /// One cell.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Cell {
-    /// The number, or the answer, in words.
+    /// The formatted number or result.
     pub text: String,
-    /// Its style: `shade-0` (best) to `shade-5`, `held`, `broken`, `unknown`, `none`.
+    /// Its CSS class: `shade-0` (best) to `shade-5`, `held`, `broken`, `unknown`, `plain` or `none`.
     pub style: String,
-    /// The place of the row behind it, from 1, where it is one row.
+    /// The number of its row in the suite, from 1, if it has exactly one.
     pub row: Option<usize>,
 }
 
-/// Draws the map of a suite that has one.
+/// Draws a suite's map, if it has one.
 #[must_use]
 pub fn draw(suite: &SuiteFile) -> Vec<Drawn> {
     let Some(map) = suite.whole_map() else { return Vec::new() };
     map.figures.iter().map(|figure| drawn(suite, map, figure)).collect()
 }
 
-/// A cell before it has a colour.
+/// A cell without its colour.
 struct Spot {
     whole: Whole,
     row: Option<usize>,
 }
 
-/// A panel before it has colours.
+/// A panel without colours.
 struct Grid {
     panel: Vec<String>,
     xs: Vec<String>,
@@ -147,7 +145,7 @@ fn cells((y, spots): (String, Vec<Spot>), figure: &Figure, scale: &Scale) -> (St
     (y, spots.into_iter().map(cell).collect())
 }
 
-/// Where a row is drawn. A row without a value on one of the axes is not.
+/// Where a row is drawn. A row that lacks a value for an axis is not drawn.
 struct Place {
     panel: Vec<String>,
     x: String,
@@ -161,7 +159,7 @@ impl Place {
     }
 }
 
-/// Different values in the order in which they come; numbers by size.
+/// The distinct values, in order of first appearance.
 fn in_order<'a, T: Clone + Ord + AsNumber + 'a>(values: impl Iterator<Item = &'a T>) -> Vec<T> {
     let mut seen = BTreeSet::new();
     let mut found: Vec<T> = values.filter(|value| seen.insert((*value).clone())).cloned().collect();
@@ -201,7 +199,7 @@ fn spot(suite: &SuiteFile, figure: &Figure, rows: &[usize]) -> Spot {
     Spot { whole, row }
 }
 
-/// The name of an option without the group that it is in.
+/// An option's name without `set.`.
 fn short(option: &str) -> &str {
     option.strip_prefix("set.").unwrap_or(option)
 }
@@ -231,7 +229,7 @@ fn about(figure: &Figure, answers: bool, seeds: usize) -> String {
     format!("{runs}. The stronger the colour, the worse{scale}.")
 }
 
-/// From the best number of a figure to its worst.
+/// The range of a figure's numbers.
 struct Scale {
     unit: Unit,
     better: Better,

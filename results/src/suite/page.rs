@@ -1,8 +1,7 @@
-//! The page of a suite: one HTML file with the verdict, the map and the table of all runs.
+//! The HTML report of a suite: the verdict, the map and the table of all runs.
 //!
-//! It opens from disk, needs no network and no script, and links to each run's own report by a relative path.
-//! It is drawn from `suite.json` alone: the same suite gives the same bytes. What makes the suite red stands first and
-//! open; what was expected, or only measured, comes last and is folded.
+//! It opens from disk, needs no network or script, and links to each run's report by a relative path. It depends only on
+//! `suite.json`. Failures come first. Expected and merely measured results come last, collapsed.
 
 use std::collections::BTreeSet;
 
@@ -27,10 +26,10 @@ const TEMPLATES: [(&str, &str); 4] = [
     ("rows.html", include_str!("page/rows.html")),
 ];
 
-/// What a page of many runs has beside the style of all pages.
+/// Additional styles for reports about many runs.
 pub(crate) const SUITE_STYLE: &str = include_str!("page/suite.css");
 
-/// The page's text.
+/// Renders the page.
 ///
 /// # Errors
 /// [`ReportError::Render`] on a defect of the template.
@@ -63,30 +62,29 @@ pub fn render(suite: &SuiteFile) -> Result<String, ReportError> {
     environment.get_template("suite.html").and_then(|template| template.render(page)).map_err(failed)
 }
 
-/// A row as it is shown.
 #[derive(Debug, Serialize)]
 struct RowView {
     place: usize,
     name: String,
-    /// The verdict's style: its name, or `measured`, or `waiting`.
+    /// The verdict's CSS class: its name, `measured` or `waiting`.
     style: &'static str,
     sign: &'static str,
     counts_as: String,
     measured: Vec<MeasuredView>,
     runs: Vec<RunView>,
-    /// What was found in runs that count as no pass.
+    /// The findings of runs that do not count as a pass.
     unexpected: Vec<Finding>,
-    /// What was found in the others.
+    /// The findings of the other runs.
     known: Vec<Finding>,
 }
 
-/// How often a promise held, and where each answer is.
+/// How often a measured consistency model held.
 #[derive(Debug, Serialize)]
 struct MeasuredView {
     style: &'static str,
     sign: &'static str,
     words: String,
-    /// Seeds whose histories broke it, with the files that say so.
+    /// The seeds whose histories violate it, with their result files.
     broken: Vec<(u64, String)>,
 }
 
@@ -96,7 +94,7 @@ struct RunView {
     style: &'static str,
     sign: &'static str,
     words: String,
-    /// Whether the suite looks away from this verdict.
+    /// Whether the run counts as a pass despite this verdict.
     aside: bool,
     link: Option<String>,
 }
@@ -183,7 +181,7 @@ fn run_view(run: &Run) -> RunView {
     RunView { style: shown.name(), sign: shown.sign(), words, aside, link: link(run) }
 }
 
-/// The run's report; where it has none, what it said.
+/// A link to the run's report, or else to its log.
 fn link(run: &Run) -> Option<String> {
     let report = run.run.as_ref().map(|folder| format!("{folder}/index.html"));
     report.or_else(|| run.verdict.and(run.log.clone()))

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// A suite has at most this many runs, so more shards are of no use.
+/// A suite has at most this many runs, so more shards are useless.
 const COUNT_MAX: u32 = 10_000;
 
 /// One part of a suite: `--shard I/N`.

@@ -1,7 +1,7 @@
-//! A suite in Markdown: the page that a pull request shows.
+//! A suite in Markdown, for pull requests.
 //!
-//! Verdict and reasons first, then the rows, then how to run it again. Whatever comes from elsewhere is escaped.
-//! A CI shows a mebibyte of it at most, so a large suite tells its first rows, the red ones before the others.
+//! It has the verdict and its reasons, the rows, and the command that repeats the suite. Untrusted text is escaped. A CI
+//! shows at most 1 MiB, so a large suite lists only some rows, failures first.
 
 use std::fmt::Write as _;
 
@@ -11,13 +11,13 @@ use crate::files::test_file::rerun_line;
 use crate::render::summary::{escaped, fenced};
 use crate::verdict::Verdict;
 
-/// Rows that are told.
+/// The most rows that are listed.
 const ROWS_MAX: usize = 300;
 
-/// Notes that are listed.
+/// The most notes that are listed.
 const NOTES_MAX: usize = 100;
 
-/// The file's text.
+/// Renders the file.
 #[must_use]
 pub fn render(suite: &SuiteFile) -> String {
     let (names, rows) = table::cells(suite);

@@ -8,14 +8,14 @@ use growler_checker::verdict::Validity;
 #[allow(deprecated)]
 pub use crate::deprecated::text;
 
-/// The lines that follow on the verdict.
+/// The lines that follow the verdict.
 #[must_use]
 pub fn lines(suite: &SuiteFile) -> Vec<String> {
     let mut lines: Vec<_> = suite.reasons.iter().map(|reason| format!("  {reason}")).collect();
     lines.extend(suite.note_lines().map(|note| format!("  note: {note}")));
     lines.push(String::new());
     let (names, mut rows) = cells(suite);
-    // Before they are measured: an escape is longer than what it stands for.
+    // Escaping changes the width, so it comes before measuring.
     rows.iter_mut().flatten().for_each(|cell| *cell = visible(cell).into_owned());
     let widths: Vec<usize> = (0..names.len())
         .map(|column| rows.iter().chain([&names]).map(|row| row[column].chars().count()).max().unwrap_or(0))
@@ -27,7 +27,7 @@ pub fn lines(suite: &SuiteFile) -> Vec<String> {
     lines
 }
 
-/// The table: names of columns, and rows of as many cells.
+/// The column names, and the cells of each row.
 pub(super) fn cells(suite: &SuiteFile) -> (Vec<String>, Vec<Vec<String>>) {
     let promises = promises(suite);
     let figures = suite.whole_map().map_or(&[][..], |map| map.figures.as_slice());
@@ -46,7 +46,7 @@ pub(super) fn cells(suite: &SuiteFile) -> (Vec<String>, Vec<Vec<String>>) {
     (names, suite.own_rows().map(row).collect())
 }
 
-/// The promises that any row was measured by.
+/// The consistency models that any row measures.
 pub(super) fn promises(suite: &SuiteFile) -> Vec<String> {
     let mut promises: Vec<String> = Vec::new();
     for promise in suite.rows.iter().flat_map(|row| &row.measure) {
@@ -67,7 +67,7 @@ pub(super) fn counts_as(row: &Row) -> String {
     }
 }
 
-/// How often a promise held that a row was only measured by.
+/// How often a measured consistency model held in a row.
 pub(super) fn measured(row: &Row, promise: &str) -> String {
     let answers: Vec<Validity> =
         row.runs.iter().filter_map(|run| run.measured.get(promise)).map(|measured| measured.valid).collect();

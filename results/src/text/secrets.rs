@@ -27,7 +27,7 @@ pub fn is_secret(name: &str) -> bool {
     !is_place && NAMES.iter().any(|part| name.contains(part))
 }
 
-/// Where the secrets of `NAME=VALUE` and `--NAME VALUE` are. A reference such as `$TOKEN` is none.
+/// The positions of the secrets in `NAME=VALUE` and `--NAME VALUE`. A reference such as `$TOKEN` is not a secret.
 #[must_use]
 pub fn values(text: &str) -> Vec<Range<usize>> {
     let is_name = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';

@@ -1,23 +1,22 @@
-//! Text of others, made fit to be shown: the one definition of what is escaped and how.
+//! Escapes untrusted text for display. This is the only definition of what is escaped, and how.
 //!
-//! Keys, values, names and errors' words come from the system under test or from a file, and whoever wrote them may want
-//! a reader to see something else than is there: a line that growler never said (`\nverdict: pass`), a screen that was
-//! wiped, a word that reads from right to left, an annotation in a CI's log. So everything that is said to people passes
-//! through [`visible`], which leaves one line in which each letter is seen as what it is. The escapes are those of JSON,
-//! in which values are told anyway. What programs read (histories, `results.json`) keeps the text as it came; JSON on
-//! standard output says the same in more escapes ([`json`]).
+//! Keys, values, names and error messages come from the system under test or from files. They could forge a line of output
+//! (`\nverdict: pass`), clear the screen, reverse the text direction, or inject a command into a CI log. So all text for
+//! users passes through [`visible`], which returns one line in which every character is visible. It uses JSON's escapes,
+//! because values are shown as JSON anyway. Files for programs (histories, `results.json`) keep the original text. JSON on
+//! standard output has the same value with more escapes ([`json`]).
 //!
-//! Beside it stands what must not be shown at all: [`without_secrets`].
+//! [`without_secrets`] removes what must not be shown at all.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
 use serde::Serialize;
 
-/// What a CI obeys wherever it stands in a line: GitHub's older way to write a command, `##[error]…`.
+/// GitHub's older syntax for workflow commands, `##[error]…`, which takes effect anywhere in a line.
 const COMMAND: &str = "##[";
 
-/// The text on one line, as it is: what a terminal would obey, or show nowhere, is escaped.
+/// Escapes control characters, invisible characters and CI commands, which leaves one line.
 ///
 /// ```
 /// use growler_results::visible::visible;
@@ -38,16 +37,16 @@ pub fn visible(text: &str) -> Cow<'_, str> {
     })
 }
 
-/// A value as JSON for people and programs, over several lines: the same as `serde_json` gives, in other escapes.
+/// A value as indented JSON, with invisible characters escaped.
 ///
 /// # Errors
 /// When the value cannot be written as JSON.
 pub fn json(value: &impl Serialize) -> serde_json::Result<String> {
-    // The ends of its own lines are no part of what it says.
+    // The remaining newlines are layout, not content.
     Ok(escaped(&serde_json::to_string_pretty(value)?, |c| is_unseen(c) && c != '\n'))
 }
 
-/// The text with JSON's escapes for some of its letters.
+/// Applies JSON's escapes to the selected characters.
 fn escaped(text: &str, is_escaped: impl Fn(char) -> bool) -> String {
     let mut shown = String::with_capacity(text.len());
     for c in text.chars() {
@@ -67,8 +66,8 @@ fn escaped(text: &str, is_escaped: impl Fn(char) -> bool) -> String {
     shown
 }
 
-/// Whether a letter does something else than to be seen: controls, ends of lines and paragraphs, marks that turn the
-/// direction of what follows, and those without width, by which two names differ that look the same.
+/// Whether a character is a control character, a line or paragraph separator, a direction mark, or has no width, so that
+/// different names could look the same.
 fn is_unseen(c: char) -> bool {
     c.is_control()
         || matches!(c,
@@ -76,9 +75,9 @@ fn is_unseen(c: char) -> bool {
             | '\u{fff9}'..='\u{fffb}' | '\u{e0000}'..='\u{e007f}')
 }
 
-/// The text without what its URLs carry of users, passwords, queries and fragments.
+/// Removes user names, passwords, queries and fragments from the URLs in a text.
 ///
-/// A password may hold anything, spaces and slashes too: so whatever stands between `://` and the last `@` of a line goes.
+/// A password may contain spaces and slashes, so everything between `://` and the last `@` of a line is removed.
 #[must_use]
 pub fn without_secrets(text: &str) -> String {
     text.split_inclusive('\n').map(line_without_secrets).collect()

@@ -1,12 +1,12 @@
-//! Numbers and lists as people read them. Pure, and the same everywhere: reasons, summary, report.
+//! Formats numbers, lists and values for reasons, summaries and reports.
 
-/// A time or a length in seconds, to the millisecond: `12.031 s`.
+/// A time or duration in seconds, to the millisecond: `12.031 s`.
 pub(crate) fn seconds(ns: u64) -> String {
     let ms = ns.saturating_add(500_000) / 1_000_000;
     format!("{}.{:03} s", ms / 1000, ms % 1000)
 }
 
-/// A length in the unit that suits it, to three digits: `340 µs`, `3.41 ms`, `12.0 s`.
+/// A duration to three digits, in a suitable unit: `340 µs`, `3.41 ms`, `12.0 s`.
 pub(crate) fn duration(ns: u64) -> String {
     let (value, unit) = match ns {
         0..1_000_000 => (ns as f64 / 1e3, "µs"),
@@ -23,7 +23,7 @@ pub(crate) fn duration(ns: u64) -> String {
     if ns == 0 { "0 s".to_owned() } else { format!("{value:.digits$} {unit}") }
 }
 
-/// `2026-11-21 03:04:05 UTC`, of RFC 3339; anything else as it is.
+/// Formats an RFC 3339 time as `2026-11-21 03:04:05 UTC`. Other text is unchanged.
 pub(crate) fn moment(started: &str) -> String {
     let parsed = started.parse::<jiff::Timestamp>();
     parsed.map_or_else(|_| started.to_owned(), |t| t.strftime("%Y-%m-%d %H:%M:%S UTC").to_string())
@@ -42,7 +42,7 @@ pub(crate) fn count(n: u64) -> String {
     out
 }
 
-/// A share as a percentage that never rounds up to 100: `99.97 %`.
+/// A fraction as a percentage that never rounds up to 100: `99.97 %`.
 pub(crate) fn share(part: u64, whole: u64) -> String {
     if whole == 0 {
         return "–".to_owned();
@@ -54,7 +54,7 @@ pub(crate) fn share(part: u64, whole: u64) -> String {
     format!("{}.{:02} %", hundredths / 100, hundredths % 100)
 }
 
-/// Sorts names that end in numbers as people count: `n2` before `n10`.
+/// A sort key for names that end in numbers: `n2` before `n10`.
 pub(crate) fn counted_up(name: &str) -> (usize, &str) {
     (name.len(), name)
 }

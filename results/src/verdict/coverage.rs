@@ -1,7 +1,7 @@
-//! What a run covered, against what it had to cover to mean something.
+//! What a run covered, and what it must cover not to be vacuous.
 //!
-//! It is kept in `test.json` with the run's end ([`super::RunEnd`]) and judged again from there, so a field that
-//! is added needs nothing but a default for the runs of older versions.
+//! It is stored in `test.json` as part of [`super::RunEnd`] and checked again from there, so a new field needs only a
+//! default for older runs.
 
 use std::collections::BTreeMap;
 
@@ -67,8 +67,10 @@ pub struct Cut {
 }
 
 impl Coverage {
-    /// What a history and a plan cover, but for the final reads, which are told apart by their time, for refusals,
-    /// whose names the protocol has, and for exposure and sensitivity, which are measured on what the checks leave. `functions` are those of the workload, `faults` the kinds asked for.
+    /// The coverage of a history and a plan. `functions` are those of the workload, and `faults` the requested kinds.
+    ///
+    /// The caller adds the rest: final reads are identified by their time, rejections depend on the protocol, and contention
+    /// and sensitivity are measured after the checks.
     #[must_use]
     pub fn of<S: AsRef<str>>(
         events: &[Event],
@@ -98,7 +100,7 @@ impl Coverage {
         }
     }
 
-    /// That too little raced, as a sentence; none where enough did, or where it need not.
+    /// The reason, if there was less contention than required.
     pub(super) fn too_little_raced(&self) -> Option<String> {
         let (exposure, floor) = (self.exposure.as_ref()?, self.min_exposure?);
         let raced = exposure.acknowledged();
@@ -111,7 +113,7 @@ impl Coverage {
         })
     }
 
-    /// What a load that ended before its time has cost the meaning of the run; none where it did not.
+    /// What an early end of the load left untested, if it ended early.
     pub(super) fn cost_of_cut(&self) -> Option<String> {
         let Cut { by, after_ns, planned_ns } = self.cut.as_ref()?;
         let untested = share(planned_ns.saturating_sub(*after_ns), *planned_ns);

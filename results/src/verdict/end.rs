@@ -1,9 +1,8 @@
-//! How a run ended: all that bears on its verdict beside the answers of the checks.
+//! How a run ended: everything that affects its verdict, other than the results of the checks.
 //!
-//! The driver makes a [`RunEnd`] when the run is over, judges with it, and keeps it in `test.json`. `growler
-//! check` of the run's folder reads it back and judges with it again, so that only the checks' answers are
-//! new. Whatever bears on a verdict and is not told by the history belongs in here (or in [`Coverage`]): what
-//! is left out is forgotten by the next check, and makes it greener than the run was.
+//! The driver builds a [`RunEnd`], decides the verdict with it, and stores it in `test.json`. `growler check` reads it back,
+//! so only the checks' results are new. Anything that affects the verdict and is not in the history must be stored here or
+//! in [`Coverage`]. Otherwise a later check could pass a run that had failed.
 
 use growler_checker::finding::{Note, NoteKind};
 use growler_checker::verdict::NOT_TESTED;
@@ -42,7 +41,7 @@ pub struct RunEnd {
 }
 
 impl RunEnd {
-    /// The note of a run in which no crash could be seen. It is shown with the check `crashes`.
+    /// The note of a run that could not detect crashes. It is shown with the check `crashes`.
     pub const UNWATCHED: &'static str = "growler started no node, so it saw no exit status or log";
 
     /// The end of a run that recorded none.
@@ -52,7 +51,7 @@ impl RunEnd {
         Self { interrupted: Some(why.to_owned()), ..Self::default() }
     }
 
-    /// The notes of a run from a release that stored only their text, in which two kinds had a fixed form.
+    /// Parses the notes of a release that stored only their text. Two kinds had a fixed form.
     pub(crate) fn released_notes(&self) -> impl Iterator<Item = Note> {
         self.notes.iter().map(|text| match text.strip_prefix(NOT_TESTED) {
             Some(rest) => Note::new(NoteKind::NotTested, rest),
@@ -61,14 +60,14 @@ impl RunEnd {
         })
     }
 
-    /// What is known of the end of the keys. Of a run that was interrupted or had to end that says nothing.
+    /// The coverage of the final reads, unless the run was interrupted or ended with an error.
     pub(super) fn last_answers(&self) -> Option<&Ending> {
         let whole = self.interrupted.is_none() && self.usage.is_empty() && self.environment.is_empty();
         self.coverage.ending.as_ref().filter(|_| whole)
     }
 }
 
-/// The partition of a system that tells of none.
+/// The partition name for a system that has no partitions.
 pub const WHOLE: &str = "all";
 
 /// A part of the system that did not serve again in time.

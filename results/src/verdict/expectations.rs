@@ -2,21 +2,21 @@
 
 use growler_checker::finding::{Finding, Verification};
 
-/// The catalogue of anomalies: whether the first name matches the second, as itself or as a parent.
+/// Whether the first anomaly name matches the second, as itself or as a parent.
 pub(super) type Admits<'a> = &'a dyn Fn(&str, &str) -> bool;
 
 /// `--allow` and `--expect`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Expectations {
-    /// Anomalies that are known here: reported, and no failure.
+    /// Known anomalies, which are reported but do not fail the test.
     pub allow: Vec<String>,
-    /// At least one of these must show.
+    /// At least one of these must be found.
     pub expect: Vec<String>,
 }
 
 impl Expectations {
-    /// Whether an anomaly of this name is no failure, because it or a parent of it is allowed or expected.
-    /// `admits(parent, child)` is the catalogue of anomalies.
+    /// Whether an anomaly of this name, or a parent of it, is allowed or expected. `admits(parent, child)` is the catalogue
+    /// of anomalies.
     #[must_use]
     pub fn permit(&self, anomaly: &str, admits: &dyn Fn(&str, &str) -> bool) -> bool {
         matches(&self.allow, anomaly, admits) || self.expects(anomaly, admits)
@@ -26,17 +26,17 @@ impl Expectations {
         matches(&self.expect, anomaly, admits)
     }
 
-    /// Whether a finding is no failure. The other causes that fit it do not count.
+    /// Whether a finding is allowed or expected. The other causes that fit it do not count.
     pub(crate) fn permit_finding(&self, finding: &Finding, admits: Admits<'_>) -> bool {
         finding.names().any(|name| self.permit(name, admits))
     }
 
-    /// Whether a finding is a violation: it is not permitted, and its proof was not refuted.
+    /// Whether a finding is a violation: it is not permitted, and no verifier rejected its counterexample.
     pub(super) fn forbid(&self, finding: &Finding, admits: Admits<'_>) -> bool {
         finding.verification != Verification::Refuted && !self.permit_finding(finding, admits)
     }
 
-    /// Stops requiring the expected anomalies, because they may be in what could not be decided.
+    /// Stops requiring the expected anomalies, because they may be in the part that could not be decided.
     #[doc(hidden)]
     pub fn relax(&mut self) {
         self.allow.append(&mut self.expect);

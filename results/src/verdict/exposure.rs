@@ -1,18 +1,16 @@
-//! How much of a history raced: the writes of a key that really overlapped another write of it.
+//! Contention: the writes that overlapped another write to the same key.
 //!
-//! A store that loses one of two updates loses it when they meet. A run in which no two met passes such a store, so
-//! a run has to show that enough of them did (`--min-exposure`). It is told per sort of write, from the recorded
-//! order alone: two operations overlap when each was invoked before the other had ended. One of unknown outcome has
-//! ended when its client gave it up, though it may have its effect later.
+//! A store can lose an update only when two writes overlap, so a run must show that enough did (`--min-exposure`). Writes
+//! are counted by kind, from the order of events alone: two operations overlap if each was invoked before the other
+//! completed. An indeterminate operation ends when its client gives up, although it may take effect later.
 //!
-//! A transaction is a write of each object that one of its steps changes. An object that it only *checks* while it changes others is
-//! told by itself: a check guards something if somebody else may have changed that at the same time.
+//! A transaction counts as a write of each object that it changes. Objects that a writing transaction only *checks* are
+//! counted separately, because a check is tested only if another write overlaps it.
 //!
-//! A write whose condition or acknowledgement was set aside, because a finding that is allowed denies it, shows nothing of
-//! a race: it counts as one that nobody answered.
+//! If an allowed finding excluded a write's condition or acknowledgement, the write counts as unacknowledged.
 //!
-//! **Cost.** O(n log n): an overlap is seen by counting, for each operation, the writes of its key that had begun
-//! before it ended and those that were over before it began.
+//! **Cost.** O(n log n): an operation's overlaps are the writes that began before it ended, less those that ended before it
+//! began.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,10 +51,10 @@ pub struct Raced {
     pub acknowledged: u64,
 }
 
-/// Fewer operations open at a time than this, and a load that comes at a given rate forbids races.
+/// A load at a fixed rate with fewer concurrent operations than this cannot be expected to cause contention.
 pub const OPEN_MIN: f64 = 2.0;
 
-/// A write: from its invocation to its end, as positions in the history.
+/// A write, with the positions of its invocation and completion in the history.
 struct Write {
     call: usize,
     ret: usize,
@@ -69,12 +67,12 @@ enum WriteKind {
     Conditional,
     Blind,
     Delete,
-    /// No write, but a rival of writes.
+    /// A transaction's check of an object that it does not write.
     Check,
 }
 
 impl Exposure {
-    /// That of the operations of a history, without what was set aside of it.
+    /// The contention among these operations, without the excluded observations.
     #[must_use]
     pub fn of<'d>(operations: &[Operation<'_>], dropped: impl IntoIterator<Item = &'d Dropped>) -> Self {
         let denied = dropped.into_iter().filter(|dropped| dropped.facet != Facet::Images);
@@ -85,7 +83,7 @@ impl Exposure {
             if operation.f() == TRANSACTION {
                 let ok = operation.outcome() == Outcome::Ok;
                 let (call, ret) = (operation.call, operation.ret.unwrap_or(usize::MAX));
-                // Of each object whether it is changed at all.
+                // For each object, whether the transaction writes it.
                 let mut about: BTreeMap<String, bool> = BTreeMap::new();
                 for (object, is_written) in objects_of(operation.argument()) {
                     *about.entry(object).or_default() |= is_written;
@@ -96,7 +94,7 @@ impl Exposure {
                     objects.entry(object).or_default().push(Write { call, ret, sort, ok });
                 }
             } else if let Some(sort) = sort_of(operation.f(), operation.argument()) {
-                // Where all that are left of a sort were set aside, no operation is named.
+                // An exclusion without an operation covers all remaining observations of its kind.
                 let is_denied = denied.contains(&Some(operation.index)) || denied.contains(&None);
                 let ok = !is_denied && operation.outcome() == Outcome::Ok;
                 let (call, ret) = (operation.call, operation.ret.unwrap_or(usize::MAX));
@@ -113,7 +111,7 @@ impl Exposure {
         let changes = writes.iter().filter(|write| !matches!(write.sort, WriteKind::Check));
         let all = Overlaps::new(changes.map(|write| (write.call, write.ret)));
         for write in writes {
-            // A write is one of them itself.
+            // A write overlaps itself.
             let (raced, itself) = match write.sort {
                 WriteKind::Conditional => (&mut self.conditional, 1),
                 WriteKind::Blind => (&mut self.blind, 1),
@@ -127,13 +125,13 @@ impl Exposure {
         }
     }
 
-    /// Acknowledged operations that overlapped a rival on their key.
+    /// The acknowledged writes that overlapped another write to their key.
     #[must_use]
     pub fn acknowledged(&self) -> u64 {
         [self.conditional, self.blind, self.deletes].iter().map(|raced| raced.acknowledged).sum()
     }
 
-    /// In a line, for people.
+    /// A one-line summary.
     #[must_use]
     pub fn words(&self) -> String {
         let sorts = [
@@ -150,12 +148,12 @@ impl Exposure {
     }
 }
 
-/// What sort of write it is, if any.
+/// The kind of write, if the operation is one.
 fn sort_of(f: &str, argument: &Value) -> Option<WriteKind> {
     match f {
         "read" | "replica-read" | "get" | FINAL_READ | BACKUP | RESTORE | RESTORE_STEP => None,
         "cas" => Some(WriteKind::Conditional),
-        // A transfer is made on the condition that there is enough.
+        // A transfer is conditional on sufficient funds.
         "transfer" => Some(WriteKind::Conditional),
         "remove" => Some(WriteKind::Delete),
         "write" if argument.is_null() => Some(WriteKind::Delete),
@@ -239,7 +237,7 @@ mod tests {
         }
     }
 
-    /// Every pair, one after the other.
+    /// The brute-force oracle: compares every pair.
     fn by_pairs(events: &[Event]) -> [Raced; 3] {
         let operations = pair(events).unwrap();
         let mut raced = [Raced::default(); 3];

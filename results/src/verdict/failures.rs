@@ -1,12 +1,11 @@
-//! Why operations failed, or nobody knows whether they did: a table by function and reason.
+//! The outcomes of operations: their counts, and the reasons for failed and indeterminate ones.
 //!
-//! "3 430 fail" may be conditions that did not hold, which is what they are for, or a server that does not know
-//! conditions at all. So each reason is counted by itself, and what was *refused* is told with the server's own words:
-//! that is no outcome of an operation. Which errors say so is for the driver to know, which knows the protocol.
+//! "3 430 fail" may be false conditions, which are normal, or a server that does not support conditions at all. So each
+//! reason is counted separately, and requests *rejected as invalid* are shown with the server's message. The driver knows
+//! the protocol, and decides which errors those are.
 //!
-//! Servers put values and keys into their sentences: a word with a digit in it is shown as `…`, so that the same
-//! sentence about another key is the same reason. What is still worded in more ways than [`WORDINGS`] is counted under
-//! its name.
+//! Error messages contain keys and values, so a word with a digit is replaced by `…`. An error that still has more than
+//! [`WORDINGS`] messages is counted under its name alone.
 
 use std::collections::BTreeMap;
 
@@ -16,13 +15,13 @@ use serde_json::Value;
 
 use crate::text::words::{count, share};
 
-/// Wordings of one error that are told apart.
+/// The most distinct messages of one error that are counted separately.
 const WORDINGS: usize = 4;
 
-/// One operation in so many may be refused before the run proves nothing of its function.
+/// A run is vacuous if more than one in this many operations of a function is rejected as invalid.
 const ONE_IN: u64 = 100;
 
-/// Reasons of one function that are told in a line.
+/// The most reasons in one function's line.
 const TOLD: usize = 6;
 
 /// One reason why operations of one function did not succeed.
@@ -46,8 +45,8 @@ pub struct FailureReason {
 }
 
 impl FailureReason {
-    /// The table of a history: by function and outcome, the most frequent reason first. What has no error is not in
-    /// it. `is_refusal` is told an error's name, and what came with it.
+    /// The reasons in a history, by function and outcome, the most frequent first. Operations without an error are left out.
+    /// `is_refusal` gets an error's name and its message.
     #[must_use]
     pub fn table(events: &[Event], is_refusal: impl Fn(&str, &str) -> bool) -> Vec<Self> {
         type Wordings = BTreeMap<String, u64>;
@@ -92,7 +91,7 @@ impl FailureReason {
     }
 }
 
-/// The table in lines: whose failures, and why.
+/// The table as lines: a function with its outcome, and the reasons.
 #[must_use]
 pub fn failure_lines(table: &[FailureReason]) -> Vec<(String, String)> {
     let same = |a: &FailureReason, b: &FailureReason| (&a.f, a.kind) == (&b.f, b.kind);
@@ -107,7 +106,7 @@ pub fn failure_lines(table: &[FailureReason]) -> Vec<(String, String)> {
     table.chunk_by(same).map(line).collect()
 }
 
-/// Whether what came with an error's name are codes, which say why as shortly as the name itself, and no sentence.
+/// Whether an error's details are short codes instead of a sentence.
 fn is_code(event: &Event) -> bool {
     let is_word = |text: &str| {
         text.starts_with(|c: char| c.is_ascii_uppercase()) && text.chars().all(|c| c.is_ascii_alphanumeric())
@@ -116,14 +115,13 @@ fn is_code(event: &Event) -> bool {
     parts.is_some_and(|parts| parts.iter().all(|part| part.as_str().is_some_and(is_word)))
 }
 
-/// What came with an error's name, codes or a sentence, without the words that name one operation's own keys and
-/// values.
+/// An error's codes or message, with keys and values replaced.
 fn message(event: &Event) -> String {
     let Some(Value::Array(parts)) = event.error.as_deref() else { return String::new() };
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let mut parts: Vec<String> = parts.iter().skip(1).map(text).collect();
     if is_code(event) {
-        // One for each item of a transaction: which of them it was does not matter.
+        // There is one code for each item of a transaction. Their positions do not matter.
         parts.retain(|code| code != "None");
         parts.sort_unstable();
         parts.dedup();
@@ -147,7 +145,7 @@ pub struct Refused {
 }
 
 impl Refused {
-    /// What was refused, by function. `is_refusal` as for [`FailureReason::table`].
+    /// The rejections by function. `is_refusal` is as for [`FailureReason::table`].
     #[must_use]
     pub fn by_function(events: &[Event], is_refusal: impl Fn(&str, &str) -> bool) -> BTreeMap<String, Self> {
         let mut refusals: BTreeMap<String, Self> = BTreeMap::new();
@@ -167,7 +165,7 @@ impl Refused {
         refusals
     }
 
-    /// That so many were refused that the run proves nothing of `f`, as a sentence; none where they were few.
+    /// The reason, if so many operations of `f` were rejected that the run is vacuous.
     pub(super) fn too_many(&self, f: &str) -> Option<String> {
         let Self { count: refused, of, reason } = self;
         (refused * ONE_IN > *of).then(|| {

@@ -1,5 +1,5 @@
-//! What `results.json` stores of a run's performance and objectives. [`crate::analysis::performance`] and [`crate::analysis::objective`] compute
-//! and export it.
+//! The performance figures and objectives in `results.json`, and the names of figures: `[OPERATION.][SCOPE.]METRIC`.
+//! [`crate::analysis::performance`] and [`crate::analysis::objective`] compute and export them.
 
 mod name;
 
@@ -54,7 +54,7 @@ fn null_as_infinite<'de, D: Deserializer<'de>>(deserializer: D) -> Result<f64, D
 }
 
 impl Measurement {
-    /// A value from so many samples.
+    /// A value and its number of samples.
     #[must_use]
     pub fn new(value: f64, samples: u64) -> Self {
         Self { value, samples }
@@ -114,7 +114,7 @@ pub enum Status {
 }
 
 impl Status {
-    /// The word in `results.json`.
+    /// Its name in `results.json`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -131,7 +131,7 @@ pub const CHECK: &str = "objectives";
 /// The name of the check that goodput returns after a surge.
 pub(crate) const GOODPUT: &str = "goodput";
 
-/// In the place of an operation: the quiet table before the noise.
+/// The quiet table before the noise.
 pub(crate) const BASELINE: &str = "baseline";
 /// The quiet table during the noise.
 pub(crate) const QUIET: &str = "quiet";
@@ -140,5 +140,5 @@ pub(crate) const NOISY: &str = "noisy";
 /// The tables of the other cells while one is down.
 pub(crate) const SURVIVOR: &str = "survivor";
 
-/// The groups of requests that have figures in a run of `noisy-neighbour`, named in the place of an operation.
+/// The groups of requests that have figures in a run of `noisy-neighbour`. Their names replace the operation's.
 pub const NEIGHBOUR_GROUPS: &[&str] = &[BASELINE, QUIET, NOISY, SURVIVOR];

@@ -1,9 +1,7 @@
-//! Which keys were read to the end, and which nobody knows the end of.
+//! Which keys have a successful final read.
 //!
-//! The final reads show what the system kept. Where none of a key was answered, whatever was lost of it last
-//! cannot have shown: the key is *not judged to the end*. A few such keys are told. Where they are more than
-//! one in twenty the run proves nothing, and where the system is one that growler broke and healed itself, it
-//! has not recovered.
+//! Without one, the loss of a key's last writes would go undetected. A few such keys get a note. More than one in twenty
+//! make the run vacuous. If that many reads failed on a system that growler itself healed, the system has not recovered.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::text::words::count;
 
-/// One key in so many may be without a final answer.
+/// One in this many keys may lack a successful final read.
 const ONE_IN: u64 = 20;
 
 /// What is known of the end of the keys that were written.
@@ -33,7 +31,7 @@ pub struct Ending {
     pub ours: bool,
 }
 
-/// What the final reads of one key came to.
+/// The outcome of one key's final reads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Look {
     Unasked,
@@ -41,16 +39,16 @@ enum Look {
     Answered,
 }
 
-/// What is written and read.
+/// An object that is written and read.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Object<'h> {
-    /// What stands under a key; without one, what the whole history is about.
+    /// An item by its key, or the only object of a history without keys.
     Key(Option<&'h Key>),
     /// An object of a transaction's steps.
     OfSteps(String),
 }
 
-/// What an operation is about, and whether it writes to it.
+/// The objects that an operation accesses, and whether it writes each.
 fn touched<'h>(operation: &Operation<'h>) -> Vec<(Object<'h>, bool)> {
     match operation.f() {
         TRANSACTION => {
@@ -63,7 +61,7 @@ fn touched<'h>(operation: &Operation<'h>) -> Vec<(Object<'h>, bool)> {
 }
 
 impl Ending {
-    /// The end of a history whose final reads began at `from_ns`.
+    /// The coverage of a history whose final reads began at `from_ns`.
     #[must_use]
     pub fn of(operations: &[Operation<'_>], from_ns: u64, ours: bool) -> Self {
         let mut keys: BTreeMap<Object<'_>, Look> = BTreeMap::new();
@@ -84,7 +82,7 @@ impl Ending {
                 keys.get_mut(&object).into_iter().for_each(mark);
             }
         }
-        // Of a lock, say, there is nothing to read.
+        // Some workloads, such as locks, have no reads.
         let is_read =
             |operation: &Operation<'_>| touched(operation).iter().any(|(_, is_written)| !is_written);
         if !operations.iter().any(is_read) {
@@ -105,17 +103,17 @@ impl Ending {
         }
     }
 
-    /// Whether so many keys are not judged to the end that the run proves nothing.
+    /// Whether so many keys lack a successful final read that the run is vacuous.
     pub(super) fn is_open(&self) -> bool {
         (self.unanswered + self.unasked) * ONE_IN > self.keys
     }
 
-    /// Whether the system is to blame for that: it was asked, and it is one that growler itself healed.
+    /// Whether so many final reads failed, on a system that growler healed, that it has not recovered.
     pub(super) fn is_not_recovered(&self) -> bool {
         self.ours && self.unanswered * ONE_IN > self.keys
     }
 
-    /// How many keys are not judged to the end, and why; none where all are.
+    /// How many keys lack a successful final read, and why. `None` if all have one.
     pub(super) fn sentence(&self) -> Option<String> {
         let first = self.first.as_ref()?;
         let of = format!("of {} keys that were written", count(self.keys));

@@ -8,7 +8,7 @@ use growler_checker::internal::Report;
 use growler_checker::verdict::Anomaly;
 use serde_json::Value;
 
-/// About so many findings of a check are listed. A server that is wrong in all its old images has thousands.
+/// The approximate limit on a check's listed findings. A server whose old images are all wrong has thousands.
 const LISTED: usize = 1_000;
 
 /// Shortens the list of a report's findings, and counts all of them in its stats.
@@ -42,7 +42,7 @@ pub(super) fn shorten(report: &mut Report) {
     }
 }
 
-/// The findings without those that another check has too: a value that was never written also breaks linearizability.
+/// Removes findings that another check also has. For example, a value that was never written also breaks linearizability.
 pub(super) fn distinct<'f>(
     findings: impl Iterator<Item = &'f Finding>,
     is_violation: impl Fn(&Finding) -> bool,
@@ -52,7 +52,7 @@ pub(super) fn distinct<'f>(
     all.sort_by_key(|(_, one)| Reverse((one.general_names.len(), one.count, one.anomaly.ops.len())));
     let mut kept: BTreeMap<_, Vec<(usize, &Finding)>> = BTreeMap::new();
     for (at, finding) in all {
-        // An allowed or refuted finding must not stand in for a violation.
+        // An allowed or rejected finding must not replace a violation.
         let alike = kept.entry((finding.name(), &finding.anomaly.key, is_violation(finding))).or_default();
         if !alike.iter().any(|(_, other)| is_repeat(finding, other)) {
             alike.push((at, finding));

@@ -1,4 +1,4 @@
-//! Everything that bears on a verdict, and the checks and notes that follow from how a run ended.
+//! The input of a verdict, and the checks and notes that follow from how a run ended.
 
 use std::collections::BTreeMap;
 
@@ -16,20 +16,20 @@ use super::{
 use crate::text::words::seconds;
 use crate::verdict::figures;
 
-/// Everything that bears on a verdict.
+/// Everything that affects a verdict.
 #[derive(Debug, Clone, Default)]
 pub struct VerdictInput {
     /// What the checks found.
     pub evaluation: Evaluation,
-    /// What the history holds.
+    /// The counts of operations.
     pub stats: OpCounts,
-    /// Why operations in it failed.
+    /// Why operations failed.
     pub failures: Vec<FailureReason>,
     /// `--allow` and `--expect`.
     pub expectations: Expectations,
     /// How the run ended. `None` for a bare history.
     pub run: Option<RunEnd>,
-    /// The run's notes. `RunEnd::notes` is their view, and is not read.
+    /// The run's notes. `RunEnd::notes` holds only their text, and is not read.
     pub run_notes: Vec<Note>,
 }
 
@@ -54,7 +54,7 @@ impl VerdictInput {
         let late = run.not_recovered.iter().map(late_recovery);
         let silent =
             run.last_answers().filter(|ending| ending.is_not_recovered()).and_then(failed_final_reads);
-        // On the bundled store, unanswered final reads count as a failed recovery too.
+        // On the bundled store, failed final reads count as a failed recovery too.
         let is_foreign = run.coverage.ending.as_ref().is_some_and(|ending| !ending.ours);
         let no_faults = (is_foreign && run.coverage.faults.is_empty()).then_some("no fault was injected");
         add("recovery", late.chain(silent).collect(), no_faults);
@@ -64,7 +64,7 @@ impl VerdictInput {
         reports
     }
 
-    /// Everything that a person should know that is no failure.
+    /// The notes, which do not affect the verdict.
     pub(super) fn notes(&self) -> Vec<Note> {
         let of_run = self.run_notes.iter().filter(|note| note.kind != NoteKind::NodesNotWatched);
         let mut notes: Vec<Note> = of_run.chain(self.evaluation.notes()).cloned().collect();

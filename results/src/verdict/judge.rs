@@ -1,22 +1,20 @@
-//! From everything that bears on a run to its verdict and the reasons for it.
+//! The reasons that determine a verdict.
 //!
-//! The rules, in the order in which their reasons are told:
+//! The rules, in the order in which their reasons are listed:
 //!
-//! - an anomaly that is neither allowed nor expected is a violation, and so is the absence of every expected
-//!   one. `not-recovered` and `node-crashed` are anomalies like any other here; one whose certificate proves
-//!   nothing is a defect of growler, and violates nothing;
-//! - a defect of growler, an interruption, a workload that needs what the system does not offer (a mistake of
-//!   usage: another try ends the same), a failing environment;
-//! - a check that could not decide, be it only what is left beside what it refuted: who allows an anomaly is told
-//!   that nothing else is wrong, or that nobody knows;
-//! - vacuity, and only where nothing was refuted: an expected anomaly that showed proves that the run meant
-//!   something. A history is vacuous if nothing in it is `ok`, or if its main check examined nothing; a run has to
-//!   cover more. A run that was interrupted is not held to what the whole would have covered.
+//! - An anomaly that is neither allowed nor expected is a violation, including `not-recovered` and `node-crashed`. So is the
+//!   absence of every expected anomaly. An anomaly whose counterexample a verifier rejected is a defect of growler, not a
+//!   violation.
+//! - A defect of growler, an interruption, a missing feature (a usage error, because a retry ends the same way), or a
+//!   failure of the environment.
+//! - A check that could not decide, even if it also found anomalies. A user who allows those must know whether the rest is
+//!   valid.
+//! - Vacuity, unless a violation or an expected anomaly was found. A history is vacuous if no operation is `ok`, or its main
+//!   check examined nothing. A run must also meet its coverage requirements, unless it was interrupted.
 //!
-//! `growler test` and `growler check` judge here and nowhere else. A run in which no operation was invoked did
-//! not happen: it shows no checks.
+//! `growler test` and `growler check` both use only these rules. A run without invocations shows no checks.
 //!
-//! Nothing here may look at a clock, a file or the machine: the same input gives the same words.
+//! The result depends only on the input, never on a clock, a file or the machine.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -61,7 +59,7 @@ pub(super) fn reasons(
     let mut reasons = violations(input, reports, found, admits);
     let names = reports.values().flat_map(|report| &report.findings).flat_map(Finding::names);
     let has_expected = names.chain(nameless(reports)).any(|name| expectations.expects(name, admits));
-    // It might still have shown.
+    // The expected anomaly might have appeared later.
     let is_cut_short = input.run.as_ref().is_some_and(|run| run.interrupted.is_some());
     if !expectations.expect.is_empty() && !is_cut_short && !has_expected {
         let expected = join_and(&expectations.expect, "or");
@@ -84,7 +82,7 @@ pub(super) fn reasons(
         reasons.push(Reason::new(Verdict::Unknown, format!("{why}; --allow {name} accepts them")));
     }
     let refuted = has_expected || reasons.iter().any(|reason| reason.verdict == Verdict::Violation);
-    // What did not happen for another reason is not held to anything.
+    // Coverage is not checked if the run did not take place for another reason.
     let is_refused = input.run.as_ref().is_some_and(|run| !run.usage.is_empty());
     let in_vain = is_refused || (input.stats.ops == 0 && !reasons.is_empty());
     if !refuted && !in_vain {
@@ -93,7 +91,7 @@ pub(super) fn reasons(
     reasons
 }
 
-/// What happened to the run itself.
+/// The reasons that come from how the run ended.
 fn accidents(run: &RunEnd) -> impl Iterator<Item = Reason> {
     let all = [
         (Verdict::Internal, run.internal.as_slice()),
@@ -137,7 +135,7 @@ fn violations(
     reasons
 }
 
-/// What a history lacks to mean something, and the run that it is of.
+/// Why the history, or its run, is vacuous.
 fn gaps(input: &VerdictInput, admits: Admits<'_>) -> Vec<String> {
     let mut gaps = Vec::new();
     let ok = input.stats.ok;

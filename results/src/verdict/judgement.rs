@@ -9,24 +9,24 @@ use growler_checker::verdict::CheckResult;
 
 use super::{Expectations, FailureReason, OpCounts, Results, RunEnd, Verdict, VerdictInput};
 
-/// Everything that bears on a verdict.
+/// Everything that affects a verdict, with findings and notes only as sentences.
 #[derive(Debug, Clone, Default)]
 pub struct Judgement {
-    /// The checks' answers by name.
+    /// The result of each check, by name.
     pub checks: BTreeMap<String, CheckResult>,
-    /// What the history holds.
+    /// The counts of operations.
     pub stats: OpCounts,
-    /// Why operations in it failed.
+    /// Why operations failed.
     pub failures: Vec<FailureReason>,
-    /// What was allowed and what had to show.
+    /// `--allow` and `--expect`.
     pub expectations: Expectations,
-    /// How the run ended that the history is of. `None` for a bare history.
+    /// How the run ended. `None` for a bare history.
     pub run: Option<RunEnd>,
-    /// What a person should know of the checks that is no failure, as sentences.
+    /// Notes about the checks that do not affect the verdict.
     pub notes: Vec<String>,
-    /// Defects of growler that showed in the checks, as sentences.
+    /// Defects of growler in the checks, as sentences.
     pub internal: Vec<String>,
-    /// Anomalies whose certificate proves nothing, by check and place: a defect each, and no violation.
+    /// The positions of anomalies whose counterexample a verifier rejected, by check. Each is a defect, not a violation.
     pub unproven: BTreeMap<String, BTreeSet<usize>>,
 }
 
@@ -63,7 +63,7 @@ impl Judgement {
         VerdictInput::from(self).reports().into_iter().map(|(name, report)| (name, report.view())).collect()
     }
 
-    /// Everything that a person should know that is no failure.
+    /// All notes, which do not affect the verdict.
     #[must_use]
     pub fn all_notes(&self) -> Vec<String> {
         VerdictInput::from(self).notes().iter().map(Note::to_string).collect()
@@ -78,16 +78,16 @@ impl Results {
     }
 }
 
-/// Decides. The reasons are sentences, empty for `pass`. `admits(parent, child)` is the catalogue of
-/// anomalies: whether a name admits another as its child.
+/// Decides the verdict, and returns it with its reasons, which are empty for `pass`. `admits(parent, child)` is the
+/// catalogue of anomalies.
 #[must_use]
 pub fn judge(input: &Judgement, admits: &dyn Fn(&str, &str) -> bool) -> (Verdict, Vec<String>) {
     let results = Results::new(input, admits);
     (results.verdict, results.reasons)
 }
 
-/// The verdicts that apply as well and that the one of [`judge`] outranks. A violation does not undo a defect of growler,
-/// which matters to a caller who expects or only measures the violation.
+/// The verdicts that also apply, but that the one from [`judge`] outranks. A caller that expects or only measures a
+/// violation must still see a defect of growler.
 #[must_use]
 pub fn outranked(input: &Judgement, admits: &dyn Fn(&str, &str) -> bool) -> Vec<Verdict> {
     Results::new(input, admits).also

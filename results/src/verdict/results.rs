@@ -1,6 +1,6 @@
 //! `results.json`: the verdict as a file (`docs/contract.md#verdicts`).
 //!
-//! The same judgement gives the same bytes: maps are ordered, and nothing in here measures time.
+//! The same input gives the same bytes: maps are ordered, and nothing here reads a clock.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -115,8 +115,8 @@ pub(crate) fn total_of(check: &CheckResult) -> u64 {
     names.into_iter().map(|name| findings::total(name, listed(name), [&check.stats].into_iter())).sum()
 }
 
-/// On how many keys a check found something, as the end of a sentence: ` on 2 of 40 keys`. Nothing where it does not count
-/// them, or there is but one.
+/// The number of keys on which a check found anomalies: ` on 2 of 40 keys`. Empty if it does not count keys, or there is
+/// only one.
 #[must_use]
 pub fn on_keys(check: &CheckResult) -> String {
     let count = |name| check.stats.get(name).and_then(serde_json::Value::as_u64).unwrap_or(0);
@@ -127,7 +127,7 @@ pub fn on_keys(check: &CheckResult) -> String {
 }
 
 impl Results {
-    /// Decides the verdict, and keeps what it was decided by.
+    /// Decides the verdict, and keeps its input.
     #[doc(hidden)]
     #[must_use]
     pub fn decide(input: &VerdictInput, admits: Admits<'_>) -> Self {
@@ -186,7 +186,7 @@ impl Results {
         }
     }
 
-    /// The same, as the results of a run: its folder and seed.
+    /// Adds a run's directory and seed.
     #[must_use]
     pub fn of_run(mut self, run: impl Into<String>, seed: u64) -> Self {
         self.run = Some(run.into());
@@ -194,20 +194,20 @@ impl Results {
         self
     }
 
-    /// Whether this verdict applies, be it outranked.
+    /// Whether this verdict applies, even if another outranks it.
     #[must_use]
     pub fn applies(&self, verdict: Verdict) -> bool {
         self.verdict == verdict || self.also.contains(&verdict)
     }
 
-    /// What is said beside a kind of fault of which the run is not asked.
+    /// ` (allowed)` for a kind of mutation that the run need not detect, or else nothing.
     #[must_use]
     pub fn allowance(&self, kind: &str) -> &'static str {
         if self.sensitivity_allowed.iter().any(|allowed| allowed == kind) { " (allowed)" } else { "" }
     }
 
-    /// What a check found, in the order in which it is worth showing: the forbidden before the allowed, one of each name
-    /// before the second of any, and the most severe first. Of one name, the simplest comes first.
+    /// A check's anomalies in display order: the forbidden before the allowed, one of each name before the second of any,
+    /// and the most severe first. Of one name, the simplest comes first.
     #[must_use]
     pub fn worth_telling<'r>(&self, check: &'r CheckResult) -> Vec<&'r Anomaly> {
         findings::ranked(
@@ -218,7 +218,7 @@ impl Results {
         )
     }
 
-    /// What all checks found, each with its check's name, in the same order.
+    /// The anomalies of all checks, each with its check's name, in the same order.
     #[must_use]
     pub fn all_worth_telling(&self) -> Vec<(&str, &Anomaly)> {
         if self.findings_match_checks() {
@@ -237,7 +237,7 @@ impl Results {
         )
     }
 
-    /// Whether `checks` is the view of `findings`.
+    /// Whether `checks` has the same anomalies as `findings`.
     fn findings_match_checks(&self) -> bool {
         let mut viewed: BTreeMap<_, Vec<&Anomaly>> = BTreeMap::new();
         for (name, check) in &self.checks {
@@ -251,8 +251,8 @@ impl Results {
             && viewed.values().flatten().all(|one| names.contains(one.kind.as_str()))
     }
 
-    /// The findings of one check, also those that [`Results::findings`] has from another. Those of earlier releases have no
-    /// facts.
+    /// The findings of one check, including those that [`Results::findings`] lists under another. Those of earlier releases
+    /// have no facts.
     #[doc(hidden)]
     #[must_use]
     pub fn findings_of(&self, check: &str) -> Vec<Finding> {
@@ -260,7 +260,7 @@ impl Results {
             self.checks.get(check).map_or_else(Vec::new, |result| Report::from(result.clone()).findings);
         for finding in &mut found {
             check.clone_into(&mut finding.check);
-            // The view has only the first general name.
+            // `checks` has only the first general name.
             if let Some(whole) =
                 self.findings.iter().find(|whole| whole.check == check && whole.anomaly == finding.anomaly)
             {
@@ -300,7 +300,7 @@ impl Results {
         self.reasons.iter().skip(skipped).map(String::as_str).collect()
     }
 
-    /// Adds what came up after the verdict: it can make it worse, never better.
+    /// Adds a reason that arose after the verdict was decided. It can only make the verdict worse.
     pub fn add(&mut self, verdict: Verdict, why: String) {
         let before = self.verdict;
         self.verdict = before.combine(verdict);
@@ -318,8 +318,8 @@ impl Results {
         }
     }
 
-    /// The end of a run whose `test.json` holds none, although it has results: an older growler kept only these.
-    /// What is no answer of a check of the history counts on, in their words.
+    /// The end of a run that has results but no end in its `test.json`, as older releases wrote it. The recorded verdicts
+    /// that checking the history cannot reproduce are kept, with their text.
     #[must_use]
     pub fn end(&self) -> RunEnd {
         let befell = |name: &str| self.checks.get(name).is_some_and(|c| c.valid == Validity::Invalid);

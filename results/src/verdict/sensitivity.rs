@@ -1,12 +1,12 @@
-//! What was measured of a run's sensitivity, and whether it is enough.
+//! A run's measured sensitivity, and whether it is high enough.
 //!
-//! Each check that passed measures for itself ([`growler_checker::sensitivity`]). A kind of fault that several
-//! of them look for counts with the best of them, which is less than they find together. A run is held to its
-//! floor (`--min-sensitivity`) by every kind that it had at least [`PLACES_MIN`] places for: a share of fewer
-//! says nothing, and a kind for which there is no place at all is no matter of this workload. Faults amid writes are
-//! kinds of their own, which are told and not judged. What is held
-//! against the floor is the share that was measured, which is as often too high as too low; the interval in
-//! which the share of all places lies is told beside it.
+//! Each check that passed measures its own ([`growler_checker::sensitivity`]). If several checks detect one kind of
+//! mutation, the best of them counts, which may be less than they detect together.
+//!
+//! `--min-sensitivity` applies to every kind with at least [`PLACES_MIN`] possible positions. A fraction of fewer means
+//! little, and a kind with none does not concern this workload. Mutations amid concurrent writes are separate kinds, which
+//! are reported but not enforced. The floor is compared with the measured fraction, which is unbiased; its confidence
+//! interval is only reported.
 
 use std::collections::BTreeMap;
 
@@ -14,10 +14,10 @@ use growler_checker::sensitivity::{LEAST, Sensitivity, Tally, is_judged, shows_a
 
 use crate::text::words::join_and;
 
-/// Fewer places than this, and a kind does not decide. So many are tried in any case.
+/// A kind of mutation with fewer possible positions does not affect the verdict. At least this many are tried.
 pub const PLACES_MIN: u64 = LEAST;
 
-/// The tally of each kind, from the check that refuted the greatest share.
+/// The tally of each kind, from the check that detected the largest fraction.
 #[must_use]
 pub fn by_kind(measured: &BTreeMap<String, Sensitivity>) -> BTreeMap<&str, &Tally> {
     let mut kinds: BTreeMap<&str, &Tally> = BTreeMap::new();
@@ -30,8 +30,8 @@ pub fn by_kind(measured: &BTreeMap<String, Sensitivity>) -> BTreeMap<&str, &Tall
     kinds
 }
 
-/// A sentence for each kind whose share is below the floor. Who allows (`permits`) what a kind shows as does not ask for
-/// it; if that is so of all kinds, nothing could have been refuted.
+/// A reason for each kind whose fraction is below the floor. Kinds whose anomaly is allowed (`permits`) are exempt. If all
+/// are, that is itself a reason, because the run could not have failed.
 pub(super) fn shortfalls(
     measured: &BTreeMap<String, Sensitivity>,
     floor: f64,
@@ -68,13 +68,13 @@ pub(super) fn shortfalls(
         .collect()
 }
 
-/// The interval behind a share, where it is one: ` (0.43 to 0.56)`.
+/// A confidence interval, unless it is a point: ` (0.43 to 0.56)`.
 #[must_use]
 pub fn within([low, high]: [f64; 2]) -> String {
     if low < high { format!(" ({low:.2} to {high:.2})") } else { String::new() }
 }
 
-/// To two digits, and never up to a floor that was not reached.
+/// Rounds down to two decimals, so that a value below the floor never looks equal to it.
 fn rounded_down(share: f64) -> f64 {
     (share * 100.0).floor() / 100.0
 }

@@ -1,8 +1,7 @@
-//! What a run is told beside its verdict where something was refuted: which sorts of answers are wrong, and what of it
-//! was known before.
+//! Notes for a run with anomalies: which kinds of observation are wrong, and which anomalies were allowed.
 //!
-//! Who tests a server that is wrong in one thing wants to know first that it is right in all the rest. And who allows
-//! an anomaly wants to see how often it was allowed, so that one which grows does not go unseen.
+//! If a server is wrong in one respect, the user needs to know whether the rest is right. Allowed anomalies are counted, so
+//! that an increase is noticed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +12,7 @@ use growler_checker::verdict::{Facets, Validity};
 use super::findings::total;
 use crate::text::words::{count, join_and};
 
-/// For a check of single items that refuted something: which sorts of answers are wrong by themselves, and which right.
+/// For an invalid check of single items: which kinds of observation are wrong on their own, and which are right.
 pub(super) fn facets(check: &Report) -> Option<String> {
     let Facets { reads, conditions, images } = check.facets.filter(|_| check.valid == Validity::Invalid)?;
     let all = counted(check, "keys").unwrap_or_default();
@@ -34,11 +33,11 @@ pub(super) fn facets(check: &Report) -> Option<String> {
     Some(format!("checked separately: {}", told.join("; ")))
 }
 
-/// Where so many conditions held for each one that was refused, although some cannot have held, they are not looked at.
-/// Of a healthy server's conditions a good part is refused; a few are, where only some kinds of writes ignore them.
+/// A server seems to ignore conditions if some wrongly passed, and this many passed for each one that was rejected. A
+/// healthy server rejects many, and one that ignores them on only some kinds of write rejects a few.
 const HELD_FOR_EACH_REFUSED: u64 = 20;
 
-/// For a server that ignores conditions: that it does, since one finding after the other does not say so.
+/// A note that the server ignores conditions, which single findings do not show.
 pub(super) fn ignores_conditions(check: &Report) -> Option<String> {
     let is_wrong = check.facets?.conditions.valid == Validity::Invalid;
     let (held, refused) = (counted(check, "conditions_held")?, counted(check, "conditions_refused")?);
@@ -48,7 +47,7 @@ pub(super) fn ignores_conditions(check: &Report) -> Option<String> {
     })
 }
 
-/// A number that a check tells beside its answer.
+/// A number from a check's stats.
 fn counted(check: &Report, name: &str) -> Option<u64> {
     check.stats.get(name)?.as_u64()
 }
@@ -57,7 +56,7 @@ fn keys(number: u64) -> String {
     if number == 1 { "1 key".to_owned() } else { format!("{} keys", count(number)) }
 }
 
-/// How many findings of each name were no failure because they were allowed or expected.
+/// The number of allowed or expected findings of each name.
 pub(super) fn permitted(reports: &BTreeMap<String, Report>, permitted: &[&Finding]) -> Option<String> {
     let mut found: BTreeMap<&str, (usize, BTreeSet<_>)> = BTreeMap::new();
     for finding in permitted {
@@ -75,7 +74,7 @@ pub(super) fn permitted(reports: &BTreeMap<String, Report>, permitted: &[&Findin
     (!all.is_empty()).then(|| format!("allowed or expected: {}", join_and(&all, "and")))
 }
 
-/// Where most of what was read, or written, was set aside for what is allowed: what is left says little of the rest.
+/// The reasons, if allowed anomalies excluded most reads or writes, so that too few were checked.
 pub(super) fn too_little_left(check: &Report) -> Vec<String> {
     let short =
         [("reads", "reads_left"), ("writes", "writes_left")].into_iter().filter_map(|(name, left)| {

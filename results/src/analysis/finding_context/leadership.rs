@@ -7,9 +7,9 @@ use crate::text::visible::visible;
 
 #[derive(Debug)]
 pub(crate) struct Leadership<'a> {
-    /// Empty where the system names none.
+    /// Empty if the system names no partitions.
     pub(crate) partition: &'a str,
-    /// Those that reach into the span, in the order of their beginnings.
+    /// The tenures that overlap the span, ordered by start.
     pub(crate) tenures: Vec<&'a Tenure>,
     /// The first two that overlap.
     pub(crate) overlap: Option<(&'a Tenure, &'a Tenure)>,
@@ -17,7 +17,8 @@ pub(crate) struct Leadership<'a> {
 }
 
 impl<'a> Leadership<'a> {
-    /// That of each of `partitions`, the most eventful first. Of all partitions, if the tenures name none of these.
+    /// The leadership of each of `partitions`, or of all partitions if the tenures name none of these. Overlapping claims
+    /// come first, then changes of leader.
     pub(super) fn during(tenures: &'a [Tenure], partitions: &BTreeSet<&str>, span: (u64, u64)) -> Vec<Self> {
         let is_named = |tenure: &Tenure| partitions.contains(tenure.partition.as_str());
         let takes_all = !tenures.iter().any(is_named);
@@ -60,7 +61,7 @@ impl<'a> Leadership<'a> {
     }
 }
 
-/// A partition's name after `prefix`, or nothing where it has none.
+/// A partition's name after `prefix`. Empty if it has no name.
 pub(crate) fn of_partition(prefix: &str, partition: &str) -> String {
     if partition.is_empty() { String::new() } else { format!("{prefix}{partition}") }
 }

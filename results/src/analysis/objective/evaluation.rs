@@ -7,8 +7,8 @@ use crate::verdict::figures::{
     Evaluation, Figure, Measurement, Metric, Performance, QUIET, SAMPLES_MIN, SURVIVOR, Scope, Status,
 };
 
-/// A share of failures is known to be below a limit once so many were to be expected at that limit. See
-/// [`Metric::min_samples`].
+/// To show that a failure rate is below a limit, there must be enough samples to expect this many failures at that limit.
+/// See [`Metric::min_samples`].
 const FAILURES_EXPECTED: f64 = 3.0;
 
 /// `is_broken`: the run was interrupted, or its environment failed.
@@ -69,7 +69,7 @@ fn samples_needed(objective: &Objective) -> u64 {
     }
 }
 
-/// Whether a miss would stand even if all the samples that are lacking were good.
+/// Whether the objective would be missed even if all the missing samples were good.
 fn is_conclusive(metric: Metric, measured: Measurement) -> bool {
     match metric {
         Metric::Max | Metric::Recovery => true,

@@ -7,7 +7,7 @@ use crate::analysis::performance::Aftermath;
 use crate::verdict::figures::GOODPUT;
 use crate::verdict::{VerdictInput, run_finding, run_report};
 
-/// Adds the check. Returns why it is undecided, if it is.
+/// Adds the check `goodput`. Returns why it is undecided, if it is.
 pub(super) fn add(input: &mut VerdictInput, aftermaths: &[Aftermath]) -> Option<String> {
     let (mut failures, mut returns, mut doubts, mut unobserved) =
         (Vec::new(), Vec::new(), Vec::new(), Vec::new());

@@ -13,7 +13,7 @@ pub struct Objective {
     pub(super) limit: f64,
     /// The limit as it was written.
     written: String,
-    /// Whether the limit itself is good enough.
+    /// Whether a value equal to the limit meets the objective.
     is_inclusive: bool,
 }
 

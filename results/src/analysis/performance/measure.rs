@@ -12,13 +12,12 @@ use crate::verdict::figures::{Figure, Measurement, Metric, Performance, Scope};
 /// The latency of a request that was not served: higher than any limit.
 const NEVER: u64 = u64::MAX;
 
-/// Growler is starved if it runs this late a tenth of the time. A request that is sent this late waited for a client.
+/// Growler is short of CPU if it runs this late a tenth of the time. A request that is sent this late waited for a client.
 const LATE_NS: u64 = 10_000_000;
 
-/// Growler is also starved if it stalls once for this long, which makes requests time out.
+/// Growler is also short of CPU if it stalls once for this long, which makes requests time out.
 const STALL_NS: u64 = 1_000_000_000;
 
-/// The requests of one kind in one scope.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Tally {
     latencies: Vec<u64>,
@@ -37,7 +36,7 @@ impl Tally {
         self.served += u64::from(request.is_served);
     }
 
-    /// Ends the counting, with so many served requests that ended in the scope.
+    /// Finishes the tally. `completed` is the number of served requests that ended in the scope.
     pub(super) fn close(&mut self, completed: u64) {
         self.latencies.sort_unstable();
         self.completed = completed;
@@ -118,7 +117,7 @@ pub(super) fn period(load: &Load<'_>, period: Range<u64>) -> Performance {
     performance
 }
 
-/// By kind: outside fault windows, and inside.
+/// For each kind of operation: the requests outside fault windows, and those inside.
 fn tallies(load: &Load<'_>, period: &Range<u64>) -> Vec<[Tally; 2]> {
     let mut tallies: Vec<[Tally; 2]> = vec![Default::default(); load.kinds.len()];
     for request in load.requests.iter().filter(|request| !request.is_noisy) {
@@ -134,7 +133,7 @@ fn tallies(load: &Load<'_>, period: &Range<u64>) -> Vec<[Tally; 2]> {
     tallies
 }
 
-/// The longest recovery. One that the next fault cut short took at least that long, but is no sample.
+/// The longest recovery. One that the next fault cut short gives a lower bound, but does not count as a sample.
 fn recovery<'r>(heals: impl Iterator<Item = &'r Recovery>, operation: Option<&str>) -> Option<Measurement> {
     let (mut longest, mut samples) = (None, 0);
     for heal in heals {
@@ -164,7 +163,7 @@ pub(super) fn starvation(pacing: &Pacing) -> Option<String> {
     Some(format!("growler was short of CPU and {how}"))
 }
 
-/// How the load differed from the one that was asked for, where that affects more than 1 % of it.
+/// How the load differed from the requested one, if that affects more than 1 % of the requests.
 fn notes(load: &Load<'_>, period: &Range<u64>) -> Vec<String> {
     let sent = load.requests.iter().filter(|r| r.origin == Origin::Client && period.contains(&r.sent_ns));
     let all = sent.clone().count() as u64;

@@ -1,4 +1,4 @@
-//! What the noisy table, or the loss of a cell, did to the other table of `noisy-neighbour`.
+//! How the noisy table, or the loss of a cell, affected the other table of `noisy-neighbour`.
 
 use std::ops::Range;
 
@@ -17,7 +17,7 @@ use crate::verdict::figures::{
 /// The fault that kills all nodes of a cell.
 const CELL: &str = "cell";
 
-/// Adds the figures `baseline.*`, `quiet.*` and `noisy.*`. Requests that met a fault are in none of them.
+/// Adds the figures `baseline.*`, `quiet.*` and `noisy.*`. They exclude requests that overlap a fault.
 pub(super) fn add_noise(performance: &mut Performance, load: &Load<'_>, neighbours: &Neighbours) {
     let [from, to] = neighbours.noise_ns.map(|at| at.clamp(load.period.start, load.period.end));
     let noise = from..to.max(from);
@@ -37,7 +37,7 @@ pub(super) fn add_noise(performance: &mut Performance, load: &Load<'_>, neighbou
     for (metric, values) in [(Metric::Goodput, goodputs), (Metric::Slowdown, quiet.p90().zip(baseline.p90()))]
     {
         if let Some((with, without)) = values.filter(|(_, without)| without.is_normal()) {
-            // A table that hangs has few requests in a closed loop, and the baseline says how many were due.
+            // In a closed loop a table that hangs gets few requests, so the baseline gives the number of samples.
             let samples =
                 if with < without / 2.0 && metric == Metric::Goodput { baseline.requests } else { samples };
             let figure = Figure::new(Some(QUIET), Scope::Overall, metric);
@@ -59,7 +59,7 @@ struct Sample {
     requests: u64,
     /// Those that were served before the period's end.
     served: u64,
-    /// Those that were served at all, and did not wait for growler beyond the period's end.
+    /// Those that were sent before the period's end, and served at any time.
     kept_up: u64,
     length_ns: u64,
 }
@@ -81,7 +81,7 @@ impl Sample {
         sample
     }
 
-    /// In an open loop it is taken per arrival, because the number of arrivals in a period is random.
+    /// In an open loop it is per arrival, because the number of arrivals in a period is random.
     fn goodput(&self, is_open_loop: bool) -> Option<f64> {
         let (served, per) =
             if is_open_loop { (self.kept_up, self.requests) } else { (self.served, self.length_ns) };

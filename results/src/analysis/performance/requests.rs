@@ -22,14 +22,14 @@ const THROTTLING: [&str; 6] = [
     "http-429",
 ];
 
-/// The arrivals in a backlog that are counted for each request sent. More would cost memory, and the median already lies
-/// among them.
+/// The most backlog arrivals that are counted per request sent. More would cost memory, and the median is already among
+/// them.
 const UNSENT_PER_SENT: u64 = 4;
 
 /// One request, or an arrival that never became one. Times are ns since the run began.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Request {
-    /// Its place in [`Load::kinds`].
+    /// Its index in [`Load::kinds`].
     pub(super) kind: usize,
     /// When it should have been sent.
     pub(super) due_ns: u64,
@@ -54,10 +54,8 @@ pub(super) enum Origin {
     Backlog,
 }
 
-/// What the figures of a run are computed from.
 #[derive(Debug)]
 pub(super) struct Load<'a> {
-    /// The kinds of operation.
     pub(super) kinds: Vec<&'a str>,
     pub(super) requests: Vec<Request>,
     /// The main phase.
@@ -104,12 +102,12 @@ impl<'a> Load<'a> {
         Some(load)
     }
 
-    /// Whether a request was waiting or under way at some moment of a fault window.
+    /// Whether a request was queued or in flight during a fault window.
     pub(super) fn met_fault(&self, request: &Request) -> bool {
         overlaps(&self.fault_windows, request.due_ns, request.end_ns)
     }
 
-    /// The fault windows as they would be without some of the faults, and the recoveries after these.
+    /// The fault windows without some of the faults and their recoveries.
     pub(super) fn disturbances_except(
         &self,
         plan: &PlanFile,
@@ -134,7 +132,7 @@ impl<'a> Load<'a> {
         neighbours: Option<&Neighbours>,
     ) {
         let mut kinds: BTreeMap<&str, usize> = BTreeMap::new();
-        // By client: the position of its last request's completion, and that request's place.
+        // By client: the position of its last request's completion, and that request's index.
         let mut last: HashMap<u64, (usize, usize)> = HashMap::new();
         for op in operations.iter().filter(|op| is_request(op)) {
             let client = op.invocation.client.map(Number::get);
@@ -164,8 +162,8 @@ impl<'a> Load<'a> {
         }
     }
 
-    /// Without these, a system that hangs until the end would cost one slow request per client. They get the kinds of
-    /// evenly spaced requests that were sent, and evenly spaced due times.
+    /// Adds the unsent arrivals. Otherwise a system that hangs until the end would show only one slow request per client.
+    /// They get evenly spaced due times, and the kinds of evenly spaced requests that were sent.
     fn add_backlog(&mut self) {
         let Some(pacing) = self.pacing else { return };
         let sent = self.requests.len() as u64;

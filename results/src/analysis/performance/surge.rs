@@ -17,30 +17,31 @@ use crate::verdict::figures::Unit;
 
 pub(super) const SURGE: &str = "surge";
 
-/// The share of the baseline's goodput that must return.
+/// The fraction of the baseline's goodput that must return.
 const RETURNS: f64 = 0.8;
 
-/// Goodput has returned when it holds in two windows in a row, each at least this long, and long enough for so many requests.
+/// Goodput has returned when it is reached in two consecutive windows. Each is at least this long, and long enough for
+/// `WINDOW_REQUESTS`.
 const WINDOW_NS: u64 = 1_000_000_000;
 const WINDOW_REQUESTS: f64 = 100.0;
 
-/// How far apart the windows that are tried begin.
+/// The distance between the starts of candidate windows.
 const STEP_NS: u64 = 100_000_000;
 
-/// The least that makes a baseline.
+/// The minimum length and size of a baseline.
 const BASELINE_NS: u64 = 500_000_000;
 const BASELINE_REQUESTS: u64 = 50;
 
-/// What became of goodput after one surge.
+/// Whether goodput returned after one surge.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Aftermath {
-    /// It returned so many ns after the surge's end.
+    /// It returned this many ns after the surge's end.
     Returned(u64),
-    /// It did not: the facts, and their sentence.
+    /// It did not return: the facts, and the explanation.
     Metastable(RunFacts, String),
-    /// It had not returned by the deadline, but the system may not be to blame: why.
+    /// It had not returned by the deadline, but for this reason the system may not be at fault.
     Doubtful(String),
-    /// The run does not show: why.
+    /// It could not be measured, for this reason.
     Unobserved(String),
 }
 
@@ -52,7 +53,7 @@ struct Traffic {
     throttled: u64,
     /// Whether some kind of operation was tried often, and never served.
     has_unserved_kind: bool,
-    /// The sum of their times from sending to end.
+    /// The sum of their latencies, counted from when they were sent.
     busy_ns: u64,
     length_ns: u64,
 }
@@ -105,19 +106,19 @@ impl Completions {
         traffic
     }
 
-    /// The first moment in `period` from which `goodput` holds for two windows that lie in it.
+    /// The first time in `period` from which two consecutive windows in it reach `goodput`.
     fn reaches(&self, goodput: f64, window_ns: u64, period: Range<u64>) -> Option<u64> {
         let before = |at: u64| self.served_ns.partition_point(|end| *end < at);
         let holds =
             |from: u64| (before(from + window_ns) - before(from)) as f64 * 1e9 >= goodput * window_ns as f64;
-        // A window that holds has a request, so the search ends with them, whatever times the run's files claim.
+        // A window that reaches it has a request, so the search ends at the last one, whatever times the run's files claim.
         let last = period.end.checked_sub(window_ns.saturating_mul(2))?.min(*self.served_ns.last()?);
         let step = STEP_NS.max(last.saturating_sub(period.start) / 10_000);
         (period.start..=last).step_by(step as usize).find(|from| holds(*from) && holds(from + window_ns))
     }
 }
 
-/// The aftermath of each surge that began, in order.
+/// The outcome of each surge that began, in order.
 pub(super) fn aftermaths(load: &Load<'_>, test: &TestFile, plan: &PlanFile) -> Vec<Aftermath> {
     let is_surge = |fault: &FaultEntry| fault.fault == SURGE;
     let surges = plan.faults.iter().filter(|fault| is_surge(fault));
@@ -135,8 +136,8 @@ pub(super) fn aftermaths(load: &Load<'_>, test: &TestFile, plan: &PlanFile) -> V
     let (mut baseline, mut previous_end) = (None, 0);
     let mut found = Vec::new();
     for (nth, &((start, end), fault)) in surges.iter().enumerate() {
-        // The time after a surge is no baseline, since goodput may not have returned in it. After another fault it is one, if
-        // goodput had returned: that fault may have changed the system for good.
+        // The time after a surge is no baseline, because goodput may not have returned. The time after another fault is one,
+        // if goodput had returned, because that fault may have changed the system permanently.
         let calm = others.iter().filter(|(from, _)| *from < start).map(|(_, to)| *to).max().unwrap_or(0);
         let has_returned = matches!(found.last(), None | Some(Aftermath::Returned(_)));
         let before = completions.traffic(calm.max(settled)..start);
@@ -167,14 +168,14 @@ pub(super) fn aftermaths(load: &Load<'_>, test: &TestFile, plan: &PlanFile) -> V
     found
 }
 
-/// Whether a surge added at least a quarter of what it was to, in proportion to what the workers sent meanwhile.
+/// Whether a surge added at least a quarter of its target, relative to what the workers sent during it.
 fn is_delivered(surge: &FaultEntry) -> bool {
     let [offered, added] = ["offered", "added"].map(|name| surge.evidence[name].as_f64().unwrap_or(0.0));
     let wanted = (surge.detail["factor"].as_f64().unwrap_or(10.0) - 1.0) * (offered - added);
     surge.outcome == Some(FaultOutcome::Installed) && added >= wanted / 4.0
 }
 
-/// One surge, and what it is judged by.
+/// One surge, and what it is checked against.
 struct Surge<'a> {
     window: Range<u64>,
     is_delivered: bool,
@@ -213,7 +214,7 @@ impl Surge<'_> {
         }
     }
 
-    /// Goodput stayed low. `after` is the second half of the time in which it could have returned.
+    /// Explains why goodput stayed low. `after` is the second half of the time in which it could have returned.
     fn blame(&self, name: &str, after: Traffic) -> Aftermath {
         let (baseline, unserved) = (self.baseline, after.ended - after.served);
         let found = format!(
@@ -231,7 +232,7 @@ impl Surge<'_> {
         let is_slow = after.mean_latency_ns() / 2 >= baseline.mean_latency_ns();
         let doubt = match self.starved {
             Some(why) => why,
-            // Capacity that is merely used up is refilled, and serves some requests of each kind.
+            // Exhausted capacity is refilled, and serves some requests of each kind.
             None if !after.has_unserved_kind && after.throttled * 2 > unserved && is_failing => {
                 "most failures were throttling, so the load before may have run on burst capacity; lower --rate"
             }

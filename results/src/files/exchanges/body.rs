@@ -8,13 +8,13 @@ use crate::text::visible::visible;
 
 /// A longer run of one character is padding.
 const RUN_MAX: usize = 80;
-/// A longer page keeps only its ends and what concerns the finding's key.
+/// A longer page keeps only its ends and the entries about the finding's key.
 const PAGE_BYTES_MAX: usize = 16 << 10;
 const BODY_CHARS_MAX: usize = 64 << 10;
 /// DynamoDB's limit for an item.
 const PADDING_MAX: usize = 400 << 10;
 
-/// Replaces padding by `⟨1000×-⟩`, which loses nothing.
+/// Replaces padding by `⟨1000×-⟩`, without loss.
 pub(super) fn abbreviate(body: &[u8]) -> String {
     let mut short = Vec::new();
     for run in body.chunk_by(u8::eq) {

@@ -75,7 +75,7 @@ struct Selection {
     bytes: usize,
     /// A request about several items is several operations. It is kept once.
     covered: BTreeSet<u64>,
-    /// Operations by the reason that exchanges of theirs are missing.
+    /// The operations whose exchanges are missing, by reason.
     missing: BTreeMap<String, BTreeSet<u64>>,
 }
 

@@ -95,7 +95,7 @@ pub(crate) struct Exchange {
 }
 
 impl Exchange {
-    /// Whether a reader should see it without unfolding anything.
+    /// Whether the report shows it without unfolding.
     pub(crate) fn is_primary(&self) -> bool {
         self.role <= Role::Context && !self.secondary
     }

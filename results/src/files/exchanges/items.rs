@@ -50,12 +50,12 @@ pub(super) fn keys_in(body: &[u8]) -> Vec<ItemKey> {
     items_in(&serde_json::from_slice(body).unwrap_or_default()).into_iter().map(|(key, _)| key).collect()
 }
 
-/// How much a call concerns a finding's key.
+/// How relevant a call is to a finding's key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Relevance {
     /// It mentions the item.
     Item,
-    /// It mentions items on both sides of it: this is the page that skipped it.
+    /// It mentions items before and after it, so this is the page that skipped it.
     Gap,
     /// It mentions items of the same partition.
     Partition,

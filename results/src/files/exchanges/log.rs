@@ -58,7 +58,7 @@ pub struct RawExchange {
     pub error: Option<String>,
 }
 
-/// The exchanges of one invocation, and the indexes of the operations that it is in the history.
+/// The exchanges of one invocation, and the indexes of its operations in the history.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Entry {
     pub(super) ops: Vec<u64>,

@@ -9,7 +9,7 @@ use std::io;
 use std::ops::RangeInclusive;
 use std::os::unix::fs::FileExt;
 
-/// Frames start on multiples of this, which bounds the size of the in-memory index.
+/// Frames start at multiples of this, which bounds the size of the in-memory index.
 const ALIGNMENT: u64 = 1024;
 
 /// The location of one compressed batch.

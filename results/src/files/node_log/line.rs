@@ -32,7 +32,7 @@ const NOTABLE: [&str; 9] =
 
 #[derive(Debug)]
 pub(crate) struct Line {
-    /// Its place in the log, as far as it was read.
+    /// Its byte range in the log, as far as it was read.
     pub(crate) bytes: Range<u64>,
     /// Without escape sequences, but not redacted.
     raw: String,
@@ -47,7 +47,7 @@ impl Line {
         Self { bytes: start..start + bytes.len() as u64, raw, is_cut: kept.len() == BYTES_MAX }
     }
 
-    /// The line as it may be shown.
+    /// The line, redacted, shortened and escaped.
     pub(crate) fn text(&self) -> String {
         let text = match self.raw.split_once("://") {
             // The `@` that marks a password may be in the part that was cut off.
@@ -71,7 +71,7 @@ impl Line {
         NOTABLE.iter().any(|word| text.contains(word))
     }
 
-    /// The line without times of day, which is equal for repetitions. Other numbers, such as terms, matter.
+    /// The line without times of day, so that repetitions are equal. Other numbers, such as terms, are kept.
     pub(crate) fn message(&self) -> String {
         let is_of_time = |c: char| c.is_ascii_digit() || matches!(c, ':' | '.' | ',');
         let mut message = String::with_capacity(self.raw.len());

@@ -8,7 +8,7 @@ use crate::history::timestamp;
 pub(crate) struct Times {
     /// Times and lengths. Neither decreases, and no length exceeds the log's.
     entries: Vec<(u64, u64)>,
-    /// Lines that are malformed or contradict the others. The lines of the log that they timed get a later time.
+    /// The number of malformed or inconsistent entries. The log lines that they covered get a later time.
     pub(crate) skipped: u64,
 }
 

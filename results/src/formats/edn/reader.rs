@@ -1,36 +1,34 @@
 //! The structure of EDN: collections, tags, comments and discarded forms, read from a stream.
 //!
-//! Bytes come in chunks; at most one chunk and the form being read are in memory. A history is either a
-//! row of forms or one collection of them, and [`Reader::next`] makes no difference between the two: the
-//! brackets around the whole are taken off, so that a vector of a million maps is never held as one form.
+//! At most one chunk and the current form are in memory. A history is either a sequence of forms or one collection of them.
+//! [`Reader::next`] treats both alike by removing the outer brackets, so a vector of a million maps is never held as one
+//! form.
 
 use std::io::{ErrorKind, Read};
 
 use super::{DEEPEST, FORMS_MAX, Flaw, Form, Node, Position};
 use crate::history::{EVENT_BYTES_MAX, TOO_LONG};
 
-/// Bytes read at once.
 const CHUNK_BYTES: usize = 64 << 10;
 
-/// Reads forms from bytes.
 pub(in crate::formats) struct Reader<R> {
     input: R,
     chunk: Box<[u8]>,
-    /// What of the chunk is taken, and what of it is filled.
+    /// How much of the chunk is consumed, and how much is filled.
     taken: usize,
     filled: usize,
     at: Position,
-    /// The line of the last byte that was not blank.
+    /// The line of the last byte that was not whitespace.
     last_ink: u64,
-    /// The bracket around the whole, while it is open.
+    /// The outer bracket, while it is open.
     around: Option<Bracket>,
-    /// Where the form began that is being read at the top.
+    /// Where the current top-level form began.
     form_began: Position,
-    /// Bytes read since then; none between two forms, where nothing is kept.
+    /// Bytes read since then. `None` between forms, where nothing is kept.
     form_bytes: Option<usize>,
-    /// Forms in it so far.
+    /// The number of forms in it so far.
     forms: usize,
-    /// Bytes read that nobody has asked about: see [`Self::take_bytes`].
+    /// Bytes read since the last [`Self::take_bytes`].
     bytes: usize,
     around_closed: bool,
 }
@@ -42,12 +40,11 @@ struct Bracket {
 }
 
 impl<R: Read> Reader<R> {
-    /// Reads from the start of a file.
     pub(in crate::formats) fn new(input: R) -> Self {
         Self::starting_at(input, Position::START, CHUNK_BYTES)
     }
 
-    /// Reads from the middle of a file: of one line, say.
+    /// Reads a part of a file, such as one line, that begins at `at`.
     pub(in crate::formats) fn starting_at(input: R, at: Position, chunk_bytes: usize) -> Self {
         Self {
             input,
@@ -65,7 +62,7 @@ impl<R: Read> Reader<R> {
         }
     }
 
-    /// The next form at the top, or inside the one collection around the whole; `None` at the end.
+    /// The next top-level form, or the next form in the outer collection. `None` at the end.
     pub(in crate::formats) fn next(&mut self) -> Result<Option<Form>, Flaw> {
         loop {
             self.begin_form()?;
@@ -98,7 +95,7 @@ impl<R: Read> Reader<R> {
         }
     }
 
-    /// Passes over what is blank, up to the next form at the top.
+    /// Skips to the next top-level form.
     fn begin_form(&mut self) -> Result<(), Flaw> {
         self.form_bytes = None;
         self.skip_blank(0)?;
@@ -107,23 +104,23 @@ impl<R: Read> Reader<R> {
         Ok(())
     }
 
-    /// The next form, with no brackets taken off; `None` at the end.
+    /// The next form, without removing outer brackets. `None` at the end.
     pub(in crate::formats) fn next_within(&mut self) -> Result<Option<Form>, Flaw> {
         self.begin_form()?;
         if self.peek()?.is_some() { self.form(0).map(Some) } else { Ok(None) }
     }
 
-    /// What was read and not taken: of a line that came as a whole, the rest of it.
+    /// The buffered bytes that are not consumed. If the input is one line, this is the rest of it.
     pub(in crate::formats) fn rest(&self) -> &[u8] {
         &self.chunk[self.taken..self.filled]
     }
 
-    /// Whether a flaw is only that the last line of the file was not written to its end.
+    /// Whether the error is only that the file's last line is truncated.
     pub(in crate::formats) fn only_the_last_line_is_cut(&self, flaw: &Flaw) -> bool {
         flaw.cut && (self.form_began.line >= self.last_ink)
     }
 
-    /// A tag may stand before the collection around the whole.
+    /// A tag may precede the outer collection. Returns `None` in that case.
     fn tagged_at_the_top(&mut self) -> Result<Option<Form>, Flaw> {
         let at = self.at;
         let form_follows = matches!(self.peek_second()?, Some(b'{' | b':' | b'#'));
@@ -140,7 +137,7 @@ impl<R: Read> Reader<R> {
         Ok(Some(Form { at, node: Node::Tagged(tag, Box::new(form)) }))
     }
 
-    /// One form of whatever kind. What is blank before it has been skipped.
+    /// Reads any form. Preceding whitespace has been skipped.
     fn form(&mut self, depth: usize) -> Result<Form, Flaw> {
         let at = self.at;
         if depth > DEEPEST {
@@ -176,7 +173,7 @@ impl<R: Read> Reader<R> {
         Ok(Form { at, node })
     }
 
-    /// What follows a hash: a set, a map of qualified keywords, a number's name, or a tag.
+    /// Reads a form that starts with `#`: a set, a map of qualified keywords, a symbolic number, or a tag.
     fn dispatch(&mut self, depth: usize) -> Result<Node, Flaw> {
         let at = self.at;
         self.bump()?;
@@ -209,7 +206,7 @@ impl<R: Read> Reader<R> {
         }
     }
 
-    /// The name of a tag; its hash has been taken.
+    /// Reads a tag's name, after its `#`.
     fn tag(&mut self, at: Position) -> Result<String, Flaw> {
         match self.peek()? {
             Some(byte) if byte.is_ascii_alphabetic() || byte >= 0x80 => {}
@@ -221,7 +218,7 @@ impl<R: Read> Reader<R> {
         }
     }
 
-    /// The forms up to the closing bracket of the one that comes next.
+    /// Reads a collection's elements, from its opening bracket to its closing one.
     fn items(&mut self, depth: usize) -> Result<Vec<Form>, Flaw> {
         let bracket = self.open()?;
         let mut items = Vec::new();
@@ -247,7 +244,7 @@ impl<R: Read> Reader<R> {
             let Some(value) = items.next() else {
                 return Err(Flaw::new(key.at, format!("{} has no value in this map", key.node.describe())));
             };
-            // A map that is used as an operation has a handful of keys, all of them keywords.
+            // An operation's map has only a few keys, all of them keywords.
             let is_keyword = matches!(key.node, Node::Keyword(_));
             if is_keyword && entries.len() < 64 && entries.iter().any(|(other, _)| other.node == key.node) {
                 let name = key.node.describe();
@@ -296,7 +293,7 @@ impl<R: Read> Reader<R> {
         Ok(())
     }
 
-    /// The next byte, which stays.
+    /// The next byte, without consuming it.
     #[inline]
     pub(super) fn peek(&mut self) -> Result<Option<u8>, Flaw> {
         if self.taken == self.filled {
@@ -307,7 +304,7 @@ impl<R: Read> Reader<R> {
         Ok(self.chunk[..self.filled].get(self.taken).copied())
     }
 
-    /// The byte after the next one; both stay.
+    /// The byte after the next one, without consuming either.
     fn peek_second(&mut self) -> Result<Option<u8>, Flaw> {
         if self.taken + 1 >= self.filled {
             self.chunk.copy_within(self.taken..self.filled, 0);
@@ -318,7 +315,7 @@ impl<R: Read> Reader<R> {
         Ok(self.chunk[..self.filled].get(self.taken + 1).copied())
     }
 
-    /// Reads more bytes behind those that are there. There is room for one at least.
+    /// Reads more bytes into the chunk, which has room for at least one.
     fn fill(&mut self) -> Result<(), Flaw> {
         loop {
             match self.input.read(&mut self.chunk[self.filled..]) {
@@ -338,7 +335,7 @@ impl<R: Read> Reader<R> {
         }
     }
 
-    /// Takes the next byte.
+    /// Consumes the next byte.
     #[inline]
     pub(super) fn bump(&mut self) -> Result<(), Flaw> {
         let Some(byte) = self.peek()? else { return Ok(()) };
@@ -346,7 +343,7 @@ impl<R: Read> Reader<R> {
         if byte == b'\n' {
             self.at = Position { line: self.at.line + 1, column: 1 };
         } else {
-            // Bytes that continue a letter add nothing to the column.
+            // UTF-8 continuation bytes do not advance the column.
             self.at.column += u64::from(byte & 0xc0 != 0x80);
             if !byte.is_ascii_whitespace() {
                 self.last_ink = self.at.line;
@@ -355,35 +352,34 @@ impl<R: Read> Reader<R> {
         Ok(())
     }
 
-    /// Skips line ends and spaces that were read already. Returns the bytes after them, unless no form may come any more.
+    /// Skips buffered separators and returns the bytes after them. Empty once the outer collection is closed.
     pub(in crate::formats) fn ahead(&mut self) -> &[u8] {
         while matches!(self.rest().first(), Some(b' ' | b'\n' | b'\r' | b',')) && self.bump().is_ok() {}
         if self.around_closed { &[] } else { self.rest() }
     }
 
-    /// Takes so many letters of ASCII that are there, within one line, the last of them not blank.
+    /// Consumes this many buffered ASCII bytes. They are on one line, and the last is not whitespace.
     pub(in crate::formats) fn pass(&mut self, letters: usize) {
         self.taken += letters;
         self.at.column += letters as u64;
         self.last_ink = self.at.line;
     }
 
-    /// How many bytes were read since this was asked last.
+    /// The number of bytes read since the last call.
     pub(in crate::formats) fn take_bytes(&mut self) -> usize {
         std::mem::take(&mut self.bytes)
     }
 
-    /// Where the next byte is.
     pub(in crate::formats) fn position(&self) -> Position {
         self.at
     }
 
-    /// The input ends where it must not.
+    /// An error for an unexpected end of the input.
     pub(super) fn cut(&self, at: Position, reason: &str) -> Flaw {
         Flaw { at, reason: reason.to_owned(), cut: true }
     }
 
-    /// Something is wrong, perhaps only because the input ends.
+    /// An error that counts as a truncation if the input ends here.
     pub(super) fn cut_or(&mut self, at: Position, reason: impl Into<String>) -> Flaw {
         let cut = matches!(self.peek(), Ok(None));
         Flaw { at, reason: reason.into(), cut }

@@ -1,4 +1,4 @@
-//! The words of EDN: numbers, texts, characters, keywords and symbols.
+//! The tokens of EDN: numbers, strings, characters, keywords and symbols.
 
 use std::io::Read;
 
@@ -8,7 +8,7 @@ impl<R: Read> Reader<R> {
     /// A number, keyword, symbol, `nil`, `true` or `false`.
     pub(super) fn atom(&mut self) -> Result<Node, Flaw> {
         let at = self.position();
-        // Nearly every word is plain, and ends in the bytes that are there.
+        // The fast path: nearly every token is ASCII and ends within the buffer.
         let ahead = self.rest();
         let length = ahead.iter().position(|&byte| ends_word(byte)).filter(|&length| length > 0);
         let word = length.and_then(|length| str::from_utf8(&ahead[..length]).ok());
@@ -21,7 +21,7 @@ impl<R: Read> Reader<R> {
         parse(&word).map_err(|reason| self.cut_or(at, reason))
     }
 
-    /// Letters up to the next blank, bracket or quote, behind those that are there.
+    /// Appends to `before` the characters up to the next whitespace, bracket or quote.
     fn word(&mut self, at: Position, before: String) -> Result<String, Flaw> {
         let mut bytes = before.into_bytes();
         while let Some(byte) = self.peek()? {
@@ -38,7 +38,6 @@ impl<R: Read> Reader<R> {
         String::from_utf8(bytes).map_err(|_| self.cut_or(at, "invalid UTF-8"))
     }
 
-    /// A text in quotes.
     pub(super) fn text(&mut self) -> Result<String, Flaw> {
         let at = self.position();
         self.bump()?;
@@ -62,7 +61,7 @@ impl<R: Read> Reader<R> {
         }
     }
 
-    /// What a backslash in a text stands for.
+    /// Reads an escape sequence in a string.
     fn escape(&mut self) -> Result<char, Flaw> {
         let at = self.position();
         self.bump()?;
@@ -85,7 +84,7 @@ impl<R: Read> Reader<R> {
         Ok(letter)
     }
 
-    /// `\u` and four digits, or two of them that make one letter. The backslash has been taken.
+    /// Reads `\u` with four digits, or a surrogate pair. The backslash has been consumed.
     fn unicode(&mut self, at: Position) -> Result<char, Flaw> {
         let first = self.four_digits(at)?;
         if !(0xd800..0xdc00).contains(&first) {
@@ -129,7 +128,7 @@ impl<R: Read> Reader<R> {
     pub(super) fn character(&mut self) -> Result<char, Flaw> {
         let at = self.position();
         self.bump()?;
-        // The first one is taken whatever it is: `\(` and `\"` are characters.
+        // The first character is always part of it: `\(` and `\"` are characters.
         let mut first = Vec::new();
         while let Some(byte) = self.peek()? {
             if !first.is_empty() && byte & 0xc0 != 0x80 {
@@ -170,7 +169,7 @@ impl<R: Read> Reader<R> {
     }
 }
 
-/// Whether a byte is in no word: a blank, a bracket, a quote.
+/// Whether a byte ends a token: whitespace, a bracket or a quote.
 fn ends_word(byte: u8) -> bool {
     byte <= b' '
         || matches!(byte, b',' | b'(' | b')' | b'[' | b']' | b'{' | b'}' | b'"' | b';' | b'\\')
@@ -181,7 +180,6 @@ fn bad_escape(at: Position) -> Flaw {
     Flaw::new(at, "invalid EDN escape; write `\\\\` for a backslash")
 }
 
-/// What a word is.
 fn parse(word: &str) -> Result<Node, String> {
     match word {
         "nil" => return Ok(Node::Nil),

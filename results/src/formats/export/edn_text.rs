@@ -3,7 +3,7 @@
 use growler_checker::history::internal::unmarked;
 use serde_json::Value;
 
-/// A name: a keyword where it can be one, else a text.
+/// Writes a name as a keyword if possible, or else as a string.
 pub(super) fn name(out: &mut String, word: &str) {
     if can_be_keyword(word) {
         out.push(':');
@@ -33,12 +33,12 @@ fn plain(out: &mut String, value: &Value) {
         Value::Bool(b) => out.push_str(if *b { "true" } else { "false" }),
         Value::Number(n) => {
             out.push_str(&n.to_string());
-            // Clojure's integers have 64 bits with a sign, unless they say so.
+            // Clojure's integers are signed 64-bit numbers unless they end in `N`.
             if n.is_u64() && !n.is_i64() {
                 out.push('N');
             }
         }
-        // An integer beyond 64 bits is held as EDN spells it.
+        // An integer beyond 64 bits is stored in its EDN spelling.
         Value::String(word) if unmarked(word).is_some_and(|given| !given.ends_with('N')) => {
             out.push_str(word);
         }
@@ -50,7 +50,7 @@ fn plain(out: &mut String, value: &Value) {
                 if place > 0 {
                     out.push_str(", ");
                 }
-                // A number as a key comes back as the same text.
+                // A numeric key is read back as the same string.
                 match key.parse::<i64>() {
                     Ok(n) if n.to_string() == *key => out.push_str(key),
                     _ => name(out, unmarked(key).unwrap_or(key)),

@@ -1,21 +1,19 @@
-//! Says everything that a history shows in operations that Knossos' registers have.
+//! Rewrites a history into the operations that Knossos' registers support.
 //!
-//! Knossos judges `write`, `read` and `cas` by themselves; what an operation *showed* beside its effect
-//! (`observed`) it never looks at, and a read of `nil` it takes for one of which nothing is known. The same
-//! facts can be put so that it does look:
+//! Knossos checks `write`, `read` and `cas`. It ignores `observed`, and treats a read of `nil` as unknown. This translation
+//! makes those observations visible to it:
 //!
 //! | recorded | written |
 //! |---|---|
-//! | `write` v, `ok`, replaced e | `cas` [e v], `ok`: it took effect, and e was in force just before |
-//! | `cas` [a b], `fail`, met e | `read`, `ok`, e |
-//! | nothing is there (null) | the text `absent`, which a first `write` for each key puts there |
-//! | a read that promises only eventual consistency | left out |
+//! | `write` v, `ok`, replaced e | `cas` [e v], `ok` |
+//! | `cas` [a b], `fail`, found e | `read`, `ok`, e |
+//! | an absent item (null) | the string `absent`, which an initial `write` stores in each key |
+//! | an eventually consistent read | left out |
 //!
-//! The written history is linearizable exactly if the recorded one is, but for three things that Knossos'
-//! operations cannot say: that a failed condition met the very value that it asked for, that an `ok` `cas`
-//! replaced another value than it asked for, and that a condition failed on nobody knows what. They stay as
-//! they were, and Knossos does not see them. Events are numbered anew; each names its recorded `:index` as
-//! `:recorded`.
+//! The result is linearizable exactly if the recorded history is, with three exceptions that Knossos cannot express: a
+//! failed condition that found the value it required, an `ok` `cas` that replaced another value than it required, and a
+//! failed condition whose observed value is unknown. Knossos does not see these. Events are renumbered, and each keeps its
+//! original `:index` as `:recorded`.
 
 use std::collections::BTreeSet;
 
@@ -24,23 +22,21 @@ use serde_json::{Value, json};
 
 use super::ExportError;
 
-/// A history for Knossos.
 pub(super) struct Translated {
     pub(super) events: Vec<Event>,
-    /// The index that each event had; none for the first writes.
+    /// Each event's original index. `None` for the initial writes.
     pub(super) recorded: Vec<Option<u64>>,
-    /// Operations that Knossos cannot be asked about.
+    /// The number of operations that Knossos cannot check.
     pub(super) left_out: u64,
 }
 
-/// What an event becomes.
+/// How an event is translated.
 enum Change {
     Stays,
     Goes,
     Becomes { kind: EventType, f: &'static str, value: Value },
 }
 
-/// The same history for Knossos.
 pub(super) fn translated(events: &[Event]) -> Result<Translated, ExportError> {
     let operations = pair(events)?;
     let absent = unused_word(events);
@@ -83,7 +79,7 @@ pub(super) fn translated(events: &[Event]) -> Result<Translated, ExportError> {
     Ok(Translated { events: written, recorded, left_out })
 }
 
-/// An operation in Knossos' words: the function, the argument, and for a read its answer.
+/// An operation for Knossos: its function, its argument, and the result of a read.
 fn said(
     operation: &Operation<'_>,
     absent: &Value,
@@ -113,7 +109,7 @@ fn kind_of(operation: &Operation<'_>) -> EventType {
     operation.completion.map_or(EventType::Info, |completion| completion.kind)
 }
 
-/// Every object begins with nothing there.
+/// The writes that make every object initially absent.
 fn first_writes(events: &[Event], absent: &Value) -> Vec<Event> {
     let clients = || events.iter().filter(|event| event.process != Process::Nemesis);
     let keys: BTreeSet<Option<&Key>> =
@@ -132,7 +128,7 @@ fn first_writes(events: &[Event], absent: &Value) -> Vec<Event> {
     writes
 }
 
-/// A text that is no value of this history.
+/// A string that is not a value of this history.
 fn unused_word(events: &[Event]) -> Value {
     let mut word = "absent".to_owned();
     let is_used = |word: &str| {

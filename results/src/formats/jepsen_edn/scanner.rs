@@ -1,7 +1,7 @@
-//! The fast way through a client's event as Jepsen prints it: one map on one line, in ASCII, with simple values.
+//! The fast path for a client's event as Jepsen prints it: one map on one line, in ASCII, with simple values.
 //!
-//! It builds no forms and words no error: it gives up, and the general reader takes the event. Whatever it accepts, that
-//! reader reads as the same event.
+//! It builds no forms and reports no errors. On anything else it gives up, and the general reader takes over. That reader
+//! would produce the same event from whatever this one accepts.
 
 use growler_checker::history::{
     Event, EventType, Key, LazyValue, Names, Number, Process, Room, Scalar, StepPacker,
@@ -11,16 +11,16 @@ use serde_json::Value;
 use crate::formats::collect::{Said, Who};
 use crate::formats::values::{WordKind, Words};
 
-/// Any number with so many digits fits into 64 bits.
+/// Any number with this many digits fits into 64 bits.
 const DIGITS: usize = 19;
 
-/// An event may have so many keys that are not among the usual ones.
+/// The most keys in an event other than the usual ones.
 const OTHER_KEYS: usize = 8;
 
 /// Vectors other than steps may be nested this deep.
 const DEEPEST: usize = 3;
 
-/// The event that the bytes begin with, and its length.
+/// The event at the start of `bytes`, and its length.
 pub(super) fn event(
     bytes: &[u8],
     words: &mut Words,
@@ -58,7 +58,7 @@ pub(super) fn event(
         Some(f) => str::from_utf8(f).ok()?,
         None => value.is_transaction().then_some("txn")?,
     };
-    // The collector says whose it is.
+    // The collector sets the process.
     let mut event = Event::new(Process::Nemesis, kind?, words.names.name(f), Value::Null);
     event.value = value;
     let said = Said {
@@ -67,15 +67,15 @@ pub(super) fn event(
         process: Some(Who::Numbered(process?)),
     };
     others.fill_in(&mut event, &mut compared, &mut words.names)?;
-    // Only now is it certain that this is a client's event, whose words count.
+    // Only now is it known to be a client's event, whose words must be recorded.
     let is_clear = compared.iter().all(|&(word, kind)| words.first_kind(word, kind) == kind);
     is_clear.then_some((event, said, scanner.at + 1))
 }
 
-/// The words in values that checks compare.
+/// The words in those values that checks compare.
 type Compared<'t> = Vec<(&'t str, WordKind)>;
 
-/// A value that is no collection.
+/// A value that is not a collection.
 #[derive(Clone, Copy)]
 enum Atom<'t> {
     Nil,
@@ -84,7 +84,7 @@ enum Atom<'t> {
 }
 
 impl<'t> Atom<'t> {
-    /// As a value that checks compare.
+    /// Converts it to a value that checks compare, and records its word.
     #[inline(always)]
     fn scalar(self, compared: &mut Compared<'t>) -> Scalar<'t> {
         match self {
@@ -98,13 +98,13 @@ impl<'t> Atom<'t> {
     }
 }
 
-/// The entries of an event beside the usual ones.
+/// The entries of an event other than the usual ones.
 #[derive(Default)]
 struct Others<'t>(Vec<(&'t [u8], Atom<'t>)>);
 
 impl<'t> Others<'t> {
     fn take(&mut self, name: &'t [u8], value: Atom<'t>) -> Option<()> {
-        // These come here if no space follows them.
+        // A usual key arrives here if no space follows it.
         let is_usual = matches!(name, b"process" | b"type" | b"f" | b"value" | b"index" | b"time");
         let is_new = self.0.len() < OTHER_KEYS && self.0.iter().all(|(other, _)| *other != name);
         (is_new && !is_usual).then(|| self.0.push((name, value)))
@@ -132,7 +132,6 @@ impl<'t> Others<'t> {
     }
 }
 
-/// A place in the bytes.
 #[derive(Clone, Copy)]
 struct Scanner<'t> {
     bytes: &'t [u8],
@@ -155,7 +154,7 @@ impl<'t> Scanner<'t> {
         self.peek()
     }
 
-    /// Takes these bytes, if they come next.
+    /// Consumes these bytes, if they come next.
     #[inline(always)]
     fn word<const N: usize>(&mut self, word: &[u8; N]) -> bool {
         let found = self.bytes[self.at..].first_chunk() == Some(word);
@@ -170,7 +169,7 @@ impl<'t> Scanner<'t> {
         matches!(self.peek(), b' ' | b',' | b']' | b')' | b'}')
     }
 
-    /// Takes an opening bracket, and returns the one that closes it.
+    /// Consumes an opening bracket, and returns the matching closing one.
     #[inline(always)]
     fn open(&mut self) -> Option<u8> {
         let closing = match self.ahead() {
@@ -264,7 +263,7 @@ impl<'t> Scanner<'t> {
         Some(value.into())
     }
 
-    /// Packs the steps of a transaction, and returns the place after them.
+    /// Packs the steps of a transaction, and returns the offset after them.
     fn steps(mut self, compared: &mut Compared<'t>, packer: &mut StepPacker) -> Option<usize> {
         packer.clear();
         let end = self.open()?;
@@ -335,7 +334,7 @@ mod tests {
         r#"{:type :invoke, :f :txn, :process 1, :value [[:w "x" 1152921504606846975] [:r "x" []]], :key "x"}"#,
     ];
 
-    /// Compares the two ways on a line, and tells whether the scanner took it.
+    /// Compares both readers on a line, and returns whether the scanner accepted it.
     fn agrees(line: &[u8]) -> bool {
         let shown = String::from_utf8_lossy(line);
         let (mut words, mut general_words) = (Words::default(), Words::default());

@@ -18,7 +18,7 @@ use crate::verdict::numbering::findings;
 #[derive(Debug, Default)]
 pub struct Annotations {
     name: Option<String>,
-    /// Those of one track are adjacent.
+    /// The spans of one track are adjacent.
     spans: Vec<Span>,
     /// The operations of each finding, in the order of the findings' numbers.
     finding_ops: Vec<Vec<u64>>,

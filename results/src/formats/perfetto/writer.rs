@@ -12,7 +12,6 @@ use serde_json::{Map, Value, json};
 
 use crate::text::visible::visible;
 
-/// What a slice shows.
 #[derive(Debug, Clone)]
 pub(super) struct Slice {
     pub(super) name: String,
@@ -20,13 +19,12 @@ pub(super) struct Slice {
     pub(super) args: Map<String, Value>,
 }
 
-/// A trace being written.
 pub(super) struct Writer<'w> {
     out: &'w mut dyn Write,
     separator: &'static str,
     /// The current process.
     pid: u64,
-    /// The last ID given out. Processes and threads share them, as in an operating system.
+    /// The last ID assigned. Processes and threads share one sequence, as in an operating system.
     last_id: u64,
 }
 

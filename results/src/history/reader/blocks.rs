@@ -1,8 +1,8 @@
-//! A file as blocks of whole lines.
+//! Splits a file into blocks of whole lines.
 //!
-//! Every block but the last ends with a line end, so blocks can be parsed each by itself. A block is about
-//! [`SIZE`] bytes, more only where one line is longer than that: memory does not grow with the file. No line may be
-//! longer than an event. A file that breaks off (a compressed one whose writer was killed) ends before the line that is not whole.
+//! Every block but the last ends with a newline, so blocks can be parsed independently. A block has about [`SIZE`] bytes, or
+//! more if one line is longer, so memory does not grow with the file. A line may not exceed the size limit of an event. A
+//! truncated compressed file ends before its incomplete line.
 
 use std::io::{self, Read};
 
@@ -10,22 +10,21 @@ use memchr::memrchr;
 
 use crate::history::{EVENT_BYTES_MAX, TOO_LONG};
 
-/// Bytes read at once. Large enough that handing a block over costs nothing; small enough that a block is
-/// still in the cache when it is parsed.
+/// Bytes read at once. Large enough that passing a block to a thread is cheap, and small enough that it is still in the
+/// cache when it is parsed.
 const SIZE: u64 = 1 << 18;
 
 /// How the input ended.
 #[derive(Debug)]
 pub(super) enum End {
-    /// With the last byte of the file.
+    /// At the end of the file.
     Whole,
-    /// A compressed file ended in the middle.
+    /// A compressed file is truncated.
     CutShort,
-    /// It could not be read on.
+    /// A read failed.
     Broken(io::Error),
 }
 
-/// Reads blocks.
 #[derive(Debug)]
 pub(super) struct Blocks<R> {
     input: R,
@@ -39,7 +38,7 @@ impl<R: Read> Blocks<R> {
         Self { input, rest: Vec::new(), end: None }
     }
 
-    /// Replaces what is in `block` by the next lines. False after the last one.
+    /// Replaces the contents of `block` with the next lines. Returns false after the last block.
     pub(super) fn fill(&mut self, block: &mut Vec<u8>) -> bool {
         block.clear();
         block.append(&mut self.rest);
@@ -62,7 +61,7 @@ impl<R: Read> Blocks<R> {
             }
         }
         if !matches!(self.end, Some(End::Whole)) {
-            // Half a line: not to be parsed, but not forgotten by `nothing_left` either.
+            // An incomplete line is not parsed, but `nothing_left` must see it.
             self.rest.append(block);
         }
         !block.is_empty()
@@ -73,7 +72,7 @@ impl<R: Read> Blocks<R> {
         self.end.take().unwrap_or(End::Whole)
     }
 
-    /// Whether all was given out that was in the file, but for white space.
+    /// Whether everything in the file but whitespace has been returned.
     pub(super) fn nothing_left(&self) -> bool {
         !matches!(self.end, Some(End::Broken(_))) && self.rest.trim_ascii().is_empty()
     }

@@ -1,9 +1,8 @@
-//! Parses blocks of lines on all processors, and gives the results out in the order of the file.
+//! Parses blocks of lines on all CPUs, and returns the results in the order of the file.
 //!
-//! Block number *n* goes to worker number *n* modulo their number, and results are taken in the same turn.
-//! So the order never depends on who was faster, and nothing has to be sorted. Only a few blocks are under
-//! way at a time: the reader waits for the workers, not the memory for the reader. Each worker shares text
-//! among the events that it parsed; events of two workers that say the same are equal all the same.
+//! Block *n* goes to worker *n* modulo the number of workers, and results are collected in the same rotation, so the order
+//! needs no sorting. Only a few blocks are in flight at a time, which bounds memory. Each worker interns strings separately,
+//! which does not affect the equality of events.
 
 use std::io::Read;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -14,37 +13,36 @@ use memchr::memchr;
 
 use super::blocks::{Blocks, End};
 
-/// Blocks that wait for one worker or for being taken from it.
+/// The length of each worker's input and output queue.
 const AHEAD: usize = 2;
 
-/// A block and what was found in it.
+/// A block and its parsed events.
 #[derive(Debug, Default)]
 pub(super) struct Parsed {
     text: Vec<u8>,
-    /// The events up to the end, or up to the first line that is none.
+    /// The events before the first invalid line.
     pub(super) events: Vec<Event>,
     /// Lines in the block.
     pub(super) lines: u64,
-    /// The first line that is no event.
+    /// The first invalid line.
     pub(super) bad: Option<Bad>,
 }
 
-/// A line that is no event.
+/// A line that is not a valid event.
 #[derive(Debug)]
 pub(super) struct Bad {
-    /// Its place in the block, from 0.
+    /// Its line number in the block, from 0.
     pub(super) line: u64,
     /// What is wrong with it.
     pub(super) error: serde_json::Error,
-    /// Whether nothing is wrong but that it was not written to its end: it ends too early, or holds a byte that
-    /// no JSON has and that a file system puts where nothing was written.
+    /// Whether it is only truncated: it ends too early, or contains a NUL byte, which file systems return for unwritten
+    /// data.
     pub(super) cut: bool,
     /// Whether only white space follows in the block.
     last: bool,
 }
 
 impl Parsed {
-    /// Parses the text.
     fn parse(&mut self, names: &mut Names) {
         self.events.clear();
         (self.lines, self.bad) = (0, None);
@@ -68,13 +66,13 @@ impl Parsed {
         }
     }
 
-    /// How many events there are in so many bytes, if they are like those of this block.
+    /// Estimates the number of events in `bytes`, from this block.
     pub(super) fn events_in(&self, bytes: u64) -> usize {
         let events = u128::from(bytes) * self.events.len() as u128 / (self.text.len() as u128).max(1);
         usize::try_from(events).unwrap_or(usize::MAX)
     }
 
-    /// The place in the block, from 0, of the line of an event, given its place among the events.
+    /// The line number in the block, from 0, of the event at this position.
     pub(super) fn line_of(&self, event: usize) -> u64 {
         let lines = self.text.split(|&byte| byte == b'\n').zip(0..);
         let mut filled = lines.filter(|(line, _)| !line.trim_ascii_end().is_empty());
@@ -82,14 +80,13 @@ impl Parsed {
     }
 }
 
-/// A thread that parses.
 struct Worker {
     blocks: SyncSender<Parsed>,
     results: Receiver<Parsed>,
 }
 
 impl Worker {
-    /// None where a limit allows no more threads.
+    /// `None` if no more threads can be started.
     fn start<'scope>(scope: &'scope Scope<'scope, '_>) -> Option<Self> {
         let (blocks, inbox) = sync_channel::<Parsed>(AHEAD);
         let (outbox, results) = sync_channel(AHEAD);
@@ -112,12 +109,12 @@ pub(super) struct Pipeline<'scope, 'env, R> {
     scope: &'scope Scope<'scope, 'env>,
     blocks: Blocks<R>,
     workers: Vec<Worker>,
-    /// As many as there are processors; each is started when there is a block for it. With 0, this thread parses.
+    /// The number of CPUs. Workers start on demand. With 0, the calling thread parses.
     workers_max: usize,
     names: Names,
     sent: usize,
     taken: usize,
-    /// Blocks to be filled again.
+    /// Blocks for reuse.
     spare: Vec<Parsed>,
 }
 
@@ -149,19 +146,19 @@ impl<'scope, 'env, R: Read> Pipeline<'scope, 'env, R> {
             self.workers[turn].blocks.send(block).ok()?;
             self.sent += 1;
         }
-        // Nothing comes from a worker that panicked: the scope passes its panic on.
+        // A worker that panicked sends nothing. The scope propagates its panic.
         let turn = self.taken.checked_rem(self.workers_max)?;
         let block = if self.taken < self.sent { self.workers[turn].results.recv().ok() } else { None };
         self.taken += usize::from(block.is_some());
         block
     }
 
-    /// Takes a block back whose events were taken.
+    /// Returns a drained block for reuse.
     pub(super) fn reuse(&mut self, block: Parsed) {
         self.spare.push(block);
     }
 
-    /// Whether only white space comes after a bad line. Reads on to know.
+    /// Whether only whitespace follows a bad line. This consumes the rest of the input.
     pub(super) fn nothing_follows(&mut self, bad: &Bad) -> bool {
         if !bad.last {
             return false;

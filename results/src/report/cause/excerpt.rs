@@ -1,4 +1,4 @@
-//! Chooses the lines of one log that a finding shows, folds repetitions, and accounts for the rest.
+//! Chooses the lines of one log that a finding shows, folds repetitions, and counts the rest.
 
 use std::io;
 use std::ops::Range;
@@ -9,14 +9,14 @@ use crate::files::node_log::{Line, Log, Times};
 const FOLD_DISTANCE: usize = 4;
 /// A notable line counts as this many times nearer to a marker.
 const NOTABLE_WEIGHT: usize = 8;
-/// Bytes before a crash in which its fatal line is looked for. A Go process prints the stack of every goroutine.
+/// The number of bytes before a crash that are searched for its fatal line. A Go process prints the stack of every
+/// goroutine.
 const TAIL_BYTES: u64 = 1 << 20;
 /// Lines shown before the fatal line, from it on, and at the very end.
 const TAIL_LINES: (usize, usize, usize) = (8, 20, 4);
 /// Fatal lines within this many lines of each other belong to one crash.
 const FATAL_DISTANCE: usize = 12;
 
-/// A part of an excerpt.
 #[derive(Debug)]
 pub(super) enum Entry {
     Line {
@@ -96,7 +96,7 @@ pub(super) fn tail(log: &Log, end: u64) -> io::Result<Excerpt> {
     Ok(entries(&lines, &groups, &shown, start..end, fatal))
 }
 
-/// Groups the indexes of equal lines, but not across one of `offsets`: a repetition after a marker is news.
+/// Groups the indexes of equal lines, but not across one of `offsets`, because a repetition after a marker is informative.
 fn fold(lines: &[Line], offsets: &[u64]) -> Vec<Vec<usize>> {
     let mut groups: Vec<Vec<usize>> = Vec::new();
     let mut recent: Vec<(String, usize)> = Vec::new();

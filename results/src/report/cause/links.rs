@@ -30,7 +30,7 @@ pub(crate) fn node_logs(contents: &Contents<'_>) -> NodeLogs {
     NodeLogs { nodes: nodes.iter().map(link).collect(), clients: clients.iter().map(link).collect() }
 }
 
-/// The logs of all nodes and clients. A client's log cannot be matched with an operation, so many get one link.
+/// The logs of all nodes and clients. A client's log cannot be matched with an operation, so many clients share one link.
 pub(super) fn of_finding(logs: &Logs) -> Vec<Link> {
     if logs.clients.len() <= CLIENT_LINKS_MAX {
         return logs.nodes.iter().chain(&logs.clients).map(link).collect();

@@ -1,4 +1,4 @@
-//! What happened around a finding, to be shown between the log lines. Lines are chosen by their nearness to these.
+//! The events around a finding, shown between the log lines. Lines are chosen by their distance from these markers.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use crate::narrative::{Step, clip};
 use crate::text::visible::visible;
 
 const OPERATIONS_MAX: usize = 8;
-/// Markers of faults, leaders and crashes.
+/// The most markers of faults, leaders and crashes.
 const EVENTS_MAX: usize = 24;
 /// An operation that took longer has a second marker at its end.
 const SLOW_NS: u64 = 100_000_000;
@@ -57,7 +57,7 @@ pub(super) fn markers(
     (markers, omitted)
 }
 
-/// Those of the proof before the others, and the first and last before those in the middle.
+/// Markers for operations. Those of the proof take priority, then the first and last.
 fn operations(steps: &[Step<'_>]) -> Vec<Marker> {
     let mut ranked: Vec<_> = steps.iter().enumerate().collect();
     ranked.sort_by_key(|(at, step)| (!step.proof, (*at).min(steps.len() - 1 - at)));
@@ -78,7 +78,7 @@ fn operations(steps: &[Step<'_>]) -> Vec<Marker> {
 fn events(contents: &Contents<'_>, situation: &Situation<'_>) -> Vec<Marker> {
     let mut events = Vec::new();
     for fault in contents.plan.iter().flat_map(|plan| &plan.faults) {
-        // One that was never healed ends outside every window.
+        // A fault that was never healed ends outside every window.
         let Some((from, to)) = fault.window(u64::MAX) else { continue };
         if from == to {
             events.push(marker(from, "fault", &title(fault)));

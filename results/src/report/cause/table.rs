@@ -19,7 +19,7 @@ const MARGINS_NS: (u64, u64) = (2_000_000_000, 250_000_000);
 const FAULT_REACH_NS: u64 = 10_000_000_000;
 /// For all nodes together.
 const BUDGET: Budget = Budget { bytes: 2 << 20, lines: 90 };
-/// Lines of all other nodes, beside those of one that crashed.
+/// The most lines from all other nodes, if one node crashed.
 const BESIDE_CRASH_LINES: usize = 20;
 
 #[derive(Debug, Default, Serialize)]
@@ -27,7 +27,7 @@ pub(super) struct Table {
     caption: String,
     /// Empty if no line is shown.
     rows: Vec<Row>,
-    /// The line in which a crashed node says why.
+    /// The line that gives a crash's reason.
     fatal: Option<Row>,
     /// What is missing, as sentences.
     notes: Vec<String>,
@@ -160,7 +160,7 @@ impl Table {
     }
 }
 
-/// What is wrong with the logs as a whole.
+/// Notes about missing logs and capture times.
 fn notes(logs: &[Log]) -> Vec<String> {
     let (mut notes, mut empty, mut untimed) = (Vec::new(), Vec::new(), Vec::new());
     for log in logs {

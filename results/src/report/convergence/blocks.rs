@@ -1,4 +1,4 @@
-//! The numbers of each check, named.
+//! The block of each check.
 
 use serde_json::Value;
 
@@ -10,7 +10,7 @@ use crate::text::words::{count, join_and, share};
 const POINTS: [&str; 5] = ["count", "p50", "p95", "p99", "p100"];
 const POINT_NAMES: [&str; 5] = ["number", "p50", "p95", "p99", "longest"];
 
-/// The four guarantees as the check names them, and in words.
+/// The four session guarantees: the check's names, and their labels.
 const GUARANTEES: [(&str, &str); 4] = [
     ("read-your-writes", "read your writes"),
     ("monotonic-reads", "monotonic reads"),
@@ -18,7 +18,7 @@ const GUARANTEES: [(&str, &str); 4] = [
     ("writes-follow-reads", "writes follow reads"),
 ];
 
-/// Did the replicas come to agree, when, and is everything there?
+/// Whether and when the replicas converged, and whether writes were lost.
 pub(super) fn convergence(stats: &Stats<'_>) -> Block {
     let (diverged, lost) = (stats.found("diverged"), stats.found("lost-write"));
     let undecided = stats.number("keys_undecided").unwrap_or(0);
@@ -68,7 +68,7 @@ fn coverage(coverage: &str) -> Figure {
     Figure { name: "replicas", value: value.to_owned(), note: note.to_owned(), bad: false }
 }
 
-/// What became of the elements of sets.
+/// The outcomes of the elements of sets.
 pub(super) fn sets(stats: &Stats<'_>) -> Block {
     let lost = stats.number("lost").unwrap_or(0);
     let figures = [
@@ -118,12 +118,12 @@ fn latency(name: &str, points: &Stats<'_>) -> Option<TableRow> {
     Some(row)
 }
 
-/// The table, where it has rows.
+/// The table, if it has rows.
 pub(super) fn some(table: Table) -> Vec<Table> {
     if table.rows.is_empty() { Vec::new() } else { vec![table] }
 }
 
-/// Each of these numbers as a row: its name in the stats, in words, and whether it speaks against the store.
+/// A table of counts. Each field has its name in the stats, its label, and whether it indicates a problem.
 fn counted(stats: &Stats<'_>, fields: &[(&str, &str, bool)]) -> Vec<Table> {
     let row = |(field, name, bad): &(&str, &str, bool)| {
         let number = stats.number(field)?;
@@ -136,7 +136,7 @@ fn counted(stats: &Stats<'_>, fields: &[(&str, &str, bool)]) -> Vec<Table> {
     some(Table { rows: fields.iter().filter_map(row).collect(), ..Table::default() })
 }
 
-/// What was deleted, and what became of it. Nothing to tell where nothing was deleted.
+/// Reads after deletes. Empty if nothing was deleted.
 pub(super) fn deletes(stats: &Stats<'_>) -> Block {
     if stats.number("deletes").unwrap_or(0) == 0 {
         return Block { title: "Deletes", ..Block::default() };
@@ -153,7 +153,6 @@ pub(super) fn deletes(stats: &Stats<'_>) -> Block {
     Block { title: "Deletes", tables: counted(stats, &fields), ..Block::default() }
 }
 
-/// Versions beside each other.
 pub(super) fn siblings(stats: &Stats<'_>) -> Block {
     if stats.number("with_siblings").unwrap_or(0) == 0 && stats.found("sibling-lost") == 0 {
         return Block { title: "Siblings", ..Block::default() };
@@ -171,7 +170,7 @@ pub(super) fn siblings(stats: &Stats<'_>) -> Block {
     Block { title: "Siblings", tables: counted(stats, &fields), ..Block::default() }
 }
 
-/// What the rule cost, and whether it was kept.
+/// The writes that last-writer-wins lost, by design or incorrectly.
 pub(super) fn last_writer_wins(stats: &Stats<'_>) -> Block {
     let against = stats.found("lost-against-lww");
     let part = |of: u64| {
@@ -207,7 +206,6 @@ pub(super) fn last_writer_wins(stats: &Stats<'_>) -> Block {
     Block { title: "Last writer wins", figures: figures.into_iter().flatten().collect(), ..Block::default() }
 }
 
-/// The four guarantees.
 pub(super) fn sessions(stats: &Stats<'_>) -> Block {
     let rows = GUARANTEES.iter().filter_map(|(field, name)| rate_row(name, &stats.object(field)?));
     let table = Table {
@@ -241,7 +239,6 @@ fn rate_row(name: &str, rate: &Stats<'_>) -> Option<TableRow> {
     Some(TableRow { name: name.to_owned(), cells, bad: violated > 0 })
 }
 
-/// Effects and causes.
 pub(super) fn causal(stats: &Stats<'_>) -> Block {
     let row = |(kind, rate): (&str, Stats<'_>)| {
         let mut row = rate_row(kind, &rate)?;
@@ -259,7 +256,7 @@ pub(super) fn causal(stats: &Stats<'_>) -> Block {
     Block { title: "Causality", tables, ..Block::default() }
 }
 
-/// Who was served on each side of a partition.
+/// The operations served on each side of a partition.
 pub(super) fn availability(stats: &Stats<'_>) -> Block {
     let sides = stats.get("sides").and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
     let row = |side: &Value| {

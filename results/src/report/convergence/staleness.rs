@@ -1,8 +1,7 @@
-//! How far reads were behind: per kind of read in versions and time, and how probable a stale read was so long
-//! after a write (probabilistically bounded staleness, Bailis et al. 2012).
+//! How stale reads were: by kind of read, in versions and time, and as the probability of a stale read by the time since a
+//! write (probabilistically bounded staleness, Bailis et al. 2012).
 //!
-//! The curve's time is logarithmic, since the check counts by powers of two. A stretch without reads is a gap:
-//! no reads, no probability.
+//! The time axis is logarithmic, because the check's buckets are powers of two. A bucket without reads leaves a gap.
 
 use std::fmt::Write as _;
 
@@ -15,7 +14,7 @@ use crate::text::words::{count, duration, share};
 const WIDTH: f64 = 1000.0;
 const HEIGHT: f64 = 100.0;
 
-/// Kinds of read that get a curve; there are styles for so many.
+/// The most kinds of read that get a curve. The style sheet has this many styles.
 const CURVES_MAX: usize = 4;
 
 /// Reads by the age of the newest acknowledged write of their key.
@@ -73,7 +72,7 @@ impl<'a> Ages<'a> {
         (is_whole && reads.iter().any(|&n| n > 0)).then_some(Self { kind, below_us, reads, stale })
     }
 
-    /// The buckets with reads: the bound below, the bound above, reads, stale ones.
+    /// The buckets with reads: lower bound, upper bound, reads and stale reads.
     fn buckets(&self) -> impl Iterator<Item = (u64, u64, u64, u64)> {
         (0..self.reads.len()).filter(|&at| self.reads[at] > 0).map(|at| {
             let from = if at == 0 { 0 } else { self.below_us[at - 1] };
@@ -99,7 +98,7 @@ fn by_age(ages: &[Ages<'_>]) -> Table {
     }
 }
 
-/// Where a time lies on the logarithmic axis.
+/// The position of a time on the logarithmic axis.
 fn place(us: u64) -> f64 {
     (us.max(1) as f64).log2()
 }

@@ -26,7 +26,7 @@ impl<'a> Stats<'a> {
         }
     }
 
-    /// An object in it.
+    /// A nested object.
     pub(super) fn object(&self, name: &str) -> Option<Self> {
         self.get(name).filter(|value| value.is_object()).map(Self::In)
     }
@@ -35,30 +35,29 @@ impl<'a> Stats<'a> {
         self.get(name)?.as_u64()
     }
 
-    /// How often the check found an anomaly: what it did not find it does not count.
+    /// How often the check found an anomaly. A check omits counts of zero.
     pub(super) fn found(&self, anomaly: &str) -> u64 {
         self.number(anomaly).unwrap_or(0)
     }
 
-    /// The members of an object in it, in their order.
+    /// The members of a nested object, in order.
     pub(super) fn members(&self, name: &str) -> impl Iterator<Item = (&'a str, Self)> + use<'a> {
         let members = self.get(name).and_then(Value::as_object);
         members.into_iter().flatten().map(|(name, value)| (name.as_str(), Self::In(value)))
     }
 
-    /// A list of numbers.
     pub(super) fn numbers(&self, name: &str) -> Vec<u64> {
         let list = self.get(name).and_then(Value::as_array);
         list.into_iter().flatten().map_while(Value::as_u64).collect()
     }
 
-    /// A number as a figure; none where it is not there.
+    /// A number as a figure, if it is present.
     pub(super) fn figure(&self, name: &str, title: &'static str, note: &str) -> Option<Figure> {
         let value = count(self.number(name)?);
         Some(Figure { name: title, value, note: note.to_owned(), bad: false })
     }
 
-    /// These numbers as a row, each written in one way; a number that is not there is a dash. None where none is.
+    /// These numbers as a row, formatted by `write`. A missing number is a dash. `None` if all are missing.
     pub(super) fn row(&self, name: &str, fields: &[&str], write: fn(u64) -> String) -> Option<TableRow> {
         let numbers: Vec<Option<u64>> = fields.iter().map(|field| self.number(field)).collect();
         let cells = numbers.iter().map(|number| number.map_or("–".to_owned(), write)).collect();
@@ -67,7 +66,7 @@ impl<'a> Stats<'a> {
     }
 }
 
-/// A number of milliseconds. Checks that count whole ones call less nothing.
+/// Formats milliseconds. Checks round down, so 0 means less than 1 ms.
 pub(super) fn milliseconds(ms: u64) -> String {
     if ms == 0 { "< 1 ms".to_owned() } else { duration(ms.saturating_mul(1_000_000)) }
 }

@@ -24,7 +24,7 @@ use edges::Edge;
 use layout::{Card, Graph};
 use transaction::Transaction;
 
-/// Boxes in a graph. In a longer cycle the last one represents all the rest.
+/// The most boxes in a graph. In a longer cycle the last box represents all the rest.
 const BOXES_MAX: usize = 12;
 
 /// Edges that get a sentence.
@@ -58,7 +58,7 @@ fn find<'h>(operations: &[Operation<'h>], index: u64) -> Option<Operation<'h>> {
     operations.binary_search_by_key(&index, |op| op.index).ok().map(|at| operations[at])
 }
 
-/// The transactions with these indexes, named in this order. None if one is repeated, or is no transaction.
+/// The transactions with these indexes, numbered in this order. `None` if one is repeated, or is not a transaction.
 fn transactions<'h>(
     operations: &[Operation<'h>],
     indexes: impl Iterator<Item = u64>,
@@ -70,7 +70,7 @@ fn transactions<'h>(
     named.collect()
 }
 
-/// The write that a finding says is gone, and whether it was read before.
+/// The write that a finding reports as lost, and whether it was read before.
 fn lost<'f>(anomaly: &Anomaly, facts: &'f IsolationFacts) -> Option<(&'f Write, bool)> {
     match facts {
         IsolationFacts::LostWrite { loss, .. } => Some((&loss.write, loss.last_seen.is_some())),
@@ -81,7 +81,8 @@ fn lost<'f>(anomaly: &Anomaly, facts: &'f IsolationFacts) -> Option<(&'f Write, 
     }
 }
 
-/// Whether the cycle is one of several cases. Without facts, that shows in transactions of the proof that it does not use.
+/// Whether the cycle is one of several cases. Without facts, that is inferred from transactions of the proof that the cycle
+/// does not use.
 fn is_assumed(anomaly: &Anomaly, facts: Option<&IsolationFacts>) -> bool {
     let used: BTreeSet<u64> =
         anomaly.dependencies.iter().flat_map(|edge| edge.witness.into_iter().chain([edge.before])).collect();

@@ -30,7 +30,7 @@ struct Figure {
     read: Quote,
     /// How many elements the read returned.
     size: usize,
-    /// How many others have the same flaw.
+    /// How many other elements have the same mismatch.
     alike: usize,
     flaw: &'static str,
     rows: Vec<Row>,
@@ -44,7 +44,7 @@ enum Row {
     Element {
         element: String,
         expected: &'static str,
-        /// What the operation did that says so.
+        /// The operation's effect that implies the expectation.
         reason: &'static str,
         op: Option<Quote>,
         returned: &'static str,
@@ -102,7 +102,7 @@ fn figure<'h>(
     {
         other.expected = Expected::Lagging;
     }
-    // Merging concurrent versions may rightly bring a removed element back, and only the check knows which.
+    // Merging concurrent versions may legitimately restore a removed element, and only the check knows which.
     if check == "convergence" || model(contents) == Some("cart") {
         let others = elements.iter_mut().enumerate().filter(|(place, _)| *place != at);
         for (_, other) in others.filter(|(_, other)| other.flaw() == Some(Flaw::Removed)) {
@@ -123,7 +123,7 @@ fn figure<'h>(
     })
 }
 
-/// The place of the element that the finding is about.
+/// The index of the element that the finding is about.
 fn choose(subject: Subject<'_>, named: &[&Operation<'_>], elements: &[Element<'_>]) -> Option<usize> {
     let anomaly = subject.anomaly;
     let writes = named.iter().filter(|op| matches!(op.f(), "add" | "remove")).map(|op| op.argument());
@@ -194,7 +194,7 @@ fn headline(kind: &str, key: &str, element: &Element<'_>, flaw: Flaw, read: &Ope
     }
 }
 
-/// The element at `at`, its neighbours, and the nearest right ones, which show where a run of wrong ones ends.
+/// The element at `at`, its neighbours, and the nearest correct elements, which show where a run of wrong ones ends.
 fn rows(elements: &[Element<'_>], at: usize) -> Vec<Row> {
     let is_right = |place: &usize| elements[*place].flaw().is_none();
     let mut places: BTreeSet<usize> = (at.saturating_sub(1)..elements.len().min(at + 2)).collect();

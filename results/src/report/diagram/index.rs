@@ -18,7 +18,7 @@ use super::table::{Part, Summary, api, counted, delay, find, fold, is_write, jso
 use super::{Diagram, Subject};
 use lanes::{Bar, Grid};
 
-/// Runs of like index reads that are shown before the contradicting read.
+/// The most runs of equal index reads that are shown before the contradicting read.
 const RUNS_MAX: usize = 2;
 
 #[derive(Debug, Serialize)]
@@ -190,7 +190,7 @@ impl<'h> Case<'h> {
                 );
                 (predicate, format!("{} or {}", self.state(before), self.state(after)), None)
             }
-            // Also an outdated entry beside the one that replaces it.
+            // This includes an outdated entry beside the one that replaces it.
             (_, &[one, other]) if self.entries.contains(&value(other)) => {
                 let last = if one.ret < other.ret { other } else { one };
                 let predicate = format!("lists two versions of item {key}{}", self.since(last));
@@ -212,7 +212,7 @@ impl<'h> Case<'h> {
         let begun = self.writes.partition_point(|write| Some(write.call) < self.read.ret);
         let (writes, later) = self.writes.split_at(begun);
         let settled = writes.iter().rposition(|write| write.ret < Some(self.read.call));
-        // A single version says little without the one before it.
+        // A single version is hard to understand without the one before it.
         let context = usize::from(self.cited.len() < 2);
         let first =
             writes.iter().position(|write| is_cited(write)).or(settled).unwrap_or(0).saturating_sub(context);
@@ -247,7 +247,8 @@ impl<'h> Case<'h> {
         bars
     }
 
-    /// The reads of the index from a position in the history on, in runs that showed the same, and how many are left out.
+    /// The reads of the index after a position in the history, grouped into runs with equal results, and the number left
+    /// out.
     fn index_lane(&self, operations: &'h [Operation<'h>], from: usize) -> (Vec<Bar>, usize) {
         let partition = self.key.rsplit_once('/').map(|(pk, _)| pk);
         let covers = |op: &&Operation<'_>| {

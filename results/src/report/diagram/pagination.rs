@@ -1,6 +1,6 @@
 //! The pages of a Query or Scan: expected against observed.
 //!
-//! One row for each page near the fault, with its request, its items and its cursor. The others are counted.
+//! One row for each page near the violation, with its request, its items and its cursor. The other pages are counted.
 
 mod fault;
 mod pages;

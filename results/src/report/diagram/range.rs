@@ -1,7 +1,7 @@
 //! A counter or balance against the range that it could have had.
 //!
-//! A range starts from a known value and follows the acknowledged and the possible changes since ([`bounds`]). It may be wider
-//! than the check's, never narrower than the truth. Where the value lies inside it, nothing is drawn.
+//! A range starts from a known value and follows the acknowledged and possible changes since ([`bounds`]). It may be wider
+//! than the check's range, but always contains every possible value. If the value lies inside it, nothing is drawn.
 
 mod bank;
 mod bounds;

@@ -16,7 +16,7 @@ use super::table::{Link, Part, Summary, api, counted, delay, find, fold, is_writ
 use super::{Diagram, Subject};
 use crate::text::words::seconds;
 
-/// Records that are shown before and after the fault.
+/// Records that are shown before and after the violation.
 const NEIGHBOURS: usize = 2;
 
 #[derive(Debug, Serialize)]
@@ -163,7 +163,7 @@ impl<'h> Log<'h> {
                 previous.filter(|change| listed.insert(*change)).map(|change| undelivered(change, "")),
             );
             let mark = fault.marks.iter().find(|mark| mark.0 == at).map_or("", |mark| mark.1);
-            // The writes of a crossing stand in their own order.
+            // The writes of two swapped records are listed in their own order.
             let source = match mark {
                 "early" => last,
                 "late" => first,

@@ -23,7 +23,7 @@ pub(super) struct Summary {
     pub(super) observed: String,
 }
 
-/// Words that lead to an operation.
+/// A link to an operation.
 #[derive(Debug, Serialize)]
 pub(super) struct Link {
     index: u64,
@@ -64,7 +64,7 @@ pub(super) fn delay(first: &Operation<'_>, second: &Operation<'_>) -> Option<Str
     precedes.then(|| duration(ns))
 }
 
-/// Text from a history, bounded and without hidden characters.
+/// Text from the history, shortened and escaped.
 pub(super) fn text(text: &str) -> String {
     visible(&clip(text, TEXT_CHARS_MAX)).into_owned()
 }
@@ -74,7 +74,7 @@ pub(super) fn json(value: &Value) -> String {
     if value.is_null() { "none".to_owned() } else { text(&value.to_string()) }
 }
 
-/// The elements of a list; none of anything else.
+/// The elements of a list. Empty for any other value.
 pub(super) fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }

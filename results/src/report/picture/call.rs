@@ -1,4 +1,4 @@
-//! What an operation asked for and what it returned, in the few words that fit a bar.
+//! An operation's request and response, short enough for a bar.
 
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::history::{Event, Operation, Outcome, is_transaction};
@@ -17,7 +17,7 @@ pub(super) fn short(text: &str) -> String {
     clip(&visible(&clip(text, VALUE_CHARS_MAX)), VALUE_CHARS_MAX)
 }
 
-/// A value, where null is absence, and a long list is its end.
+/// Formats a value. Null is absence, and a long list shows only its end.
 pub(super) fn text(value: &Value) -> String {
     match value {
         Value::Null => "nothing".to_owned(),
@@ -51,7 +51,7 @@ pub(super) fn returned<'h>(op: &Operation<'h>) -> Option<&'h Value> {
     op.result().filter(|_| op.outcome() == Outcome::Ok)
 }
 
-/// The value that a response shows a register to have had: by a read, an old image, or a condition that held.
+/// The register value that a response observed: by a read, an old image, or a condition that held.
 pub(super) fn seen<'h>(op: &Operation<'h>) -> Option<&'h Value> {
     if matches!(op.f(), "read" | FINAL_READ) {
         return returned(op);
@@ -133,7 +133,7 @@ pub(super) fn detail(op: &Operation<'_>, with_key: bool) -> String {
     let manner = match op.via() {
         Some("renewed") => Some("extends TTL"),
         Some("expires-soon") => Some("short TTL"),
-        // Its mark says that the regions still had time; the read itself is strongly consistent.
+        // Its `eventual` flag means that the regions still had time to converge. The read itself is strongly consistent.
         _ if op.f() == FINAL_READ => Some("final"),
         _ => op.is_eventual().then_some("eventual"),
     };

@@ -1,7 +1,7 @@
-//! Which operation of a finding is the impossible one, and why, in a headline and a callout.
+//! Which operation of a finding is impossible, and why, in a headline and a callout.
 //!
-//! A register's facts name the operations. For other findings the kind says what to look for, and the words quote only
-//! operations that bear it out. Where none do, the response that the check excluded is marked without a reason.
+//! A register's facts name the operations. For other findings, the kind determines what to look for, and the text cites only
+//! operations that support it. If none do, the response that the check excluded is marked without a reason.
 
 use growler_checker::anomaly::{self, admits, dynamodb};
 use growler_checker::dynamodb::global_table::FINAL_READ;
@@ -17,7 +17,7 @@ use crate::narrative::Story;
 use crate::report::meaning;
 use crate::text::words::duration;
 
-/// Kinds that say that a response showed a value after it was replaced.
+/// The anomalies in which a response showed a value after it was replaced.
 const OUTDATED: [&str; 12] = [
     anomaly::STALE_READ,
     anomaly::STALE_IMAGE,
@@ -41,7 +41,7 @@ pub(super) struct Contradiction {
     pub(super) callout: String,
     /// Pairs of which the first completed before the second began.
     pub(super) arrows: Vec<(u64, u64)>,
-    /// The other operations that the words rest on.
+    /// The other operations that the text cites.
     pub(super) cited: Vec<u64>,
 }
 
@@ -217,7 +217,7 @@ impl<'h> Case<'_, 'h> {
         })
     }
 
-    /// An operation that saw a value before its write, if it has one, could have set it.
+    /// An operation that observed a value before its write, if any, could have set it.
     fn too_early(&self, op: &Operation<'h>, write: Option<&Operation<'h>>) -> Option<Contradiction> {
         let value = seen(op).filter(|value| value.is_number() || value.is_string())?;
         let said = |why: &str| {

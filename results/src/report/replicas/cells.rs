@@ -1,9 +1,8 @@
-//! What the answers of several replicas show, side by side, with the differences marked.
+//! The responses of several replicas side by side, with their differences marked.
 //!
-//! A cell is marked when it is not what most replicas show; where no content is more common than all others,
-//! every cell of the column is. An entry of a clock is marked when another replica's clock is further, and says
-//! how far that one is. Lists are sets, as in the check: their order is no difference, and beside what a replica
-//! has stands what others have and it lacks. What a replica holds is the proof, so values and versions are whole.
+//! A cell is marked if it differs from the most common content. If there is a tie, the whole column is marked. An entry of a
+//! vector clock is marked if another replica is ahead, and shows that replica's counter. Lists are compared as sets, as in
+//! the check, and each shows the elements that it lacks. Values and versions are not shortened, because they are the proof.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,10 +14,10 @@ use crate::narrative::clipped;
 use crate::text::words::{count, counted_up};
 use growler_checker::history::{Operation, Outcome};
 
-/// Entries of a clock that a cell names, and elements of a list that a picture does.
+/// The most entries of a clock in a cell, and the most elements of a list in the picture.
 const NAMED_MAX: usize = 8;
 
-/// What one answer shows.
+/// The cells of one response.
 #[derive(Debug, Serialize)]
 pub(super) struct Cells {
     pub(super) value: Cell,
@@ -28,12 +27,12 @@ pub(super) struct Cells {
     pub(super) siblings: Option<Cell>,
 }
 
-/// One cell: lines, and whether the whole differs.
+/// The lines of one cell, and whether it is marked.
 #[derive(Debug, Default, Clone, PartialEq, Serialize)]
 pub(super) struct Cell {
     pub(super) lines: Vec<Line>,
     pub(super) differs: bool,
-    /// Of a list, how many elements it has.
+    /// The number of elements, for a list.
     #[serde(skip)]
     elements: usize,
 }
@@ -45,7 +44,7 @@ pub(super) struct Line {
 }
 
 impl Cells {
-    /// What the replica holds, in a few words: of a list what it lacks, if it lacks anything.
+    /// A short form of the replica's value. For a list that lacks elements, it names those.
     pub(super) fn held(&self) -> Held {
         let text = match self.value.lines.as_slice() {
             [_] if self.value.elements > NAMED_MAX => format!("{} elements", self.value.elements),
@@ -62,7 +61,7 @@ impl Cell {
     }
 }
 
-/// The cells of all answers, in their order.
+/// The cells of all responses, in order.
 pub(super) fn side_by_side(answers: &[Operation<'_>]) -> Vec<Cells> {
     let extras: Vec<Option<&Extra>> = answers.iter().map(|op| answered(op).map(Event::extra)).collect();
     let column = |of: fn(&Extra) -> Option<Cell>| {
@@ -85,10 +84,10 @@ pub(super) fn side_by_side(answers: &[Operation<'_>]) -> Vec<Cells> {
     cells.collect()
 }
 
-/// What one answer shows, in a few words.
+/// A short form of one replica's value.
 pub(super) struct Held {
     pub(super) text: String,
-    /// Whether it is not what most show.
+    /// Whether it differs from the most common value.
     pub(super) differs: bool,
 }
 
@@ -101,7 +100,7 @@ fn answered<'a>(op: &Operation<'a>) -> Option<&'a Event> {
     op.completion.filter(|_| op.outcome() == Outcome::Ok)
 }
 
-/// Marks the cells that are not what most have. Where there is no answer there is nothing to compare.
+/// Marks the cells that differ from the most common content. Missing responses are ignored.
 fn marked(mut cells: Vec<Option<Cell>>) -> Vec<Option<Cell>> {
     let texts = |cell: &Cell| cell.lines.iter().map(|line| line.text.clone()).collect::<Vec<_>>();
     let mut votes: BTreeMap<Vec<String>, usize> = BTreeMap::new();
@@ -117,7 +116,7 @@ fn marked(mut cells: Vec<Option<Cell>>) -> Vec<Option<Cell>> {
     cells
 }
 
-/// The values; lists by their elements where they differ.
+/// The cells of the values. A list also shows the elements that it lacks.
 fn values(answers: &[Operation<'_>]) -> Vec<Cell> {
     let lists: Vec<Option<BTreeSet<String>>> =
         answers.iter().map(|op| elements(&answered(op)?.value)).collect();
@@ -145,7 +144,7 @@ fn values(answers: &[Operation<'_>]) -> Vec<Cell> {
     answers.iter().zip(cells).map(|(op, cell)| cell.unwrap_or_else(|| unanswered(op))).collect()
 }
 
-/// Absence: with a version it is that of a tombstone.
+/// Describes an absent value. One with a version is a tombstone.
 fn nothing(extra: &Extra) -> String {
     let tombstone =
         extra.version.as_ref().is_some_and(|version| version.as_str().is_some_and(|v| !v.is_empty()));
@@ -161,14 +160,14 @@ fn elements(value: &Value) -> Option<BTreeSet<String>> {
     }
 }
 
-/// Elements as people list them: numbers in their order.
+/// Joins elements, with numbers in numeric order.
 fn listed<'t>(elements: impl IntoIterator<Item = &'t String>) -> String {
     let mut elements: Vec<&str> = elements.into_iter().map(String::as_str).collect();
     elements.sort_by_key(|element| counted_up(element));
     elements.join(", ")
 }
 
-/// The versions held beside each other, one a line.
+/// The sibling versions, one per line.
 fn version(version: &Version) -> Cell {
     let Some(text) = version.as_str() else { return Cell::of(version.to_string()) };
     let text = if text.is_empty() { "none" } else { text };
@@ -176,7 +175,7 @@ fn version(version: &Version) -> Cell {
     Cell { lines: lines.collect(), ..Cell::default() }
 }
 
-/// A timestamp of nanoseconds and node; anything else as it is.
+/// Formats a timestamp of nanoseconds and node. Any other form is shown as JSON.
 fn timestamp(timestamp: &Timestamp) -> Cell {
     Cell::of(match timestamp.parts() {
         Some((ns, node)) => format!("{ns}, {}", clipped(node)),
@@ -184,8 +183,8 @@ fn timestamp(timestamp: &Timestamp) -> Cell {
     })
 }
 
-/// The clocks, entry by entry: `n1/3: 5 of 7` where another replica is at 7. Entries on which all agree come
-/// after those on which they do not, and are counted where there are many.
+/// The vector clocks, entry by entry: `n1/3: 5 of 7` if another replica is at 7. Entries that differ come first, and those
+/// beyond the limit are counted.
 fn contexts(extras: &[Option<&Extra>]) -> Vec<Option<Cell>> {
     let clock = |extra: &&Option<&Extra>| -> Option<BTreeMap<String, u64>> {
         let entries = extra.as_ref()?.context.as_ref()?.clock()?.iter();

@@ -1,13 +1,11 @@
-//! The acknowledged writes of a key that some replica does not have, as the answers themselves show it.
+//! The acknowledged writes of a key that some replica lacks, as far as the responses show.
 //!
-//! - Where a write's answer carries a version and a replica's answer a clock, the replica has received the write
-//!   if its clock covers that version. It *shows* the write if the version is among those it holds; otherwise it
-//!   knows the write, and shows another. After a delete a replica may have collected what it knew, so of a key
-//!   that somebody may have deleted a write counts as missing only if another replica has it.
-//! - Where versions are numbers, a replica has received all writes up to its number.
-//! - An element that was added to a list is missing from the replicas whose lists lack it, unless somebody may
-//!   have removed it.
-//! - Of all else nothing is said.
+//! - If a write has a version and a replica has a vector clock, the replica received the write if its clock covers that
+//!   version. The write is *visible* if the replica holds that version, and otherwise *superseded*. A replica may forget its
+//!   clock after a delete, so if the key may have been deleted, a write counts as missing only if another replica has it.
+//! - If versions are numbers, a replica has received all writes up to its number.
+//! - An added element is missing from the replicas whose lists lack it, unless it may have been removed.
+//! - Other writes are not compared.
 
 use growler_checker::history::{Event, REPLICA_READ, Version};
 use growler_checker::verdict::Anomaly;
@@ -20,7 +18,7 @@ use crate::plan::PlanFile;
 use crate::text::words::{join_and, seconds};
 use growler_checker::history::{Operation, Outcome};
 
-/// Writes that are told. Those that the anomaly names, and those that a replica shows, come first.
+/// The most writes that are listed. Those that the anomaly names, or that a replica holds, take priority.
 const TOLD_MAX: usize = 8;
 
 /// The writes that some replica lacks.
@@ -33,7 +31,7 @@ pub(super) struct Missing {
     versions: bool,
     known: bool,
     faults: bool,
-    /// Whether somebody may have deleted the key, so that replicas may have forgotten writes.
+    /// Whether the key may have been deleted, so that replicas may have forgotten writes.
     forgetful: bool,
 }
 
@@ -48,11 +46,11 @@ pub(super) struct Write {
     version: String,
     /// Replicas that hold it.
     pub(super) shown: String,
-    /// Replicas that know it, and hold another.
+    /// Replicas that received it, and hold another version.
     known: String,
     /// Replicas that have not received it.
     pub(super) missing: String,
-    /// The faults in force when it was written.
+    /// The faults that were active when it was written.
     meanwhile: String,
     proof: bool,
 }
@@ -64,7 +62,7 @@ impl Missing {
     }
 }
 
-/// What a replica's answer says of a write.
+/// The status of a write on one replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Has {
     Shows,
@@ -77,7 +75,7 @@ pub(super) fn writes(op: &Operation<'_>) -> bool {
     !["read", REPLICA_READ].contains(&op.invocation.f.as_str())
 }
 
-/// Finds the writes that one of these answers lacks, and those that the anomaly names.
+/// Finds the writes that one of these responses lacks, and those that the anomaly names.
 pub(super) fn missing(
     anomaly: &Anomaly,
     of_key: &[Operation<'_>],
@@ -153,7 +151,7 @@ fn plain(version: &Version) -> String {
     version.as_str().map_or_else(|| clipped(&version.to_string()), clipped)
 }
 
-/// What an answer says of a write; nothing where the two cannot be compared.
+/// A write's status in a response. `None` if the two cannot be compared.
 fn has(answer: &Operation<'_>, write: &Operation<'_>, of_key: &[Operation<'_>]) -> Option<Has> {
     let held = answer.completion.filter(|_| answer.outcome() == Outcome::Ok)?;
     let wrote = write.completion?;
@@ -169,7 +167,7 @@ fn has(answer: &Operation<'_>, write: &Operation<'_>, of_key: &[Operation<'_>]) 
     }
 }
 
-/// By the version `n1/3:5` and the clock `{"n1/3": 6}`.
+/// Compares a version such as `n1/3:5` with a clock such as `{"n1/3": 6}`.
 fn by_clock(dot: &str, held: &Event) -> Option<Has> {
     let (actor, counter) = dot.rsplit_once(':')?;
     let counter: u64 = counter.parse().ok()?;
@@ -182,7 +180,7 @@ fn by_clock(dot: &str, held: &Event) -> Option<Has> {
     Some(if covered { Has::Knows } else { Has::Lacks })
 }
 
-/// By the lists, of an `add` alone.
+/// Looks for an element in the returned list. This applies only to `add`.
 fn by_element(element: &Value, held: &Event, write: &Operation<'_>, of_key: &[Operation<'_>]) -> Option<Has> {
     let removes = |op: &&Operation<'_>| op.invocation.f == "remove" && op.invocation.value == *element;
     let may_be_removed = || of_key.iter().filter(removes).any(|op| op.outcome() != Outcome::Fail);

@@ -1,10 +1,9 @@
-//! The life of one key as a picture: a lane for each replica with the writes that went through it, the faults
-//! over all lanes, and at the right end what each replica holds.
+//! The history of one key as a picture: a lane for each replica with the writes that it coordinated, the faults across all
+//! lanes, and each replica's final value on the right.
 //!
-//! Time is to scale here, unlike in a counterexample's picture: writes that were lost in a partition lie seconds
-//! before the reads that show it, and the order of two of them is rarely what matters. So a write is a mark and
-//! not a bar. Only writes that some replica lacks, or that one shows, have their label, and only where there is
-//! room for it; the table below says the same in full.
+//! Time is to scale, unlike in a counterexample's picture: writes lost in a partition precede the reads that show it by
+//! seconds, and their exact order rarely matters. So a write is a mark, not a bar. Only the writes in the table below get a
+//! label, if there is room.
 
 use serde::Serialize;
 
@@ -23,15 +22,15 @@ const HELD: f64 = 200.0;
 const LANE: f64 = 46.0;
 const BAND_ROW: f64 = 20.0;
 const FOOT: f64 = 28.0;
-/// The height of a write's mark, and of one that matters.
+/// The height of an ordinary write's mark, and of a listed write's.
 const MARK: f64 = 10.0;
 const TALL: f64 = 18.0;
 /// The width of a letter.
 const LETTER: f64 = 7.3;
 const TICKS: u64 = 8;
-/// Writes that are drawn, the last ones.
+/// The most writes that are drawn. The last ones are kept.
 const MARKS_MAX: usize = 2_000;
-/// The part of the time before the first write that is told.
+/// The margin before the first listed write, as a fraction of the period.
 const BEFORE: f64 = 0.05;
 
 /// What the template draws. Everything in pixels.
@@ -55,9 +54,9 @@ struct Lane {
     /// Its middle.
     y: f64,
     node: String,
-    /// What the replica holds in the end; empty for a node that is none.
+    /// The replica's final value. Empty for a node that is not a replica.
     held: String,
-    /// Whether the anomaly is about this one.
+    /// Whether it differs from the other replicas.
     differs: bool,
 }
 
@@ -66,7 +65,7 @@ struct Band {
     x: f64,
     y: f64,
     width: f64,
-    /// Empty where there is no room for it.
+    /// Empty if there is no room for it.
     label: String,
     about: String,
 }
@@ -78,7 +77,7 @@ struct Mark {
     width: f64,
     height: f64,
     outcome: &'static str,
-    /// `missing` at some replica, `held` by one of them only now, or neither.
+    /// `missing` if some replica lacks it, `held` for any other listed write, or empty.
     role: &'static str,
     label: String,
     about: String,
@@ -97,7 +96,7 @@ struct Tick {
     label: String,
 }
 
-/// From pixels to time.
+/// Maps times to pixels.
 #[derive(Clone, Copy)]
 struct Scale {
     from_ns: u64,
@@ -112,7 +111,7 @@ impl Scale {
     }
 }
 
-/// Draws the key between two moments. `answers` are what its replicas show in the end, with `held` in words.
+/// Draws the key between two times. `answers` are its final reads, and `held` their values as text.
 pub(super) fn draw(
     of_key: &[Operation<'_>],
     (answers, held): (&[Operation<'_>], &[Held]),
@@ -171,7 +170,7 @@ fn node<'a>(op: &Operation<'a>) -> &'a str {
     op.node().unwrap_or("?")
 }
 
-/// The lanes, with what the last answer of each node shows.
+/// The lanes, with the value of each node's last response.
 fn lanes(nodes: &[&str], answers: &[Operation<'_>], held: &[Held], top: f64) -> Vec<Lane> {
     let lane = |(at, name): (usize, &&str)| {
         let held = answers.iter().zip(held).rev().find(|(op, _)| node(op) == *name).map(|(_, held)| held);
@@ -234,7 +233,7 @@ fn marks(
         if has_label {
             free.push((middle, right));
         }
-        // What was never answered may have taken effect at any time; a bar to the end would hide the rest.
+        // An indeterminate write may take effect at any time, but a bar to the end would hide the others.
         let width = if op.outcome() == Outcome::Ok { (end - x).max(2.5) } else { 6.0 };
         marks.push(Mark {
             x,
@@ -255,7 +254,7 @@ fn marks(
     marks
 }
 
-/// A text that is cut to a width.
+/// Shortens text to a width.
 fn fitted(text: &str, width: f64) -> String {
     let letters = (width / LETTER) as usize;
     match text.char_indices().nth(letters) {

@@ -1,8 +1,8 @@
 //! The format of the history in the page: base64 of a zlib stream, which holds a line of JSON and then ten columns.
 //!
-//! The JSON has the dictionaries and the columns' lengths. Like numbers stand together in a column, mostly as
-//! differences, so they compress well. Browsers inflate zlib themselves. Only `page/history.js` reads this format, and
-//! it travels in the same file, so the format may change freely.
+//! The JSON has the dictionaries and the columns' lengths. Each column holds similar numbers, mostly as differences, so it
+//! compresses well. Browsers inflate zlib themselves. Only `page/history.js` reads this format, and it is in the same file,
+//! so the format may change freely.
 
 use std::io::{self, Write};
 
@@ -104,7 +104,7 @@ impl<'h> Table<'h> {
         (self.last_index, self.last_start) = (op.index, start);
         self.length.push(op.end_ns().map_or(0, |end| end / 1000 - start + 1));
         if let Some(completion) = op.completion {
-            // In a history without usable indexes, positions stand for them.
+            // In a history without usable indexes, positions replace them.
             let usable = op.index == op.invocation.index && completion.index > op.index;
             let index = if usable { completion.index } else { op.ret.unwrap_or(op.call) as u64 };
             self.completion.push_difference(index, op.index);

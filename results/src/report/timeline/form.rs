@@ -119,7 +119,7 @@ impl<'h> Splitter<'h> {
             walk.key::<Key>(key);
         }
         let argument = unpacked(&op.invocation.value);
-        // A write of null is a delete. Any other null is no argument.
+        // A write of null is a delete. Any other null means no argument.
         let has_argument = !argument.is_null() || op.f() == "write";
         if has_argument {
             walk.value(&argument, shape(op, &argument), &mut form.argument);

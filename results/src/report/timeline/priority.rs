@@ -1,7 +1,7 @@
 //! Which operations a report keeps when not all fit, and the sentence that says what it left out.
 //!
-//! Within a tier, those closest in time to a finding come first; without findings, the earliest. What is kept is thus
-//! whole stretches of time and not a sample, in which a read could lack the write that explains it.
+//! Within a tier, those closest in time to a finding come first; without findings, the earliest. So it keeps whole periods.
+//! In a sample, a read could lack the write that explains it.
 
 use std::collections::{BTreeMap, HashSet};
 

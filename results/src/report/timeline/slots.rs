@@ -97,7 +97,7 @@ pub(super) struct Slots {
     pub(super) key_codes: Column,
     pub(super) atom_codes: Column,
     pub(super) edit_codes: Column,
-    /// As JSON. Key 0 is empty, and stands for no key.
+    /// As JSON. Key 0 is empty, and means no key.
     pub(super) keys: Dictionary<String>,
     /// As JSON.
     pub(super) words: Dictionary<String>,

@@ -47,13 +47,13 @@ pub enum Metric {
     Max,
     /// Requests served per second.
     Throughput,
-    /// The share of requests that were served.
+    /// The fraction of requests that were served.
     Availability,
     /// The longest time from a heal until the system served again.
     Recovery,
-    /// The quiet table's goodput during the noise, as a share of that before.
+    /// The quiet table's goodput during the noise, as a fraction of its baseline.
     Goodput,
-    /// The quiet table's 90th percentile of latency during the noise, as a multiple of that before.
+    /// The quiet table's p90 latency during the noise, as a multiple of its baseline.
     Slowdown,
 }
 
@@ -65,13 +65,13 @@ pub enum Unit {
     Nanoseconds,
     /// Requests per second.
     PerSecond,
-    /// A share, from 0 to 1.
+    /// A fraction, from 0 to 1.
     Share,
     /// A multiple.
     Factor,
 }
 
-/// No figure means much with fewer requests.
+/// The fewest requests that give a meaningful figure.
 pub(crate) const SAMPLES_MIN: u64 = 20;
 
 impl Figure {
@@ -118,7 +118,7 @@ impl Metric {
         Self::Slowdown,
     ];
 
-    /// Its name in a figure's.
+    /// Its name, as part of a figure's name.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -186,7 +186,7 @@ impl Metric {
 }
 
 impl Unit {
-    /// A value for people: `3.41 ms`, `1520/s`, `99.97 %`, `∞`. A share is never rounded up to 100 %.
+    /// Formats a value: `3.41 ms`, `1520/s`, `99.97 %`, `∞`. A fraction is never rounded up to 100 %.
     #[must_use]
     pub fn format(self, value: f64) -> String {
         match self {

@@ -1,4 +1,4 @@
-//! From what a run came to, to the verdict that it must have.
+//! The verdict for each kind of input.
 
 use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED};
 use growler_checker::verdict::{Anomaly, Validity};
@@ -47,7 +47,7 @@ fn covering(mut input: Judgement) -> Judgement {
     input
 }
 
-/// A run, to be changed.
+/// A run that covered enough, with a change applied.
 fn of_run(kinds: &[&str], change: impl FnOnce(&mut RunEnd)) -> Judgement {
     let mut input = covering(found(kinds));
     change(input.run.as_mut().unwrap());
@@ -111,7 +111,7 @@ fn an_allowed_anomaly_or_a_child_of_one_is_no_failure() {
     assert_eq!(verdict(&expecting(parent, &["stale-read"], &[])).0, Verdict::Violation, "only downwards");
 }
 
-/// A check of items that found these, with so many reads of which so many are left.
+/// A check of items with these anomalies, which checked `left` of its `reads`.
 fn of_items(kinds: &[&str], reads: u64, left: u64) -> Judgement {
     let mut input = found(kinds);
     let check = input.checks.get_mut("linearizable").unwrap();
@@ -360,7 +360,7 @@ fn a_run_that_did_not_happen_shows_no_checks_and_says_only_why() {
     assert_eq!(verdict(&with(|_| ())).0, Verdict::Vacuous, "nothing happened, and nothing says why");
 }
 
-/// A workload that the server refuses has sent a few operations to find that out.
+/// A workload that the server rejects has already sent a few operations.
 #[test]
 fn a_run_that_was_refused_says_only_why_and_what_it_found() {
     let refused = |kinds| {

@@ -32,7 +32,8 @@ pub(super) fn members(facts: &IsolationFacts) -> Vec<u64> {
     indexes
 }
 
-/// The boxes of a finding with this name. Each method returns a headline, or none if the boxes lack a step of the facts.
+/// The boxes of a finding with this name. Each method returns a headline, or `None` if the boxes lack a step that the facts
+/// name.
 pub(super) struct Boxes<'a, 'h> {
     pub(super) name: &'a str,
     pub(super) members: &'a mut [Transaction<'h>],
@@ -77,7 +78,7 @@ impl<'h> Boxes<'_, 'h> {
         }
     }
 
-    /// Marks a write that is gone, beside its transaction's other writes.
+    /// Marks a lost write, and shows its transaction's other writes.
     pub(super) fn unapplied(&mut self, write: &Write, was_seen: bool) -> Option<String> {
         self.write(write)?.mark(None, if was_seen { "lost" } else { "never seen" }.to_owned());
         let outcome = if self.name == PARTIAL_TRANSACTION {

@@ -12,7 +12,7 @@ use crate::text::words::duration;
 pub(super) struct Edge {
     /// Its name in `results.json`.
     kind: DependencyKind,
-    /// Its name for people.
+    /// Its label.
     name: &'static str,
     from: String,
     to: String,
@@ -21,7 +21,7 @@ pub(super) struct Edge {
     sentence: String,
     /// Another transaction that read the order of two writes, and what it read.
     witness: Option<(u64, String)>,
-    /// Whether it is a read that missed a write; in a cycle without one, one edge in its place.
+    /// Whether it is highlighted. Reads that missed a write are; in a cycle without any, one other edge is.
     pub(super) marked: bool,
 }
 
@@ -119,7 +119,7 @@ fn missed(
         format!("{name} without {value}")
     } else {
         read.mark(None, format!("not {value}"));
-        // Where the writer read the same value, that is why its write is the later one.
+        // If the writer read the same value, that shows why its write is the later one.
         writer.reads(key).filter(|own| own.value == read.value).for_each(|own| own.show(None));
         format!("{} in {name}, not {value}", read.folded())
     };
@@ -127,7 +127,7 @@ fn missed(
     Some(format!("{}{saw} {what}, which {} {wrote}", reader.name, writer.name))
 }
 
-/// The name, detail and sentence of an edge that follows from time alone.
+/// The name, detail and sentence of a real-time or session edge.
 fn ordered(
     dependency: &Dependency,
     before: &mut Transaction<'_>,

@@ -22,7 +22,7 @@ pub(super) fn of(anomaly: &Anomaly, members: &[Transaction<'_>], assumed: bool) 
     let count = members.len();
     let is_miss = |edge: &&Dependency| matches!(edge.kind, Anti | Update);
     let misses = anomaly.dependencies.iter().filter(is_miss).count();
-    // From the first read that missed a write, each shape has one spelling.
+    // Starting at the first read that missed a write gives each shape one sequence of edge kinds.
     let start = anomaly.dependencies.iter().position(|edge| is_miss(&edge)).unwrap_or(0);
     let edge = |at: usize| &anomaly.dependencies[(start + at) % count];
     let member = |at: usize| &members[(start + at) % count];

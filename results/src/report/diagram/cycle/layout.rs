@@ -34,7 +34,7 @@ pub(super) struct Line {
     pub(super) spans: Vec<Span>,
     /// What is wrong with the step.
     pub(super) remark: Option<String>,
-    /// Whether it is no step.
+    /// Whether it is a note instead of a step.
     pub(super) note: bool,
 }
 

@@ -20,7 +20,7 @@ const HIGHLIGHTS_MAX: usize = 3;
 #[derive(Debug)]
 pub(super) struct Transaction<'h> {
     pub(super) op: Operation<'h>,
-    /// `T1`.
+    /// Its label: `T1`.
     pub(super) name: String,
     pub(super) steps: Vec<Step<'h>>,
 }
@@ -74,7 +74,7 @@ impl<'h> Step<'h> {
         self.highlights.extend(found);
     }
 
-    /// The same for a step that is part of the contradiction.
+    /// Shows a step that is part of the contradiction, with a remark.
     pub(super) fn mark(&mut self, element: Option<&Value>, remark: String) {
         self.show(element);
         self.remark = Some(remark);
@@ -117,7 +117,7 @@ impl<'h> Step<'h> {
 }
 
 impl<'h> Transaction<'h> {
-    /// None if the operation is no transaction.
+    /// `None` if the operation is not a transaction.
     pub(super) fn new(op: Operation<'h>, number: usize) -> Option<Self> {
         let result = op.result().filter(|value| op.outcome() == Outcome::Ok && value.is_array());
         let steps = Some(result.unwrap_or_else(|| op.argument())).filter(|steps| is_transaction(steps))?;

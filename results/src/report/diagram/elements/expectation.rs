@@ -1,4 +1,4 @@
-//! What the adds and removes of a set say that one read should return, element by element.
+//! What one read of a set should return for each element, given the adds and removes.
 
 use std::collections::{HashMap, HashSet};
 
@@ -60,7 +60,7 @@ impl<'h> Element<'h> {
         }
     }
 
-    /// Why an element was not added yet, and the add that failed or came too late.
+    /// Why an element cannot have been added yet, and the add that failed or came too late.
     pub(super) fn unadded(&self) -> (&'static str, Option<Operation<'h>>) {
         match self.writes.iter().find(|op| op.f() == "add") {
             None => ("never added", None),
@@ -90,7 +90,7 @@ pub(super) fn returned<'h>(op: &Operation<'h>) -> Option<&'h [Value]> {
     }
 }
 
-/// The elements that a read of one replica asked for, where it did not ask for all.
+/// The elements that a replica read requested, unless it requested all.
 pub(super) fn asked<'h>(read: &Operation<'h>) -> Option<&'h Vec<Value>> {
     read.invocation.value.as_array().filter(|_| read.is_replica_read())
 }
@@ -130,7 +130,7 @@ pub(super) fn elements<'h>(
     Some(elements)
 }
 
-/// Expects the undecided elements that an earlier read returned and that no remove can have taken since.
+/// Marks undecided elements as present if an earlier read returned them, and no remove can have followed.
 pub(super) fn learn<'h>(elements: &mut [Element<'h>], earlier: &Operation<'h>, read: &Operation<'_>) {
     let seen: HashSet<&Value> = returned(earlier).into_iter().flatten().collect();
     for element in elements.iter_mut().filter(|element| seen.contains(element.value)) {

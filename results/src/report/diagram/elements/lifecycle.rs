@@ -1,4 +1,4 @@
-//! The life of a wrong element: its writes, the last read that was right, the first that was wrong, and the faults in between.
+//! The history of a wrong element: its writes, the last correct read, the first wrong one, and the faults in between.
 
 use growler_checker::history::{Operation, Outcome};
 use serde::Serialize;
@@ -21,7 +21,7 @@ pub(super) struct Step {
     class: &'static str,
 }
 
-/// The steps in the order of time. There are none for an element without an operation that decides it.
+/// The events in time order. Empty for an element without an operation that decides it.
 pub(super) fn steps(
     contents: &Contents<'_>,
     of_key: &[&Operation<'_>],
@@ -37,7 +37,7 @@ pub(super) fn steps(
         }
         _ => return Vec::new(),
     };
-    // Whether a read that asked for the element is right about it.
+    // Whether a read that requested the element is correct about it.
     let is_right = |op: &Operation<'_>| {
         let has = returned(op)?.contains(element.value);
         asked(op).is_none_or(|asked| asked.contains(element.value)).then_some(has == is_expected)

@@ -6,7 +6,7 @@ use serde::Serialize;
 use crate::report::diagram::table::{Link, api, counted};
 use crate::text::words::seconds;
 
-/// The class of a bar that begins where another ends, and is no operation.
+/// The class of a bar for a period without operations. It begins where another bar ends.
 const QUIET: &str = "quiet";
 
 /// One operation, or a run of them.
@@ -16,7 +16,7 @@ pub(super) struct Bar {
     state: String,
     link: Option<Link>,
     time: String,
-    /// Positions in the history, and after the layout lines of the grid.
+    /// Positions in the history. The layout replaces them with grid lines.
     span: [usize; 2],
     row: usize,
 }
@@ -40,7 +40,7 @@ impl Bar {
         Self { class, state, link, time, span, row: 0 }
     }
 
-    /// A stretch of the history in which no write of the item began.
+    /// A period in which no write of the item began.
     pub(super) fn quiet(from: usize, to: usize) -> Self {
         Self {
             class: QUIET,
@@ -73,7 +73,7 @@ struct Lane {
 pub(super) struct Grid {
     columns: usize,
     table: Lane,
-    /// In the row between the lanes: its lines and its length.
+    /// The delay in the row between the lanes: its two grid lines, and its duration.
     delay: Option<(usize, usize, String)>,
     index: Lane,
 }

@@ -1,4 +1,4 @@
-//! Marks the facts of a finding in the pages of its read, and puts them into words.
+//! Marks the facts of a finding in the pages of its read, and describes them.
 
 use growler_checker::finding::Facts;
 use growler_checker::history::{Operation, Outcome, TRANSACTION};

@@ -38,7 +38,7 @@ impl Item {
         }
     }
 
-    /// Its key for people, with its index key if it has one.
+    /// Its key for display, with its index key if it has one.
     pub(super) fn name(&self) -> String {
         let index_key = self.index_key.as_deref().map(|key| format!(" ({})", text(key))).unwrap_or_default();
         text(&self.key) + &index_key
@@ -196,7 +196,7 @@ impl Pages {
         })
     }
 
-    /// The one gap on the covering pages between the items and cursors that come before an item and those that do not.
+    /// The single gap, on the pages that cover an item, between the items and cursors that precede it and those that do not.
     fn place(
         &self,
         covers: impl Fn(&Page) -> bool,

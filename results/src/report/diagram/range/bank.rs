@@ -35,7 +35,7 @@ struct Total {
     what: &'static str,
     op: Option<Quote>,
     total: String,
-    /// Empty where it is right.
+    /// Empty if the total is correct.
     gap: String,
 }
 
@@ -63,7 +63,7 @@ struct Row {
     scale: Option<[f64; 3]>,
 }
 
-/// A transfer as one account sees it.
+/// One account's side of a transfer.
 #[derive(Debug, Serialize)]
 struct Side {
     index: u64,
@@ -91,7 +91,7 @@ impl Account<'_> {
         certain.chain(self.bounds.iter().flat_map(|bounds| &bounds.possible).map(|change| (change, false)))
     }
 
-    /// Whether the balance includes a change, where only one of the two fits.
+    /// Whether the balance includes a change, if only one of the two cases fits.
     fn includes(&self, change: &Change<'_>, is_certain: bool) -> Option<bool> {
         let Bounds { range, certain, .. } = self.bounds.as_ref()?;
         let (with, without) = if is_certain {
@@ -235,14 +235,14 @@ fn wrong_total(
     let operations = contents.operations;
     let gap = Some(total(read)? - expected).filter(|&gap| gap != 0)?;
     let is_right = |op: &&Operation<'_>| total(op) == Some(expected);
-    // By the end many transfers may have gone wrong. The read after the last right one shows the first of them.
+    // Many transfers may have gone wrong by the end. The read after the last correct one shows the first of them.
     let shown = if lasts {
         let since = operations.iter().rfind(is_right).map(|op| op.call);
         operations.iter().find(|op| Some(op.call) > since && total(op).is_some()).unwrap_or(read)
     } else {
         read
     };
-    // A transfer that overlaps the base may be part of it, so a base from before the named one says more.
+    // A transfer that overlaps the base may be included in it, so a base from before the named transfer is more informative.
     let before = |op: &&Operation<'_>| precedes(op, shown) && torn.is_none_or(|torn| precedes(op, torn));
     let base = operations.iter().rev().filter(before).find(is_right);
     // The bank workload gives every account the same initial balance.
@@ -290,7 +290,7 @@ fn accounts<'h>(
     base_of: impl Fn(&str) -> Option<Base<'h>>,
     named: Option<&Operation<'_>>,
 ) -> Option<Accounts> {
-    // Without this check, the promise allows a read of an old snapshot.
+    // Without this check, the consistency model allows a read of an old snapshot.
     let is_checked =
         contents.results.as_ref().is_some_and(|results| results.checks.contains_key("transfers"));
     let has_ranges = is_checked && is_strong(read);

@@ -147,7 +147,8 @@ impl<'h> Bounds<'h> {
 /// Earlier responses are tried as a base up to this number, since each takes a pass over the changes.
 const BASES_MAX: usize = 64;
 
-/// The last responses that precede a read, the latest first. Then the first ones, which no later error has spoiled.
+/// The last responses that precede a read, the latest first. Then the first responses, which later errors cannot have
+/// affected.
 pub(super) fn earlier<'h>(
     observations: &[Observation<'h>],
     read: &Operation<'_>,

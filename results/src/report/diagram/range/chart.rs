@@ -15,9 +15,9 @@ use crate::text::words::seconds;
 /// How many changes before the response are in view, at least and at most.
 const CHANGES: (usize, usize) = (6, 200);
 const RESPONSES_MAX: usize = 100;
-/// The vertical axis reaches at most so many gaps from the wrong value, which keeps a small gap plain.
+/// The vertical axis extends at most this many gaps from the wrong value, so that a small gap stays visible.
 const GAPS_MAX: i128 = 8;
-/// Changes of one sort are listed up to this number, and summed beyond it.
+/// Up to this many acknowledged changes are listed. More are summed.
 const LISTED_MAX: usize = 2;
 
 #[derive(Debug, Serialize)]

@@ -69,7 +69,7 @@ impl Claim {
                 ObjectFacts::ImpossibleSum { read, max: bound, .. }
                 | ObjectFacts::WrongFinalSum { read, expected: bound, .. },
             ) => Self { responses: vec![read.index()?], is_lost: false, bound: integer(bound) },
-            // Earlier releases listed each wrong response, and most of those are no finding of their own any more.
+            // Earlier releases listed each wrong response, and most of those are no longer separate findings.
             Facts::Object(ObjectFacts::NoOrder { .. }) | Facts::Unstated => {
                 Self { responses: anomaly.ops.clone(), is_lost: anomaly.kind == LOST_INCREMENT, bound: None }
             }

@@ -1,4 +1,4 @@
-//! Operations as the diagrams of ranges and elements name them, and what those need to know of the history.
+//! How the diagrams of ranges and elements cite operations, and what they need to know about the history.
 
 use growler_checker::history::{Operation, Outcome};
 use serde::Serialize;
@@ -43,7 +43,7 @@ pub(in super::super) fn caller(op: &Operation<'_>) -> String {
     op.api().map_or_else(|| format!("{article} {}", call(op)), str::to_owned)
 }
 
-/// Text from the history, short and without hidden characters.
+/// Text from the history, shortened and escaped.
 pub(in super::super) fn text(text: &str) -> String {
     visible(&clipped(text)).into_owned()
 }
