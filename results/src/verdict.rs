@@ -43,24 +43,24 @@ pub use results::{Limitation, Results, on_keys};
 pub(crate) use run_findings::{run_finding, run_report};
 pub use sensitivity::{PLACES_MIN, by_kind, within};
 
-/// The verdicts.
+/// The outcome of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
-    /// Every check passed, and the test meant something.
+    /// Every check passed, and the run tested enough.
     Pass,
     /// A check failed: an anomaly was found.
     Violation,
     /// A check could not decide.
     Unknown,
-    /// No violation, but the run proves nothing.
+    /// No violation, but the run tested too little to prove anything.
     Vacuous,
-    /// The system could not be set up or reached, or the machine stood in the way.
+    /// The system could not be set up or reached, or the machine prevented the test.
     Environment,
-    /// Ctrl-C.
+    /// The run was interrupted, for example by Ctrl-C.
     Interrupted,
-    /// The command line or a file given to it is wrong.
+    /// The command line or an input file is invalid.
     Usage,
     /// A defect of growler.
     Internal,

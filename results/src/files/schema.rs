@@ -8,11 +8,11 @@ use serde::{Deserialize, Serialize};
 /// The version that this growler writes, and the highest that it reads.
 pub const SCHEMA: u64 = 1;
 
-/// What a file holds, with the version before it.
+/// The contents of a file, preceded by the schema version.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Versioned<T> {
-    /// The version of a run's JSON files. A reader refuses a greater one than it knows.
+    /// The version of a run's JSON files. A reader rejects a version that is higher than its own.
     schema: u64,
     #[serde(flatten)]
     content: T,

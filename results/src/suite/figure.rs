@@ -13,54 +13,54 @@ use serde_json::Value;
 
 use crate::text::words;
 
-/// What is shown of every run. In a file it may also be its path alone.
+/// A value that is shown for every run. A suite file may give only its path.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Figure {
-    /// Where it stands in the results of a run: `stats.fail`.
+    /// Its path in a run's results: `stats.fail`.
     pub path: String,
-    /// Where the number stands that it is divided by.
+    /// The path of the number that it is divided by.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub of: Option<String>,
-    /// What it is called.
+    /// Its label.
     pub label: String,
-    /// How it is written.
+    /// How it is formatted.
     pub unit: Unit,
-    /// Which end of its scale is the good one.
+    /// Whether low or high values are better.
     pub better: Better,
-    /// How the numbers of several runs become one.
+    /// How the values of several runs are aggregated.
     pub over: Over,
 }
 
-/// How a number is written.
+/// How a number is formatted.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Unit {
-    /// As it is, to three digits.
+    /// A plain number, to three digits.
     #[default]
     Number,
-    /// A share from 0 to 1, as a percentage.
+    /// A fraction from 0 to 1, as a percentage.
     Share,
-    /// Nanoseconds, in the unit that suits them. Colours follow their logarithm.
+    /// Nanoseconds, in a suitable unit. Colours follow a logarithmic scale.
     Ns,
-    /// The same of milliseconds.
+    /// Milliseconds, shown the same way.
     Ms,
 }
 
-/// Which end of a scale is the good one.
+/// Whether low or high values are better.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Better {
-    /// Small numbers are good.
+    /// Low values are better.
     #[default]
     Low,
-    /// Large numbers are good.
+    /// High values are better.
     High,
 }
 
-/// How the numbers of several runs become one. Answers never become a mean: one that was broken counts.
+/// How the numbers of several runs are aggregated. The results of checks are not averaged: one invalid result counts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]

@@ -25,9 +25,9 @@ const TOLD_MAX: usize = 20;
 pub struct SuiteFile {
     /// The suite's name.
     pub name: String,
-    /// The one verdict. Null until all runs have ended.
+    /// The overall verdict. Null until all runs have ended.
     pub verdict: Option<Verdict>,
-    /// Sentences that say why, for every verdict but `pass`.
+    /// Why the verdict is not `pass`.
     pub reasons: Vec<String>,
     /// When it began: UTC, RFC 3339.
     pub started: String,
@@ -37,7 +37,7 @@ pub struct SuiteFile {
     pub command: Vec<String>,
     /// Versions of growler and of what it ran, by name.
     pub versions: BTreeMap<String, String>,
-    /// Runs side by side.
+    /// The number of concurrent runs.
     pub parallel: usize,
     /// The seeds of every row.
     pub seeds: Vec<u64>,
@@ -50,26 +50,26 @@ pub struct SuiteFile {
     /// How the rows are drawn as a map.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub map: Option<Map>,
-    /// The rows, in the order of the suite's file.
+    /// The rows, in the order of the suite file.
     pub rows: Vec<Row>,
     /// The notes and warnings of each row's runs, by the row's name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub notes: BTreeMap<String, Vec<String>>,
 }
 
-/// How rows are drawn as a map: two of their options are its axes, others tell its panels apart.
+/// How rows are drawn as a map: two options are its axes, and others select its panels.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Map {
-    /// The option along x: `concurrency`, `set.r`, ….
+    /// The option on the x axis: `concurrency`, `set.r`, ….
     pub x: String,
-    /// The option along y.
+    /// The option on the y axis.
     pub y: String,
-    /// Options whose combinations have a panel each.
+    /// The options whose combinations each get a panel.
     #[serde(default)]
     pub panels: Vec<String>,
-    /// What is shown, each in a map of its own.
+    /// The figures to show, each in its own map.
     pub figures: Vec<Figure>,
 }
 
@@ -77,27 +77,27 @@ pub struct Map {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Row {
-    /// The test's name, and what tells this row from the others of its matrix.
+    /// The test's name, and the values that distinguish this row in its matrix.
     pub name: String,
     /// The test's name.
     pub test: String,
-    /// Options of `growler test` by their long names; settings of the store in an object under `set`.
+    /// Options of `growler test` by their long names. Store settings are in an object under `set`.
     pub options: serde_json::Map<String, Value>,
-    /// Whether the answers of its runs count. Trouble always does.
+    /// Whether the results of its checks count. Interruptions and failures of growler, usage or the environment always do.
     pub judge: bool,
-    /// The verdict that is this row's pass.
+    /// The verdict that counts as a pass for this row.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expect_verdict: Option<Verdict>,
-    /// Further promises that the recorded histories are held to, for the table only.
+    /// Additional consistency models that the histories are checked against, for information only.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub measure: Vec<String>,
-    /// Whether eventually consistent reads count as reads too in what is measured.
+    /// Whether those measurements treat eventually consistent reads as ordinary reads.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub all_reads: bool,
-    /// What its runs come to. Null as long as none has ended.
+    /// The combined verdict of its runs. Null until one has ended.
     #[serde(default)]
     pub verdict: Option<Verdict>,
-    /// One run a seed.
+    /// One run per seed.
     pub runs: Vec<Run>,
 }
 
@@ -110,40 +110,40 @@ pub struct Run {
     pub seed: u64,
     /// Its own verdict. Null for a run that has not ended, or was never started.
     pub verdict: Option<Verdict>,
-    /// Verdicts that apply as well, to the run or to the measurements of its history.
+    /// Other verdicts that apply to the run, or to the measurements of its history.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub also: Vec<Verdict>,
     /// The verdict that it counts as.
     pub counts_as: Option<Verdict>,
-    /// Why it is no pass.
+    /// Why it did not pass.
     pub reasons: Vec<String>,
-    /// Its folder, relative to the suite's. Null where it never had one.
+    /// Its directory, relative to the suite's. Null if it has none.
     pub run: Option<String>,
-    /// What it said on standard error.
+    /// The file with its standard error.
     pub log: Option<String>,
     /// How long it took, in milliseconds.
     pub took_ms: Option<u64>,
     /// Counts of operations.
     pub stats: Option<OpCounts>,
-    /// What further promises its history was held to, and the answers.
+    /// The result for each additional consistency model.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub measured: BTreeMap<String, Measured>,
-    /// What the map shows of it, by label.
+    /// Its values for the map, by label.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub figures: BTreeMap<String, Value>,
 }
 
-/// What `growler check --promise` answered on a run's history.
+/// The result of `growler check --promise` on a run's history.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Measured {
-    /// Whether the promise held.
+    /// Whether the history satisfies the consistency model.
     pub valid: Validity,
-    /// How often which anomaly was found.
+    /// The number of anomalies, by name.
     pub anomalies: BTreeMap<String, u64>,
-    /// Why it is no pass.
+    /// Why it did not pass.
     pub reasons: Vec<String>,
-    /// The whole answer, as a file of the suite.
+    /// The file with the full results, relative to the suite's directory.
     pub file: String,
 }
 

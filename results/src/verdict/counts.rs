@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct OpCounts {
-    /// Invocations of clients.
+    /// Client invocations.
     pub ops: u64,
-    /// Completed, and they happened.
+    /// Those that succeeded.
     pub ok: u64,
-    /// Completed, and they certainly did not happen.
+    /// Those that definitely failed.
     pub fail: u64,
-    /// They may or may not have happened.
+    /// Those that are indeterminate.
     pub info: u64,
 }
 

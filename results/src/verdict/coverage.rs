@@ -13,7 +13,7 @@ use super::{Ending, Exposure, Refused};
 use crate::plan::{FaultOutcome, PlanFile};
 use crate::text::words::{join_and, seconds, share};
 
-/// What a run covered, and what was asked of it. How many operations were `ok`, the history says.
+/// What a run covered, and its requirements. The number of `ok` operations comes from the history.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -22,25 +22,25 @@ pub struct Coverage {
     pub min_ok: u64,
     /// Functions of the workload that were never `ok`.
     pub never_ok: Vec<String>,
-    /// The kinds of fault asked for.
+    /// The requested kinds of fault.
     pub faults: BTreeMap<String, FaultCoverage>,
-    /// What the system refused, by function.
+    /// The requests that the system rejected as invalid, by function.
     pub refused: BTreeMap<String, Refused>,
-    /// What ended the load before its time, where a cap did.
+    /// What ended the load early, if a cap did.
     pub cut: Option<Cut>,
-    /// What is known of the end of each key; none where no final reads were made.
+    /// The coverage of the final reads. Null if none were made.
     pub ending: Option<Ending>,
-    /// What raced; none in a run that said nothing of it.
+    /// The contention between writes. Null if the run did not record it.
     pub exposure: Option<Exposure>,
-    /// `--min-exposure`; none where this load cannot race, or need not.
+    /// `--min-exposure`. Null if this load cannot or need not cause contention.
     pub min_exposure: Option<u64>,
-    /// The sensitivity by check, where it was measured.
+    /// The sensitivity of each check that measured it.
     pub sensitivity: BTreeMap<String, Sensitivity>,
     /// `--min-sensitivity`.
     pub min_sensitivity: f64,
 }
 
-/// How far one kind of fault was tried.
+/// The coverage of one kind of fault.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -49,20 +49,20 @@ pub struct FaultCoverage {
     pub installed: u64,
     /// Operations invoked during those windows.
     pub invoked: u64,
-    /// Windows that the run did not last to.
+    /// Windows that were not reached before the run ended.
     pub unreached: u64,
 }
 
-/// The end of a load before its time.
+/// An early end of the load.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Cut {
     /// What ended it: `the cap of 400 requests`.
     pub by: String,
-    /// How long the load had gone on, ns.
+    /// How long the load ran, ns.
     pub after_ns: u64,
-    /// How long it should have, ns.
+    /// Its planned length, ns.
     pub planned_ns: u64,
 }
 

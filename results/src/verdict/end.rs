@@ -11,31 +11,30 @@ use serde::{Deserialize, Serialize};
 use super::{Coverage, Ending, Verdict};
 use crate::history::timestamp;
 
-/// How a run ended. A run whose `test.json` has none was killed, or is still going on: see
-/// [`RunEnd::unrecorded`].
+/// How a run ended. If `test.json` has none, the run was killed or is still running: see [`RunEnd::unrecorded`].
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct RunEnd {
-    /// What the run covered, against what it had to.
+    /// What the run covered, and its requirements.
     pub coverage: Coverage,
-    /// Recoveries that came too late.
+    /// Recoveries that missed their deadline.
     pub not_recovered: Vec<RecoveryMiss>,
-    /// Nodes that died unasked.
+    /// Nodes that crashed.
     pub crashed: Vec<Crash>,
-    /// What a person should know that is no failure, as sentences.
+    /// Notes that do not affect the verdict.
     pub notes: Vec<String>,
-    /// What was asked of the system that it does not offer, as sentences.
+    /// Features that the test needs and the system lacks, as sentences.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub usage: Vec<String>,
-    /// What stood in the way, as sentences.
+    /// Failures of the environment, as sentences.
     pub environment: Vec<String>,
-    /// That it was cut short and when, as a sentence, where it was.
+    /// When the run was interrupted, as a sentence, if it was.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub interrupted: Option<String>,
-    /// Defects of growler that showed in the run, but for those of the checks, as sentences.
+    /// Defects of growler outside the checks, as sentences.
     pub internal: Vec<String>,
-    /// Findings of which only the words are known: what an older growler found, see [`super::Results::end`].
+    /// Verdicts of an older growler, of which only the text is known: see [`super::Results::end`].
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub told: Vec<(Verdict, String)>,
 }
@@ -70,28 +69,28 @@ impl RunEnd {
 /// The partition name for a system that has no partitions.
 pub const WHOLE: &str = "all";
 
-/// A part of the system that did not serve again in time.
+/// A part of the system that did not recover in time.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RecoveryMiss {
     /// When the last fault was healed, ns since the run began.
     #[serde(deserialize_with = "timestamp::read")]
     pub healed_ns: u64,
-    /// How long the system had, ns.
+    /// The time allowed for recovery, ns.
     #[serde(deserialize_with = "timestamp::read")]
     pub allowed_ns: u64,
-    /// The node asked.
+    /// The node that was probed.
     pub node: String,
     /// The partition.
     pub partition: String,
-    /// What was asked for: `write`, `strong read` or `eventual read`.
+    /// The kind of probe: `write`, `strong read` or `eventual read`.
     pub asked: String,
-    /// When it served again at last, ns since the run began.
+    /// When it finally served again, ns since the run began.
     #[serde(default, deserialize_with = "timestamp::read")]
     pub recovered_ns: Option<u64>,
 }
 
-/// A node that died unasked, or could not start from its own data.
+/// A node that crashed, or could not restart from its own data.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Crash {
@@ -100,6 +99,6 @@ pub struct Crash {
     /// When it was noticed, ns since the run began.
     #[serde(deserialize_with = "timestamp::read")]
     pub at_ns: u64,
-    /// What is known: the exit status, the last line of its log.
+    /// Its exit status and the last line of its log, if known.
     pub reason: String,
 }

@@ -21,33 +21,33 @@ use growler_checker::verdict::{Dropped, Facet};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// `exposure` in `results.json`: what raced, by sort of write.
+/// `exposure` in `results.json`: contention, by kind of write.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Exposure {
-    /// Writes with a condition.
+    /// Conditional writes.
     pub conditional: Raced,
-    /// Writes without one.
+    /// Unconditional writes.
     pub blind: Raced,
-    /// Deletes without one.
+    /// Unconditional deletes.
     pub deletes: Raced,
-    /// What transactions that write only check. Not part of [`acknowledged`](Self::acknowledged).
+    /// Objects that a writing transaction only checks. Not part of [`acknowledged`](Self::acknowledged).
     pub checks: Raced,
-    /// Operations that were open at a time, on average from the first invocation to the last.
+    /// The mean number of concurrent operations, from the first invocation to the last.
     pub open: f64,
 }
 
-/// Of one sort of write.
+/// The contention of one kind of write.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Raced {
-    /// How many there were.
+    /// The number of writes.
     pub operations: u64,
-    /// How many overlapped another write of their key.
+    /// Those that overlapped another write to their key.
     pub overlapped: u64,
-    /// How many of these were acknowledged.
+    /// Those that overlapped and were acknowledged.
     pub acknowledged: u64,
 }
 

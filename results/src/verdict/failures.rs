@@ -30,17 +30,17 @@ const TOLD: usize = 6;
 pub struct FailureReason {
     /// The function.
     pub f: String,
-    /// `fail`: they certainly did not happen; `info`: nobody knows.
+    /// `fail`: they definitely failed. `info`: they are indeterminate.
     #[serde(rename = "type")]
     pub kind: EventType,
     /// The error's name.
     pub error: String,
-    /// Whether the system refuses such operations as such.
+    /// Whether the system rejected the requests as invalid.
     pub refused: bool,
-    /// What came with a refusal, and codes in any case, without what differs from one operation to the next.
+    /// The message of a rejection, or any error's codes, without the parts that vary between operations.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
-    /// How many operations ended so.
+    /// The number of operations.
     pub count: u64,
 }
 
@@ -131,16 +131,16 @@ fn message(event: &Event) -> String {
     message.split_whitespace().map(word).collect::<Vec<_>>().join(" ")
 }
 
-/// Operations of one function that the system refused: neither an outcome nor too much to do.
+/// The operations of one function that the system rejected as invalid. Normal outcomes and throttling do not count.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Refused {
-    /// How many.
+    /// The number rejected.
     pub count: u64,
-    /// Of how many that were invoked.
+    /// The number invoked.
     pub of: u64,
-    /// What the system said most often.
+    /// The most frequent error.
     pub reason: String,
 }
 

@@ -20,7 +20,7 @@ pub struct Performance {
     pub open_loop: bool,
     /// The length of the measured period, ns.
     pub duration_ns: u64,
-    /// How much of it lay in fault windows, ns. If none did, only overall figures are stored.
+    /// The time in fault windows, ns. If it is 0, only overall figures are stored.
     pub faults_ns: u64,
     /// Why the figures may describe growler's machine and not the system, if growler was short of CPU.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -28,7 +28,7 @@ pub struct Performance {
     /// What else affects the figures, as sentences.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
-    /// Why a good figure of the quiet table shows little, if too little noise was sent. It is among the notes too.
+    /// Why a good figure for the quiet table is inconclusive, if too little noise was sent. It is also among the notes.
     #[serde(skip)]
     pub(crate) weak_noise: Option<String>,
     /// By name, `[OPERATION.][SCOPE.]METRIC`.
@@ -40,12 +40,12 @@ pub struct Performance {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Measurement {
-    /// Nanoseconds, requests per second, or a share from 0 to 1. Infinite (null in JSON) for a percentile that falls on a
-    /// request that was not served, and for a recovery that never came.
+    /// Nanoseconds, requests per second, or a fraction from 0 to 1. Infinite (null in JSON) for a percentile that falls on
+    /// an unserved request, and if the system never recovered.
     #[serde(deserialize_with = "null_as_infinite")]
     #[cfg_attr(feature = "schema", schemars(with = "Option<f64>"))]
     pub value: f64,
-    /// The requests behind it; for recovery, the heals.
+    /// The number of requests, or for recovery the number of heals.
     pub samples: u64,
 }
 
@@ -83,7 +83,7 @@ impl Performance {
     }
 }
 
-/// How a run did against one objective.
+/// A run's result for one objective.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
@@ -95,7 +95,7 @@ pub struct Evaluation {
     /// Its figure, if that was measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub measured: Option<Measurement>,
-    /// What was measured, or why that decides nothing.
+    /// What was measured, or why the objective is undecided.
     pub explanation: String,
 }
 
@@ -109,7 +109,7 @@ pub enum Status {
     Met,
     /// The figure is beyond the limit.
     Missed,
-    /// The run cannot tell.
+    /// The run cannot decide it.
     Undecided,
 }
 

@@ -14,20 +14,20 @@ use crate::text::words::count;
 /// One in this many keys may lack a successful final read.
 const ONE_IN: u64 = 20;
 
-/// What is known of the end of the keys that were written.
+/// The coverage of the final reads, over the keys that were written.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Ending {
-    /// Keys of which a write took effect, or may have.
+    /// Keys with a successful or indeterminate write.
     pub keys: u64,
-    /// Those of which a final read was asked for, and none answered.
+    /// Those whose final reads all failed.
     pub unanswered: u64,
-    /// Those of which none was asked for.
+    /// Those for which no final read was attempted.
     pub unasked: u64,
-    /// The first of both sorts.
+    /// The first key in either group.
     pub first: Option<String>,
-    /// Whether the system is one that growler runs and heals, and had the time to answer.
+    /// Whether growler runs and heals the system, and gave it time to respond.
     pub ours: bool,
 }
 

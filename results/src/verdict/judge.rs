@@ -38,7 +38,7 @@ pub struct Reason {
     /// The name of the findings that it reports, if it does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub anomaly: Option<String>,
-    /// The sentence.
+    /// The explanation.
     pub text: String,
 }
 

@@ -21,17 +21,17 @@ use crate::verdict::figures::{Evaluation, Performance};
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Results {
-    /// The verdict after expectations.
+    /// The verdict, after `--allow` and `--expect`.
     pub verdict: Verdict,
-    /// Verdicts that apply as well, and that `verdict` outranks.
+    /// Other verdicts that apply, and that `verdict` outranks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub also: Vec<Verdict>,
-    /// The checkers' own answer, before expectations.
+    /// The combined result of the checks, before `--allow` and `--expect`.
     pub valid: Validity,
-    /// Sentences that say why, for every verdict but `pass`.
+    /// Why the verdict is not `pass`.
     #[serde(default)]
     pub reasons: Vec<String>,
-    /// What a person should know that is no failure, as sentences.
+    /// Notes that do not affect the verdict.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
     /// The same reasons, each with its verdict.
@@ -52,18 +52,18 @@ pub struct Results {
     /// The value that `--initial` gave.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub initial: Option<serde_json::Value>,
-    /// The run's folder, for runs only.
+    /// The run directory, for runs only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
     /// The seed, for runs only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
-    /// Names of the anomalies that were found and are no failure, because they are allowed or expected.
+    /// The names of the anomalies that were found, but are allowed or expected.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub allowed: Vec<String>,
-    /// Each check's answer by name.
+    /// The result of each check, by name.
     pub checks: BTreeMap<String, CheckResult>,
-    /// The findings of all checks with their facts, the most severe first. One that several checks found is here once.
+    /// The findings of all checks with their facts, the most severe first. A finding that several checks share appears once.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<Finding>,
     /// Counts of operations.
@@ -71,26 +71,25 @@ pub struct Results {
     /// Why operations failed, by function and reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failures: Vec<FailureReason>,
-    /// What raced, for runs only.
+    /// The contention between writes, for runs only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exposure: Option<Exposure>,
-    /// Per kind of injected single fault, the share that the checks refuted in copies of this history.
+    /// For each kind of mutation of this history, the fraction that the checks detected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sensitivity: Option<BTreeMap<String, f64>>,
-    /// Kinds of fault of which the run is not asked, because what they show as is allowed.
+    /// The kinds of mutation that the run need not detect, because their anomaly is allowed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sensitivity_allowed: Vec<String>,
-    /// Where each of these shares lies, with a confidence of 95 %; both ends are the share where every place for
-    /// such a fault was tried.
+    /// The 95 % confidence interval of each fraction. Both ends equal the fraction if every possible mutation was tried.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub sensitivity_intervals: BTreeMap<String, [f64; 2]>,
-    /// The counts behind it, by check and kind, with the reasons why the rest was not refuted.
+    /// The counts by check and kind, with the reasons why mutations were not detected.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub sensitivity_details: BTreeMap<String, Sensitivity>,
     /// Latency, throughput, availability and recovery time. Absent if no load ran, and for a bare history without `--slo`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub performance: Option<Performance>,
-    /// How the run did against each `--slo`.
+    /// The result for each `--slo`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub objectives: Vec<Evaluation>,
 }
