@@ -1,6 +1,169 @@
 //! The result of an audit: `audit.json`, and the same as an HTML report and as text.
+//!
+//! A guarantee is identified by the name of its workload.
 
-mod file;
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::verdict::Verdict;
+
 mod report;
 
-pub use file::{Answer, Asked, Audit, AuditFile, CauseGroup, FindingCount};
+/// `audit.json`, and what `growler audit --json` prints.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct Audit {
+    /// The verdict and the guarantees.
+    #[serde(flatten)]
+    pub table: AuditFile,
+    /// All anomalies, grouped by cause, most severe first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub causes: Vec<CauseGroup>,
+    /// The notes and warnings of each workload's run.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub notes: BTreeMap<String, Vec<String>>,
+    /// Those of the notes that say what a run left out.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub not_tested: BTreeMap<String, Vec<String>>,
+    /// Why the verdict is not `pass`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub reasons: Vec<String>,
+    /// The guarantees that `--only` or `--skip` left out, by workload. They are not among `promises`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub skipped: Vec<String>,
+    /// Each run's share of the time and the caps, and the deadlines of its waits, as sentences.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub limits: Vec<String>,
+}
+
+impl From<AuditFile> for Audit {
+    fn from(table: AuditFile) -> Self {
+        Self {
+            table,
+            causes: Vec::new(),
+            notes: BTreeMap::new(),
+            not_tested: BTreeMap::new(),
+            reasons: Vec::new(),
+            skipped: Vec::new(),
+            limits: Vec::new(),
+        }
+    }
+}
+
+/// The part of `audit.json` that holds the verdict and the guarantees.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct AuditFile {
+    /// The overall verdict. Features that are not offered count only if they are required or were kept before.
+    pub verdict: Verdict,
+    /// What was tested: endpoints, a cluster, or the bundled store.
+    pub target: String,
+    /// When it began: UTC, RFC 3339.
+    pub started: String,
+    /// Arguments of `growler` that repeat it.
+    pub command: Vec<String>,
+    /// The guarantees, in the order of the report.
+    pub promises: Vec<Asked>,
+}
+
+impl AuditFile {
+    /// Whether a guarantee is broken and lists all of these anomalies. False if none is given.
+    #[must_use]
+    pub fn knows(&self, workload: &str, anomalies: &BTreeMap<String, u64>) -> bool {
+        let row = self.promises.iter().find(|row| row.workload == workload && row.answer == Answer::Broken);
+        !anomalies.is_empty()
+            && row.is_some_and(|row| anomalies.keys().all(|name| row.anomalies.contains_key(name)))
+    }
+}
+
+/// A guarantee and its result.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct Asked {
+    /// What is guaranteed.
+    pub promise: String,
+    /// Where AWS documents it.
+    pub source: String,
+    /// The workload that tests it.
+    pub workload: String,
+    /// The result.
+    pub answer: Answer,
+    /// The anomalies that contradict it, from any workload, with their counts.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub anomalies: BTreeMap<String, u64>,
+    /// Whether `--expect-file` covers everything that breaks it or leaves it undecided.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub known: bool,
+    /// Why it is not kept.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub reasons: Vec<String>,
+    /// Successful operations of its workload's run.
+    pub operations: u64,
+    /// Acknowledged writes that overlapped another write to their key.
+    pub races: u64,
+    /// The fraction of mutations of the history that the checks detected, for the kind detected least.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sensitivity: Option<f64>,
+    /// The report of its workload's run, relative to the audit's directory.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub report: Option<String>,
+}
+
+/// The result for a guarantee.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum Answer {
+    /// Its workload passed, and no anomaly contradicts it.
+    Kept,
+    /// An anomaly contradicts it.
+    Broken,
+    /// The server states that it lacks the feature.
+    NotOffered,
+    /// Undecided: its run hit another defect, tested too little, or could not start or finish.
+    NotShown,
+}
+
+/// The anomalies that one kind of defect accounts for.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct CauseGroup {
+    /// The name of the cause.
+    pub cause: String,
+    /// What is wrong, in a line.
+    pub summary: String,
+    /// The guarantees that it breaks, by workload. May be empty.
+    pub breaks: Vec<String>,
+    /// The guarantees that it leaves undecided, by workload.
+    pub undecided: Vec<String>,
+    /// Whether `--expect-file` covers it.
+    pub known: bool,
+    /// Its anomalies by name and workload, the clearest first.
+    pub findings: Vec<FindingCount>,
+}
+
+/// The anomalies of one name that one workload found.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct FindingCount {
+    /// Their name.
+    pub anomaly: String,
+    /// The workload.
+    pub workload: String,
+    /// How many the run's `results.json` lists.
+    pub count: u64,
+    /// Whether they may be mere side effects of the cause, and so break no guarantee.
+    pub side_effect: bool,
+    /// The explanation of the first one.
+    pub example: String,
+}
+
+/// A guarantee and its result. A plain name for [`Asked`].
+pub type Guarantee = Asked;
+
+/// The result for a guarantee. A plain name for [`Answer`].
+pub type GuaranteeResult = Answer;

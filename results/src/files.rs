@@ -4,7 +4,7 @@ pub(crate) mod contents;
 pub mod exchanges;
 pub(crate) mod leaders;
 pub(crate) mod node_log;
-pub(crate) mod recheck;
+
 pub(crate) mod recorded;
 pub mod run;
 pub(crate) mod run_file;

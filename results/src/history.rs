@@ -19,7 +19,7 @@ pub(crate) use source::{EVENT_BYTES_MAX, MARK, Source, TOO_LONG, skip_mark};
 pub use writer::{RecordError, Recorder, Written};
 
 #[allow(deprecated)]
-pub use crate::deprecated::History;
+pub use crate::compat::History;
 
 /// The names of a history in a run directory, in the order of preference.
 const OWN: [&str; 2] = ["history.jsonl", "history.jsonl.zst"];

@@ -1,23 +1,39 @@
-//! What growler keeps of a run and what it shows of it.
+//! Reads and writes the files of growler's runs: histories, verdicts and reports.
 //!
-//! A run leaves a directory behind ([`run`]). Into it go the history, appended while the test runs
-//! ([`history`]), the description of the test ([`test_file`]), the faults ([`plan`]) and, at the end, the
-//! verdict ([`verdict`]). From these four files, and from nothing else, come the figures ([`performance`],
-//! [`series`], [`availability`]) and everything that is made for people and for CI: the HTML page ([`report`]), JUnit
-//! ([`junit`]) and the summary in Markdown ([`summary`]). Histories come from other tools too, and go to them
-//! ([`formats`]). What comes from elsewhere is shown as [`visible`] says. Many runs that are judged as one have a directory of their own ([`suite`]).
+//! ```
+//! use growler_results::{Results, RunFolder};
 //!
-//! Two rules hold throughout. What was recorded is never lost: files are appended to or replaced whole,
-//! never rewritten in place. And what is derived is a pure function of the files: the same run gives the
-//! same bytes.
+//! # let directory = tempfile::tempdir()?;
+//! # let out = directory.path();
+//! # let run = RunFolder::create(out, "register", jiff::Timestamp::UNIX_EPOCH)?;
+//! # run.write_json(&run.test_json(), &growler_results::TestFile::default())?;
+//! # run.write_json(&run.results_json(), &Results::new(&Default::default(), &|_, _| false))?;
+//! // `out` is the directory that was given to `growler test --out`.
+//! let run = RunFolder::open(&out.join("latest"))?;
+//! let results: Results = run.read_json(&run.results_json())?.ok_or("the run has not finished")?;
+//! println!("{}: {}", results.verdict, results.reasons.join("; "));
+//! for (check, anomaly) in results.all_worth_telling() {
+//!     println!("{check} found {}: {}", anomaly.kind, anomaly.explanation);
+//! }
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! A run directory ([`run`]) holds the [`history`], the test's description ([`test_file`]), its faults ([`plan`]) and its
+//! [`verdict`]. The figures ([`performance`], [`objective`]) and the reports (HTML: [`report`], [`junit`], Markdown:
+//! [`summary`]) are derived from its files. [`formats`] converts other tools' histories, and [`suite`], [`audit`] and
+//! [`comparison`] cover several runs.
+//!
+//! Files are appended to or replaced atomically, never edited in place, so recorded data is not lost. Derived output
+//! depends only on the files: the same run gives the same bytes.
 
 mod analysis;
 pub mod audit;
 pub mod comparison;
-mod deprecated;
+mod compat;
 mod files;
 pub mod formats;
 pub mod history;
+#[doc(hidden)]
 pub mod locate;
 mod narrative;
 pub mod plan;
@@ -25,29 +41,34 @@ mod render;
 pub mod report;
 pub mod repro;
 pub mod runs_index;
+#[doc(hidden)]
 pub mod series;
 pub mod suite;
 mod text;
 pub mod verdict;
 
+#[doc(hidden)]
 pub use analysis::availability;
-pub use analysis::objective;
-pub use analysis::performance;
+pub use analysis::{objective, performance};
 pub use files::contents::ReportError;
+#[doc(hidden)]
 pub use files::exchanges;
 pub use files::recorded::RecordedRun;
-pub use files::run;
 pub use files::run::RunFolder;
-pub use files::schema;
-pub use files::test_file;
 pub use files::test_file::TestFile;
+pub use files::{run, schema, test_file};
 pub use history::{Recorder, read_history};
-pub use render::all_reports::show;
-pub use render::junit;
-pub use render::summary;
-pub use text::secrets;
-pub use text::visible;
+pub use render::{junit, show, summary};
+#[doc(hidden)]
+pub use text::{secrets, visible};
 pub use verdict::{Judgement, Results, Verdict, judge};
 
+#[doc(hidden)]
 #[allow(deprecated)]
-pub use deprecated::operations;
+pub use compat::operations;
+
+/// For growler's other crates. Not part of the public interface.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::verdict::input::VerdictInput;
+}

@@ -13,12 +13,15 @@ mod figure;
 mod file;
 mod folder;
 pub mod junit;
+#[doc(hidden)]
 pub mod map;
 pub mod page;
 mod shard;
 pub mod summary;
+#[doc(hidden)]
 pub mod table;
 
+#[doc(hidden)]
 pub use count::{Ending, count};
 pub use figure::{Better, Figure, Over, Unit};
 pub use file::{Map, Measured, Row, Run, SuiteFile};

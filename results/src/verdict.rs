@@ -12,9 +12,8 @@ mod failures;
 pub(crate) mod figures;
 mod final_reads;
 mod findings;
-mod input;
+pub(crate) mod input;
 mod judge;
-mod judgement;
 pub(crate) mod numbering;
 mod placement;
 mod results;
@@ -36,12 +35,21 @@ pub use final_reads::Ending;
 #[doc(hidden)]
 pub use input::VerdictInput;
 pub use judge::Reason;
-pub use judgement::{Judgement, judge, outranked};
+
 pub use placement::{CellPlacement, FinalPlacement, PartitionPlacement};
 pub(crate) use results::total_of;
 pub use results::{Limitation, Results, on_keys};
 pub(crate) use run_findings::{run_finding, run_report};
+#[doc(hidden)]
 pub use sensitivity::{PLACES_MIN, by_kind, within};
+
+pub use crate::compat::{Judgement, judge, outranked};
+
+/// The contention between a run's writes. A plain name for [`Exposure`].
+pub type Contention = Exposure;
+
+/// The coverage of a run's final reads. A plain name for [`Ending`].
+pub type FinalReads = Ending;
 
 /// The outcome of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]

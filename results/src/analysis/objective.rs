@@ -67,12 +67,6 @@ impl Assessment {
         self.performance.as_ref()
     }
 
-    /// Decides the verdict as [`Results::new`] does, with two more checks: the objectives, and goodput after surges.
-    #[must_use]
-    pub fn results(&self, judgement: &Judgement, admits: &dyn Fn(&str, &str) -> bool) -> Results {
-        self.decide(judgement.into(), admits)
-    }
-
     /// Decides the verdict, with two more checks: the objectives, and goodput after surges.
     #[doc(hidden)]
     #[must_use]

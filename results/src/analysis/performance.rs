@@ -73,6 +73,7 @@ pub(crate) fn shown<'c>(contents: &'c Contents<'_>) -> Option<Cow<'c, Performanc
 /// The main figures in one line: `p50 1.20 ms, p99 8.00 ms, throughput 950/s, availability 100 %`. After a run with faults,
 /// there is a line for the time outside them and one for the time inside, each with its name.
 #[must_use]
+#[doc(hidden)]
 pub fn headlines(performance: &Performance) -> Vec<(&'static str, String)> {
     let scopes: &[_] = match performance.faults_ns {
         0 => &[("performance", Scope::Overall)],

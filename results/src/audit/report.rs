@@ -3,7 +3,7 @@
 use minijinja::value::Serde;
 use minijinja::{Value, context};
 
-use super::file::{Answer, Asked, Audit, AuditFile, CauseGroup};
+use super::{Answer, Asked, Audit, AuditFile, CauseGroup};
 use crate::files::contents::ReportError;
 use crate::files::test_file::rerun_line;
 use crate::report::{STYLE, environment};
@@ -11,6 +11,7 @@ use crate::suite::page::SUITE_STYLE;
 use crate::suite::{SuiteFile, summary};
 use crate::text::visible::visible;
 use crate::text::words::{self, count};
+use crate::verdict::Verdict;
 
 const TEMPLATES: [(&str, &str); 1] = [("audit.html", include_str!("audit.html"))];
 
@@ -84,26 +85,6 @@ impl CauseGroup {
             ("leaves undecided", self.undecided.join(", ")),
         ];
         facts.into_iter().filter(|(_, text)| !text.is_empty()).collect()
-    }
-}
-
-impl AuditFile {
-    /// One line for each guarantee.
-    #[must_use]
-    pub fn lines(&self) -> Vec<String> {
-        let width = self.promises.iter().map(|row| row.promise.chars().count()).max().unwrap_or(0);
-        let line = |row: &Asked| {
-            format!("{:<width$}  {:<11}  {}", row.promise, row.answer.words(), visible(&row.grounds()))
-        };
-        self.promises.iter().map(|row| line(row).trim_end().to_owned()).collect()
-    }
-
-    /// The HTML report, without causes and notes.
-    ///
-    /// # Errors
-    /// Those of [`Audit::page`].
-    pub fn page(&self) -> Result<String, ReportError> {
-        Audit::from(self.clone()).page()
     }
 }
 
@@ -200,7 +181,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::verdict::Verdict;
+    use crate::audit::AuditFile;
 
     #[test]
     fn the_page_and_the_table_say_what_became_of_each_promise() {

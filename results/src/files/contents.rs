@@ -10,10 +10,10 @@ use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::{Event, History, Operation};
 use serde::de::DeserializeOwned;
 
+use crate::compat::old_runs;
 use crate::files::exchanges::ExchangesFile;
 use crate::files::leaders::{self, Tenure};
 use crate::files::node_log::Logs;
-use crate::files::recheck;
 use crate::files::run::{RunError, RunFolder};
 use crate::files::test_file::TestFile;
 use crate::history::{ReadError, ReadHistory, read_history};
@@ -104,8 +104,8 @@ impl<'h> Contents<'h> {
         let again = || {
             let results = self.results.as_ref()?;
             let all =
-                self.rechecked.get_or_init(|| recheck::findings(self.events, self.test.as_ref(), results));
-            recheck::matching(all, check, anomaly)
+                self.rechecked.get_or_init(|| old_runs::recheck(self.events, self.test.as_ref(), results));
+            old_runs::matching(all, check, anomaly)
         };
         let is_settled = |finding: &&Finding| !finding.facts.is_unstated();
         stored.filter(is_settled).or_else(|| if anomaly.ops.is_empty() { None } else { again() })
@@ -113,7 +113,7 @@ impl<'h> Contents<'h> {
 
     /// The stored finding of an anomaly. Earlier releases stored none.
     pub(crate) fn finding(&self, check: &str, anomaly: &Anomaly) -> Option<&Finding> {
-        recheck::matching(&self.results.as_ref()?.findings, check, anomaly)
+        old_runs::matching(&self.results.as_ref()?.findings, check, anomaly)
     }
 
     /// The consistency model that was checked; empty if that is not known.

@@ -50,6 +50,7 @@ pub(crate) fn write_from(
 ///
 /// # Errors
 /// [`RunError::Io`] when it cannot be written.
+#[doc(hidden)]
 pub fn append_to(step_summary: Option<&Path>, text: &str) -> Result<(), RunError> {
     let Some(path) = step_summary else { return Ok(()) };
     let append = OpenOptions::new().create(true).append(true).open(path);

@@ -6,7 +6,7 @@ use crate::verdict::Verdict;
 use growler_checker::verdict::Validity;
 
 #[allow(deprecated)]
-pub use crate::deprecated::text;
+pub use crate::compat::text;
 
 /// The lines that follow the verdict.
 #[must_use]

@@ -4,8 +4,6 @@
 //! so only the checks' results are new. Anything that affects the verdict and is not in the history must be stored here or
 //! in [`Coverage`]. Otherwise a later check could pass a run that had failed.
 
-use growler_checker::finding::{Note, NoteKind};
-use growler_checker::verdict::NOT_TESTED;
 use serde::{Deserialize, Serialize};
 
 use super::{Coverage, Ending, Verdict};
@@ -48,15 +46,6 @@ impl RunEnd {
     pub fn unrecorded() -> Self {
         let why = "the run has no recorded end: growler was killed, or is still running";
         Self { interrupted: Some(why.to_owned()), ..Self::default() }
-    }
-
-    /// Parses the notes of a release that stored only their text. Two kinds had a fixed form.
-    pub(crate) fn released_notes(&self) -> impl Iterator<Item = Note> {
-        self.notes.iter().map(|text| match text.strip_prefix(NOT_TESTED) {
-            Some(rest) => Note::new(NoteKind::NotTested, rest),
-            None if text == Self::UNWATCHED => Note::new(NoteKind::NodesNotWatched, text),
-            None => Note::remark(text),
-        })
     }
 
     /// The coverage of the final reads, unless the run was interrupted or ended with an error.

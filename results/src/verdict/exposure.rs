@@ -52,6 +52,7 @@ pub struct Raced {
 }
 
 /// A load at a fixed rate with fewer concurrent operations than this cannot be expected to cause contention.
+#[doc(hidden)]
 pub const OPEN_MIN: f64 = 2.0;
 
 /// A write, with the positions of its invocation and completion in the history.

@@ -93,6 +93,7 @@ impl FailureReason {
 
 /// The table as lines: a function with its outcome, and the reasons.
 #[must_use]
+#[doc(hidden)]
 pub fn failure_lines(table: &[FailureReason]) -> Vec<(String, String)> {
     let same = |a: &FailureReason, b: &FailureReason| (&a.f, a.kind) == (&b.f, b.kind);
     let line = |rows: &[FailureReason]| {

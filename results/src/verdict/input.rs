@@ -40,7 +40,7 @@ impl VerdictInput {
     }
 
     /// The checks' reports, with those about recovery and crashes. A run without operations shows no other checks.
-    pub(super) fn reports(&self) -> BTreeMap<String, Report> {
+    pub(crate) fn reports(&self) -> BTreeMap<String, Report> {
         let Some(run) = &self.run else { return self.evaluation.reports.clone() };
         let happened = self.stats.ops > 0;
         let mut reports = if happened { self.evaluation.reports.clone() } else { BTreeMap::new() };
@@ -65,7 +65,7 @@ impl VerdictInput {
     }
 
     /// The notes, which do not affect the verdict.
-    pub(super) fn notes(&self) -> Vec<Note> {
+    pub(crate) fn notes(&self) -> Vec<Note> {
         let of_run = self.run_notes.iter().filter(|note| note.kind != NoteKind::NodesNotWatched);
         let mut notes: Vec<Note> = of_run.chain(self.evaluation.notes()).cloned().collect();
         let reports = &self.evaluation.reports;

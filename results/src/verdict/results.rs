@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 
 use super::expectations::Admits;
 use super::{
-    Coverage, Exposure, FailureReason, OpCounts, Reason, RunEnd, Verdict, VerdictInput, by_kind, findings,
-    judge, violation_notes,
+    Exposure, FailureReason, OpCounts, Reason, Verdict, VerdictInput, by_kind, findings, judge,
+    violation_notes,
 };
 use crate::verdict::figures::{Evaluation, Performance};
 
@@ -117,6 +117,7 @@ pub(crate) fn total_of(check: &CheckResult) -> u64 {
 /// The number of keys on which a check found anomalies: ` on 2 of 40 keys`. Empty if it does not count keys, or there is
 /// only one.
 #[must_use]
+#[doc(hidden)]
 pub fn on_keys(check: &CheckResult) -> String {
     let count = |name| check.stats.get(name).and_then(serde_json::Value::as_u64).unwrap_or(0);
     match (count("keys_invalid"), count("keys")) {
@@ -315,24 +316,5 @@ impl Results {
             }
             self.reasons.push(why);
         }
-    }
-
-    /// The end of a run that has results but no end in its `test.json`, as older releases wrote it. The recorded verdicts
-    /// that checking the history cannot reproduce are kept, with their text.
-    #[must_use]
-    pub fn end(&self) -> RunEnd {
-        let befell = |name: &str| self.checks.get(name).is_some_and(|c| c.valid == Validity::Invalid);
-        let stays = |verdict: &Verdict| match verdict {
-            Verdict::Pass | Verdict::Unknown => false,
-            Verdict::Violation => befell("recovery") || befell("crashes"),
-            _ => true,
-        };
-        let before = [self.verdict].into_iter().chain(self.also.iter().copied()).filter(stays);
-        let sentence = |verdict| {
-            format!("the verdict recorded at the end of the run was {verdict}: {}", self.reasons.join("; "))
-        };
-        let told = before.map(|verdict| (verdict, sentence(verdict))).collect();
-        let coverage = Coverage { sensitivity: self.sensitivity_details.clone(), ..Coverage::default() };
-        RunEnd { coverage, told, ..RunEnd::default() }
     }
 }

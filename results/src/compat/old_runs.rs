@@ -1,18 +1,20 @@
-//! Recovers the facts of findings that earlier releases stored without any, by checking the history again.
+//! Recovers what earlier releases did not store: the facts of findings, the kinds of notes, and how a run ended.
 
 use growler_checker::Options;
 use growler_checker::anomaly::Anomaly;
 use growler_checker::dynamodb::unmerged_findings;
-use growler_checker::finding::{Facts, Finding};
+use growler_checker::finding::{Facts, Finding, Note, NoteKind};
 use growler_checker::history::{Event, History};
 use growler_checker::internal::facts::isolation::IsolationFacts;
 use growler_checker::internal::{Plan, diagnose_findings};
+use growler_checker::verdict::{NOT_TESTED, Validity};
 
 use crate::files::test_file::TestFile;
-use crate::verdict::Results;
+use crate::verdict::{Coverage, Results, RunEnd, Verdict};
 
-/// Repeats the checks that had findings. Empty if the events are not a valid history of the run's model.
-pub(crate) fn findings(events: &[Event], test: Option<&TestFile>, results: &Results) -> Vec<Finding> {
+/// The findings with their facts, from repeating the checks that had any. Empty if the events are not a valid history of the
+/// run's model.
+pub(crate) fn recheck(events: &[Event], test: Option<&TestFile>, results: &Results) -> Vec<Finding> {
     let recorded = |name: fn(&TestFile) -> &String| test.map(name).filter(|name| !name.is_empty()).cloned();
     let mut options = Options::default();
     options.model = recorded(|test| &test.model);
@@ -68,4 +70,36 @@ pub(crate) fn matching<'f>(findings: &'f [Finding], check: &str, anomaly: &Anoma
         )
     };
     findings.iter().filter(has_proof).min_by_key(rank)
+}
+
+impl RunEnd {
+    /// Parses the notes of a release that stored only their text. Two kinds had a fixed form.
+    pub(crate) fn released_notes(&self) -> impl Iterator<Item = Note> {
+        self.notes.iter().map(|text| match text.strip_prefix(NOT_TESTED) {
+            Some(rest) => Note::new(NoteKind::NotTested, rest),
+            None if text == Self::UNWATCHED => Note::new(NoteKind::NodesNotWatched, text),
+            None => Note::remark(text),
+        })
+    }
+}
+
+impl Results {
+    /// The end of a run that has results but no end in its `test.json`, as older releases wrote it. The recorded verdicts
+    /// that checking the history cannot reproduce are kept, with their text.
+    #[must_use]
+    pub fn end(&self) -> RunEnd {
+        let befell = |name: &str| self.checks.get(name).is_some_and(|c| c.valid == Validity::Invalid);
+        let stays = |verdict: &Verdict| match verdict {
+            Verdict::Pass | Verdict::Unknown => false,
+            Verdict::Violation => befell("recovery") || befell("crashes"),
+            _ => true,
+        };
+        let before = [self.verdict].into_iter().chain(self.also.iter().copied()).filter(stays);
+        let sentence = |verdict| {
+            format!("the verdict recorded at the end of the run was {verdict}: {}", self.reasons.join("; "))
+        };
+        let told = before.map(|verdict| (verdict, sentence(verdict))).collect();
+        let coverage = Coverage { sensitivity: self.sensitivity_details.clone(), ..Coverage::default() };
+        RunEnd { coverage, told, ..RunEnd::default() }
+    }
 }
