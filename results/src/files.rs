@@ -5,7 +5,6 @@ pub mod exchanges;
 pub(crate) mod leaders;
 pub(crate) mod node_log;
 
-pub(crate) mod recorded;
 pub mod run;
 pub(crate) mod run_file;
 pub mod schema;

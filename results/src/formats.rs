@@ -20,7 +20,6 @@ mod jepsen_edn;
 mod json_array;
 mod perfetto;
 mod porcupine;
-mod process_names;
 mod values;
 
 use std::io::BufRead;
@@ -197,8 +196,8 @@ pub fn read_from(mut input: impl BufRead, file: &Path, format: Format) -> Result
     skip_mark(&mut input);
     let size = || file.metadata().map_or(0, |file| file.len());
     match format {
-        Format::Jsonl | Format::JsonlZst => read_lines(file, input).map(process_names::number),
-        Format::JsonArray => json_array::read(input, file).map(process_names::number),
+        Format::Jsonl | Format::JsonlZst => read_lines(file, input).map(collect::number_json_names),
+        Format::JsonArray => json_array::read(input, file).map(collect::number_json_names),
         Format::JepsenEdn => named(file, jepsen_edn::read(input, size(), Dialect::Jepsen)),
         Format::PorcupineKv => named(file, jepsen_edn::read(input, size(), Dialect::KeyValue)),
         Format::JepsenTxt => named(file, porcupine::read(input, Beside::Nothing)),

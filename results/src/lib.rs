@@ -50,10 +50,10 @@ pub mod verdict;
 #[doc(hidden)]
 pub use analysis::availability;
 pub use analysis::{objective, performance};
-pub use files::contents::ReportError;
+pub use files::contents::{RecordedRun, ReportError};
 #[doc(hidden)]
 pub use files::exchanges;
-pub use files::recorded::RecordedRun;
+
 pub use files::run::RunFolder;
 pub use files::test_file::TestFile;
 pub use files::{run, schema, test_file};

@@ -39,18 +39,16 @@ use crate::verdict::Results;
 use growler_checker::history::History;
 
 /// The report's templates, by the names under which they include one another. The first is the page.
-const TEMPLATES: [(&str, &str); 17] = [
+const TEMPLATES: [(&str, &str); 15] = [
     ("page.html", include_str!("report/page/page.html")),
     ("findings.html", include_str!("report/page/findings.html")),
     ("finding.html", include_str!("report/page/finding.html")),
+    ("cause.html", include_str!("report/page/cause.html")),
     ("exchanges.html", include_str!("report/page/exchanges.html")),
     ("picture.html", include_str!("report/page/picture.html")),
     ("replicas.html", include_str!("report/page/replicas.html")),
     ("again.html", include_str!("report/page/again.html")),
     ("figures.html", include_str!("report/page/figures.html")),
-    ("objectives.html", include_str!("report/page/objectives.html")),
-    ("performance.html", include_str!("report/page/performance.html")),
-    ("placement.html", include_str!("report/page/placement.html")),
     ("sensitivity.html", include_str!("report/page/sensitivity.html")),
     ("convergence.html", include_str!("report/page/convergence.html")),
     ("copies.html", include_str!("report/page/copies.html")),
@@ -59,8 +57,7 @@ const TEMPLATES: [(&str, &str); 17] = [
     ("tables.html", include_str!("report/page/tables.html")),
 ];
 
-pub(crate) const STYLE: &str =
-    concat!(include_str!("report/page/style.css"), include_str!("report/page/exchanges.css"));
+pub(crate) const STYLE: &str = include_str!("report/page/style.css");
 /// Styles that only the report of an eventually consistent store needs.
 const CONVERGENCE_STYLE: &str = include_str!("report/page/convergence.css");
 const EXPLORER_STYLE: &str = include_str!("report/page/explorer/explorer.css");
@@ -147,8 +144,7 @@ fn render(contents: &Contents<'_>, folder: &str) -> Result<String, ReportError> 
         notes => contents.all_notes(),
     };
     let failed = |e: minijinja::Error| ReportError::Render { what: "index.html", reason: format!("{e:#}") };
-    let environment =
-        environment(&[&TEMPLATES[..], &diagram::TEMPLATES, &cause::TEMPLATES].concat()).map_err(failed)?;
+    let environment = environment(&[&TEMPLATES[..], &diagram::TEMPLATES].concat()).map_err(failed)?;
     environment.get_template("page.html").and_then(|template| template.render(page)).map_err(failed)
 }
 

@@ -16,7 +16,6 @@ pub mod junit;
 #[doc(hidden)]
 pub mod map;
 pub mod page;
-mod shard;
 pub mod summary;
 #[doc(hidden)]
 pub mod table;
@@ -24,6 +23,5 @@ pub mod table;
 #[doc(hidden)]
 pub use count::{Ending, count};
 pub use figure::{Better, Figure, Over, Unit};
-pub use file::{Map, Measured, Row, Run, SuiteFile};
+pub use file::{Map, Measured, Merge, Row, Run, Shard, SuiteFile};
 pub use folder::SuiteFolder;
-pub use shard::{Merge, Shard};

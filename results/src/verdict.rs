@@ -3,21 +3,19 @@
 //! [`Verdict`] is the table in `docs/contract.md#exit-codes`, and [`Results`] is the file that stores it. The verdict is a
 //! pure function of its input, whether a run has just ended or is checked again from its files ([`RunEnd`]).
 
-mod counts;
+mod contention;
 mod coverage;
 mod end;
 mod expectations;
-mod exposure;
-mod failures;
 pub(crate) mod figures;
 mod final_reads;
 mod findings;
 pub(crate) mod input;
-mod judge;
 pub(crate) mod numbering;
+mod outcomes;
 mod placement;
+mod reasons;
 mod results;
-mod run_findings;
 mod sensitivity;
 mod violation_notes;
 
@@ -25,21 +23,20 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-pub use counts::OpCounts;
+pub use contention::{Exposure, OPEN_MIN, Raced};
 pub use coverage::{Coverage, Cut, FaultCoverage};
 pub use end::{Crash, RecoveryMiss, RunEnd, WHOLE};
 pub use expectations::Expectations;
-pub use exposure::{Exposure, OPEN_MIN, Raced};
-pub use failures::{FailureReason, Refused, failure_lines};
 pub use final_reads::Ending;
 #[doc(hidden)]
 pub use input::VerdictInput;
-pub use judge::Reason;
+pub use outcomes::{FailureReason, OpCounts, Refused, failure_lines};
+pub use reasons::Reason;
 
+pub(crate) use input::{run_finding, run_report};
 pub use placement::{CellPlacement, FinalPlacement, PartitionPlacement};
 pub(crate) use results::total_of;
 pub use results::{Limitation, Results, on_keys};
-pub(crate) use run_findings::{run_finding, run_report};
 #[doc(hidden)]
 pub use sensitivity::{PLACES_MIN, by_kind, within};
 

@@ -1,23 +1,25 @@
-//! Objectives (`--slo 'read.p99<10ms'`): limits on figures, and what they add to a verdict.
+//! Objectives (`--slo 'read.p99<10ms'`): limits on figures, and what they and the check `goodput` add to a verdict.
 //!
 //! A missed objective is the anomaly [`SLO_MISSED`] of the check [`CHECK`]. One that the run cannot decide makes it vacuous.
 
-mod evaluation;
-mod goodput;
-mod limit;
+use std::fmt;
+use std::str::FromStr;
 
+use growler_checker::anomaly::METASTABLE_FAILURE;
 use growler_checker::finding::Note;
 use growler_checker::history::Operation;
 use growler_checker::internal::facts::run::RunFacts;
 
 use crate::analysis::performance::{Aftermath, aftermaths, measure};
-use crate::files::test_file::TestFile;
+use crate::files::test_file::{Pacing, TestFile};
 use crate::plan::PlanFile;
+use crate::text::words::{count, duration};
 pub use crate::verdict::figures::{CHECK, Evaluation, Status};
-use crate::verdict::figures::{Metric, Performance};
-use crate::verdict::{Judgement, Results, RunEnd, Verdict, VerdictInput, run_finding, run_report};
+use crate::verdict::figures::{
+    Figure, GOODPUT, Measurement, Metric, Performance, QUIET, SAMPLES_MIN, SURVIVOR, Scope, Unit,
+};
+use crate::verdict::{Results, RunEnd, Verdict, VerdictInput, run_finding, run_report};
 pub use growler_checker::anomaly::SLO_MISSED;
-pub use limit::Objective;
 
 /// The performance of a run, and its result for each objective.
 #[derive(Debug, Clone, Default)]
@@ -44,8 +46,8 @@ impl Assessment {
             end.interrupted.is_some() || !end.environment.is_empty() || !end.usage.is_empty()
         });
         let pacing = test.and_then(|test| test.pacing.as_ref());
-        let evaluate = |objective| evaluation::evaluate(objective, performance.as_ref(), pacing, is_broken);
-        let evaluations = objectives.iter().map(evaluate).collect();
+        let evaluation = |objective| evaluate(objective, performance.as_ref(), pacing, is_broken);
+        let evaluations = objectives.iter().map(evaluation).collect();
         let mut notes = Vec::new();
         if let Some(performance) = performance.as_ref().filter(|_| !objectives.is_empty()) {
             notes.clone_from(&performance.notes);
@@ -75,7 +77,7 @@ impl Assessment {
             self.add_to(&mut input);
         }
         let undecided =
-            if self.aftermaths.is_empty() { None } else { goodput::add(&mut input, &self.aftermaths) };
+            if self.aftermaths.is_empty() { None } else { add_goodput(&mut input, &self.aftermaths) };
         let mut results = Results::decide(&input, admits);
         if let Some(why) = undecided {
             results.add(Verdict::Vacuous, format!("the check goodput is undecided: {why}"));
@@ -116,3 +118,258 @@ impl Assessment {
 
 const CLOSED_LOOP: &str = "without --rate, a stall delays only one request per client, so latency and availability \
                            look better than they would to independent users";
+
+/// A limit on a figure.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Objective {
+    figure: Figure,
+    /// In the figure's unit.
+    limit: f64,
+    /// The limit as it was written.
+    written: String,
+    /// Whether a value equal to the limit meets the objective.
+    is_inclusive: bool,
+}
+
+impl Objective {
+    /// The figure that it limits.
+    #[must_use]
+    pub fn figure(&self) -> &Figure {
+        &self.figure
+    }
+
+    fn is_met_by(&self, value: f64) -> bool {
+        let is_better =
+            if self.figure.metric.higher_is_better() { value > self.limit } else { value < self.limit };
+        is_better || (self.is_inclusive && value == self.limit)
+    }
+
+    /// `below 10ms`.
+    fn demand(&self) -> String {
+        let relation = match (self.figure.metric.higher_is_better(), self.is_inclusive) {
+            (true, true) => "at least",
+            (true, false) => "above",
+            (false, true) => "at most",
+            (false, false) => "below",
+        };
+        format!("{relation} {}", self.written)
+    }
+}
+
+fn sign(figure: &Figure) -> char {
+    if figure.metric.higher_is_better() { '>' } else { '<' }
+}
+
+impl fmt::Display for Objective {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "{}{}{}{}",
+            self.figure,
+            sign(&self.figure),
+            if self.is_inclusive { "=" } else { "" },
+            self.written
+        )
+    }
+}
+
+impl FromStr for Objective {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let text: String = text.split_whitespace().collect();
+        let at =
+            text.find(['<', '>']).ok_or("expected a figure and its limit, in quotes: 'read.p99<10ms'")?;
+        let figure: Figure = text[..at].parse()?;
+        let Some(rest) = text[at..].strip_prefix(sign(&figure)) else {
+            let better = if figure.metric.higher_is_better() { "higher" } else { "lower" };
+            return Err(format!("a {better} {figure} is better: use `{0}` or `{0}=`", sign(&figure)));
+        };
+        let written = rest.strip_prefix('=').unwrap_or(rest);
+        let limit = limit(written, figure.metric.unit())?;
+        let objective =
+            Self { limit, written: written.to_owned(), is_inclusive: rest.starts_with('='), figure };
+        let best = match objective.figure.metric.unit() {
+            Unit::Nanoseconds | Unit::Factor => 0.0,
+            Unit::PerSecond => f64::INFINITY,
+            Unit::Share => 1.0,
+        };
+        if !objective.is_met_by(best) {
+            return Err(format!("{} cannot be {}", objective.figure, objective.demand()));
+        }
+        Ok(objective)
+    }
+}
+
+fn limit(text: &str, unit: Unit) -> Result<f64, String> {
+    let (value, most, expected) = match unit {
+        Unit::Nanoseconds => (
+            text.parse::<jiff::SignedDuration>().ok().map(|time| time.as_nanos() as f64),
+            f64::MAX,
+            "a duration such as 10ms or 1.5s",
+        ),
+        Unit::PerSecond => (
+            text.strip_suffix("/s").unwrap_or(text).parse().ok(),
+            f64::MAX,
+            "requests per second, such as 500",
+        ),
+        Unit::Factor => {
+            (text.strip_suffix('x').unwrap_or(text).parse().ok(), f64::MAX, "a multiple such as 2x")
+        }
+        // Dividing by 100 would round twice, and 999 of 1000 would miss `>=99.9%`.
+        Unit::Share => (
+            text.strip_suffix('%')
+                .map_or_else(|| text.parse(), |percent| format!("{percent}e-2").parse())
+                .ok(),
+            1.0,
+            "a share such as 99.9% or 0.999",
+        ),
+    };
+    value
+        .filter(|value| (0.0..=most).contains(value))
+        .ok_or_else(|| format!("the limit `{text}` is not {expected}"))
+}
+
+/// To show that a failure rate is below a limit, there must be enough samples to expect this many failures at that limit.
+/// See [`Metric::min_samples`].
+const FAILURES_EXPECTED: f64 = 3.0;
+
+/// `is_broken`: the run was interrupted, or its environment failed.
+fn evaluate(
+    objective: &Objective,
+    performance: Option<&Performance>,
+    pacing: Option<&Pacing>,
+    is_broken: bool,
+) -> Evaluation {
+    let measured = performance.and_then(|performance| performance.get(objective.figure()));
+    let (status, explanation) = match (performance, measured) {
+        _ if is_broken => (Status::Undecided, "the run did not end normally".to_owned()),
+        (Some(performance), Some(measured)) => decide(objective, performance, measured, pacing),
+        (Some(performance), None) => (Status::Undecided, absence(objective.figure(), performance)),
+        (None, _) => (Status::Undecided, "no load was measured".to_owned()),
+    };
+    Evaluation { objective: objective.to_string(), status, measured, explanation }
+}
+
+fn decide(
+    objective: &Objective,
+    performance: &Performance,
+    measured: Measurement,
+    pacing: Option<&Pacing>,
+) -> (Status, String) {
+    let figure = objective.figure();
+    let found = describe(figure, performance, measured);
+    if let Some(why) = &performance.starved {
+        return (Status::Undecided, format!("{found}, but {why}"));
+    }
+    let is_met = objective.is_met_by(measured.value);
+    let needed = samples_needed(objective);
+    if measured.samples < needed && (is_met || !is_conclusive(figure.metric, measured)) {
+        return (Status::Undecided, format!("{found}, and a decision needs {}", count(needed)));
+    }
+    let is_of_noise = figure.operation.as_deref() == Some(QUIET);
+    if let Some(why) = performance.weak_noise.as_ref().filter(|_| is_met && is_of_noise) {
+        return (Status::Undecided, format!("{found}, but {why}"));
+    }
+    if is_met {
+        return (Status::Met, found);
+    }
+    let delay_ns = pacing.map_or(0, |pacing| pacing.delay_ns(figure.metric));
+    if delay_ns > 0 && objective.is_met_by(measured.value - delay_ns as f64) {
+        let why =
+            format!("growler was short of CPU, and its own delay of {} can explain that", duration(delay_ns));
+        return (Status::Undecided, format!("{found}, but {why}"));
+    }
+    (Status::Missed, format!("{found}, but must be {}", objective.demand()))
+}
+
+fn samples_needed(objective: &Objective) -> u64 {
+    match objective.figure().metric {
+        Metric::Availability if objective.limit < 1.0 => {
+            ((FAILURES_EXPECTED / (1.0 - objective.limit)).round() as u64).max(SAMPLES_MIN)
+        }
+        metric => metric.min_samples(),
+    }
+}
+
+/// Whether the objective would be missed even if all the missing samples were good.
+fn is_conclusive(metric: Metric, measured: Measurement) -> bool {
+    match metric {
+        Metric::Max | Metric::Recovery => true,
+        Metric::Availability => {
+            measured.samples >= SAMPLES_MIN
+                && ((1.0 - measured.value) * measured.samples as f64).round() > FAILURES_EXPECTED
+        }
+        _ => false,
+    }
+}
+
+/// `read.p99 is 12.4 ms over 1 200 requests`.
+fn describe(figure: &Figure, performance: &Performance, measured: Measurement) -> String {
+    let is_recovery = figure.metric == Metric::Recovery;
+    let noun = if is_recovery { "completed measurement" } else { "request" };
+    let samples =
+        format!("{} {noun}{}", count(measured.samples), if measured.samples == 1 { "" } else { "s" });
+    if measured.value.is_finite() {
+        return format!("{figure} is {} over {samples}", figure.metric.unit().format(measured.value));
+    }
+    let why = match performance.get(&Figure { metric: Metric::Availability, ..figure.clone() }) {
+        Some(served) if !is_recovery => {
+            format!("only {} were served", Metric::Availability.unit().format(served.value))
+        }
+        _ => "the system did not recover".to_owned(),
+    };
+    format!("{figure} is infinite over {samples} ({why})")
+}
+
+fn absence(figure: &Figure, performance: &Performance) -> String {
+    let kind = figure.operation.as_ref().map_or_else(String::new, |operation| format!("{operation} "));
+    match figure.scope {
+        _ if figure.metric == Metric::Recovery => format!("no {kind}recovery from a fault was measured"),
+        _ if figure.operation.as_deref() == Some(SURVIVOR) => {
+            "only survivor.availability is measured, and it needs the fault `cell` and a table in another cell".to_owned()
+        }
+        _ if figure.metric.is_relative() => "the quiet table has no baseline, or no time with noise, outside faults".to_owned(),
+        Scope::Faults if performance.faults_ns == 0 => "no fault took effect".to_owned(),
+        Scope::Faults => format!("no {kind}request was sent during a fault"),
+        Scope::Healthy => format!("no {kind}request was sent outside faults"),
+        Scope::Overall => format!("no {kind}request was sent"),
+    }
+}
+
+/// Adds the check `goodput`. Returns why it is undecided, if it is.
+fn add_goodput(input: &mut VerdictInput, aftermaths: &[Aftermath]) -> Option<String> {
+    let (mut failures, mut returns, mut doubts, mut unobserved) =
+        (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    for aftermath in aftermaths {
+        match aftermath {
+            Aftermath::Returned(after_ns) => returns.push(*after_ns),
+            Aftermath::Metastable(facts, why) => {
+                failures.push(run_finding(METASTABLE_FAILURE, facts.clone(), why.clone()));
+            }
+            Aftermath::Doubtful(why) => doubts.push(why),
+            Aftermath::Unobserved(why) => unobserved.push(why),
+        }
+    }
+    let mut check = run_report(failures);
+    check.stats.insert("surges".to_owned(), aftermaths.len().into());
+    check.stats.insert("returned".to_owned(), returns.len().into());
+    check.stats.extend(returns.iter().max().map(|ns| ("longest_return_ns".to_owned(), (*ns).into())));
+    // A return after the last surge shows that no earlier one did lasting harm.
+    let last = aftermaths.last().and_then(|last| match last {
+        Aftermath::Unobserved(why) => Some(why),
+        _ => None,
+    });
+    let undecided = doubts.first().copied().or(last).filter(|_| check.findings.is_empty()).cloned();
+    if undecided.is_some() {
+        check.unchecked = Some("it is undecided".to_owned());
+        if input.expectations.expect.iter().any(|name| name == METASTABLE_FAILURE) {
+            input.expectations.relax();
+        }
+    } else if let Some(why) = unobserved.first().filter(|_| check.findings.is_empty()) {
+        let note = format!("{} of {} surges were not judged: {why}", unobserved.len(), aftermaths.len());
+        input.evaluation.remarks.push(Note::remark(note));
+    }
+    input.add_check(GOODPUT, check);
+    undecided
+}

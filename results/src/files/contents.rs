@@ -3,10 +3,11 @@
 //! A report needs only the history. A missing or unreadable file leaves a note, because a partial report is better than
 //! none.
 
+use std::path::Path;
 use std::sync::OnceLock;
 
 use growler_checker::anomaly::Anomaly;
-use growler_checker::finding::{Facts, Finding};
+use growler_checker::finding::{Facts, Finding, Note};
 use growler_checker::history::{Event, History, Operation};
 use serde::de::DeserializeOwned;
 
@@ -14,11 +15,11 @@ use crate::compat::old_runs;
 use crate::files::exchanges::ExchangesFile;
 use crate::files::leaders::{self, Tenure};
 use crate::files::node_log::Logs;
-use crate::files::run::{RunError, RunFolder};
+use crate::files::run::{RunError, RunFolder, real};
 use crate::files::test_file::TestFile;
 use crate::history::{ReadError, ReadHistory, read_history};
 use crate::plan::PlanFile;
-use crate::verdict::Results;
+use crate::verdict::{Results, RunEnd};
 
 /// Why a report cannot be written.
 #[derive(Debug, thiserror::Error)]
@@ -168,4 +169,50 @@ pub(crate) fn open<T>(
 pub(crate) fn results_of(run: &RunFolder) -> Result<Results, ReportError> {
     run.read_json(&run.results_json())?
         .ok_or_else(|| ReportError::NoResults(run.path().display().to_string()))
+}
+
+/// A recorded run, for checking it again.
+///
+/// A history next to a `test.json` belongs to a run, whether it was named by its directory, by `latest`, by its file or by a
+/// link. An unreadable file is an error, not "no run": a run mistaken for a bare history would skip the checks of the run
+/// itself.
+#[derive(Debug)]
+pub struct RecordedRun {
+    /// Its directory, without symbolic links.
+    pub folder: RunFolder,
+    /// Its description.
+    pub test: TestFile,
+    /// How it ended.
+    pub end: RunEnd,
+}
+
+impl RecordedRun {
+    /// The run's notes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn notes(&self) -> Vec<Note> {
+        if self.test.typed_notes.is_empty() {
+            self.end.released_notes().collect()
+        } else {
+            self.test.typed_notes.clone()
+        }
+    }
+
+    /// The run of a history, given as a file or a directory. `None` for a bare history.
+    ///
+    /// # Errors
+    /// [`RunError`] when a file of the run is unreadable or malformed.
+    pub fn of(history: &Path) -> Result<Option<Self>, RunError> {
+        let history = real(history);
+        let folder = if history.is_dir() { &history } else { history.parent().unwrap_or(&history) };
+        let folder = RunFolder::at(real(folder));
+        let Some(test) = folder.read_json::<TestFile>(&folder.test_json())? else { return Ok(None) };
+        let end = match &test.end {
+            Some(end) => end.clone(),
+            None => folder
+                .read_json::<Results>(&folder.results_json())?
+                .map_or_else(RunEnd::unrecorded, |results| results.end()),
+        };
+        Ok(Some(Self { folder, test, end }))
+    }
 }

@@ -3,9 +3,14 @@
 //! During a run every exchange goes to the [`ExchangeLog`]. After the checks, [`collect()`] copies those of the findings
 //! to `exchanges.json`, and the log is discarded.
 
+use growler_checker::verdict::Anomaly;
+use serde::{Deserialize, Serialize};
+
+use crate::text::words::{duration, seconds};
+use crate::verdict::{Results, Verdict};
+
 pub(crate) mod body;
 mod collect;
-mod file;
 pub(crate) mod items;
 mod log;
 mod ring;
@@ -13,6 +18,139 @@ mod ring;
 mod tests;
 
 pub use collect::collect;
-pub use file::ExchangesFile;
-pub(crate) use file::{Exchange, FindingExchanges, Role, of_finding};
 pub use log::{ExchangeLog, RawExchange};
+
+/// The requests and responses of a run's findings.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct ExchangesFile {
+    /// The calls that defined the run's tables.
+    pub(crate) set_up: Vec<Exchange>,
+    /// The first findings, in the order of their numbers.
+    pub(crate) findings: Vec<FindingExchanges>,
+}
+
+/// The exchanges of one finding.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub(crate) struct FindingExchanges {
+    /// Its number in the report and in `growler repro --finding`.
+    pub(crate) number: usize,
+    /// The check that lists it in `results.json`.
+    pub(crate) check: String,
+    /// The anomaly's `type` there.
+    #[serde(rename = "type")]
+    pub(crate) kind: String,
+    /// The anomaly's `ops` there.
+    pub(crate) ops: Vec<u64>,
+    /// In the order of their operations. Within an operation, those that concern the finding's key come first.
+    pub(crate) exchanges: Vec<Exchange>,
+    /// Which exchanges are missing, and why.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) missing: Vec<String>,
+}
+
+/// Why an exchange was kept.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Role {
+    /// Its operation is in the anomaly's `ops`.
+    #[default]
+    Proof,
+    /// Its operation is in the anomaly's `context`.
+    Context,
+    /// A write that overlapped those operations or came just before them.
+    Nearby,
+    /// It defined a table.
+    SetUp,
+}
+
+/// One request and its response.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub(crate) struct Exchange {
+    /// The API call, such as `PutItem`.
+    pub(crate) api: String,
+    /// Why it was kept.
+    pub(crate) role: Role,
+    /// The `index` of its operation's invocation in the history.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) op: Option<u64>,
+    /// If the operation made several calls: this one's position, from 1, and their number.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) call: Option<[usize; 2]>,
+    /// Whether other calls of the operation are closer to the finding's key.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) secondary: bool,
+    /// The node that it was sent to.
+    pub(crate) node: String,
+    /// When it was sent, in ns since the run began.
+    pub(crate) sent_ns: u64,
+    /// When the response arrived or the client gave up.
+    pub(crate) received_ns: u64,
+    /// The request's body. In both bodies, `⟨1000×-⟩` stands for 1000 times the character `-`.
+    pub(crate) request: String,
+    /// The HTTP status, if a response arrived.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) status: Option<u16>,
+    /// The `x-amzn-RequestId` header.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) request_id: Option<String>,
+    /// The response's body.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) response: Option<String>,
+    /// The error as the history names it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) error: Option<String>,
+    /// Whether part of a long body was left out.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) shortened: bool,
+}
+
+impl Exchange {
+    /// Whether the report shows it without unfolding.
+    pub(crate) fn is_primary(&self) -> bool {
+        self.role <= Role::Context && !self.secondary
+    }
+
+    /// `operation 12, call 2 of 5, to n1 at 0.958 s: HTTP 200 after 1.20 ms, request id 4F…`
+    pub(crate) fn caption(&self) -> String {
+        let op = self.op.map(|op| format!("operation {op}, ")).unwrap_or_default();
+        let call = self.call.map(|[nth, all]| format!("call {nth} of {all}, ")).unwrap_or_default();
+        let status = self.status.map_or_else(|| "no response".to_owned(), |status| format!("HTTP {status}"));
+        let error = self.error.as_ref().map(|error| format!(" ({error})")).unwrap_or_default();
+        let id = self.request_id.as_ref().map(|id| format!(", request id {id}")).unwrap_or_default();
+        let shortened = if self.shortened { ", body shortened" } else { "" };
+        let (sent, latency) =
+            (seconds(self.sent_ns), duration(self.received_ns.saturating_sub(self.sent_ns)));
+        format!("{op}{call}to {} at {sent}: {status}{error} after {latency}{id}{shortened}", self.node)
+    }
+}
+
+/// The exchanges of the finding with this number, or why the run has none.
+pub(crate) fn of_finding<'f>(
+    file: Option<&'f ExchangesFile>,
+    results: &Results,
+    number: usize,
+    anomaly: &Anomaly,
+) -> Result<&'f FindingExchanges, &'static str> {
+    if anomaly.ops.is_empty() && anomaly.context.is_empty() {
+        return Err("this finding is not about particular requests");
+    }
+    let file = file.ok_or(match results.verdict {
+        Verdict::Pass => "a passing run keeps no exchanges; run the test without --allow and --expect",
+        _ => "the run has no readable exchanges.json, which older releases of growler did not write; run the test again",
+    })?;
+    let same =
+        file.findings.iter().filter(|finding| finding.kind == anomaly.kind && finding.ops == anomaly.ops);
+    if let Some(finding) = same.min_by_key(|finding| finding.number.abs_diff(number)) {
+        return Ok(finding);
+    }
+    match file.findings.iter().find(|finding| finding.number == number) {
+        Some(_) => Err("exchanges.json does not match results.json"),
+        None => Err(
+            "exchanges.json reached its size limit before this finding; choose an earlier one of this type",
+        ),
+    }
+}

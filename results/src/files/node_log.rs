@@ -2,19 +2,16 @@
 //!
 //! A log may have gigabytes, so it is only read in byte ranges.
 
-mod line;
-mod times;
-
 use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use crate::files::run_file;
-use crate::narrative::clipped;
+use crate::history::timestamp;
+use crate::narrative::{clip, clipped};
+use crate::text::secrets::redacted;
 use crate::text::visible::visible;
-pub(crate) use line::Line;
-pub(crate) use times::Times;
 
 const NODES_MAX: usize = 64;
 const CLIENTS_MAX: usize = 1_024;
@@ -106,7 +103,7 @@ impl Log {
         }
         // The preceding byte shows whether the range starts at a line's beginning.
         let from = range.start.saturating_sub(1);
-        let to = range.end.saturating_add(line::BYTES_MAX as u64).min(self.size);
+        let to = range.end.saturating_add(LINE_BYTES_MAX as u64).min(self.size);
         let mut file = run_file::open(&self.directory, &self.path)?;
         file.seek(SeekFrom::Start(from))?;
         let mut bytes = Vec::new();
@@ -120,4 +117,140 @@ impl Log {
         }
         Ok(lines)
     }
+}
+
+/// Bytes that are kept of a line.
+const LINE_BYTES_MAX: usize = 4 << 10;
+/// Characters that are shown of a line.
+const LINE_CHARS_MAX: usize = 400;
+
+/// What runtimes and loggers print when a process dies.
+const FATAL: [&str; 12] = [
+    "panic:",
+    "panicked at",
+    "\"panic\"",
+    "PANIC",
+    "fatal error",
+    "\"fatal\"",
+    "FATAL",
+    "Exception in thread",
+    "Traceback (most recent",
+    "Assertion",
+    "ASSERTION",
+    "SIGSEGV",
+];
+/// Lines with these words, in lower case, are kept in preference to others.
+const NOTABLE: [&str; 9] =
+    ["leader", "elect", "master", "primary", "recover", "truncat", "corrupt", "panic", "fatal"];
+
+#[derive(Debug)]
+pub(crate) struct Line {
+    /// Its byte range in the log, as far as it was read.
+    pub(crate) bytes: Range<u64>,
+    /// Without escape sequences, but not redacted.
+    raw: String,
+    is_cut: bool,
+}
+
+impl Line {
+    fn new(start: u64, bytes: &[u8]) -> Self {
+        let kept = &bytes[..bytes.len().min(LINE_BYTES_MAX)];
+        let text = String::from_utf8_lossy(kept);
+        let raw = without_escape_sequences(text.trim_start_matches('\u{feff}').trim_end());
+        Self { bytes: start..start + bytes.len() as u64, raw, is_cut: kept.len() == LINE_BYTES_MAX }
+    }
+
+    /// The line, redacted, shortened and escaped.
+    pub(crate) fn text(&self) -> String {
+        let text = match self.raw.split_once("://") {
+            // The `@` that marks a password may be in the part that was cut off.
+            Some((before, _)) if self.is_cut => format!("{}://…", redacted(before)),
+            None if self.is_cut => format!("{}…", redacted(&self.raw)),
+            _ => redacted(&self.raw),
+        };
+        visible(&clip(&text.replace('\t', "    "), LINE_CHARS_MAX)).into_owned()
+    }
+
+    pub(crate) fn is_blank(&self) -> bool {
+        self.raw.is_empty()
+    }
+
+    pub(crate) fn is_fatal(&self) -> bool {
+        FATAL.iter().any(|words| self.raw.contains(words))
+    }
+
+    pub(crate) fn is_notable(&self) -> bool {
+        let text = self.raw.to_ascii_lowercase();
+        NOTABLE.iter().any(|word| text.contains(word))
+    }
+
+    /// The line without times of day, so that repetitions are equal. Other numbers, such as terms, are kept.
+    pub(crate) fn message(&self) -> String {
+        let is_of_time = |c: char| c.is_ascii_digit() || matches!(c, ':' | '.' | ',');
+        let mut message = String::with_capacity(self.raw.len());
+        for piece in self.raw.split_inclusive(|c| !is_of_time(c)) {
+            let rest = piece.trim_start_matches(is_of_time);
+            let is_time = matches!(piece.as_bytes(), [_, _, b':', _, _, b':', b'0'..=b'9', ..])
+                && piece.len() - rest.len() >= "00:00:00".len();
+            message.push_str(if is_time { rest } else { piece });
+        }
+        message
+    }
+}
+
+/// Removes colours and other control sequences (`ESC [ … letter`). Any other escape is made visible later.
+fn without_escape_sequences(text: &str) -> String {
+    let mut pieces = text.split("\u{1b}[");
+    let mut plain = pieces.next().unwrap_or_default().to_owned();
+    for piece in pieces {
+        let rest = piece.trim_start_matches(|c| matches!(c, ' '..='?'));
+        plain.push_str(rest.strip_prefix(|c| matches!(c, '@'..='~')).unwrap_or(piece));
+    }
+    plain
+}
+
+/// `node.times`: lines `NS BYTES`, each giving the log's length at a time on the run's clock.
+#[derive(Debug, Default)]
+pub(crate) struct Times {
+    /// Times and lengths. Neither decreases, and no length exceeds the log's.
+    entries: Vec<(u64, u64)>,
+    /// The number of malformed or inconsistent entries. The log lines that they covered get a later time.
+    pub(crate) skipped: u64,
+}
+
+impl Times {
+    fn read(mut file: impl Read, log_size: u64) -> io::Result<Self> {
+        let mut bytes = Vec::new();
+        file.read_to_end(&mut bytes)?;
+        let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
+        let mut times = Self::default();
+        for line in bytes.split(|byte| matches!(byte, b'\n' | b'\r')).map(<[u8]>::trim_ascii) {
+            let (last_ns, last_length) = times.entries.last().copied().unwrap_or_default();
+            let follows =
+                |&(ns, length): &(u64, u64)| ns >= last_ns && (last_length..=log_size).contains(&length);
+            match parse_time(line).filter(follows) {
+                Some(entry) if entry.1 > last_length => times.entries.push(entry),
+                Some(_) => {}
+                None => times.skipped += u64::from(!line.is_empty()),
+            }
+        }
+        Ok(times)
+    }
+
+    /// The log's length at a time.
+    pub(crate) fn length_at(&self, ns: u64) -> u64 {
+        let after = self.entries.partition_point(|entry| entry.0 <= ns);
+        after.checked_sub(1).map_or(0, |last| self.entries[last].1)
+    }
+
+    /// When the byte at this offset was captured.
+    pub(crate) fn time_of(&self, offset: u64) -> Option<u64> {
+        self.entries.get(self.entries.partition_point(|entry| entry.1 <= offset)).map(|entry| entry.0)
+    }
+}
+
+fn parse_time(line: &[u8]) -> Option<(u64, u64)> {
+    let mut words = std::str::from_utf8(line).ok()?.split_ascii_whitespace();
+    let (ns, length) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
+    (words.next().is_none() && timestamp::check(ns).is_ok()).then_some((ns, length))
 }

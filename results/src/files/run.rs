@@ -21,7 +21,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::files::schema::{SCHEMA, Versioned, too_new};
-use crate::text::io_hint::advice;
+use crate::text::advice;
 use crate::verdict::Verdict;
 
 const LATEST: &str = "latest";

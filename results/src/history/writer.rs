@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use growler_checker::history::Event;
 
-use crate::text::io_hint::advice;
+use crate::text::advice;
 
 /// The longest time that an event stays in memory only, while the disk keeps up.
 const FLUSH_EVERY: Duration = Duration::from_millis(20);

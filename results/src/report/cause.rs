@@ -19,10 +19,6 @@ use links::Link;
 pub(super) use links::node_logs;
 use table::Table;
 
-pub(super) const TEMPLATES: [(&str, &str); 2] = [
-    ("cause.html", include_str!("page/cause.html")),
-    ("node-logs.html", include_str!("page/cause-logs.html")),
-];
 pub(super) const STYLE: &str = include_str!("page/cause.css");
 
 /// The most entries in a list of faults, partitions or tenures.

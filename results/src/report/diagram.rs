@@ -5,6 +5,7 @@ mod cycle;
 mod elements;
 mod index;
 mod pagination;
+mod quote;
 mod range;
 mod stream;
 mod table;

@@ -1,14 +1,13 @@
 //! The performance figures and objectives in `results.json`, and the names of figures: `[OPERATION.][SCOPE.]METRIC`.
 //! [`crate::analysis::performance`] and [`crate::analysis::objective`] compute and export them.
 
-mod name;
-
 use std::collections::BTreeMap;
+use std::fmt;
+use std::str::FromStr;
 
 use serde::{Deserialize, Deserializer, Serialize};
 
-pub(crate) use name::SAMPLES_MIN;
-pub use name::{Figure, Metric, Scope, Unit};
+use crate::text::words::duration;
 
 /// The figures of a run: `performance` in `results.json`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -142,3 +141,245 @@ pub(crate) const SURVIVOR: &str = "survivor";
 
 /// The groups of requests that have figures in a run of `noisy-neighbour`. Their names replace the operation's.
 pub const NEIGHBOUR_GROUPS: &[&str] = &[BASELINE, QUIET, NOISY, SURVIVOR];
+
+/// What is measured, of which requests: `read.healthy.p99`.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub struct Figure {
+    /// The kind of operation, a history's `f`. `None` for all kinds.
+    pub operation: Option<String>,
+    /// The part of the run.
+    pub scope: Scope,
+    /// The quantity.
+    pub metric: Metric,
+}
+
+/// A part of the run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub enum Scope {
+    /// The whole main phase.
+    Overall,
+    /// Outside fault windows.
+    Healthy,
+    /// Inside fault windows, each of which lasts until the system has recovered.
+    Faults,
+}
+
+/// A quantity.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub enum Metric {
+    /// Median latency.
+    P50,
+    /// 90th percentile of latency.
+    P90,
+    /// 95th percentile of latency.
+    P95,
+    /// 99th percentile of latency.
+    P99,
+    /// 99.9th percentile of latency.
+    P999,
+    /// The highest latency.
+    Max,
+    /// Requests served per second.
+    Throughput,
+    /// The fraction of requests that were served.
+    Availability,
+    /// The longest time from a heal until the system served again.
+    Recovery,
+    /// The quiet table's goodput during the noise, as a fraction of its baseline.
+    Goodput,
+    /// The quiet table's p90 latency during the noise, as a multiple of its baseline.
+    Slowdown,
+}
+
+/// The unit of a metric's values.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Unit {
+    /// Nanoseconds.
+    Nanoseconds,
+    /// Requests per second.
+    PerSecond,
+    /// A fraction, from 0 to 1.
+    Share,
+    /// A multiple.
+    Factor,
+}
+
+/// The fewest requests that give a meaningful figure.
+pub(crate) const SAMPLES_MIN: u64 = 20;
+
+impl Figure {
+    /// The figure of one kind of operation, or of all. Dots separate the parts of a name, so in an operation they become
+    /// `_`, and an operation that is named like a scope gains a `_`.
+    #[must_use]
+    pub fn new(operation: Option<&str>, scope: Scope, metric: Metric) -> Self {
+        let operation = operation.map(|f| {
+            let is_reserved = Scope::ALL.iter().any(|scope| scope.name() == f) || f.is_empty();
+            format!("{}{}", f.replace('.', "_"), if is_reserved { "_" } else { "" })
+        });
+        Self { operation, scope, metric }
+    }
+}
+
+impl Scope {
+    /// All scopes.
+    pub const ALL: &[Self] = &[Self::Overall, Self::Healthy, Self::Faults];
+
+    /// Its name. A figure's name leaves out `overall`.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Overall => "overall",
+            Self::Healthy => "healthy",
+            Self::Faults => "faults",
+        }
+    }
+}
+
+impl Metric {
+    /// All metrics.
+    pub const ALL: &[Self] = &[
+        Self::P50,
+        Self::P90,
+        Self::P95,
+        Self::P99,
+        Self::P999,
+        Self::Max,
+        Self::Throughput,
+        Self::Availability,
+        Self::Recovery,
+        Self::Goodput,
+        Self::Slowdown,
+    ];
+
+    /// Its name, as part of a figure's name.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::P50 => "p50",
+            Self::P90 => "p90",
+            Self::P95 => "p95",
+            Self::P99 => "p99",
+            Self::P999 => "p99.9",
+            Self::Max => "max",
+            Self::Throughput => "throughput",
+            Self::Availability => "availability",
+            Self::Recovery => "recovery",
+            Self::Goodput => "goodput",
+            Self::Slowdown => "slowdown",
+        }
+    }
+
+    /// For a latency, its rank in thousandths: 990 for `p99`, 1000 for `max`.
+    #[must_use]
+    pub fn permille(self) -> Option<u64> {
+        match self {
+            Self::P50 => Some(500),
+            Self::P90 => Some(900),
+            Self::P95 => Some(950),
+            Self::P99 => Some(990),
+            Self::P999 => Some(999),
+            Self::Max => Some(1000),
+            Self::Throughput | Self::Availability | Self::Recovery | Self::Goodput | Self::Slowdown => None,
+        }
+    }
+
+    /// The unit of its values.
+    #[must_use]
+    pub fn unit(self) -> Unit {
+        match self {
+            Self::Throughput => Unit::PerSecond,
+            Self::Availability | Self::Goodput => Unit::Share,
+            Self::Slowdown => Unit::Factor,
+            _ => Unit::Nanoseconds,
+        }
+    }
+
+    /// Whether a higher value is the better one.
+    #[must_use]
+    pub fn higher_is_better(self) -> bool {
+        matches!(self.unit(), Unit::PerSecond | Unit::Share)
+    }
+
+    /// Whether it compares the quiet table with its baseline.
+    pub(crate) fn is_relative(self) -> bool {
+        matches!(self, Self::Goodput | Self::Slowdown)
+    }
+
+    /// The samples that a value needs. A percentile needs three beyond it: if none of 300 requests is slow, then fewer
+    /// than 1 % are, with a confidence of 95 %.
+    #[must_use]
+    pub fn min_samples(self) -> u64 {
+        match self.permille() {
+            Some(rank @ ..1000) => (3000 / (1000 - rank)).max(SAMPLES_MIN),
+            _ if self == Self::Recovery => 1,
+            _ if self.is_relative() => 100,
+            _ => SAMPLES_MIN,
+        }
+    }
+}
+
+impl Unit {
+    /// Formats a value: `3.41 ms`, `1520/s`, `99.97 %`, `∞`. A fraction is never rounded up to 100 %.
+    #[must_use]
+    pub fn format(self, value: f64) -> String {
+        match self {
+            _ if value.is_infinite() => "∞".to_owned(),
+            Self::Nanoseconds => duration(value as u64),
+            Self::PerSecond if value < 99.95 => format!("{value:.1}/s"),
+            Self::PerSecond => format!("{value:.0}/s"),
+            Self::Factor => format!("{value:.2}x"),
+            Self::Share if value >= 1.0 => "100 %".to_owned(),
+            Self::Share => format!("{:.2} %", ((value * 1e4 + 1e-9).floor() / 100.0).min(99.99)),
+        }
+    }
+}
+
+impl fmt::Display for Figure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let scope = (self.scope != Scope::Overall).then(|| self.scope.name());
+        let parts = [self.operation.as_deref(), scope, Some(self.metric.name())];
+        f.pad(&parts.into_iter().flatten().collect::<Vec<_>>().join("."))
+    }
+}
+
+impl FromStr for Figure {
+    type Err = String;
+
+    fn from_str(name: &str) -> Result<Self, String> {
+        let before = |metric: Metric| match name.strip_suffix(metric.name())? {
+            "" => Some(Vec::new()),
+            rest => Some(rest.strip_suffix('.')?.split('.').collect()),
+        };
+        let Some((metric, parts)) = Metric::ALL.iter().find_map(|&metric| Some((metric, before(metric)?)))
+        else {
+            let metrics: Vec<_> = Metric::ALL.iter().map(|metric| metric.name()).collect();
+            return Err(format!("`{name}` does not end in a metric: {}", metrics.join(", ")));
+        };
+        let scope_named = |word: &str| Scope::ALL.iter().copied().find(|scope| scope.name() == word);
+        let scope = parts.last().and_then(|word| scope_named(word));
+        let operation = match parts[..parts.len() - usize::from(scope.is_some())] {
+            [] => None,
+            [operation] if !operation.is_empty() && scope_named(operation).is_none() => Some(operation),
+            _ => {
+                return Err(format!(
+                    "`{name}` is not [OPERATION.][SCOPE.]METRIC, where SCOPE is `healthy` or `faults`"
+                ));
+            }
+        };
+        let scope = scope.unwrap_or(Scope::Overall);
+        if metric == Metric::Recovery && scope != Scope::Overall {
+            return Err(format!("`{name}`: recovery has no scope"));
+        }
+        if metric.is_relative() && (operation, scope) != (Some("quiet"), Scope::Overall) {
+            return Err(format!(
+                "`{name}`: only the quiet table has this figure, as `quiet.{}`",
+                metric.name()
+            ));
+        }
+        Ok(Self::new(operation, scope, metric))
+    }
+}

@@ -7,9 +7,8 @@ use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED};
 use growler_checker::finding::{Finding, Note, NoteKind};
 use growler_checker::internal::Report;
 use growler_checker::internal::facts::run::RunFacts;
-use growler_checker::verdict::Validity;
+use growler_checker::verdict::{Anomaly, Validity};
 
-use super::run_findings::{run_finding, run_report};
 use super::{
     Crash, Ending, Expectations, FailureReason, OpCounts, RecoveryMiss, RunEnd, WHOLE, violation_notes,
 };
@@ -120,4 +119,15 @@ fn crash(crash: &Crash) -> Finding {
     let Crash { node, at_ns, reason } = crash.clone();
     let sentence = format!("{node} crashed at {}: {reason}", seconds(at_ns));
     run_finding(NODE_CRASHED, RunFacts::Crash { node, at_ns, reason }, sentence)
+}
+
+/// A finding of a check that looks at the run instead of its history.
+pub(crate) fn run_finding(name: &str, facts: RunFacts, explanation: String) -> Finding {
+    Finding::of(Anomaly { explanation, ..Anomaly::claim(name, &[]) }, facts)
+}
+
+pub(crate) fn run_report(findings: impl IntoIterator<Item = Finding>) -> Report {
+    let findings: Vec<_> = findings.into_iter().collect();
+    let valid = if findings.is_empty() { Validity::Valid } else { Validity::Invalid };
+    Report { valid, findings, ..Report::valid() }
 }

@@ -11,9 +11,9 @@ use growler_checker::verdict::{Anomaly, CheckResult, Validity};
 use serde::{Deserialize, Serialize};
 
 use super::expectations::Admits;
+use super::reasons::reasons;
 use super::{
-    Exposure, FailureReason, OpCounts, Reason, Verdict, VerdictInput, by_kind, findings, judge,
-    violation_notes,
+    Exposure, FailureReason, OpCounts, Reason, Verdict, VerdictInput, by_kind, findings, violation_notes,
 };
 use crate::verdict::figures::{Evaluation, Performance};
 
@@ -139,7 +139,7 @@ impl Results {
         });
         let found =
             findings::ranked(distinct.into_iter(), |finding| &finding.anomaly, is_permitted, Severity::of);
-        let reasons = judge::reasons(input, &reports, &found, admits);
+        let reasons = reasons(input, &reports, &found, admits);
         let verdict = reasons.iter().fold(Verdict::Pass, |sum, reason| sum.combine(reason.verdict));
         let applies =
             |other: &Verdict| *other != verdict && reasons.iter().any(|reason| reason.verdict == *other);

@@ -9,12 +9,11 @@ use growler_checker::history::{Operation, Outcome};
 use growler_checker::verdict::Anomaly;
 
 use super::body::{abbreviate, shorten};
-use super::file::{Exchange, ExchangesFile, FindingExchanges, Role};
 use super::items::{ItemKey, Relevance, WRITE_APIS, keys_in};
 use super::log::{ClosedLog, Entry, ExchangeLog, RawExchange};
+use super::{Exchange, ExchangesFile, FindingExchanges, Role};
 use crate::narrative::clip;
-use crate::verdict::numbering;
-use crate::verdict::{Results, Verdict};
+use crate::verdict::{Results, Verdict, numbering};
 
 /// Findings are numbered so that one of each type precedes the second of any, so these limits cost only repetitions.
 const FINDINGS_MAX: usize = 100;

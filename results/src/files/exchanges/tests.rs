@@ -2,12 +2,12 @@
 
 use growler_checker::dynamodb::redaction::redact;
 use growler_checker::history::{Event, EventType, History, Process};
-use growler_checker::verdict::{Anomaly, CheckResult, Validity};
+use growler_checker::verdict::{CheckResult, Validity};
 use serde_json::{Value, json};
 
 use super::ring::Ring;
 use super::*;
-use crate::verdict::{Judgement, Results, Verdict};
+use crate::verdict::Judgement;
 
 fn raw(api: &'static str, request: &Value, response: &Value) -> RawExchange {
     let (request, response) = (request.to_string().into(), Some(response.to_string().into()));

@@ -2,8 +2,7 @@
 
 use serde_json::Value;
 
-use super::stats::{Stats, milliseconds};
-use super::{Block, Figure, Table, TableRow};
+use super::{Block, Figure, Stats, Table, TableRow, milliseconds};
 use crate::text::words::{count, join_and, share};
 
 /// The points of a distribution in whole milliseconds.

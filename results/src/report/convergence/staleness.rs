@@ -5,8 +5,7 @@
 
 use std::fmt::Write as _;
 
-use super::stats::Stats;
-use super::{Block, Chart, Curve, Table, TableRow, blocks};
+use super::{Block, Chart, Curve, Stats, Table, TableRow, blocks};
 use crate::report::axis::rounded;
 use crate::report::charts::{YTick, linear_ticks_of, nice, round_duration};
 use crate::text::words::{count, duration, share};

@@ -16,7 +16,7 @@ use growler_checker::history::{Operation, Outcome};
 use serde::Serialize;
 use serde_json::Value;
 
-use super::range::quote::{Quote, call, caller, model, precedes, starts_empty, text};
+use super::quote::{Quote, call, caller, model, precedes, starts_empty, text};
 use super::{Diagram, Subject};
 use crate::text::words::duration;
 use expectation::{Element, Expected, Flaw, returned};

@@ -2,16 +2,16 @@
 //!
 //! One row for each page near the violation, with its request, its items and its cursor. The other pages are counted.
 
-mod fault;
 mod pages;
+mod violation;
 
 use serde::Serialize;
 
 use super::table::{Link, Part, Summary, counted, fold, json, text};
 use super::{Diagram, Subject};
 use crate::text::words::seconds;
-use fault::{Evidence, Fault};
 use pages::{Item, Page, Pages};
+use violation::{Evidence, Fault};
 
 /// Items that are shown on each side of a mark, and at each end of a page.
 const NEIGHBOURS: usize = 2;
@@ -54,7 +54,7 @@ struct Chip {
 }
 
 pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
-    let (read, pages, fault) = fault::locate(subject)?;
+    let (read, pages, fault) = violation::locate(subject)?;
     let marked = marked_pages(&fault);
     let members = request(pages.list.get(marked.first().copied().unwrap_or(0))?);
     let view = View {

@@ -7,11 +7,10 @@ mod bank;
 mod bounds;
 mod chart;
 mod counter;
-pub(super) mod quote;
 
 use serde::Serialize;
 
-use super::{Diagram, Subject};
+use super::{Diagram, Subject, quote};
 
 /// What the template shows, by model.
 #[derive(Debug, Serialize)]

@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use growler_checker::history::{Operation, Outcome};
 use serde_json::Value;
 
-use crate::report::diagram::range::quote::{may_affect, precedes};
+use crate::report::diagram::quote::{may_affect, precedes};
 
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Expected<'h> {

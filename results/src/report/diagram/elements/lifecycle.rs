@@ -6,7 +6,7 @@ use serde::Serialize;
 use super::expectation::{Element, Expected, asked, returned};
 use crate::files::contents::Contents;
 use crate::narrative::{clip, fault_sentence};
-use crate::report::diagram::range::quote::{Quote, may_affect, precedes};
+use crate::report::diagram::quote::{Quote, may_affect, precedes};
 use crate::text::visible::visible;
 
 const WRITES_MAX: usize = 2;

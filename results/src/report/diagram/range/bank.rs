@@ -12,10 +12,10 @@ use serde_json::Value;
 
 use super::bounds::{Base, Bounds, Change, Observation, Range, earlier, gap_words};
 use super::chart::{Chart, Term, chart, terms};
-use super::quote::{Quote, caller, precedes, text};
 use crate::files::contents::Contents;
 use crate::report::axis::rounded;
 use crate::report::diagram::Subject;
+use crate::report::diagram::quote::{Quote, caller, precedes, text};
 
 const ROWS_MAX: usize = 5;
 /// Transfers that are listed for one account.

@@ -4,7 +4,7 @@ use std::fmt;
 
 use growler_checker::history::{Operation, Outcome};
 
-use super::quote::{may_affect, precedes};
+use crate::report::diagram::quote::{may_affect, precedes};
 
 /// An increment, or one side of a transfer.
 #[derive(Debug, Clone, Copy)]

@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::bounds::{Bounds, Change, Observation, Range, gap_words};
-use super::quote::{Quote, call, precedes};
 use crate::report::axis::rounded;
+use crate::report::diagram::quote::{Quote, call, precedes};
 use crate::text::words::seconds;
 
 /// How many changes before the response are in view, at least and at most.

@@ -10,8 +10,8 @@ use serde_json::Value;
 
 use super::bounds::{Base, Bounds, Change, Observation, earlier};
 use super::chart::{Chart, Term, chart, terms};
-use super::quote::{Quote, call, caller, starts_empty, text};
 use crate::report::diagram::Subject;
+use crate::report::diagram::quote::{Quote, call, caller, starts_empty, text};
 
 /// How many of a finding's responses are tried, from the last.
 const TRIED_MAX: usize = 4;

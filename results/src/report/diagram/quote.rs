@@ -11,7 +11,7 @@ use crate::text::words::seconds;
 
 /// A link to an operation.
 #[derive(Debug, Serialize)]
-pub(in super::super) struct Quote {
+pub(super) struct Quote {
     index: u64,
     call: String,
     /// `by client 3 through n1 at 0.651 s`.
@@ -19,7 +19,7 @@ pub(in super::super) struct Quote {
 }
 
 impl Quote {
-    pub(in super::super) fn of(op: &Operation<'_>) -> Self {
+    pub(super) fn of(op: &Operation<'_>) -> Self {
         let who = if op.invocation.client.is_some() { "client" } else { "process" };
         let who = op.session().map_or_else(|| "a client".to_owned(), |number| format!("{who} {number}"));
         let node = op.node().map(|node| format!(" through {}", text(node))).unwrap_or_default();
@@ -33,38 +33,38 @@ impl Quote {
 }
 
 /// The API call, or the function where the history names none.
-pub(in super::super) fn call(op: &Operation<'_>) -> String {
+pub(super) fn call(op: &Operation<'_>) -> String {
     op.api().map_or_else(|| text(op.f()), str::to_owned)
 }
 
 /// The same as the subject of a sentence: `GetItem`, or `a read`.
-pub(in super::super) fn caller(op: &Operation<'_>) -> String {
+pub(super) fn caller(op: &Operation<'_>) -> String {
     let article = if op.f() == "add" { "an" } else { "a" };
     op.api().map_or_else(|| format!("{article} {}", call(op)), str::to_owned)
 }
 
 /// Text from the history, shortened and escaped.
-pub(in super::super) fn text(text: &str) -> String {
+pub(super) fn text(text: &str) -> String {
     visible(&clipped(text)).into_owned()
 }
 
 /// Whether `first` was acknowledged before `second` was invoked.
-pub(in super::super) fn precedes(first: &Operation<'_>, second: &Operation<'_>) -> bool {
+pub(super) fn precedes(first: &Operation<'_>, second: &Operation<'_>) -> bool {
     first.outcome() == Outcome::Ok && first.ret.is_some_and(|ret| ret < second.call)
 }
 
 /// Whether `write` may have taken effect before `read` completed.
-pub(in super::super) fn may_affect(write: &Operation<'_>, read: &Operation<'_>) -> bool {
+pub(super) fn may_affect(write: &Operation<'_>, read: &Operation<'_>) -> bool {
     write.outcome() != Outcome::Fail && read.ret.is_none_or(|ret| write.call < ret)
 }
 
 /// Whether counters start at 0 and sets empty.
-pub(in super::super) fn starts_empty(contents: &Contents<'_>) -> bool {
+pub(super) fn starts_empty(contents: &Contents<'_>) -> bool {
     contents.results.iter().all(|results| results.initial.is_none())
 }
 
 /// The model that was checked. If that is not recorded, the first operation of a distinctive shape decides.
-pub(in super::super) fn model<'c>(contents: &'c Contents<'_>) -> Option<&'c str> {
+pub(super) fn model<'c>(contents: &'c Contents<'_>) -> Option<&'c str> {
     if let Some(results) = contents.results.as_ref().filter(|results| !results.model.is_empty()) {
         return Some(&results.model);
     }
