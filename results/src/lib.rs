@@ -53,7 +53,6 @@ pub use analysis::{objective, performance};
 pub use files::contents::{RecordedRun, ReportError};
 #[doc(hidden)]
 pub use files::exchanges;
-
 pub use files::run::RunFolder;
 pub use files::test_file::TestFile;
 pub use files::{run, schema, test_file};

@@ -25,6 +25,7 @@ mod tracks;
 
 use std::path::{Path, PathBuf};
 
+use growler_checker::history::History;
 use minijinja::syntax::SyntaxConfig;
 use minijinja::value::Serde;
 use minijinja::{Environment, Value, context};
@@ -32,11 +33,11 @@ use serde::Serialize;
 
 use crate::analysis::availability::{availability, disturbances};
 use crate::files::contents::{Contents, ReportError, open};
-use crate::files::run::RunFolder;
+use crate::files::run::{RunFolder, replace_file};
 use crate::files::test_file::Timings;
 use crate::series::{bucket_for, series};
+use crate::text::visible::visible;
 use crate::verdict::Results;
-use growler_checker::history::History;
 
 /// The report's templates, by the names under which they include one another. The first is the page.
 const TEMPLATES: [(&str, &str); 15] = [
@@ -82,21 +83,10 @@ pub(crate) fn build_from(contents: &Contents<'_>, run: &RunFolder) -> Result<Pat
 /// # Errors
 /// [`ReportError`] when the page cannot be written.
 pub fn page_of(file: &Path, history: &History<'_>, results: &Results, to: &Path) -> Result<(), ReportError> {
-    let (results, notes) = (Some(results.clone()), Vec::new());
-    let contents = Contents {
-        rechecked: std::sync::OnceLock::new(),
-        test: None,
-        plan: None,
-        results,
-        exchanges: None,
-        leaders: Vec::new(),
-        logs: crate::files::node_log::Logs::default(),
-        events: history.events(),
-        operations: history.operations(),
-        notes,
-    };
+    let (events, operations) = (history.events(), history.operations());
+    let contents = Contents { results: Some(results.clone()), events, operations, ..Contents::default() };
     let page = render(&contents, &file.to_string_lossy())?;
-    Ok(crate::files::run::replace_file(to, page.as_bytes())?)
+    Ok(replace_file(to, page.as_bytes())?)
 }
 
 /// Renders the page. `folder` is the run's path, for the commands that it shows.
@@ -113,7 +103,7 @@ fn render(contents: &Contents<'_>, folder: &str) -> Result<String, ReportError> 
 
     let anomalies: Vec<_> = findings::told(contents).map(|(_, anomaly)| anomaly).collect();
     let (data, shown) = timeline::data(operations, &anomalies, &series, axis.run_ns);
-    let findings = findings::findings(contents, folder, operations, axis.run_ns);
+    let findings = findings::findings(contents, folder, axis.run_ns);
     let convergence = convergence::section(contents);
     let needs_style = convergence.is_some() || findings.show_replicas();
     let style = [
@@ -138,27 +128,30 @@ fn render(contents: &Contents<'_>, folder: &str) -> Result<String, ReportError> 
         copies => Value::from(Serde(copies::sections(contents))),
         exposure => contents.results.as_ref().and_then(|results| Some(results.exposure.as_ref()?.words())),
         sensitivity => Value::from(Serde(sensitivity::rows(contents))),
-        tracks => Value::from(Serde(tracks::tracks(contents, operations, &series, &availability, axis))),
-        tables => Value::from(Serde(tables::tables(contents, operations, &availability))),
+        tracks => Value::from(Serde(tracks::tracks(contents, &series, &availability, axis))),
+        tables => Value::from(Serde(tables::tables(contents, &availability))),
         node_logs => Value::from(Serde(cause::node_logs(contents))),
         notes => contents.all_notes(),
     };
-    let failed = |e: minijinja::Error| ReportError::Render { what: "index.html", reason: format!("{e:#}") };
-    let environment = environment(&[&TEMPLATES[..], &diagram::TEMPLATES].concat()).map_err(failed)?;
-    environment.get_template("page.html").and_then(|template| template.render(page)).map_err(failed)
+    render_template("index.html", &[&TEMPLATES[..], &diagram::TEMPLATES].concat(), page)
 }
 
 /// Renders the first of `templates`, which may include the others. Names must end in `.html`, which turns on escaping.
 /// `what` names the output in errors.
-pub(crate) fn environment(
+pub(crate) fn render_template(
+    what: &'static str,
     templates: &[(&'static str, &'static str)],
-) -> Result<Environment<'static>, minijinja::Error> {
+    data: Value,
+) -> Result<String, ReportError> {
+    let failed = |e: minijinja::Error| ReportError::Render { what, reason: format!("{e:#}") };
     let mut environment = Environment::new();
-    environment.set_syntax(SyntaxConfig::builder().trim_blocks(true).lstrip_blocks(true).build()?);
+    environment
+        .set_syntax(SyntaxConfig::builder().trim_blocks(true).lstrip_blocks(true).build().map_err(failed)?);
+    environment.add_filter("visible", |text: &str| visible(text).into_owned());
     for (name, source) in templates {
-        environment.add_template(name, source)?;
+        environment.add_template(name, source).map_err(failed)?;
     }
-    Ok(environment)
+    environment.get_template(templates[0].0).and_then(|template| template.render(data)).map_err(failed)
 }
 
 /// JSON that cannot end the script element that holds it.

@@ -30,13 +30,12 @@ pub use expectations::Expectations;
 pub use final_reads::Ending;
 #[doc(hidden)]
 pub use input::VerdictInput;
-pub use outcomes::{FailureReason, OpCounts, Refused, failure_lines};
-pub use reasons::Reason;
-
 pub(crate) use input::{run_finding, run_report};
+pub use outcomes::{FailureReason, OpCounts, Refused, failure_lines};
 pub use placement::{CellPlacement, FinalPlacement, PartitionPlacement};
-pub(crate) use results::total_of;
+pub use reasons::Reason;
 pub use results::{Limitation, Results, on_keys};
+pub(crate) use results::{counts_by_name, total_of};
 #[doc(hidden)]
 pub use sensitivity::{PLACES_MIN, by_kind, within};
 

@@ -9,10 +9,10 @@ use growler_checker::verdict::Anomaly;
 
 use crate::files::contents::Contents;
 use crate::files::leaders::Tenure;
-use crate::narrative::{Step, clip, tell};
+use crate::narrative::{Step, tell};
 use crate::plan::FaultEntry;
 use crate::text::visible::visible;
-use crate::text::words::{duration, join_and};
+use crate::text::words::{displayed, duration, join_and};
 use crate::verdict::{Crash, RecoveryMiss, WHOLE};
 
 /// How long a healed fault counts as recent.
@@ -51,11 +51,11 @@ impl<'a> Situation<'a> {
         let (incident, (from, to)) = incident(contents, anomaly, end_ns)?;
         let from = since_ns.map_or(from, |since| since.min(from));
         let to = to.max(from);
-        let faults = || contents.plan.iter().flat_map(|plan| &plan.faults);
         let before = |fault: &FaultEntry| from.checked_sub(fault.window(u64::MAX)?.1).filter(|ns| *ns > 0);
-        let mut healed: Vec<_> = faults().filter_map(|fault| Some((fault, before(fault)?))).collect();
+        let mut healed: Vec<_> =
+            contents.faults().filter_map(|fault| Some((fault, before(fault)?))).collect();
         healed.sort_by_key(|(_, ns)| *ns);
-        let active: Vec<_> = faults().filter(|fault| fault.overlaps(from, to, u64::MAX)).collect();
+        let active: Vec<_> = contents.faults().filter(|fault| fault.overlaps(from, to, u64::MAX)).collect();
         let recent = healed.partition_point(|(_, ns)| *ns <= RECENT_NS);
         healed.truncate(recent.max(usize::from(active.is_empty())));
         let partitions: BTreeSet<&str> = match &incident {
@@ -108,7 +108,7 @@ impl<'a> Situation<'a> {
 
 /// A fault's name and targets, shortened and escaped.
 pub(crate) fn title(fault: &FaultEntry) -> String {
-    visible(&clip(&fault.title(), TITLE_CHARS_MAX)).into_owned()
+    displayed(&fault.title(), TITLE_CHARS_MAX)
 }
 
 /// `kill n1, pause n2 and 3 more faults`.

@@ -75,29 +75,25 @@ pub(crate) fn shown<'c>(contents: &'c Contents<'_>) -> Option<Cow<'c, Performanc
 #[must_use]
 #[doc(hidden)]
 pub fn headlines(performance: &Performance) -> Vec<(&'static str, String)> {
+    use Metric::{Availability, Goodput, P50, P99, Slowdown, Throughput};
+
     let scopes: &[_] = match performance.faults_ns {
         0 => &[("performance", Scope::Overall)],
         _ => &[("outside faults", Scope::Healthy), ("during faults", Scope::Faults)],
     };
-    let line = |&(name, scope): &(&'static str, Scope)| {
-        let metrics = [Metric::P50, Metric::P99, Metric::Throughput, Metric::Availability];
-        let parts = metrics.into_iter().filter_map(|metric| {
-            let measured = performance.get(&Figure::new(None, scope, metric))?;
-            Some(format!("{} {}", metric.name(), metric.unit().format(measured.value)))
-        });
-        (name, parts.collect::<Vec<_>>().join(", "))
-    };
-    let of_group = |name: &'static str, group: &str, metrics: &[Metric]| {
+    let line = |name: &'static str, group: Option<&str>, scope, metrics: &[Metric]| {
         let parts = metrics.iter().filter_map(|&metric| {
-            let measured = performance.get(&Figure::new(Some(group), Scope::Overall, metric))?;
+            let measured = performance.get(&Figure::new(group, scope, metric))?;
             Some(format!("{} {}", metric.name(), metric.unit().format(measured.value)))
         });
         (name, parts.collect::<Vec<_>>().join(", "))
     };
+    let main =
+        scopes.iter().map(|&(name, scope)| line(name, None, scope, &[P50, P99, Throughput, Availability]));
     let neighbours = [
-        of_group("quiet table during the noise", QUIET, &[Metric::Goodput, Metric::Slowdown, Metric::P99]),
-        of_group("noisy table during the noise", NOISY, &[Metric::Throughput, Metric::Availability]),
-        of_group("surviving cells", SURVIVOR, &[Metric::Availability]),
+        line("quiet table during the noise", Some(QUIET), Scope::Overall, &[Goodput, Slowdown, P99]),
+        line("noisy table during the noise", Some(NOISY), Scope::Overall, &[Throughput, Availability]),
+        line("surviving cells", Some(SURVIVOR), Scope::Overall, &[Availability]),
     ];
-    scopes.iter().map(line).chain(neighbours).filter(|(_, text)| !text.is_empty()).collect()
+    main.chain(neighbours).filter(|(_, text)| !text.is_empty()).collect()
 }

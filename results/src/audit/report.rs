@@ -6,11 +6,11 @@ use minijinja::{Value, context};
 use super::{Answer, Asked, Audit, AuditFile, CauseGroup};
 use crate::files::contents::ReportError;
 use crate::files::test_file::rerun_line;
-use crate::report::{STYLE, environment};
+use crate::report::{STYLE, render_template};
 use crate::suite::page::SUITE_STYLE;
 use crate::suite::{SuiteFile, summary};
 use crate::text::visible::visible;
-use crate::text::words::{self, count};
+use crate::text::words::{self, count, grouped};
 use crate::verdict::Verdict;
 
 const TEMPLATES: [(&str, &str); 1] = [("audit.html", include_str!("audit.html"))];
@@ -59,14 +59,8 @@ impl Asked {
 
 /// `lost-write (3), stale-read (1)`, in order of first appearance.
 fn tally<'a>(counts: impl Iterator<Item = (&'a String, u64)>) -> String {
-    let mut sums: Vec<(&String, u64)> = Vec::new();
-    for (name, count) in counts {
-        match sums.iter_mut().find(|(other, _)| *other == name) {
-            Some((_, sum)) => *sum += count,
-            None => sums.push((name, count)),
-        }
-    }
-    sums.iter().map(|(name, sum)| format!("{name} ({sum})")).collect::<Vec<_>>().join(", ")
+    let sum = |(name, counts): (&String, Vec<u64>)| format!("{name} ({})", counts.iter().sum::<u64>());
+    grouped(counts).into_iter().map(sum).collect::<Vec<_>>().join(", ")
 }
 
 impl CauseGroup {
@@ -168,11 +162,7 @@ impl Audit {
             rows => table.promises.iter().map(row).collect::<Vec<_>>(),
             again => rerun_line(&table.command),
         };
-        let failed =
-            |e: minijinja::Error| ReportError::Render { what: "audit.html", reason: format!("{e:#}") };
-        let mut environment = environment(&TEMPLATES).map_err(failed)?;
-        environment.add_filter("visible", |text: &str| visible(text).into_owned());
-        environment.get_template("audit.html").and_then(|template| template.render(page)).map_err(failed)
+        render_template("audit.html", &TEMPLATES, page)
     }
 }
 

@@ -13,10 +13,10 @@ use crate::analysis::performance::Unit;
 use crate::audit::Answer;
 use crate::files::contents::ReportError;
 use crate::files::run::replace_file;
-use crate::report::{STYLE, environment};
+use crate::report::{STYLE, render_template};
 use crate::suite::page::SUITE_STYLE;
 use crate::text::visible::visible;
-use crate::text::words::{duration, join_and, moment};
+use crate::text::words::{duration, grouped, join_and, moment};
 use crate::verdict::Verdict;
 
 const TEMPLATES: [(&str, &str); 1] = [("comparison.html", include_str!("comparison.html"))];
@@ -168,14 +168,9 @@ impl RowComparison {
         for (letter, side) in [("A", &self.a), ("B", &self.b)] {
             notes.extend(side.iter().flat_map(|side| &side.notes).map(|note| format!("{letter}, {note}")));
         }
-        let mut groups: Vec<(&String, Vec<String>)> = Vec::new();
-        for (figure, reason) in self.figures.iter().filter_map(|one| Some((one, one.reason.as_ref()?))) {
-            match groups.iter_mut().find(|(other, _)| *other == reason) {
-                Some((_, names)) => names.push(figure.name.clone()),
-                None => groups.push((reason, vec![figure.name.clone()])),
-            }
-        }
-        for (reason, mut names) in groups {
+        let reasons =
+            self.figures.iter().filter_map(|figure| Some((figure.reason.as_ref()?, figure.name.clone())));
+        for (reason, mut names) in grouped(reasons) {
             if !all && names.len() > 5 {
                 let more = names.split_off(4).len();
                 names.push(format!("{more} more"));
@@ -356,11 +351,6 @@ impl Comparison {
             guarantees => self.guarantees.iter().map(GuaranteeChange::describe).collect::<Vec<_>>(),
             rows => self.rows.iter().map(RowComparison::view).collect::<Vec<_>>(),
         };
-        let failed =
-            |e: minijinja::Error| ReportError::Render { what: "the comparison", reason: format!("{e:#}") };
-        let mut environment = environment(&TEMPLATES).map_err(failed)?;
-        environment.add_filter("visible", |text: &str| visible(text).into_owned());
-        let template = environment.get_template("comparison.html").map_err(failed)?;
-        Ok(replace_file(path, template.render(page).map_err(failed)?.as_bytes())?)
+        Ok(replace_file(path, render_template("the comparison", &TEMPLATES, page)?.as_bytes())?)
     }
 }

@@ -16,10 +16,10 @@ use crate::files::exchanges::ExchangesFile;
 use crate::files::leaders::{self, Tenure};
 use crate::files::node_log::Logs;
 use crate::files::run::{RunError, RunFolder, real};
-use crate::files::test_file::TestFile;
+use crate::files::test_file::{Phase, Recovery, TestFile};
 use crate::history::{ReadError, ReadHistory, read_history};
-use crate::plan::PlanFile;
-use crate::verdict::{Results, RunEnd};
+use crate::plan::{FaultEntry, PlanFile};
+use crate::verdict::{Crash, Results, RunEnd};
 
 /// Why a report cannot be written.
 #[derive(Debug, thiserror::Error)]
@@ -44,7 +44,7 @@ pub enum ReportError {
 }
 
 /// The contents of a run directory.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Contents<'h> {
     pub(crate) test: Option<TestFile>,
     pub(crate) plan: Option<PlanFile>,
@@ -78,18 +78,8 @@ impl<'h> Contents<'h> {
         });
         let (events, operations) = (history.events(), history.operations());
         let logs = Logs::find(run.path(), &mut notes);
-        let mut contents = Self {
-            test,
-            plan,
-            results,
-            exchanges,
-            leaders: Vec::new(),
-            logs,
-            events,
-            operations,
-            notes,
-            rechecked: OnceLock::new(),
-        };
+        let mut contents =
+            Self { test, plan, results, exchanges, logs, events, operations, notes, ..Self::default() };
         contents.leaders = leaders::read(run.path(), contents.end_ns(), &mut contents.notes);
         Ok(contents)
     }
@@ -123,6 +113,33 @@ impl<'h> Contents<'h> {
         checked.or(self.test.as_ref().map(|test| &test.promise)).map_or("", String::as_str)
     }
 
+    pub(crate) fn faults(&self) -> impl Iterator<Item = &FaultEntry> {
+        self.plan.iter().flat_map(|plan| &plan.faults)
+    }
+
+    pub(crate) fn phases(&self) -> &[Phase] {
+        self.test.as_ref().map_or(&[], |test| &test.timings.phases)
+    }
+
+    pub(crate) fn recoveries(&self) -> &[Recovery] {
+        self.test.as_ref().map_or(&[], |test| &test.timings.recoveries)
+    }
+
+    pub(crate) fn crashes(&self) -> impl Iterator<Item = &Crash> {
+        self.test.iter().flat_map(|test| &test.end).flat_map(|end| &end.crashed)
+    }
+
+    /// The operation with this index, if the history has it.
+    pub(crate) fn operation(&self, index: u64) -> Option<&'h Operation<'h>> {
+        self.operations.binary_search_by_key(&index, |op| op.index).ok().map(|at| &self.operations[at])
+    }
+
+    /// The operations of an anomaly's proof, found by the indexes of their invocations.
+    pub(crate) fn proof(&self, anomaly: &Anomaly) -> Vec<&'h Operation<'h>> {
+        let position = |index| self.operations.binary_search_by_key(index, |op| op.invocation.index).ok();
+        anomaly.ops.iter().filter_map(position).map(|at| &self.operations[at]).collect()
+    }
+
     /// The notes about missing files, then those of the verdict.
     pub(crate) fn all_notes(&self) -> Vec<String> {
         let noted = self.results.iter().flat_map(|results| &results.notes);
@@ -132,7 +149,7 @@ impl<'h> Contents<'h> {
     /// The time of the last event or phase, ns since the run began.
     pub(crate) fn end_ns(&self) -> u64 {
         let history = self.events.iter().map(|e| e.time).max();
-        let phases = self.test.iter().flat_map(|t| &t.timings.phases).map(|p| p.end_ns).max();
+        let phases = self.phases().iter().map(|phase| phase.end_ns).max();
         history.max(phases).unwrap_or(0)
     }
 }

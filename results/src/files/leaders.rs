@@ -7,8 +7,7 @@ use std::path::Path;
 use serde::Deserialize;
 
 use crate::files::run_file;
-use crate::narrative::clipped;
-use crate::text::words::seconds;
+use crate::text::words::{clipped, seconds};
 
 const FILE: &str = "leaders.jsonl";
 const BYTES_MAX: u64 = 16 << 20;

@@ -9,9 +9,9 @@ use std::sync::OnceLock;
 
 use crate::files::run_file;
 use crate::history::timestamp;
-use crate::narrative::{clip, clipped};
 use crate::text::secrets::redacted;
 use crate::text::visible::visible;
+use crate::text::words::{clipped, displayed};
 
 const NODES_MAX: usize = 64;
 const CLIENTS_MAX: usize = 1_024;
@@ -168,7 +168,7 @@ impl Line {
             None if self.is_cut => format!("{}…", redacted(&self.raw)),
             _ => redacted(&self.raw),
         };
-        visible(&clip(&text.replace('\t', "    "), LINE_CHARS_MAX)).into_owned()
+        displayed(&text.replace('\t', "    "), LINE_CHARS_MAX)
     }
 
     pub(crate) fn is_blank(&self) -> bool {

@@ -25,11 +25,12 @@ pub(super) struct Collector {
     /// The names of processes, in order of first appearance.
     names: Vec<String>,
     /// The index of each name in `names`.
-    places: HashMap<String, u64>,
+    places: HashMap<String, usize>,
+    /// The position of each event with a named process, and the index of its name. They get numbers at the end.
+    named_events: Vec<(usize, usize)>,
+    /// The number after the highest process so far. The nemesis counts as 0.
+    next_process: u64,
 }
-
-/// Greater than every number that a format can give a process.
-const NAMED: u64 = 1 << 63;
 
 /// The most names that a warning lists.
 const TOLD: usize = 5;
@@ -93,9 +94,18 @@ impl Collector {
             self.unnamed = Some(Unnamed::default());
         }
         event.process = match (&mut self.unnamed, who) {
-            (None, Some(Who::Numbered(number))) => Process::Client(number),
-            (None, Some(Who::Nemesis)) => Process::Nemesis,
-            (None, Some(Who::Named(name))) => Process::Client(NAMED + self.place_of(name)),
+            (None, Some(Who::Numbered(number))) => {
+                self.next_process = self.next_process.max(number + 1);
+                Process::Client(number)
+            }
+            (None, Some(Who::Nemesis)) => {
+                self.next_process = self.next_process.max(1);
+                Process::Nemesis
+            }
+            (None, Some(Who::Named(name))) => {
+                self.note_name(name);
+                return Ok(());
+            }
             (Some(unnamed), None) => {
                 Process::Client(unnamed.process_of(event).map_err(|reason| Flaw::new(at, reason))?)
             }
@@ -109,14 +119,13 @@ impl Collector {
         Ok(())
     }
 
-    fn place_of(&mut self, name: String) -> u64 {
-        if let Some(place) = self.places.get(&name) {
-            return *place;
-        }
-        let place = self.names.len() as u64;
-        self.names.push(name.clone());
-        self.places.insert(name, place);
-        place
+    /// Notes that the next event belongs to the process with this name.
+    fn note_name(&mut self, name: String) {
+        let place = *self.places.entry(name).or_insert_with_key(|name| {
+            self.names.push(name.clone());
+            self.names.len() - 1
+        });
+        self.named_events.push((self.history.events.len(), place));
     }
 
     /// Reserves space for about this many events, because a growing vector needs twice its memory while it moves.
@@ -171,29 +180,18 @@ impl Collector {
     /// Gives the named clients the numbers after the highest one in use. A name that has only `:info` events, none of them a
     /// transaction, invokes nothing and is treated as a nemesis.
     fn number_the_named(&mut self) {
-        if self.names.is_empty() {
-            return;
-        }
         let events = &mut self.history.events;
-        let number = |event: &Event| if let Process::Client(number) = event.process { number } else { 0 };
-        let mut next =
-            events.iter().map(number).filter(|number| *number < NAMED).max().map_or(0, |last| last + 1);
         let mut given: Vec<Option<u64>> = vec![None; self.names.len()];
-        let place = |event: &Event| usize::try_from(number(event).checked_sub(NAMED)?).ok();
-        for event in
-            events.iter().filter(|event| event.kind != EventType::Info || event.value.is_transaction())
-        {
-            if let Some(slot) =
-                place(event).and_then(|place| given.get_mut(place)).filter(|slot| slot.is_none())
+        for &(at, place) in &self.named_events {
+            if given[place].is_none()
+                && (events[at].kind != EventType::Info || events[at].value.is_transaction())
             {
-                *slot = Some(next);
-                next += 1;
+                given[place] = Some(self.next_process);
+                self.next_process += 1;
             }
         }
-        for event in events.iter_mut() {
-            if let Some(place) = place(event) {
-                event.process = given[place].map_or(Process::Nemesis, Process::Client);
-            }
+        for &(at, place) in &self.named_events {
+            events[at].process = given[place].map_or(Process::Nemesis, Process::Client);
         }
         let told = |of: &dyn Fn(&str, Option<u64>) -> Option<String>| {
             let all: Vec<_> =

@@ -12,12 +12,11 @@ use std::io::{self, Write};
 use growler_checker::history::{Event, Operation, Outcome, Process};
 use serde_json::{Map, Value};
 
+use crate::narrative::label;
+use crate::series::bucket_for;
+use crate::text::words::{clip, clipped, counted_up};
 pub use annotations::Annotations;
 use writer::{Slice, Writer};
-
-use crate::narrative::{clip, clipped, label};
-use crate::series::bucket_for;
-use crate::text::words::counted_up;
 
 /// The most characters of an argument. The history has the rest.
 const ARGUMENT_CHARS_MAX: usize = 2_000;

@@ -48,26 +48,35 @@ pub(super) struct Words {
 impl Words {
     /// Converts a value that checks compare. Fails if it could be confused with another value.
     pub(super) fn value(&mut self, form: Form) -> Result<Value, Flaw> {
-        self.convert(form, 0)
+        self.convert(form, Some(0))
     }
 
-    fn convert(&mut self, form: Form, depth: usize) -> Result<Value, Flaw> {
+    /// Converts a value that is only shown.
+    pub(super) fn plain(&mut self, form: Form) -> Result<Value, Flaw> {
+        self.convert(form, None)
+    }
+
+    /// `depth` is the nesting depth in a value that checks compare. Without it, words are not recorded.
+    fn convert(&mut self, form: Form, depth: Option<usize>) -> Result<Value, Flaw> {
         let at = form.at;
+        let inner_depth = depth.map(|depth| depth + 1);
+        let mut word =
+            |text, kind| if depth.is_some() { self.word(text, kind, at) } else { Ok(Value::String(text)) };
         Ok(match form.node {
             Node::List(items) | Node::Vector(items) => {
                 let mut values = Vec::with_capacity(items.len());
                 for (place, item) in items.into_iter().enumerate() {
                     // The head of a vector within a vector is the name of a micro-operation, not a value.
-                    let is_head = depth > 0 && place == 0 && matches!(item.node, Node::Keyword(_));
+                    let is_head = depth > Some(0) && place == 0 && matches!(item.node, Node::Keyword(_));
                     self.element(item.at)?;
-                    values.push(if is_head { self.plain(item)? } else { self.convert(item, depth + 1)? });
+                    values.push(self.convert(item, inner_depth.filter(|_| !is_head))?);
                 }
                 Value::Array(values)
             }
             Node::Set(items) => {
                 let values = items.into_iter().map(|item| {
                     self.element(item.at)?;
-                    self.convert(item, depth + 1)
+                    self.convert(item, inner_depth)
                 });
                 sorted(values.collect::<Result<_, _>>()?)
             }
@@ -76,48 +85,27 @@ impl Words {
                 self.object(&entries)?;
                 for (key, value) in entries {
                     let (key_at, key) = (key.at, self.key_text(key)?);
-                    let value = self.convert(value, depth + 1)?;
-                    insert(&mut object, key, value, key_at)?;
+                    let value = self.convert(value, inner_depth)?;
+                    if object.contains_key(&key) {
+                        return Err(Flaw::new(key_at, format!("the key `{key}` appears twice in this map")));
+                    }
+                    object.insert(key, value);
                 }
                 Value::Object(object)
             }
-            Node::Tagged(tag, inner) => tagged(&tag, self.convert(*inner, depth + 1)?),
-            Node::Text(word) => self.word(word, WordKind::Text, at)?,
-            Node::Keyword(word) => self.word(word, WordKind::Keyword, at)?,
-            Node::Symbol(word) => self.word(word, WordKind::Symbol, at)?,
-            Node::Number(word) => self.word(word, WordKind::Number, at)?,
-            Node::Char(letter) => self.word(letter.to_string(), WordKind::Char, at)?,
-            node => scalar(&node),
-        })
-    }
-
-    /// Converts a value that is only shown.
-    pub(super) fn plain(&mut self, form: Form) -> Result<Value, Flaw> {
-        let mut all = |items: Vec<Form>| {
-            let values = items.into_iter().map(|item| {
-                self.element(item.at)?;
-                self.plain(item)
-            });
-            values.collect::<Result<Vec<_>, Flaw>>()
-        };
-        Ok(match form.node {
-            Node::List(items) | Node::Vector(items) => Value::Array(all(items)?),
-            Node::Set(items) => sorted(all(items)?),
-            Node::Map(entries) => {
-                let mut object = Map::new();
-                self.object(&entries)?;
-                for (key, value) in entries {
-                    let at = key.at;
-                    insert(&mut object, self.key_text(key)?, self.plain(value)?, at)?;
-                }
-                Value::Object(object)
+            Node::Tagged(tag, inner) => {
+                Value::Object(Map::from_iter([(format!("#{tag}"), self.convert(*inner, inner_depth)?)]))
             }
-            Node::Tagged(tag, inner) => tagged(&tag, self.plain(*inner)?),
-            Node::Text(word) | Node::Keyword(word) | Node::Symbol(word) | Node::Number(word) => {
-                Value::String(word)
-            }
-            Node::Char(letter) => Value::String(letter.to_string()),
-            node => scalar(&node),
+            Node::Text(text) => word(text, WordKind::Text)?,
+            Node::Keyword(text) => word(text, WordKind::Keyword)?,
+            Node::Symbol(text) => word(text, WordKind::Symbol)?,
+            Node::Number(text) => word(text, WordKind::Number)?,
+            Node::Char(letter) => word(letter.to_string(), WordKind::Char)?,
+            Node::Nil => Value::Null,
+            Node::Bool(b) => Value::Bool(b),
+            Node::Int(n) => Value::Number(n.into()),
+            // The reader keeps infinities as strings, so every float is a valid JSON number.
+            Node::Float(n) => Number::from_f64(n).map_or(Value::Null, Value::Number),
         })
     }
 
@@ -143,19 +131,19 @@ impl Words {
     }
 
     /// The kind with which a word first appeared.
-    pub(super) fn first_kind(&mut self, word: &str, sort: WordKind) -> WordKind {
+    pub(super) fn first_kind(&mut self, word: &str, kind: WordKind) -> WordKind {
         self.seen.get(word).copied().unwrap_or_else(|| {
-            self.seen.insert(word.into(), sort);
-            sort
+            self.seen.insert(word.into(), kind);
+            kind
         })
     }
 
-    fn word(&mut self, word: String, sort: WordKind, at: Position) -> Result<Value, Flaw> {
-        let before = self.first_kind(&word, sort);
-        if before == sort {
+    fn word(&mut self, word: String, kind: WordKind, at: Position) -> Result<Value, Flaw> {
+        let before = self.first_kind(&word, kind);
+        if before == kind {
             return Ok(Value::String(word));
         }
-        let (before, now) = (before.name(), sort.name());
+        let (before, now) = (before.name(), kind.name());
         Err(Flaw::new(
             at,
             format!(
@@ -166,30 +154,8 @@ impl Words {
     }
 }
 
-fn scalar(node: &Node) -> Value {
-    match *node {
-        Node::Bool(b) => Value::Bool(b),
-        Node::Int(n) => Value::Number(n.into()),
-        // The reader keeps infinities as strings, so every float is a valid JSON number.
-        Node::Float(n) => Number::from_f64(n).map_or(Value::Null, Value::Number),
-        _ => Value::Null,
-    }
-}
-
-fn tagged(tag: &str, inner: Value) -> Value {
-    Value::Object(Map::from_iter([(format!("#{tag}"), inner)]))
-}
-
 /// Sorts a set, so that equal sets give equal arrays: integers by value, then the rest by their text.
 fn sorted(mut values: Vec<Value>) -> Value {
     values.sort_by_cached_key(|value| (value.as_i64().is_none(), value.as_i64(), value.to_string()));
     Value::Array(values)
-}
-
-fn insert(object: &mut Map<String, Value>, key: String, value: Value, at: Position) -> Result<(), Flaw> {
-    if object.contains_key(&key) {
-        return Err(Flaw::new(at, format!("the key `{key}` appears twice in this map")));
-    }
-    object.insert(key, value);
-    Ok(())
 }

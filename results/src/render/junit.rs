@@ -8,8 +8,7 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use growler_checker::anomaly::SLO_MISSED;
-use growler_checker::anomaly::admits;
+use growler_checker::anomaly::{SLO_MISSED, admits};
 use growler_checker::finding::Severity;
 use growler_checker::verdict::{CheckResult, Validity};
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
@@ -47,13 +46,13 @@ pub fn render(results: &Results, test: &TestFile) -> Result<String, ReportError>
     }
     let expectations = test.expectations();
     let cut_short = results.applies(Verdict::Interrupted);
-    let mut red = false;
+    let mut has_failure = false;
     for (name, check) in results.checks.iter().filter(|(name, _)| *name != CHECK) {
         let status = match not_done(name, check, cut_short) {
             Some(why) => skipped(why),
             None => status(results, name, check, &expectations),
         };
-        red |= matches!(status, TestCaseStatus::NonSuccess { .. });
+        has_failure |= matches!(status, TestCaseStatus::NonSuccess { .. });
         let mut case = TestCase::new(format!("{name} × {subject}"), status);
         case.set_classname(format!("growler.{subject}"));
         if check.valid == Validity::Invalid && matches!(case.status, TestCaseStatus::Success { .. }) {
@@ -63,13 +62,13 @@ pub fn render(results: &Results, test: &TestFile) -> Result<String, ReportError>
     }
     for evaluation in &results.objectives {
         let status = objective_status(evaluation, &expectations);
-        red |= matches!(status, TestCaseStatus::NonSuccess { kind: NonSuccessKind::Failure, .. });
+        has_failure |= matches!(status, TestCaseStatus::NonSuccess { kind: NonSuccessKind::Failure, .. });
         let mut case = TestCase::new(format!("{} × {subject}", visible(&evaluation.objective)), status);
         case.set_classname(format!("growler.{subject}"));
         case.set_system_out(format!("{}: {}", evaluation.status.name(), visible(&evaluation.explanation)));
         suite.add_test_case(case);
     }
-    let mut whole = TestCase::new(format!("run × {subject}"), whole_status(results, red));
+    let mut whole = TestCase::new(format!("run × {subject}"), whole_status(results, has_failure));
     whole.set_classname(format!("growler.{subject}"));
     if let Some(end_ns) = test.timings.phases.iter().map(|phase| phase.end_ns).max() {
         whole.set_time(Duration::from_nanos(end_ns));
@@ -80,7 +79,12 @@ pub fn render(results: &Results, test: &TestFile) -> Result<String, ReportError>
         suite.extra.insert("timestamp".into(), test.timings.started.as_str().into());
     }
 
-    let mut report = Report::new("growler");
+    xml("growler", suite)
+}
+
+/// A JUnit file with one test suite.
+pub(crate) fn xml(name: &str, suite: TestSuite) -> Result<String, ReportError> {
+    let mut report = Report::new(name);
     report.add_test_suite(suite);
     report.to_string().map_err(|e| ReportError::Render { what: "junit.xml", reason: e.to_string() })
 }
@@ -110,7 +114,7 @@ fn not_done<'c>(name: &str, check: &'c CheckResult, cut_short: bool) -> Option<&
     }
 }
 
-fn skipped(why: &str) -> TestCaseStatus {
+pub(crate) fn skipped(why: &str) -> TestCaseStatus {
     let mut status = TestCaseStatus::skipped();
     status.set_message(why);
     status
@@ -125,10 +129,10 @@ fn status(results: &Results, name: &str, check: &CheckResult, expectations: &Exp
         Validity::Invalid if worst.is_some() || check.anomalies.is_empty() => {
             let kind = worst.map_or("violation", |a| &a.kind);
             let message = worst.map_or("the check failed", |a| &a.explanation);
-            red(NonSuccessKind::Failure, kind, message, &explanations(results, check))
+            failed(NonSuccessKind::Failure, kind, message, &explanations(results, check))
         }
         _ if !check.unknown.is_empty() || check.valid == Validity::Unknown => {
-            red(NonSuccessKind::Error, "unknown", "the check could not decide", &check.unknown)
+            failed(NonSuccessKind::Error, "unknown", "the check could not decide", &check.unknown)
         }
         _ => TestCaseStatus::success(),
     }
@@ -140,28 +144,29 @@ fn objective_status(evaluation: &Evaluation, expectations: &Expectations) -> Tes
         Status::Undecided => (NonSuccessKind::Error, Verdict::Vacuous.name()),
         Status::Met | Status::Missed => return TestCaseStatus::success(),
     };
-    red(kind, name, &evaluation.explanation, std::slice::from_ref(&evaluation.explanation))
+    failed(kind, name, &evaluation.explanation, std::slice::from_ref(&evaluation.explanation))
 }
 
 /// The case for the run itself. It fails unless the verdict is a pass, or a violation that another case reports.
-fn whole_status(results: &Results, told: bool) -> TestCaseStatus {
-    let kind = match results.verdict {
+fn whole_status(results: &Results, is_reported: bool) -> TestCaseStatus {
+    if results.verdict == Verdict::Violation && is_reported {
+        return TestCaseStatus::success();
+    }
+    verdict_status(results.verdict, &results.reasons)
+}
+
+/// A `failure` for a violation, and an `error` for any other verdict but a pass.
+pub(crate) fn verdict_status(verdict: Verdict, reasons: &[String]) -> TestCaseStatus {
+    let kind = match verdict {
         Verdict::Pass => return TestCaseStatus::success(),
-        Verdict::Violation if told => return TestCaseStatus::success(),
         Verdict::Violation => NonSuccessKind::Failure,
-        Verdict::Vacuous
-        | Verdict::Unknown
-        | Verdict::Environment
-        | Verdict::Interrupted
-        | Verdict::Usage
-        | Verdict::Internal => NonSuccessKind::Error,
+        _ => NonSuccessKind::Error,
     };
-    let first = results.reasons.first().map_or("", String::as_str);
-    red(kind, results.verdict.name(), first, &results.reasons)
+    failed(kind, verdict.name(), reasons.first().map_or("", String::as_str), reasons)
 }
 
 /// A failed case, with `lines` as its description.
-pub(crate) fn red(kind: NonSuccessKind, type_name: &str, message: &str, lines: &[String]) -> TestCaseStatus {
+fn failed(kind: NonSuccessKind, type_name: &str, message: &str, lines: &[String]) -> TestCaseStatus {
     let mut status = TestCaseStatus::non_success(kind);
     status.set_type(type_name).set_message(visible(message).as_ref()).set_description(text(lines));
     status

@@ -14,9 +14,9 @@ use crate::analysis::performance::headlines;
 use crate::files::contents::{Contents, ReportError, open, results_of};
 use crate::files::run::{RunError, RunFolder};
 use crate::files::test_file::shell_quoted;
-use crate::narrative::{clip, fault_sentence, tell};
+use crate::narrative::{fault_sentence, tell};
 use crate::text::visible::visible;
-use crate::text::words::{count, join_and, share};
+use crate::text::words::{clip, count, join_and, share};
 use crate::verdict::figures::{CHECK, Status};
 use crate::verdict::{Results, Verdict, by_kind, failure_lines, on_keys, total_of, within};
 

@@ -10,10 +10,10 @@ use serde::Serialize;
 
 use crate::analysis::finding_context::{Leadership, Situation};
 use crate::files::contents::Contents;
-use crate::narrative::{clip, clipped, fault_sentence};
+use crate::narrative::fault_sentence;
 use crate::plan::{FaultEntry, FaultOutcome};
 use crate::text::visible::visible;
-use crate::text::words::{duration, seconds};
+use crate::text::words::{clipped, displayed, duration, seconds};
 use crate::verdict::Crash;
 use links::Link;
 pub(super) use links::node_logs;
@@ -59,17 +59,12 @@ pub(super) fn cause(contents: &Contents<'_>, anomaly: &Anomaly, since_ns: Option
     let situation = Situation::of(contents, anomaly, since_ns)?;
     let (from, to) = situation.span;
     let sentence = |fault: &FaultEntry| {
-        let sentence = clip(&fault_sentence(fault, situation.end_ns), SENTENCE_CHARS_MAX);
+        let sentence = displayed(&fault_sentence(fault, situation.end_ns), SENTENCE_CHARS_MAX);
         let is_unproven = fault.outcome == Some(FaultOutcome::Indeterminate);
-        format!(
-            "{}{}",
-            visible(&sentence),
-            if is_unproven { " (no evidence that it took effect)" } else { "" }
-        )
+        if is_unproven { sentence + " (no evidence that it took effect)" } else { sentence }
     };
     let healed = |(fault, ns): &(&FaultEntry, u64)| format!("{} earlier: {}", duration(*ns), sentence(fault));
-    let crashes = contents.test.iter().flat_map(|test| &test.end).flat_map(|end| &end.crashed);
-    let crashes: Vec<_> = crashes.filter(|crash| crash.at_ns <= to).collect();
+    let crashes: Vec<_> = contents.crashes().filter(|crash| crash.at_ns <= to).collect();
     let crash = |crash: &&Crash| format!("{} at {}", visible(&clipped(&crash.node)), seconds(crash.at_ns));
     Some(Cause {
         summary: situation.summary(),

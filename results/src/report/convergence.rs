@@ -108,11 +108,8 @@ pub(super) fn section(contents: &Contents<'_>) -> Option<Section> {
     let block = |&(name, tell): &(&str, Tell)| {
         let result = checks.get(name)?;
         let mut block = tell(&Stats::of(&result.stats));
-        block.answer = match answer(result) {
-            "held" if block.only_measured => "measured",
-            "held" if result.unchecked().is_some() => "not checked",
-            answer => answer,
-        };
+        let is_measured = block.only_measured && result.valid == Validity::Valid;
+        block.answer = if is_measured { "measured" } else { result_name(result) };
         block.undecided.clone_from(&result.unknown);
         (!block.is_empty()).then_some(block)
     };
@@ -121,8 +118,9 @@ pub(super) fn section(contents: &Contents<'_>) -> Option<Section> {
     (!blocks.is_empty()).then_some(Section { title, blocks })
 }
 
-fn answer(result: &CheckResult) -> &'static str {
+pub(super) fn result_name(result: &CheckResult) -> &'static str {
     match result.valid {
+        Validity::Valid if result.unchecked().is_some() => "not checked",
         Validity::Valid => "held",
         Validity::Invalid => "broken",
         Validity::Unknown => "unknown",

@@ -5,9 +5,8 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::files::contents::Contents;
-use crate::narrative::clipped;
 use crate::text::visible::visible;
-use crate::text::words::{count, duration, seconds};
+use crate::text::words::{clipped, count, duration, seconds, unquoted};
 
 /// A table with its heading.
 #[derive(Debug, Serialize)]
@@ -57,7 +56,7 @@ fn rows(list: &Value, row: impl Fn(&Value) -> Vec<Cell>) -> Vec<Vec<Cell>> {
 }
 
 fn text(value: &Value) -> String {
-    visible(&clipped(&value.as_str().map_or_else(|| value.to_string(), str::to_owned))).into_owned()
+    visible(&clipped(&unquoted(value))).into_owned()
 }
 
 fn number(value: &Value, write: fn(u64) -> String) -> String {

@@ -12,16 +12,13 @@ use serde_json::Value;
 use super::axis::Axis;
 use super::cause::{Cause, cause};
 use super::diagram::{self, Diagram, Subject};
-use super::exchanges;
-use super::meaning;
 use super::picture::{Picture, draw};
 use super::replicas::{Replicas, replicas};
+use super::{exchanges, meaning};
 use crate::files::contents::Contents;
 use crate::narrative::{STEPS_MAX, Step, Story, tell};
-use crate::text::words::join_and;
-use crate::verdict::Results;
-use crate::verdict::numbering;
-use growler_checker::history::Operation;
+use crate::text::words::{grouped, join_and};
+use crate::verdict::{Results, numbering};
 
 /// The most findings that are shown, unless there are more kinds. The others are counted.
 const TOLD_MAX: usize = 12;
@@ -113,39 +110,19 @@ pub(super) fn anomalies<'c>(contents: &'c Contents<'_>) -> impl Iterator<Item = 
     contents.results.iter().flat_map(|results| results.all_worth_telling())
 }
 
-pub(super) fn findings(
-    contents: &Contents<'_>,
-    folder: &str,
-    operations: &[Operation<'_>],
-    run_ns: u64,
-) -> Findings {
+pub(super) fn findings(contents: &Contents<'_>, folder: &str, run_ns: u64) -> Findings {
     let mut seen = BTreeSet::new();
-    let found = told(contents).enumerate();
-    let told: Vec<Finding> = found
-        .map(|(at, (check, anomaly))| Finding {
-            number: at + 1,
-            diagram: diagram::draw(Subject {
-                check,
-                anomaly,
-                facts: contents.facts(check, anomaly),
-                contents,
-            }),
-            exchanges: exchanges::section(contents, folder, at + 1, anomaly),
-            ..finding(contents, check, anomaly, operations, run_ns, &mut seen)
-        })
-        .collect();
-    let mut groups: Vec<Group> = Vec::new();
-    for finding in told {
-        match groups.iter_mut().find(|group| group.told[0].kind == finding.kind) {
-            Some(group) => group.told.push(finding),
-            None => {
-                let (count, listed) = counts(contents, &finding.kind);
-                groups.push(Group { count, listed, told: vec![finding] });
-            }
-        }
-    }
-    let grouped: usize = groups.iter().map(|group| group.listed).sum();
-    Findings { untold: anomalies(contents).count() - grouped, groups }
+    let all = told(contents).zip(1..).map(|((check, anomaly), number)| {
+        let subject = Subject { check, anomaly, facts: contents.facts(check, anomaly), contents };
+        (anomaly.kind.as_str(), finding(subject, number, folder, run_ns, &mut seen))
+    });
+    let group = |(kind, told): (&str, Vec<Finding>)| {
+        let (count, listed) = counts(contents, kind);
+        Group { count, listed, told }
+    };
+    let groups: Vec<Group> = grouped(all).into_iter().map(group).collect();
+    let in_groups: usize = groups.iter().map(|group| group.listed).sum();
+    Findings { untold: anomalies(contents).count() - in_groups, groups }
 }
 
 /// How many findings have this name, and how many of them `results.json` lists.
@@ -157,18 +134,18 @@ fn counts(contents: &Contents<'_>, kind: &str) -> (usize, usize) {
 
 /// Builds one finding. `seen` holds the operations that already have a row on the page.
 fn finding(
-    contents: &Contents<'_>,
-    check: &str,
-    anomaly: &Anomaly,
-    operations: &[Operation<'_>],
+    subject: Subject<'_>,
+    number: usize,
+    folder: &str,
     run_ns: u64,
     seen: &mut BTreeSet<u64>,
 ) -> Finding {
+    let Subject { check, anomaly, facts, contents } = subject;
+    let operations = contents.operations;
     let plan = contents.plan.as_ref();
     let stored = contents.finding(check, anomaly);
     let story = tell(anomaly, operations, plan, run_ns);
-    let replicas =
-        replicas(check, anomaly, contents.facts(check, anomaly), operations, plan, Axis { run_ns });
+    let replicas = replicas(check, anomaly, facts, operations, plan, Axis { run_ns });
     let needs_steps = replicas.as_ref().is_none_or(|replicas| !replicas.tells_all);
     let steps = story.iter().filter(|_| needs_steps);
     let steps = steps.flat_map(|story| story.steps.iter().map(move |step| (story, step)));
@@ -176,9 +153,9 @@ fn finding(
     let others = anomalies(contents).filter(|_| anomaly.ops.is_empty()).filter(|other| alike(&other)).skip(1);
     let is_drawable = |story: &&Story<'_>| replicas.is_none() && story.steps.len() <= STEPS_MAX;
     Finding {
-        number: 0,
-        diagram: None,
-        exchanges: None,
+        number,
+        diagram: diagram::draw(subject),
+        exchanges: exchanges::section(contents, folder, number, anomaly),
         kind: anomaly.kind.clone(),
         key: anomaly.key.as_ref().map(ToString::to_string).unwrap_or_default(),
         explanation: anomaly.explanation.clone(),
@@ -194,10 +171,7 @@ fn finding(
         untold: story.as_ref().map_or(0, |story| story.untold),
         dropped: all_set_aside(&anomaly.dropped),
         cause: cause(contents, anomaly, replicas.as_ref().map(|replicas| replicas.since_ns)),
-        picture: story
-            .as_ref()
-            .filter(is_drawable)
-            .map(|story| draw(story, anomaly, contents.facts(check, anomaly), run_ns)),
+        picture: story.as_ref().filter(is_drawable).map(|story| draw(story, anomaly, facts, run_ns)),
         replicas,
     }
 }

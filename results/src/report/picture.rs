@@ -9,14 +9,14 @@ mod contradiction;
 
 use std::collections::BTreeMap;
 
+use growler_checker::finding::Facts;
+use growler_checker::verdict::Anomaly;
 use serde::Serialize;
 
 use super::axis::rounded;
 use crate::narrative::{Step, Story};
 use crate::text::visible::visible;
 use contradiction::Contradiction;
-use growler_checker::finding::Facts;
-use growler_checker::verdict::Anomaly;
 
 const GUTTER: f64 = 92.0;
 const LANE: f64 = 46.0;

@@ -13,16 +13,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::anomaly::DIVERGED;
 use growler_checker::finding::Facts;
+use growler_checker::history::{Event, Operation, Outcome};
 use growler_checker::internal::Op;
 use growler_checker::verdict::Anomaly;
 use serde::Serialize;
 
 use super::axis::Axis;
-use crate::narrative::clipped;
 use crate::plan::{FaultEntry, PlanFile};
-use crate::text::words::{join_and, seconds};
+use crate::text::words::{clipped, join_and, seconds};
 use cells::{Cells, Held};
-use growler_checker::history::{Event, Operation, Outcome};
 use missing::Missing;
 use picture::KeyPicture;
 

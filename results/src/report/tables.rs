@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use growler_checker::verdict::Validity;
+use growler_checker::history::Operation;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -13,8 +13,8 @@ use crate::files::contents::Contents;
 use crate::files::test_file::{PartRecovery, Recovery, TestFile};
 use crate::plan::FaultEntry;
 use crate::series::by_function;
-use crate::text::words::{count, counted_up, duration, join_and, seconds, share};
-use growler_checker::history::Operation;
+use crate::text::words::{count, counted_up, duration, join_and, seconds, share, unquoted};
+use crate::verdict::counts_by_name;
 
 #[derive(Debug, Serialize)]
 pub(super) struct Tables {
@@ -94,18 +94,13 @@ struct Setting {
     value: String,
 }
 
-pub(super) fn tables(
-    contents: &Contents<'_>,
-    operations: &[Operation<'_>],
-    availability: &Availability,
-) -> Tables {
-    let recoveries = contents.test.iter().flat_map(|test| &test.timings.recoveries);
+pub(super) fn tables(contents: &Contents<'_>, availability: &Availability) -> Tables {
     Tables {
         checks: checks(contents),
-        functions: functions(operations),
-        faults: contents.plan.iter().flat_map(|plan| &plan.faults).map(fault).collect(),
-        recoveries: recoveries.clone().map(recovery).collect(),
-        recovery_matrix: matrix(&recoveries.collect::<Vec<_>>()),
+        functions: functions(contents.operations),
+        faults: contents.faults().map(fault).collect(),
+        recoveries: contents.recoveries().iter().map(recovery).collect(),
+        recovery_matrix: matrix(contents.recoveries()),
         availability: availability_rows(availability),
         settings: contents.test.as_ref().map(settings).unwrap_or_default(),
     }
@@ -114,22 +109,15 @@ pub(super) fn tables(
 fn checks(contents: &Contents<'_>) -> Vec<Check> {
     let checks = contents.results.iter().flat_map(|results| &results.checks);
     let rows = checks.map(|(name, check)| {
-        let kinds: BTreeSet<_> = check.anomalies.iter().map(|a| &a.kind).collect();
-        // Checks that show only the first anomalies of a kind count them all under its name.
-        let shown = |kind: &String| check.anomalies.iter().filter(|a| a.kind == *kind).count() as u64;
-        let counted = |kind: &String| check.stats.get(kind).and_then(Value::as_u64).unwrap_or(0);
-        let number = |kind: &String| shown(kind).max(counted(kind));
         let has_section = convergence::tells(name) || copies::tells(name);
         let is_told = |value: &Value| has_section && (value.is_object() || value.is_array());
         Check {
             name: name.clone(),
-            answer: match check.valid {
-                Validity::Valid if check.unchecked().is_some() => "not checked",
-                Validity::Valid => "held",
-                Validity::Invalid => "broken",
-                Validity::Unknown => "unknown",
-            },
-            anomalies: kinds.into_iter().map(|kind| (kind.clone(), number(kind))).collect(),
+            answer: convergence::result_name(check),
+            anomalies: counts_by_name(check)
+                .into_iter()
+                .map(|(kind, count)| (kind.to_owned(), count))
+                .collect(),
             unknown: check.unknown.iter().cloned().chain(check.unchecked().map(str::to_owned)).collect(),
             stats: check
                 .measurements()
@@ -143,10 +131,7 @@ fn checks(contents: &Contents<'_>) -> Vec<Check> {
 }
 
 fn number_or_json(value: &Value) -> String {
-    match value {
-        Value::String(text) => text.clone(),
-        other => other.as_u64().map_or_else(|| other.to_string(), count),
-    }
+    value.as_u64().map_or_else(|| unquoted(value), count)
 }
 
 fn functions(operations: &[Operation<'_>]) -> Vec<Function> {
@@ -231,7 +216,7 @@ fn recovery(recovery: &Recovery) -> RecoveryRow {
     }
 }
 
-fn matrix(recoveries: &[&Recovery]) -> Option<Matrix> {
+fn matrix(recoveries: &[Recovery]) -> Option<Matrix> {
     let parts = || recoveries.iter().flat_map(|r| r.per.iter().map(|part| (r.healed_ns, part)));
     let named = |of: fn(&PartRecovery) -> &String| {
         let names: BTreeSet<_> = parts().map(|(_, part)| of(part)).collect();
@@ -279,10 +264,9 @@ fn settings(test: &TestFile) -> Vec<Setting> {
 /// A setting's value: text as it is, all else as JSON.
 fn plain(value: &Value) -> String {
     match value {
-        Value::String(text) => text.clone(),
         Value::Null => "–".to_owned(),
         Value::Array(items) => items.iter().map(plain).collect::<Vec<_>>().join(", "),
-        Value::Bool(_) | Value::Number(_) | Value::Object(_) => value.to_string(),
+        _ => unquoted(value),
     }
 }
 

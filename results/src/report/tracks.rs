@@ -14,8 +14,7 @@ use crate::narrative::fault_sentence;
 use crate::plan::{FaultEntry, FaultOutcome};
 use crate::series::Series;
 use crate::text::visible::visible;
-use crate::text::words::{duration, seconds, share};
-use growler_checker::history::Operation;
+use crate::text::words::{duration, grouped, seconds, share};
 
 /// The most rows in a leader track. Further concurrent claims share the last row.
 const LEADER_ROWS_MAX: usize = 4;
@@ -114,17 +113,16 @@ struct StripRun {
 
 pub(super) fn tracks(
     contents: &Contents<'_>,
-    operations: &[Operation<'_>],
+
     series: &Series,
     availability: &Availability,
     axis: Axis,
 ) -> Tracks {
-    let faults = contents.plan.iter().flat_map(|plan| &plan.faults);
-    let windows = faults.filter_map(|fault| fault.window(axis.run_ns));
+    let windows = contents.faults().filter_map(|fault| fault.window(axis.run_ns));
     Tracks {
         ticks: axis.ticks(),
         phases: phases(contents, axis),
-        anomalies: anomalies(contents, operations, axis),
+        anomalies: anomalies(contents, axis),
         shades: windows.map(|(from, to)| axis.stretch(from, to)).collect(),
         faults: fault_tracks(contents, axis),
         recoveries: recoveries(contents, axis),
@@ -135,8 +133,7 @@ pub(super) fn tracks(
 }
 
 fn phases(contents: &Contents<'_>, axis: Axis) -> Vec<Labelled> {
-    let phases = contents.test.iter().flat_map(|test| &test.timings.phases);
-    let phases = phases.filter(|phase| phase.end_ns > phase.start_ns);
+    let phases = contents.phases().iter().filter(|phase| phase.end_ns > phase.start_ns);
     let labelled = phases.map(|phase| Labelled {
         place: axis.stretch(phase.start_ns, phase.end_ns),
         label: visible(&phase.name).into_owned(),
@@ -146,15 +143,13 @@ fn phases(contents: &Contents<'_>, axis: Axis) -> Vec<Labelled> {
 }
 
 /// The anomalies in reverse order, so that the most important are drawn on top.
-fn anomalies(contents: &Contents<'_>, operations: &[Operation<'_>], axis: Axis) -> Vec<Found> {
+fn anomalies(contents: &Contents<'_>, axis: Axis) -> Vec<Found> {
     let told: Vec<_> = findings::told(contents).map(|(_, anomaly)| anomaly).collect();
     let number = |anomaly| told.iter().position(|told| std::ptr::eq(*told, anomaly)).map(|at| at + 1);
     let marks = findings::anomalies(contents).filter_map(|(_, anomaly)| {
-        let ops = anomaly.ops.iter().filter_map(|index| {
-            operations.binary_search_by_key(index, |op| op.invocation.index).ok().map(|at| &operations[at])
-        });
-        let from = ops.clone().map(Operation::start_ns).min()?;
-        let to = ops.filter_map(Operation::end_ns).max().unwrap_or(from);
+        let ops = contents.proof(anomaly);
+        let from = ops.iter().map(|op| op.start_ns()).min()?;
+        let to = ops.iter().filter_map(|op| op.end_ns()).max().unwrap_or(from);
         let about = format!("{}: {} to {}", visible(&anomaly.kind), seconds(from), seconds(to));
         Some(Found { place: axis.stretch(from, to), about, finding: number(anomaly) })
     });
@@ -165,9 +160,8 @@ fn anomalies(contents: &Contents<'_>, operations: &[Operation<'_>], axis: Axis) 
 
 /// A track for each kind of fault, in the order of their first windows.
 fn fault_tracks(contents: &Contents<'_>, axis: Axis) -> Vec<FaultTrack> {
-    let mut tracks: Vec<FaultTrack> = Vec::new();
-    for fault in contents.plan.iter().flat_map(|plan| &plan.faults) {
-        let Some((from, to)) = fault.window(axis.run_ns).or(fault.planned) else { continue };
+    let windows = contents.faults().filter_map(|fault| {
+        let (from, to) = fault.window(axis.run_ns).or(fault.planned)?;
         let words: Vec<_> =
             fault.particular().into_iter().chain(fault.targets.iter().map(String::as_str)).collect();
         let window = Window {
@@ -177,13 +171,9 @@ fn fault_tracks(contents: &Contents<'_>, axis: Axis) -> Vec<FaultTrack> {
             outcome: outcome_name(fault),
             active: fault.window(axis.run_ns).is_some(),
         };
-        let kind = visible(&fault.fault).into_owned();
-        match tracks.iter_mut().find(|track| track.kind == kind) {
-            Some(track) => track.windows.push(window),
-            None => tracks.push(FaultTrack { kind, windows: vec![window] }),
-        }
-    }
-    tracks
+        Some((visible(&fault.fault).into_owned(), window))
+    });
+    grouped(windows).into_iter().map(|(kind, windows)| FaultTrack { kind, windows }).collect()
 }
 
 fn about_fault(fault: &FaultEntry, run_ns: u64) -> String {
@@ -197,7 +187,7 @@ pub(super) fn outcome_name(fault: &FaultEntry) -> &'static str {
 }
 
 fn recoveries(contents: &Contents<'_>, axis: Axis) -> Vec<Back> {
-    let recoveries = contents.test.iter().flat_map(|test| &test.timings.recoveries);
+    let recoveries = contents.recoveries().iter();
     let next_heals = recoveries.clone().skip(1).map(|next| next.healed_ns).chain([axis.run_ns]);
     let measured = recoveries.zip(next_heals).map(|(recovery, next_heal)| {
         let end = recovery.recovered_ns.or(recovery.cut_short_ns).unwrap_or(recovery.deadline_ns);

@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
 
 pub use super::discovery::Kind;
 use super::discovery::{search, start_in_name};
@@ -15,7 +14,7 @@ use crate::files::run::{RunError, read_json};
 use crate::files::test_file::TestFile;
 use crate::plan::{FaultOutcome, PlanFile, TOLD};
 use crate::suite::SuiteFile;
-use crate::verdict::{Results, Verdict};
+use crate::verdict::{Results, Verdict, counts_by_name};
 
 /// Whether an entry is complete. If several apply, the last one here is reported.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -114,7 +113,9 @@ impl Entry {
         if let Some(results) = self.file::<Results>(path, "results.json") {
             self.verdict = Some(results.verdict);
             self.operations = Some(results.stats.ops);
-            self.count_anomalies(&results);
+            for (kind, count) in results.checks.values().flat_map(counts_by_name) {
+                self.add_anomalies(kind.to_owned(), count);
+            }
         }
         let Some(test) = test else {
             if self.verdict.is_some() && self.status == Status::Finished {
@@ -135,20 +136,6 @@ impl Entry {
         self.seeds.insert(test.seed);
         self.workloads.extend(Some(test.workload).filter(|name| !name.is_empty()));
         self.systems.extend(Some(test.system.description).filter(|name| !name.is_empty()));
-    }
-
-    fn count_anomalies(&mut self, results: &Results) {
-        for check in results.checks.values() {
-            let mut listed: BTreeMap<&str, u64> = BTreeMap::new();
-            for anomaly in &check.anomalies {
-                *listed.entry(&anomaly.kind).or_default() += 1;
-            }
-            for (kind, listed) in listed {
-                // A check lists only so many anomalies, and counts the rest.
-                let counted = check.stats.get(kind).and_then(Value::as_u64).unwrap_or(0);
-                self.add_anomalies(kind.to_owned(), listed.max(counted));
-            }
-        }
     }
 
     fn add_anomalies(&mut self, kind: String, count: u64) {

@@ -13,9 +13,8 @@ use super::entry::{Entry, Status};
 use super::table::COLUMNS;
 use crate::files::contents::ReportError;
 use crate::files::run::{RunError, replace_file};
-use crate::narrative::clip;
-use crate::report::{STYLE, environment};
-use crate::text::visible::visible;
+use crate::report::{STYLE, render_template};
+use crate::text::words::displayed;
 use crate::verdict::Verdict;
 
 const TEMPLATE: &str = include_str!("index.html");
@@ -103,7 +102,7 @@ struct Cell {
 }
 
 fn shown(text: &str) -> String {
-    visible(&clip(text, TEXT_CHARS_MAX)).into_owned()
+    displayed(text, TEXT_CHARS_MAX)
 }
 
 fn row(entry: &Entry) -> Row {
@@ -154,7 +153,5 @@ fn render(entries: &[Entry], notes: &[String]) -> Result<String, ReportError> {
         rows => Value::from(Serde(entries.iter().map(|entry| row(&relative(entry))).collect::<Vec<_>>())),
         notes => notes.iter().map(|note| shown(note)).collect::<Vec<_>>(),
     };
-    let failed = |e: minijinja::Error| ReportError::Render { what: "index.html", reason: format!("{e:#}") };
-    let environment = environment(&[("index.html", TEMPLATE)]).map_err(failed)?;
-    environment.get_template("index.html").and_then(|template| template.render(page)).map_err(failed)
+    render_template("index.html", &[("index.html", TEMPLATE)], page)
 }

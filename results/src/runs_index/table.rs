@@ -1,9 +1,8 @@
 //! The columns of the listing, shared by the terminal and the index page.
 
 use super::entry::{Entry, Kind, Status};
-use crate::narrative::clip;
 use crate::text::visible::visible;
-use crate::text::words::{count, duration};
+use crate::text::words::{clip, count, duration};
 use crate::verdict::Verdict;
 
 /// The most characters in a cell of the text table, other than the directory.

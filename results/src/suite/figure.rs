@@ -185,8 +185,7 @@ impl Figure {
         if held + broken + unknown == present.len() {
             return Whole::Answers { held, unknown, broken };
         }
-        let mut words: Vec<String> =
-            present.iter().map(|v| v.as_str().map_or_else(|| v.to_string(), str::to_owned)).collect();
+        let mut words: Vec<String> = present.iter().copied().map(words::unquoted).collect();
         words.sort_unstable();
         words.dedup();
         Whole::Words(words.join(", "))

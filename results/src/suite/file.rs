@@ -14,6 +14,7 @@ use serde_json::Value;
 use super::count::{Ending, count};
 use super::figure::Figure;
 use crate::files::schema::Versioned;
+use crate::text::words::{grouped, unquoted};
 use crate::verdict::{OpCounts, Verdict};
 
 /// The most runs whose reasons are listed. The others are counted.
@@ -166,13 +167,11 @@ impl SuiteFile {
     /// Decides the suite's verdict, once no run is active. Runs that never started make it interrupted, unless a missing or
     /// unfinished shard explains them, which is a failure of the environment.
     pub fn conclude(&mut self) {
-        let runs = || self.rows.iter().flat_map(|row| &row.runs);
-        let not_started = runs().filter(|run| run.verdict.is_none()).count();
-        let counted = runs().filter_map(|run| run.counts_as).fold(Verdict::Pass, Verdict::combine);
+        let not_started = self.runs().filter(|run| run.verdict.is_none()).count();
+        let counted = self.runs().filter_map(|run| run.counts_as).fold(Verdict::Pass, Verdict::combine);
         let mut reasons = Vec::new();
         for row in &self.rows {
-            let red = |run: &&Run| run.counts_as.is_some_and(|verdict| verdict != Verdict::Pass);
-            reasons.extend(row.runs.iter().filter(red).map(|run| reason(row, run)));
+            reasons.extend(row.runs.iter().filter(|run| run.fails()).map(|run| reason(row, run)));
         }
         let untold = reasons.len().saturating_sub(TOLD_MAX);
         reasons.truncate(TOLD_MAX);
@@ -183,13 +182,18 @@ impl SuiteFile {
             reasons.extend_from_slice(self.merge_problems());
             counted.combine(Verdict::Environment)
         } else if not_started > 0 {
-            reasons.push(format!("interrupted: {not_started} of {} runs were not started", runs().count()));
+            reasons
+                .push(format!("interrupted: {not_started} of {} runs were not started", self.runs().count()));
             counted.combine(Verdict::Interrupted)
         } else {
             counted
         };
         self.verdict = Some(verdict);
         self.reasons = reasons;
+    }
+
+    pub(super) fn runs(&self) -> impl Iterator<Item = &Run> {
+        self.rows.iter().flat_map(|row| &row.runs)
     }
 
     /// Its name, and which shard it is.
@@ -214,7 +218,7 @@ impl SuiteFile {
 
     /// Says that a shard's verdict is partial.
     pub(super) fn partial_note(&self) -> Option<String> {
-        let own: usize = self.rows.iter().map(|row| row.runs.len()).sum();
+        let own = self.runs().count();
         let (shard, all) = (self.shard?, self.rows.len() * self.seeds.len());
         Some(format!("shard {shard} covers {own} of {all} runs; `growler merge` gives the suite's verdict"))
     }
@@ -236,6 +240,11 @@ impl SuiteFile {
 }
 
 impl Run {
+    /// Whether it has ended, and does not count as a pass.
+    pub(super) fn fails(&self) -> bool {
+        self.counts_as.is_some_and(|verdict| verdict != Verdict::Pass)
+    }
+
     /// Whether the target could not run it, and that counts as a pass. Only an audit allows this.
     pub(super) fn is_skipped(&self) -> bool {
         self.verdict == Some(Verdict::Usage) && self.counts_as == Some(Verdict::Pass)
@@ -251,9 +260,8 @@ impl Row {
             None => self.options.get(name)?,
         };
         Some(match value {
-            Value::String(text) => text.clone(),
-            Value::Array(values) => values.iter().map(plain).collect::<Vec<_>>().join(","),
-            other => other.to_string(),
+            Value::Array(values) => values.iter().map(unquoted).collect::<Vec<_>>().join(","),
+            other => unquoted(other),
         })
     }
 
@@ -271,27 +279,14 @@ impl Row {
     /// The number of runs with each verdict, in order of first appearance: `violation × 2, pass × 1`.
     #[must_use]
     pub fn verdicts(&self) -> String {
-        let mut seen: Vec<(Option<Verdict>, usize)> = Vec::new();
-        for run in &self.runs {
-            match seen.iter_mut().find(|(verdict, _)| *verdict == run.verdict) {
-                Some((_, times)) => *times += 1,
-                None => seen.push((run.verdict, 1)),
-            }
-        }
-        let name = |verdict: Option<Verdict>| verdict.map_or("not started", Verdict::name);
-        let told: Vec<String> = seen
-            .iter()
-            .map(|(verdict, times)| match times {
-                1 if seen.len() == 1 => name(*verdict).to_owned(),
-                _ => format!("{} × {times}", name(*verdict)),
-            })
-            .collect();
-        told.join(", ")
+        let groups =
+            grouped(self.runs.iter().map(|run| (run.verdict.map_or("not started", Verdict::name), run)));
+        let describe = |(name, runs): &(&str, Vec<&Run>)| match self.runs.len() {
+            1 => (*name).to_owned(),
+            _ => format!("{name} × {}", runs.len()),
+        };
+        groups.iter().map(describe).collect::<Vec<_>>().join(", ")
     }
-}
-
-fn plain(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
 fn reason(row: &Row, run: &Run) -> String {

@@ -85,7 +85,7 @@ impl SuiteFolder {
             return Err(malformed("it is not a regular file of this directory".to_owned()));
         }
         let suite: Option<SuiteFile> = read_json(&path)?;
-        for run in suite.iter().flat_map(|suite| &suite.rows).flat_map(|row| &row.runs) {
+        for run in suite.iter().flat_map(SuiteFile::runs) {
             let measured = run.measured.values().map(|measured| ("measured", Some(&measured.file)));
             for (part, named) in
                 [("runs", run.run.as_ref()), ("logs", run.log.as_ref())].into_iter().chain(measured)

@@ -6,12 +6,12 @@
 
 use std::time::Duration;
 
-use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
+use quick_junit::{NonSuccessKind, Property, TestCase, TestCaseStatus, TestSuite};
 
 use super::file::{Row, Run, SuiteFile};
 use crate::files::contents::ReportError;
 use crate::files::test_file::rerun_line;
-use crate::render::junit::{red, text};
+use crate::render::junit::{skipped, text, verdict_status, xml};
 use crate::text::visible::visible;
 use crate::verdict::Verdict;
 
@@ -30,21 +30,18 @@ pub fn render(suite: &SuiteFile) -> Result<String, ReportError> {
             cases.add_test_case(case(suite, row, run));
         }
     }
-    let runs = || suite.rows.iter().flat_map(|row| &row.runs);
-    let of_runs = runs().filter_map(|run| run.counts_as).fold(Verdict::Pass, Verdict::combine);
+    let of_runs = suite.runs().filter_map(|run| run.counts_as).fold(Verdict::Pass, Verdict::combine);
     if !suite.merge_problems().is_empty() {
         cases.add_test_case(whole(suite, Verdict::Environment, &suite.merge_problems().join("; ")));
-    } else if runs().any(|run| run.counts_as.is_none()) {
+    } else if suite.runs().any(|run| run.counts_as.is_none()) {
         cases.add_test_case(whole(suite, Verdict::Interrupted, "not all runs were started"));
     } else if let Some(verdict) = suite.verdict.filter(|verdict| *verdict != of_runs) {
         cases.add_test_case(whole(suite, verdict, suite.reasons.last().map_or("", String::as_str)));
     }
-    if let Some(took_ms) = runs().filter_map(|run| run.took_ms).reduce(|sum, took| sum + took) {
+    if let Some(took_ms) = suite.runs().filter_map(|run| run.took_ms).reduce(|sum, took| sum + took) {
         cases.set_time(Duration::from_millis(took_ms));
     }
-    let mut report = Report::new("growler suite");
-    report.add_test_suite(cases);
-    report.to_string().map_err(|e| ReportError::Render { what: "junit.xml", reason: e.to_string() })
+    xml("growler suite", cases)
 }
 
 /// A case for the suite itself, if it fails for a reason other than its runs.
@@ -67,8 +64,8 @@ fn case(suite: &SuiteFile, row: &Row, run: &Run) -> TestCase {
             case.add_property(Property::new(name, value));
         }
     }
-    let looked_away = run.verdict != run.counts_as && run.counts_as == Some(Verdict::Pass);
-    if let (Some(verdict), true) = (run.verdict, looked_away && !run.is_skipped()) {
+    let is_excused = run.verdict != run.counts_as && run.counts_as == Some(Verdict::Pass);
+    if let (Some(verdict), true) = (run.verdict, is_excused && !run.is_skipped()) {
         let how = if row.judge { "expected" } else { "measured only" };
         case.set_system_out(format!("{how}: {verdict}\n{}", text(&run.reasons)));
     }
@@ -79,28 +76,9 @@ fn case(suite: &SuiteFile, row: &Row, run: &Run) -> TestCase {
 }
 
 fn status(run: &Run) -> TestCaseStatus {
-    let kind = match run.counts_as {
-        Some(Verdict::Pass) if run.is_skipped() => {
-            let mut status = TestCaseStatus::skipped();
-            status.set_message(text(&run.reasons));
-            return status;
-        }
-        Some(Verdict::Pass) => return TestCaseStatus::success(),
-        None => {
-            let mut status = TestCaseStatus::skipped();
-            status.set_message("it was not started");
-            return status;
-        }
-        Some(Verdict::Violation) => NonSuccessKind::Failure,
-        Some(
-            Verdict::Vacuous
-            | Verdict::Unknown
-            | Verdict::Environment
-            | Verdict::Interrupted
-            | Verdict::Usage
-            | Verdict::Internal,
-        ) => NonSuccessKind::Error,
-    };
-    let counts_as = run.counts_as.unwrap_or(Verdict::Interrupted);
-    red(kind, counts_as.name(), run.reasons.first().map_or("", String::as_str), &run.reasons)
+    match run.counts_as {
+        _ if run.is_skipped() => skipped(&text(&run.reasons)),
+        Some(verdict) => verdict_status(verdict, &run.reasons),
+        None => skipped("it was not started"),
+    }
 }

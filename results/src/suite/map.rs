@@ -105,8 +105,8 @@ fn grids(suite: &SuiteFile, map: &Map, figure: &Figure) -> Vec<Grid> {
         suite.rows.iter().enumerate().filter_map(|(at, row)| Some((at, Place::of(row, map)?))).collect();
     let grid = |panel: Vec<String>| {
         let here: Vec<_> = places.iter().filter(|(_, place)| place.panel == panel).collect();
-        let xs = in_order(here.iter().map(|(_, place)| &place.x));
-        let ys = in_order(here.iter().map(|(_, place)| &place.y));
+        let xs = axis(here.iter().map(|(_, place)| &place.x));
+        let ys = axis(here.iter().map(|(_, place)| &place.y));
         let spot = |x: &String, y: &String| {
             let found: Vec<usize> =
                 here.iter().filter(|(_, place)| place.x == *x && place.y == *y).map(|(at, _)| *at).collect();
@@ -115,7 +115,7 @@ fn grids(suite: &SuiteFile, map: &Map, figure: &Figure) -> Vec<Grid> {
         let rows = ys.iter().map(|y| (y.clone(), xs.iter().map(|x| spot(x, y)).collect())).collect();
         Grid { panel, xs, rows }
     };
-    in_order(places.iter().map(|(_, place)| &place.panel)).into_iter().map(grid).collect()
+    distinct(places.iter().map(|(_, place)| &place.panel)).into_iter().map(grid).collect()
 }
 
 fn coloured(grids: Vec<Grid>, map: &Map, figure: &Figure, scale: &Scale) -> Vec<Panel> {
@@ -160,33 +160,19 @@ impl Place {
 }
 
 /// The distinct values, in order of first appearance.
-fn in_order<'a, T: Clone + Ord + AsNumber + 'a>(values: impl Iterator<Item = &'a T>) -> Vec<T> {
+fn distinct<'a, T: Clone + Ord + 'a>(values: impl Iterator<Item = &'a T>) -> Vec<T> {
     let mut seen = BTreeSet::new();
-    let mut found: Vec<T> = values.filter(|value| seen.insert((*value).clone())).cloned().collect();
-    if found.iter().all(|value| value.as_number().is_some()) {
-        found.sort_by(|a, b| {
-            let [a, b] = [a, b].map(|value| value.as_number().unwrap_or_default());
-            a.total_cmp(&b)
-        });
-    }
-    found
+    values.filter(|value| seen.insert(*value)).cloned().collect()
 }
 
-/// What may be a number.
-trait AsNumber {
-    fn as_number(&self) -> Option<f64>;
-}
-
-impl AsNumber for String {
-    fn as_number(&self) -> Option<f64> {
-        self.parse().ok()
+/// The distinct values of an axis, sorted if they are all numbers.
+fn axis<'a>(values: impl Iterator<Item = &'a String>) -> Vec<String> {
+    let mut values = distinct(values);
+    let number = |value: &String| value.parse::<f64>().ok();
+    if values.iter().all(|value| number(value).is_some()) {
+        values.sort_by(|a, b| number(a).unwrap_or_default().total_cmp(&number(b).unwrap_or_default()));
     }
-}
-
-impl AsNumber for Vec<String> {
-    fn as_number(&self) -> Option<f64> {
-        None
-    }
+    values
 }
 
 fn spot(suite: &SuiteFile, figure: &Figure, rows: &[usize]) -> Spot {

@@ -14,7 +14,7 @@ use super::file::{Row, Run, SuiteFile};
 use super::{map, table};
 use crate::files::contents::ReportError;
 use crate::files::test_file::rerun_line;
-use crate::report::{STYLE, environment};
+use crate::report::{STYLE, render_template};
 use crate::text::visible::visible;
 use crate::text::words;
 use crate::verdict::Verdict;
@@ -57,9 +57,7 @@ pub fn render(suite: &SuiteFile) -> Result<String, ReportError> {
         again => rerun_line(&suite.command),
         versions => versions(suite),
     };
-    let failed = |e: minijinja::Error| ReportError::Render { what: "index.html", reason: format!("{e:#}") };
-    let environment = environment(&TEMPLATES).map_err(failed)?;
-    environment.get_template("suite.html").and_then(|template| template.render(page)).map_err(failed)
+    render_template("index.html", &TEMPLATES, page)
 }
 
 #[derive(Debug, Serialize)]
@@ -123,8 +121,7 @@ fn row_view(suite: &SuiteFile, row: &Row, place: usize, promises: &[String]) -> 
             Some(run) => run_view(run),
         }
     });
-    let counts = |run: &&Run| run.counts_as.is_some_and(|counts_as| counts_as != Verdict::Pass);
-    let (unexpected, known): (Vec<&Run>, Vec<&Run>) = row.runs.iter().partition(counts);
+    let (unexpected, known): (Vec<&Run>, Vec<&Run>) = row.runs.iter().partition(|run| run.fails());
     RowView {
         place,
         name: row.name.clone(),
@@ -154,23 +151,13 @@ fn measured_view(row: &Row, promise: &str) -> MeasuredView {
 }
 
 fn run_view(run: &Run) -> RunView {
+    let unchecked =
+        |style, sign, words: &str| RunView { style, sign, words: words.to_owned(), aside: false, link: None };
     let (Some(verdict), Some(counts_as)) = (run.verdict, run.counts_as) else {
-        return RunView {
-            style: "waiting",
-            sign: "–",
-            words: "not run".to_owned(),
-            aside: false,
-            link: None,
-        };
+        return unchecked("waiting", "–", "not run");
     };
     if run.is_skipped() {
-        return RunView {
-            style: "measured",
-            sign: "·",
-            words: "skipped".to_owned(),
-            aside: true,
-            link: link(run),
-        };
+        return RunView { aside: true, link: link(run), ..unchecked("measured", "·", "skipped") };
     }
     let aside = counts_as == Verdict::Pass && verdict != counts_as;
     let shown = if aside { verdict } else { counts_as };
@@ -202,12 +189,12 @@ fn finding(run: &Run) -> Option<Finding> {
 }
 
 fn lead(suite: &SuiteFile) -> String {
-    let runs = || suite.rows.iter().flat_map(|row| row.runs.iter().map(move |run| (row.judge, run)));
-    let all = runs().count();
-    let ended = runs().filter(|(_, run)| run.verdict.is_some()).count();
-    let judged = runs().filter(|(judge, _)| *judge).count();
-    let red = runs().filter(|(_, run)| run.counts_as.is_some_and(|v| v != Verdict::Pass)).count();
-    let skipped = runs().filter(|(_, run)| run.is_skipped()).count();
+    let all = suite.runs().count();
+    let ended = suite.runs().filter(|run| run.verdict.is_some()).count();
+    let judged: usize = suite.rows.iter().filter(|row| row.judge).map(|row| row.runs.len()).sum();
+    let failed = suite.runs().filter(|run| run.fails()).count();
+    let skipped = suite.runs().filter(|run| run.is_skipped()).count();
+    let are = if failed == 1 { "is" } else { "are" };
     match suite.verdict {
         None => format!("It is still running, or was killed: {ended} of {all} runs have ended."),
         Some(Verdict::Pass) if all == 0 => "It has no runs.".to_owned(),
@@ -222,15 +209,11 @@ fn lead(suite: &SuiteFile) -> String {
         }
         Some(Verdict::Pass) => format!("All {all} runs passed."),
         Some(_) if ended < all => {
-            format!("{ended} of {all} runs have ended, {red} of them {} not passing.", are(red))
+            format!("{ended} of {all} runs have ended, {failed} of them {are} not passing.")
         }
-        Some(_) if red == 0 => suite.reasons.join("; "),
-        Some(_) => format!("{red} of {all} runs {} not passing.", are(red)),
+        Some(_) if failed == 0 => suite.reasons.join("; "),
+        Some(_) => format!("{failed} of {all} runs {are} not passing."),
     }
-}
-
-fn are(count: usize) -> &'static str {
-    if count == 1 { "is" } else { "are" }
 }
 
 #[derive(Debug, Serialize)]
@@ -240,15 +223,14 @@ struct Fact {
 }
 
 fn facts(suite: &SuiteFile) -> Vec<Fact> {
-    let runs = || suite.rows.iter().flat_map(|row| &row.runs);
-    let ops = runs().filter_map(|run| run.stats).map(|stats| stats.ops).sum();
+    let ops = suite.runs().filter_map(|run| run.stats).map(|stats| stats.ops).sum();
     let took = suite.took_ms.map_or("–".to_owned(), |ms| words::duration(ms * 1_000_000));
     let endpoints: BTreeSet<&str> = suite.rows.iter().flat_map(Row::endpoints).collect();
     let pairs = [
         ("endpoint", endpoints.into_iter().collect::<Vec<_>>().join(", ")),
         ("rows", suite.own_rows().count().to_string()),
         ("seeds", suite.seeds.len().to_string()),
-        ("runs", runs().count().to_string()),
+        ("runs", suite.runs().count().to_string()),
         ("shards", suite.merge.as_ref().map_or_else(String::new, |merge| merge.shards.to_string())),
         ("in parallel", suite.parallel.to_string()),
         ("operations", words::count(ops)),

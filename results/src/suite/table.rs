@@ -1,9 +1,11 @@
 //! A suite in plain text, for standard output: the reasons of its verdict, and a line for each row.
 
+use growler_checker::verdict::Validity;
+
 use super::file::{Row, Run, SuiteFile};
 use crate::text::visible::visible;
+use crate::text::words::grouped;
 use crate::verdict::Verdict;
-use growler_checker::verdict::Validity;
 
 #[allow(deprecated)]
 pub use crate::compat::text;
@@ -48,13 +50,8 @@ pub(super) fn cells(suite: &SuiteFile) -> (Vec<String>, Vec<Vec<String>>) {
 
 /// The consistency models that any row measures.
 pub(super) fn promises(suite: &SuiteFile) -> Vec<String> {
-    let mut promises: Vec<String> = Vec::new();
-    for promise in suite.rows.iter().flat_map(|row| &row.measure) {
-        if !promises.contains(promise) {
-            promises.push(promise.clone());
-        }
-    }
-    promises
+    let all = suite.rows.iter().flat_map(|row| &row.measure).map(|promise| (promise.clone(), ()));
+    grouped(all).into_iter().map(|(promise, _)| promise).collect()
 }
 
 /// What a row counts as, in a word.

@@ -1,5 +1,9 @@
 //! Formats numbers, lists and values for reasons, summaries and reports.
 
+use serde_json::Value;
+
+use super::visible::visible;
+
 /// A time or duration in seconds, to the millisecond: `12.031 s`.
 pub(crate) fn seconds(ns: u64) -> String {
     let ms = ns.saturating_add(500_000) / 1_000_000;
@@ -71,6 +75,49 @@ pub(crate) fn join_and<S: AsRef<str>>(words: &[S], and: &str) -> String {
     }
 }
 
+/// Characters of a value or a name in a label.
+pub(crate) const LABEL_CHARS_MAX: usize = 48;
+
+/// Shortens text to `chars_max` characters and an ellipsis.
+pub(crate) fn clip(text: &str, chars_max: usize) -> String {
+    match text.char_indices().nth(chars_max) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+/// Shortens text to the length of a label.
+pub(crate) fn clipped(text: &str) -> String {
+    clip(text, LABEL_CHARS_MAX)
+}
+
+/// Shortens and escapes untrusted text.
+pub(crate) fn displayed(text: &str, chars_max: usize) -> String {
+    visible(&clip(text, chars_max)).into_owned()
+}
+
+/// Like [`displayed`], but the limit also applies after escaping.
+pub(crate) fn fitted(text: &str, chars_max: usize) -> String {
+    clip(&displayed(text, chars_max), chars_max)
+}
+
+/// A string without its quotes, and any other value as JSON.
+pub(crate) fn unquoted(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+/// Groups values by key, in order of each key's first appearance.
+pub(crate) fn grouped<K: PartialEq, V>(pairs: impl IntoIterator<Item = (K, V)>) -> Vec<(K, Vec<V>)> {
+    let mut groups: Vec<(K, Vec<V>)> = Vec::new();
+    for (key, value) in pairs {
+        match groups.iter_mut().find(|(other, _)| *other == key) {
+            Some((_, values)) => values.push(value),
+            None => groups.push((key, vec![value])),
+        }
+    }
+    groups
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -83,5 +130,10 @@ mod tests {
         assert_eq!(count(1_061_233), "1\u{202f}061\u{202f}233");
         assert_eq!([share(2, 2), share(99_999, 100_000), share(0, 0)], ["100 %", "99.99 %", "–"]);
         assert_eq!(join_and(&["a", "b", "c"], "and"), "a, b and c");
+    }
+
+    #[test]
+    fn groups_keep_the_order_of_first_appearance() {
+        assert_eq!(grouped([("b", 1), ("a", 2), ("b", 3)]), [("b", vec![1, 3]), ("a", vec![2])]);
     }
 }

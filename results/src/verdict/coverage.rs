@@ -90,13 +90,7 @@ impl Coverage {
             min_ok,
             never_ok: never_ok.map(str::to_owned).collect(),
             faults: faults.collect(),
-            refused: BTreeMap::new(),
-            cut: None,
-            ending: None,
-            exposure: None,
-            min_exposure: None,
-            sensitivity: BTreeMap::new(),
-            min_sensitivity: 0.0,
+            ..Self::default()
         }
     }
 

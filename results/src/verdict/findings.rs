@@ -8,6 +8,8 @@ use growler_checker::internal::Report;
 use growler_checker::verdict::Anomaly;
 use serde_json::Value;
 
+use crate::text::words::grouped;
+
 /// The approximate limit on a check's listed findings. A server whose old images are all wrong has thousands.
 const LISTED: usize = 1_000;
 
@@ -81,19 +83,11 @@ pub(super) fn ranked<'a, T>(
     is_allowed: impl Fn(&T) -> bool,
     severity: impl Fn(&str) -> Severity,
 ) -> Vec<T> {
-    let mut groups: Vec<Vec<T>> = Vec::new();
-    for one in found {
-        let is_alike =
-            |first: &T| anomaly(first).kind == anomaly(&one).kind && is_allowed(first) == is_allowed(&one);
-        match groups.iter_mut().find(|group| is_alike(&group[0])) {
-            Some(group) => group.push(one),
-            None => groups.push(vec![one]),
-        }
-    }
+    let groups = grouped(found.map(|one| ((anomaly(&one).kind.as_str(), is_allowed(&one)), one)));
     let mut all = Vec::new();
-    for mut group in groups {
+    for ((name, allowed), mut group) in groups {
         group.sort_by_key(|one| (anomaly(one).ops.len(), anomaly(one).context.len()));
-        let (allowed, severity) = (is_allowed(&group[0]), Reverse(severity(&anomaly(&group[0]).kind)));
+        let severity = Reverse(severity(name));
         all.extend(group.into_iter().enumerate().map(|(nth, one)| ((allowed, nth, severity), one)));
     }
     all.sort_by_key(|(rank, _)| *rank);

@@ -13,7 +13,7 @@ use growler_checker::history::{Event, EventType, Process};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::text::words::{count, share};
+use crate::text::words::{count, share, unquoted};
 
 /// The most distinct messages of one error that are counted separately.
 const WORDINGS: usize = 4;
@@ -119,8 +119,7 @@ fn is_code(event: &Event) -> bool {
 /// An error's codes or message, with keys and values replaced.
 fn message(event: &Event) -> String {
     let Some(Value::Array(parts)) = event.error.as_deref() else { return String::new() };
-    let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    let mut parts: Vec<String> = parts.iter().skip(1).map(text).collect();
+    let mut parts: Vec<String> = parts.iter().skip(1).map(unquoted).collect();
     if is_code(event) {
         // There is one code for each item of a transaction. Their positions do not matter.
         parts.retain(|code| code != "None");

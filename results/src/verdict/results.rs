@@ -15,6 +15,7 @@ use super::reasons::reasons;
 use super::{
     Exposure, FailureReason, OpCounts, Reason, Verdict, VerdictInput, by_kind, findings, violation_notes,
 };
+use crate::text::words::grouped;
 use crate::verdict::figures::{Evaluation, Performance};
 
 /// `results.json`, and what `--json` prints.
@@ -107,11 +108,15 @@ pub enum Limitation {
     Untestable,
 }
 
-/// The number of a check's findings, listed or not.
+/// The number of a check's findings with each name, listed or not.
+pub(crate) fn counts_by_name(check: &CheckResult) -> BTreeMap<&str, u64> {
+    let listed = grouped(check.anomalies.iter().map(|anomaly| (anomaly.kind.as_str(), anomaly))).into_iter();
+    listed.map(|(name, all)| (name, findings::total(name, all.len(), [&check.stats].into_iter()))).collect()
+}
+
+/// The number of all its findings.
 pub(crate) fn total_of(check: &CheckResult) -> u64 {
-    let names: BTreeSet<&str> = check.anomalies.iter().map(|anomaly| anomaly.kind.as_str()).collect();
-    let listed = |name| check.anomalies.iter().filter(|anomaly| anomaly.kind == name).count();
-    names.into_iter().map(|name| findings::total(name, listed(name), [&check.stats].into_iter())).sum()
+    counts_by_name(check).values().sum()
 }
 
 /// The number of keys on which a check found anomalies: ` on 2 of 40 keys`. Empty if it does not count keys, or there is
@@ -274,15 +279,12 @@ impl Results {
     #[doc(hidden)]
     #[must_use]
     pub fn totals(&self) -> Vec<(&str, u64)> {
-        let mut listed: Vec<(&str, usize)> = Vec::new();
-        for (_, anomaly) in self.all_worth_telling() {
-            match listed.iter_mut().find(|(name, _)| *name == anomaly.kind) {
-                Some((_, count)) => *count += 1,
-                None => listed.push((&anomaly.kind, 1)),
-            }
-        }
+        let listed = grouped(self.all_worth_telling().into_iter().map(|(_, one)| (one.kind.as_str(), one)));
         let stats = || self.checks.values().map(|check| &check.stats);
-        listed.into_iter().map(|(name, listed)| (name, findings::total(name, listed, stats()))).collect()
+        listed
+            .into_iter()
+            .map(|(name, listed)| (name, findings::total(name, listed.len(), stats())))
+            .collect()
     }
 
     /// The reasons that do not just report a finding.

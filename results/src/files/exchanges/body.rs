@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use super::items::items_in;
-use crate::narrative::clip;
 use crate::text::visible::visible;
+use crate::text::words::clip;
 
 /// A longer run of one character is padding.
 const RUN_MAX: usize = 80;

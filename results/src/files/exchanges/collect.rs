@@ -12,7 +12,7 @@ use super::body::{abbreviate, shorten};
 use super::items::{ItemKey, Relevance, WRITE_APIS, keys_in};
 use super::log::{ClosedLog, Entry, ExchangeLog, RawExchange};
 use super::{Exchange, ExchangesFile, FindingExchanges, Role};
-use crate::narrative::clip;
+use crate::text::words::clip;
 use crate::verdict::{Results, Verdict, numbering};
 
 /// Findings are numbered so that one of each type precedes the second of any, so these limits cost only repetitions.

@@ -3,15 +3,14 @@
 use std::collections::HashMap;
 use std::io;
 
-use growler_checker::history::{Event, History, Operation};
+use growler_checker::history::{Event, History};
 use serde_json::{Value, json};
 
 use super::writer::{Slice, Writer};
 use crate::files::contents::{Contents, ReportError};
 use crate::files::run::RunFolder;
-use crate::narrative::clipped;
 use crate::plan::FaultOutcome;
-use crate::text::words::counted_up;
+use crate::text::words::{clipped, counted_up};
 use crate::verdict::numbering::findings;
 
 /// The tracks that a run's other files add to its trace. The default is none, for a bare history.
@@ -45,7 +44,7 @@ impl Annotations {
         let mut annotations =
             Self { name: contents.test.as_ref().map(|test| clipped(&test.name)), ..Self::default() };
         annotations.add_findings(&contents);
-        for phase in contents.test.iter().flat_map(|test| &test.timings.phases) {
+        for phase in contents.phases() {
             annotations.add("phases", "phase", (phase.start_ns, phase.end_ns), &phase.name, json!({}));
         }
         annotations.add_faults(&contents);
@@ -76,17 +75,12 @@ impl Annotations {
     }
 
     fn add_findings(&mut self, contents: &Contents<'_>) {
-        let (operations, end_ns) = (contents.operations, contents.end_ns());
+        let end_ns = contents.end_ns();
         for ((check, anomaly), number) in contents.results.iter().flat_map(findings).zip(1_usize..) {
-            let ops = anomaly.ops.iter().filter_map(|index| {
-                operations
-                    .binary_search_by_key(index, |op| op.invocation.index)
-                    .ok()
-                    .map(|at| &operations[at])
-            });
+            let ops = contents.proof(anomaly);
             // A finding without operations is about the whole run.
-            let from = ops.clone().map(Operation::start_ns).min().unwrap_or(0);
-            let to = ops.map(|op| op.end_ns().unwrap_or(op.start_ns())).max().unwrap_or(end_ns);
+            let from = ops.iter().map(|op| op.start_ns()).min().unwrap_or(0);
+            let to = ops.iter().map(|op| op.end_ns().unwrap_or(op.start_ns())).max().unwrap_or(end_ns);
             let args = json!({
                 "finding": number,
                 "check": check,
@@ -101,7 +95,7 @@ impl Annotations {
 
     fn add_faults(&mut self, contents: &Contents<'_>) {
         let end_ns = contents.end_ns();
-        for fault in contents.plan.iter().flat_map(|plan| &plan.faults) {
+        for fault in contents.faults() {
             let Some(window) = fault.window(end_ns) else { continue };
             let text = |value: &Value| (!value.is_null()).then(|| value.to_string());
             let args = json!({
@@ -115,7 +109,7 @@ impl Annotations {
     }
 
     fn add_recoveries(&mut self, contents: &Contents<'_>) {
-        for recovery in contents.test.iter().flat_map(|test| &test.timings.recoveries) {
+        for recovery in contents.recoveries() {
             let (name, end) = match (recovery.recovered_ns, recovery.cut_short_ns) {
                 (Some(end), _) if recovery.missed() => ("recovered too late", end),
                 (Some(end), _) => ("recovery", end),

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use crate::analysis::finding_context::{Incident, Situation, of_partition, title};
 use crate::files::contents::Contents;
-use crate::narrative::{Step, clip};
-use crate::text::visible::visible;
+use crate::narrative::Step;
+use crate::text::words::displayed;
 
 const OPERATIONS_MAX: usize = 8;
 /// The most markers of faults, leaders and crashes.
@@ -25,7 +25,7 @@ pub(super) struct Marker {
 }
 
 fn marker(ns: u64, kind: &'static str, text: &str) -> Marker {
-    Marker { ns, kind, text: visible(&clip(text, SENTENCE_CHARS_MAX)).into_owned(), op: None }
+    Marker { ns, kind, text: displayed(text, SENTENCE_CHARS_MAX), op: None }
 }
 
 /// The markers in a window, in order, and how many were left out.
@@ -77,7 +77,7 @@ fn operations(steps: &[Step<'_>]) -> Vec<Marker> {
 
 fn events(contents: &Contents<'_>, situation: &Situation<'_>) -> Vec<Marker> {
     let mut events = Vec::new();
-    for fault in contents.plan.iter().flat_map(|plan| &plan.faults) {
+    for fault in contents.faults() {
         // A fault that was never healed ends outside every window.
         let Some((from, to)) = fault.window(u64::MAX) else { continue };
         if from == to {
@@ -99,7 +99,7 @@ fn events(contents: &Contents<'_>, situation: &Situation<'_>) -> Vec<Marker> {
             ));
         }
     }
-    for crash in contents.test.iter().flat_map(|test| &test.end).flat_map(|end| &end.crashed) {
+    for crash in contents.crashes() {
         events.push(marker(crash.at_ns, "crash", &format!("growler notices that {} crashed", crash.node)));
     }
     events

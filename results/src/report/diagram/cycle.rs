@@ -15,11 +15,11 @@ use growler_checker::anomaly::dynamodb::{
 };
 use growler_checker::anomaly::{Anomaly, Dependency, LOST_WRITE};
 use growler_checker::finding::Facts;
-use growler_checker::history::Operation;
 use growler_checker::internal::facts::isolation::{IsolationFacts, Write};
 use serde::Serialize;
 
 use super::{Diagram, Subject};
+use crate::files::contents::Contents;
 use conflict::Boxes;
 use edges::{Edge, pause};
 use layout::{Card, Graph};
@@ -46,27 +46,23 @@ struct View {
 pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
     let Subject { anomaly, facts, contents, .. } = subject;
     let view = match (facts, anomaly.dependencies.len()) {
-        (Facts::Isolation(facts), 0) => without_cycle(anomaly, facts, contents.operations),
-        (Facts::Isolation(facts), 2..) => cycle(anomaly, Some(facts), contents.operations),
+        (Facts::Isolation(facts), 0) => without_cycle(anomaly, facts, contents),
+        (Facts::Isolation(facts), 2..) => cycle(anomaly, Some(facts), contents),
         // An earlier release reported cycles that are now attributed to a cause, so checking again gives them no facts.
-        (Facts::Unstated, 2..) => cycle(anomaly, None, contents.operations),
+        (Facts::Unstated, 2..) => cycle(anomaly, None, contents),
         _ => None,
     }?;
     Some(Diagram::new("cycle.html", &view))
 }
 
-fn find<'h>(operations: &[Operation<'h>], index: u64) -> Option<Operation<'h>> {
-    operations.binary_search_by_key(&index, |op| op.index).ok().map(|at| operations[at])
-}
-
 /// The transactions with these indexes, numbered in this order. `None` if one is repeated, or is not a transaction.
 fn transactions<'h>(
-    operations: &[Operation<'h>],
+    contents: &Contents<'h>,
     indexes: impl Iterator<Item = u64>,
 ) -> Option<Vec<Transaction<'h>>> {
     let mut seen = BTreeSet::new();
     let named = indexes.zip(1..).map(|(index, number)| {
-        Transaction::new(find(operations, index).filter(|_| seen.insert(index))?, number)
+        Transaction::new(*contents.operation(index).filter(|_| seen.insert(index))?, number)
     });
     named.collect()
 }
@@ -90,20 +86,20 @@ fn is_assumed(anomaly: &Anomaly, facts: Option<&IsolationFacts>) -> bool {
     facts.and_then(IsolationFacts::cycle).map_or(used.len() < anomaly.ops.len(), |cycle| cycle.case_count > 1)
 }
 
-fn cycle(anomaly: &Anomaly, facts: Option<&IsolationFacts>, operations: &[Operation<'_>]) -> Option<View> {
+fn cycle(anomaly: &Anomaly, facts: Option<&IsolationFacts>, contents: &Contents<'_>) -> Option<View> {
     let dependencies = &anomaly.dependencies;
     let count = dependencies.len();
     if (0..count).any(|at| dependencies[at].after != dependencies[(at + 1) % count].before) {
         return None;
     }
     // The explanation numbers them in the same order.
-    let mut members = transactions(operations, dependencies.iter().map(|edge| edge.before))?;
+    let mut members = transactions(contents, dependencies.iter().map(|edge| edge.before))?;
     let assumed = is_assumed(anomaly, facts);
     let mut edges = Vec::new();
     for (at, dependency) in dependencies.iter().enumerate() {
         let [before, after] = members.get_disjoint_mut([at, (at + 1) % count]).ok()?;
-        let witness = dependency.witness.filter(|_| at < SENTENCES_MAX).and_then(|op| find(operations, op));
-        edges.push(Edge::new(dependency, before, after, witness.and_then(|op| Transaction::new(op, 0)))?);
+        let witness = dependency.witness.filter(|_| at < SENTENCES_MAX).and_then(|op| contents.operation(op));
+        edges.push(Edge::new(dependency, before, after, witness.and_then(|op| Transaction::new(*op, 0)))?);
     }
     let unapplied = facts.and_then(|facts| lost(anomaly, facts)).and_then(|(write, was_seen)| {
         let at = members.iter().position(|member| write.op.index() == Some(member.op.index))?;
@@ -128,8 +124,8 @@ fn cycle(anomaly: &Anomaly, facts: Option<&IsolationFacts>, operations: &[Operat
     Some(View { headline, graph: layout::ring(cards, labels), omitted: count - edges.len(), edges, assumed })
 }
 
-fn without_cycle(anomaly: &Anomaly, facts: &IsolationFacts, operations: &[Operation<'_>]) -> Option<View> {
-    let mut members = transactions(operations, conflict::members(facts).into_iter())?;
+fn without_cycle(anomaly: &Anomaly, facts: &IsolationFacts, contents: &Contents<'_>) -> Option<View> {
+    let mut members = transactions(contents, conflict::members(facts).into_iter())?;
     let marked = Boxes { name: &anomaly.kind, members: &mut members }.mark(facts)?;
     let headline = reused_token(anomaly, &members).unwrap_or(marked);
     let graph = layout::row(members.iter().map(Transaction::card).collect());

@@ -130,7 +130,9 @@ fn choose(subject: Subject<'_>, named: &[&Operation<'_>], elements: &[Element<'_
     let cited: HashSet<&Value> =
         writes.chain(anomaly.dropped.iter().flat_map(|dropped| &dropped.about)).collect();
     let wrong = || elements.iter().enumerate().filter(|(_, element)| element.flaw().is_some());
-    if let Some(element) = element_of(subject.facts) {
+    if let Facts::Eventual(facts) = subject.facts
+        && let Some(element) = facts.element()
+    {
         return wrong().find(|(_, one)| one.value == element).map(|(at, _)| at);
     }
     let found = match anomaly.kind.as_str() {
@@ -142,14 +144,6 @@ fn choose(subject: Subject<'_>, named: &[&Operation<'_>], elements: &[Element<'_
         _ => wrong().find(|(_, one)| one.flaw() == Some(Flaw::Unexpected)),
     };
     found.map(|(at, _)| at)
-}
-
-/// The element that the facts name.
-fn element_of(facts: &Facts) -> Option<&Value> {
-    match facts {
-        Facts::Eventual(facts) => facts.element(),
-        _ => None,
-    }
 }
 
 fn shown(element: &Value) -> String {

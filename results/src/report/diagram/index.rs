@@ -60,12 +60,10 @@ pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
         case.index_lane(operations, table.iter().map(Bar::start).min().unwrap_or(read.call));
     let index = text(&facts.index);
     let scope = if facts.is_local { "Local" } else { "Global" };
-    let observed = match scope {
-        "Local" if !read.is_eventual() => format!("in a strongly consistent {}", api(read)),
-        "Global" if !read.is_eventual() => {
-            format!("in the final {}, after all writes had stopped", api(read))
-        }
-        _ => format!("in a {}", api(read)),
+    let observed = match (read.is_eventual(), facts.is_local) {
+        (true, _) => format!("in a {}", api(read)),
+        (false, true) => format!("in a strongly consistent {}", api(read)),
+        (false, false) => format!("in the final {}, after all writes had stopped", api(read)),
     };
     let summary = Summary {
         headline: format!("{scope} index {index} {predicate}"),
@@ -283,7 +281,7 @@ impl<'h> Case<'h> {
 const QUIET: &str = "quiet";
 
 /// One operation, or a run of them.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 struct Bar {
     class: &'static str,
     state: String,
@@ -315,14 +313,7 @@ impl Bar {
 
     /// A period in which no write of the item began.
     fn quiet(from: usize, to: usize) -> Self {
-        Self {
-            class: QUIET,
-            state: "no later write".to_owned(),
-            link: None,
-            time: String::new(),
-            span: [from, to],
-            row: 0,
-        }
+        Self { class: QUIET, state: "no later write".to_owned(), span: [from, to], ..Self::default() }
     }
 
     /// The position of its last completion in the history.

@@ -5,9 +5,8 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::files::contents::Contents;
-use crate::narrative::clipped;
 use crate::text::visible::visible;
-use crate::text::words::seconds;
+use crate::text::words::{clipped, seconds};
 
 /// A link to an operation.
 #[derive(Debug, Serialize)]

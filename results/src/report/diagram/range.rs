@@ -8,23 +8,14 @@ mod bounds;
 mod chart;
 mod counter;
 
-use serde::Serialize;
-
 use super::{Diagram, Subject, quote};
 
-/// What the template shows, by model.
-#[derive(Debug, Serialize)]
-#[serde(untagged)]
-enum Figure {
-    Counter(counter::Figure),
-    Bank(bank::Figure),
-}
-
 pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
-    let figure = match bank::figure(subject) {
-        Some(figure) => Figure::Bank(figure),
-        None if quote::model(subject.contents)? == "counter" => Figure::Counter(counter::figure(subject)?),
-        None => return None,
-    };
-    Some(Diagram::new("range.html", &figure))
+    match bank::figure(subject) {
+        Some(figure) => Some(Diagram::new("range.html", &figure)),
+        None if quote::model(subject.contents)? == "counter" => {
+            Some(Diagram::new("range.html", &counter::figure(subject)?))
+        }
+        None => None,
+    }
 }

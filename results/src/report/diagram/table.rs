@@ -8,9 +8,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::Subject;
-use crate::narrative::clip;
-use crate::text::visible::visible;
-use crate::text::words::{count, duration};
+use crate::text::words::{count, displayed, duration};
 
 /// Characters of a key or value that are shown.
 const TEXT_CHARS_MAX: usize = 64;
@@ -44,8 +42,7 @@ impl Link {
 
 /// An operation that facts cite. None if the history lacks it.
 pub(super) fn find<'a>(subject: Subject<'a>, op: Op) -> Option<&'a Operation<'a>> {
-    let operations = subject.contents.operations;
-    operations.binary_search_by_key(&op.index()?, |op| op.index).ok().map(|at| &operations[at])
+    subject.contents.operation(op.index()?)
 }
 
 /// The API call, or else the function.
@@ -66,7 +63,7 @@ pub(super) fn delay(first: &Operation<'_>, second: &Operation<'_>) -> Option<Str
 
 /// Text from the history, shortened and escaped.
 pub(super) fn text(text: &str) -> String {
-    visible(&clip(text, TEXT_CHARS_MAX)).into_owned()
+    displayed(text, TEXT_CHARS_MAX)
 }
 
 /// A value as JSON, or `none`.

@@ -4,8 +4,9 @@ use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::history::{Event, Operation, Outcome, is_transaction};
 use serde_json::Value;
 
-use crate::narrative::{clip, label};
+use crate::narrative::label;
 use crate::text::visible::visible;
+use crate::text::words::fitted;
 
 /// Characters of a value or a name.
 const VALUE_CHARS_MAX: usize = 32;
@@ -14,7 +15,7 @@ const VALUE_CHARS_MAX: usize = 32;
 const STEPS_MAX: usize = 2;
 
 pub(super) fn short(text: &str) -> String {
-    clip(&visible(&clip(text, VALUE_CHARS_MAX)), VALUE_CHARS_MAX)
+    fitted(text, VALUE_CHARS_MAX)
 }
 
 /// Formats a value. Null is absence, and a long list shows only its end.

@@ -6,13 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::history::{Event, Extra, Timestamp, Version};
+use growler_checker::history::{Event, Extra, Operation, Outcome, Timestamp, Version};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::narrative::clipped;
-use crate::text::words::{count, counted_up};
-use growler_checker::history::{Operation, Outcome};
+use crate::text::words::{clipped, count, counted_up};
 
 /// The most entries of a clock in a cell, and the most elements of a list in the picture.
 const NAMED_MAX: usize = 8;

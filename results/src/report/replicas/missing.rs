@@ -7,16 +7,15 @@
 //! - An added element is missing from the replicas whose lists lack it, unless it may have been removed.
 //! - Other writes are not compared.
 
-use growler_checker::history::{Event, REPLICA_READ, Version};
+use growler_checker::history::{Event, Operation, Outcome, REPLICA_READ, Version};
 use growler_checker::verdict::Anomaly;
 use serde::Serialize;
 use serde_json::Value;
 
 use super::cells::source;
-use crate::narrative::{Step, clipped};
+use crate::narrative::Step;
 use crate::plan::PlanFile;
-use crate::text::words::{join_and, seconds};
-use growler_checker::history::{Operation, Outcome};
+use crate::text::words::{clipped, join_and, seconds};
 
 /// The most writes that are listed. Those that the anomaly names, or that a replica holds, take priority.
 const TOLD_MAX: usize = 8;

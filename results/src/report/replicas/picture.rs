@@ -5,6 +5,7 @@
 //! seconds, and their exact order rarely matters. So a write is a mark, not a bar. Only the writes in the table below get a
 //! label, if there is room.
 
+use growler_checker::history::{Operation, Outcome, REPLICA_READ};
 use serde::Serialize;
 
 use super::cells::Held;
@@ -13,7 +14,6 @@ use crate::narrative::{fault_sentence, label};
 use crate::plan::FaultEntry;
 use crate::report::axis::{round_moments, rounded};
 use crate::text::words::seconds;
-use growler_checker::history::{Operation, Outcome, REPLICA_READ};
 
 const WIDTH: f64 = 1040.0;
 const GUTTER: f64 = 92.0;
@@ -256,8 +256,7 @@ fn marks(
 
 /// Shortens text to a width.
 fn fitted(text: &str, width: f64) -> String {
-    let letters = (width / LETTER) as usize;
-    match text.char_indices().nth(letters) {
+    match text.char_indices().nth((width / LETTER) as usize) {
         Some((end, _)) => format!("{}…", text[..end].trim_end()),
         None => text.to_owned(),
     }

@@ -4,9 +4,7 @@ use growler_checker::history::{Event, Operation, Outcome, is_transaction};
 use serde_json::Value;
 
 use super::layout::{Card, Line, Span};
-use crate::narrative::clip;
-use crate::text::visible::visible;
-use crate::text::words::seconds;
+use crate::text::words::{fitted, seconds};
 
 /// Characters of a key or an element.
 const NAME_CHARS_MAX: usize = 16;
@@ -167,14 +165,14 @@ impl<'h> Transaction<'h> {
             rest if shown.len() == STEPS_MAX => lines.push(Line::note(format!("{rest} more steps"))),
             rest => lines.push(Line::note(format!("{rest} steps not involved"))),
         }
-        let error = op.completion.and_then(Event::error_name).map(|name| format!(": {}", short(name, 32)));
+        let error = op.completion.and_then(Event::error_name).map(|name| format!(": {}", fitted(name, 32)));
         match op.outcome() {
             Outcome::Ok => {}
             Outcome::Fail => lines.push(Line::note(format!("failed{}", error.unwrap_or_default()))),
             Outcome::Info => lines.push(Line::note(format!("indeterminate{}", error.unwrap_or_default()))),
         }
         let client = op.session().map(|client| format!("client {client}"));
-        let node = op.node().map(|node| short(node, NAME_CHARS_MAX));
+        let node = op.node().map(|node| fitted(node, NAME_CHARS_MAX));
         let time = op
             .end_ns()
             .filter(|&end| end > 0)
@@ -204,16 +202,12 @@ impl<'h> Transaction<'h> {
     }
 }
 
-fn short(text: &str, chars_max: usize) -> String {
-    clip(&visible(&clip(text, chars_max)), chars_max)
-}
-
 /// An element or a register's value.
 pub(super) fn text(value: &Value) -> String {
-    if value.is_null() { "nothing".to_owned() } else { short(&value.to_string(), NAME_CHARS_MAX) }
+    if value.is_null() { "nothing".to_owned() } else { fitted(&value.to_string(), NAME_CHARS_MAX) }
 }
 
 /// `k4`, or `key 4` where a bare number would read like a value.
 pub(super) fn key_name(key: &Value) -> String {
-    key.as_str().map_or_else(|| format!("key {}", text(key)), |name| short(name, NAME_CHARS_MAX))
+    key.as_str().map_or_else(|| format!("key {}", text(key)), |name| fitted(name, NAME_CHARS_MAX))
 }

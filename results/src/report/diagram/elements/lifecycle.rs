@@ -5,9 +5,9 @@ use serde::Serialize;
 
 use super::expectation::{Element, Expected, asked, returned};
 use crate::files::contents::Contents;
-use crate::narrative::{clip, fault_sentence};
+use crate::narrative::fault_sentence;
 use crate::report::diagram::quote::{Quote, may_affect, precedes};
-use crate::text::visible::visible;
+use crate::text::words::displayed;
 
 const WRITES_MAX: usize = 2;
 const FAULTS_MAX: usize = 2;
@@ -77,12 +77,11 @@ fn write_words(write: &Operation<'_>) -> &'static str {
 
 /// The last faults that were active in an interval, each with its start, and a count of the earlier ones.
 fn faults(contents: &Contents<'_>, from_ns: u64, to_ns: u64) -> Vec<(u64, String)> {
-    let Some(plan) = &contents.plan else { return Vec::new() };
     let run_ns = contents.end_ns();
-    let active = plan.faults.iter().filter(|fault| fault.overlaps(from_ns, to_ns, run_ns));
+    let active = contents.faults().filter(|fault| fault.overlaps(from_ns, to_ns, run_ns));
     let mut faults: Vec<_> = active
         .filter_map(|fault| {
-            let words = visible(&clip(&fault_sentence(fault, run_ns), FAULT_CHARS_MAX)).into_owned();
+            let words = displayed(&fault_sentence(fault, run_ns), FAULT_CHARS_MAX);
             Some((fault.window(run_ns)?.0, words))
         })
         .collect();

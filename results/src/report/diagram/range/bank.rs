@@ -16,6 +16,7 @@ use crate::files::contents::Contents;
 use crate::report::axis::rounded;
 use crate::report::diagram::Subject;
 use crate::report::diagram::quote::{Quote, caller, precedes, text};
+use crate::text::words::unquoted;
 
 const ROWS_MAX: usize = 5;
 /// Transfers that are listed for one account.
@@ -111,8 +112,7 @@ impl Account<'_> {
 /// The accounts that a transfer is from and to, and its amount.
 fn transfer(op: &Operation<'_>) -> Option<(String, String, i128)> {
     let argument = (op.f() == "transfer" && op.outcome() != Outcome::Fail).then(|| op.argument())?;
-    let account =
-        |side| argument.get(side).map(|name| name.as_str().map_or_else(|| name.to_string(), str::to_owned));
+    let account = |side| argument.get(side).map(unquoted);
     Some((account("from")?, account("to")?, argument.get("amount")?.as_i64()?.into()))
 }
 
