@@ -30,10 +30,10 @@ use serde::Serialize;
 pub use export::{ExportError, ExportOptions, Exported, export, export_annotated};
 pub use perfetto::Annotations;
 
-use crate::history::{MARK, ReadError, ReadHistory, Source, read_lines, skip_mark};
-use edn::Flaw;
+use crate::history::{BOM, ReadError, ReadHistory, Source, read_lines, skip_bom};
+use edn::ParseError;
 use jepsen_edn::Dialect;
-use porcupine::Beside;
+use porcupine::LineFormat;
 
 /// A format of histories.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -193,15 +193,15 @@ pub fn read(path: &Path, format: Option<Format>) -> Result<(Format, ReadHistory)
 /// # Errors
 /// [`ReadError`] when they are malformed.
 pub fn read_from(mut input: impl BufRead, file: &Path, format: Format) -> Result<ReadHistory, ReadError> {
-    skip_mark(&mut input);
+    skip_bom(&mut input);
     let size = || file.metadata().map_or(0, |file| file.len());
     match format {
         Format::Jsonl | Format::JsonlZst => read_lines(file, input).map(collect::number_json_names),
         Format::JsonArray => json_array::read(input, file).map(collect::number_json_names),
         Format::JepsenEdn => named(file, jepsen_edn::read(input, size(), Dialect::Jepsen)),
         Format::PorcupineKv => named(file, jepsen_edn::read(input, size(), Dialect::KeyValue)),
-        Format::JepsenTxt => named(file, porcupine::read(input, Beside::Nothing)),
-        Format::PorcupineEtcd => named(file, porcupine::read(input, Beside::ALog)),
+        Format::JepsenTxt => named(file, porcupine::read(input, LineFormat::Plain)),
+        Format::PorcupineEtcd => named(file, porcupine::read(input, LineFormat::Log)),
         Format::Perfetto => Err(ReadError {
             file: file.to_owned(),
             line: None,
@@ -211,11 +211,11 @@ pub fn read_from(mut input: impl BufRead, file: &Path, format: Format) -> Result
 }
 
 /// Adds the file to a parse error.
-fn named(file: &Path, read: Result<ReadHistory, Flaw>) -> Result<ReadHistory, ReadError> {
-    read.map_err(|flaw| ReadError {
+fn named(file: &Path, read: Result<ReadHistory, ParseError>) -> Result<ReadHistory, ReadError> {
+    read.map_err(|error| ReadError {
         file: file.to_owned(),
-        line: Some(flaw.at.line),
-        reason: flaw.to_string(),
+        line: Some(error.at.line),
+        reason: error.to_string(),
     })
 }
 
@@ -227,7 +227,7 @@ fn guess(head: &[u8], file: &Path) -> Format {
         Some("log") => Format::PorcupineEtcd,
         _ => Format::Jsonl,
     };
-    let text = head.strip_prefix(&MARK).unwrap_or(head);
+    let text = head.strip_prefix(&BOM).unwrap_or(head);
     let mut ink = text.iter().copied().filter(|byte| !byte.is_ascii_whitespace() && *byte != b',');
     match (ink.next(), ink.next(), ink.next()) {
         (None, ..) => by_name,

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 pub use order::{Contradiction, Order};
 pub use reader::{ReadError, ReadHistory, read_history};
 pub(crate) use reader::{place, read_lines, reason};
-pub(crate) use source::{EVENT_BYTES_MAX, MARK, Source, TOO_LONG, skip_mark};
+pub(crate) use source::{BOM, EVENT_BYTES_MAX, Source, TOO_LONG, skip_bom};
 pub use writer::{RecordError, Recorder, Written};
 
 #[allow(deprecated)]
@@ -25,7 +25,7 @@ pub use crate::compat::History;
 const OWN: [&str; 2] = ["history.jsonl", "history.jsonl.zst"];
 
 /// The same in a directory of Jepsen's store.
-const JEPSENS: [&str; 2] = ["history.edn", "history.txt"];
+const JEPSEN: [&str; 2] = ["history.edn", "history.txt"];
 
 /// The history that growler wrote into a directory, if there is one.
 pub(crate) fn find_own(folder: &Path) -> Option<PathBuf> {
@@ -34,7 +34,7 @@ pub(crate) fn find_own(folder: &Path) -> Option<PathBuf> {
 
 /// The history in a directory, growler's own or Jepsen's.
 fn find_in(folder: &Path) -> Option<PathBuf> {
-    find_own(folder).or_else(|| find(folder, &JEPSENS))
+    find_own(folder).or_else(|| find(folder, &JEPSEN))
 }
 
 fn find(folder: &Path, names: &[&str]) -> Option<PathBuf> {

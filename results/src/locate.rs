@@ -25,7 +25,7 @@ pub fn event(path: &Path, format: Option<Format>, order: Option<Order>, index: u
     };
     let Source { file, text, .. } = Source::open(path).ok()?;
     let is_log = matches!(format, Format::JepsenTxt | Format::PorcupineEtcd);
-    let (mut maps, mut lines) = (Maps::default(), Vec::new());
+    let (mut maps, mut lines) = (MapCounter::default(), Vec::new());
     for (line, number) in text.split(b'\n').map_while(Result::ok).zip(1_u64..) {
         let begun = if is_log { usize::from(has_type(&line)) } else { maps.begun_in(&line) };
         lines.extend(std::iter::repeat_n(number, begun));
@@ -42,12 +42,12 @@ fn has_type(line: &[u8]) -> bool {
 
 /// Finds the outermost maps of JSON or EDN.
 #[derive(Default)]
-struct Maps {
+struct MapCounter {
     depth: usize,
     in_string: bool,
 }
 
-impl Maps {
+impl MapCounter {
     fn begun_in(&mut self, line: &[u8]) -> usize {
         let (mut begun, mut bytes) = (0, line.iter());
         while let Some(byte) = bytes.next() {

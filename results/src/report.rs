@@ -101,7 +101,7 @@ fn render(contents: &Contents<'_>, folder: &str) -> Result<String, ReportError> 
     let availability = availability(operations, &disturbed, axis.run_ns);
     let measured = crate::analysis::performance::shown(contents);
 
-    let anomalies: Vec<_> = findings::told(contents).map(|(_, anomaly)| anomaly).collect();
+    let anomalies: Vec<_> = findings::shown(contents).map(|(_, anomaly)| anomaly).collect();
     let (data, shown) = timeline::data(operations, &anomalies, &series, axis.run_ns);
     let findings = findings::findings(contents, folder, axis.run_ns);
     let convergence = convergence::section(contents);

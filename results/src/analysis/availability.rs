@@ -169,8 +169,8 @@ fn parts(
     let seconds = run_ns.div_ceil(SECOND).max(1);
     let second_ns = SECOND * seconds.saturating_mul(names.len() as u64).div_ceil(SLICES_MAX).max(1);
     let slots = usize::try_from(run_ns.div_ceil(second_ns).max(1)).unwrap_or(usize::MAX);
-    let mut tallies: BTreeMap<&str, [Tally; 2]> =
-        names.into_iter().map(|name| (name, [Tally::new(slots), Tally::new(slots)])).collect();
+    let mut tallies: BTreeMap<&str, [InFlight; 2]> =
+        names.into_iter().map(|name| (name, [InFlight::new(slots), InFlight::new(slots)])).collect();
     for (part, op) in operations {
         let Some([all, calm]) = tallies.get_mut(part) else { continue };
         let (from, to) = (op.start_ns(), op.end_ns().unwrap_or(run_ns).max(op.start_ns()));
@@ -196,12 +196,12 @@ fn parts(
 
 /// The number of operations in flight in each second, stored as differences, so that adding a long operation costs no more
 /// than a short one.
-struct Tally {
+struct InFlight {
     served: Vec<i32>,
     refused: Vec<i32>,
 }
 
-impl Tally {
+impl InFlight {
     fn new(seconds: usize) -> Self {
         Self { served: vec![0; seconds], refused: vec![0; seconds] }
     }

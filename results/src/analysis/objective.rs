@@ -10,7 +10,7 @@ use growler_checker::finding::Note;
 use growler_checker::history::Operation;
 use growler_checker::internal::facts::run::RunFacts;
 
-use crate::analysis::performance::{Aftermath, aftermaths, measure};
+use crate::analysis::performance::{SurgeOutcome, measure, surge_outcomes};
 use crate::files::test_file::{Pacing, TestFile};
 use crate::plan::PlanFile;
 use crate::text::words::{count, duration};
@@ -26,7 +26,7 @@ pub use growler_checker::anomaly::SLO_MISSED;
 pub struct Assessment {
     performance: Option<Performance>,
     evaluations: Vec<Evaluation>,
-    aftermaths: Vec<Aftermath>,
+    surge_outcomes: Vec<SurgeOutcome>,
     notes: Vec<String>,
 }
 
@@ -59,8 +59,9 @@ impl Assessment {
             }
         }
         let surged = test.zip(plan).filter(|_| !is_broken);
-        let aftermaths = surged.map(|(test, plan)| aftermaths(operations, test, plan)).unwrap_or_default();
-        Self { performance, evaluations, aftermaths, notes }
+        let surge_outcomes =
+            surged.map(|(test, plan)| surge_outcomes(operations, test, plan)).unwrap_or_default();
+        Self { performance, evaluations, surge_outcomes, notes }
     }
 
     /// The figures, unless no load ran or the history has no times.
@@ -77,7 +78,7 @@ impl Assessment {
             self.add_to(&mut input);
         }
         let undecided =
-            if self.aftermaths.is_empty() { None } else { add_goodput(&mut input, &self.aftermaths) };
+            if self.surge_outcomes.is_empty() { None } else { add_goodput(&mut input, &self.surge_outcomes) };
         let mut results = Results::decide(&input, admits);
         if let Some(why) = undecided {
             results.add(Verdict::Vacuous, format!("the check goodput is undecided: {why}"));
@@ -338,26 +339,26 @@ fn absence(figure: &Figure, performance: &Performance) -> String {
 }
 
 /// Adds the check `goodput`. Returns why it is undecided, if it is.
-fn add_goodput(input: &mut VerdictInput, aftermaths: &[Aftermath]) -> Option<String> {
+fn add_goodput(input: &mut VerdictInput, surge_outcomes: &[SurgeOutcome]) -> Option<String> {
     let (mut failures, mut returns, mut doubts, mut unobserved) =
         (Vec::new(), Vec::new(), Vec::new(), Vec::new());
-    for aftermath in aftermaths {
-        match aftermath {
-            Aftermath::Returned(after_ns) => returns.push(*after_ns),
-            Aftermath::Metastable(facts, why) => {
+    for outcome in surge_outcomes {
+        match outcome {
+            SurgeOutcome::Returned(after_ns) => returns.push(*after_ns),
+            SurgeOutcome::Metastable(facts, why) => {
                 failures.push(run_finding(METASTABLE_FAILURE, facts.clone(), why.clone()));
             }
-            Aftermath::Doubtful(why) => doubts.push(why),
-            Aftermath::Unobserved(why) => unobserved.push(why),
+            SurgeOutcome::Doubtful(why) => doubts.push(why),
+            SurgeOutcome::Unobserved(why) => unobserved.push(why),
         }
     }
     let mut check = run_report(failures);
-    check.stats.insert("surges".to_owned(), aftermaths.len().into());
+    check.stats.insert("surges".to_owned(), surge_outcomes.len().into());
     check.stats.insert("returned".to_owned(), returns.len().into());
     check.stats.extend(returns.iter().max().map(|ns| ("longest_return_ns".to_owned(), (*ns).into())));
     // A return after the last surge shows that no earlier one did lasting harm.
-    let last = aftermaths.last().and_then(|last| match last {
-        Aftermath::Unobserved(why) => Some(why),
+    let last = surge_outcomes.last().and_then(|last| match last {
+        SurgeOutcome::Unobserved(why) => Some(why),
         _ => None,
     });
     let undecided = doubts.first().copied().or(last).filter(|_| check.findings.is_empty()).cloned();
@@ -367,7 +368,7 @@ fn add_goodput(input: &mut VerdictInput, aftermaths: &[Aftermath]) -> Option<Str
             input.expectations.relax();
         }
     } else if let Some(why) = unobserved.first().filter(|_| check.findings.is_empty()) {
-        let note = format!("{} of {} surges were not judged: {why}", unobserved.len(), aftermaths.len());
+        let note = format!("{} of {} surges were not judged: {why}", unobserved.len(), surge_outcomes.len());
         input.evaluation.remarks.push(Note::remark(note));
     }
     input.add_check(GOODPUT, check);

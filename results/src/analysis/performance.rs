@@ -13,7 +13,7 @@ use std::borrow::Cow;
 use growler_checker::history::Operation;
 
 use self::requests::Load;
-pub(crate) use self::surge::Aftermath;
+pub(crate) use self::surge::SurgeOutcome;
 use crate::files::contents::{Contents, ReportError, open};
 use crate::files::run::RunFolder;
 use crate::files::test_file::TestFile;
@@ -41,10 +41,14 @@ pub fn measure(
 }
 
 /// Whether goodput returned after each surge of a run.
-pub(crate) fn aftermaths(operations: &[Operation<'_>], test: &TestFile, plan: &PlanFile) -> Vec<Aftermath> {
+pub(crate) fn surge_outcomes(
+    operations: &[Operation<'_>],
+    test: &TestFile,
+    plan: &PlanFile,
+) -> Vec<SurgeOutcome> {
     let has_surges = plan.faults.iter().any(|fault| fault.fault == surge::SURGE);
     let load = has_surges.then(|| Load::of(operations, Some(test), Some(plan))).flatten();
-    load.map(|load| surge::aftermaths(&load, test, plan)).unwrap_or_default()
+    load.map(|load| surge::surge_outcomes(&load, test, plan)).unwrap_or_default()
 }
 
 /// The figures of a recorded run in `count` consecutive periods of equal length, computed from its history. A count of 1

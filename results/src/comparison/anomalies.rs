@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::file::{AnomalyChange, AnomalyStatus, GuaranteeChange, GuaranteeStatus};
-use super::input::{Found, Row, Run};
+use super::input::{AnomalySummary, Row, Run};
 use crate::audit::{Answer, Asked};
 
 /// The anomalies of a row on either side, new ones first.
@@ -34,7 +34,7 @@ pub(super) fn compare(a: Option<&Row>, b: Option<&Row>) -> Vec<AnomalyChange> {
     changes
 }
 
-fn instances<'r>(row: Option<&'r Row>, name: &str) -> Vec<(&'r Run, &'r Found)> {
+fn instances<'r>(row: Option<&'r Row>, name: &str) -> Vec<(&'r Run, &'r AnomalySummary)> {
     let runs = row.into_iter().flat_map(|row| &row.runs);
     runs.filter_map(|run| Some((run, run.anomalies.get(name)?))).collect()
 }

@@ -76,7 +76,7 @@ pub(super) struct Run {
     pub(super) is_missing: bool,
     /// Whether the run shows that an anomaly is absent.
     pub(super) is_conclusive: bool,
-    pub(super) anomalies: BTreeMap<String, Found>,
+    pub(super) anomalies: BTreeMap<String, AnomalySummary>,
     /// Its figures, if they are comparable.
     pub(super) performance: Option<Performance>,
     /// Why they are not.
@@ -84,7 +84,7 @@ pub(super) struct Run {
 }
 
 /// The anomalies of one name in a run.
-pub(super) struct Found {
+pub(super) struct AnomalySummary {
     pub(super) allowed: bool,
     pub(super) example: Option<String>,
 }
@@ -189,7 +189,7 @@ impl Run {
         };
         run.seed = listed.seed;
         for (model, measured) in &listed.measured {
-            let found = |name| (format!("{name} ({model})"), Found { allowed: true, example: None });
+            let found = |name| (format!("{name} ({model})"), AnomalySummary { allowed: true, example: None });
             run.anomalies.extend(measured.anomalies.keys().map(found));
         }
         run
@@ -198,7 +198,7 @@ impl Run {
     fn new(folder: &RunFolder, test: TestFile, mut results: Results, is_excused: bool) -> Self {
         let mut anomalies = BTreeMap::new();
         for (_, anomaly) in results.all_worth_telling() {
-            anomalies.entry(anomaly.kind.clone()).or_insert_with(|| Found {
+            anomalies.entry(anomaly.kind.clone()).or_insert_with(|| AnomalySummary {
                 allowed: is_excused || results.allowed.contains(&anomaly.kind),
                 example: Some(anomaly.explanation.clone()),
             });

@@ -27,13 +27,13 @@ impl<T> Versioned<T> {
 
 /// The part of a file that is parsed first. The oldest files have no version.
 #[derive(Deserialize)]
-struct Head {
+struct Header {
     #[serde(default)]
     schema: u64,
 }
 
 /// The file's version, if it is too new to be read.
 pub(crate) fn too_new(json: &[u8]) -> Result<Option<u64>, serde_json::Error> {
-    let Head { schema } = serde_json::from_slice(json)?;
+    let Header { schema } = serde_json::from_slice(json)?;
     Ok((schema > SCHEMA).then_some(schema))
 }

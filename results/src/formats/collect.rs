@@ -10,7 +10,7 @@ use growler_checker::history::{
     Event, EventType, PairError, Process, contradicts, has_only_completions, pair,
 };
 
-use super::edn::{Flaw, Position};
+use super::edn::{ParseError, Position};
 use super::independent;
 use crate::history::{ReadHistory, timestamp};
 
@@ -21,7 +21,7 @@ pub(super) struct Collector {
     /// The first line of each event. 32 bits suffice for a file that fits in memory.
     lines: Vec<u32>,
     numbering: Option<Numbering>,
-    unnamed: Option<Unnamed>,
+    unnamed: Option<AnonymousOperations>,
     /// The names of processes, in order of first appearance.
     names: Vec<String>,
     /// The index of each name in `names`.
@@ -33,11 +33,11 @@ pub(super) struct Collector {
 }
 
 /// The most names that a warning lists.
-const TOLD: usize = 5;
+const LISTED_MAX: usize = 5;
 
 /// An event's process, as the file gives it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Who {
+pub(super) enum ProcessId {
     Numbered(u64),
     Nemesis,
     /// The name as it is written: `:a` and `"a"` differ.
@@ -53,67 +53,77 @@ enum Numbering {
 
 /// The fields that an event may omit.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Said {
+pub(super) struct OptionalFields {
     pub(super) index: Option<u64>,
     pub(super) time: Option<u64>,
-    pub(super) process: Option<Who>,
+    pub(super) process: Option<ProcessId>,
 }
 
 impl Collector {
     /// Adds the next event of the file.
-    pub(super) fn push(&mut self, mut event: Event, said: Said, at: Position) -> Result<(), Flaw> {
-        let numbering = if said.index.is_some() { Numbering::Own } else { Numbering::ByPosition };
+    pub(super) fn push(
+        &mut self,
+        mut event: Event,
+        optional: OptionalFields,
+        at: Position,
+    ) -> Result<(), ParseError> {
+        let numbering = if optional.index.is_some() { Numbering::Own } else { Numbering::ByPosition };
         if *self.numbering.get_or_insert(numbering) != numbering {
-            return Err(Flaw::new(
+            return Err(ParseError::new(
                 at,
                 "some operations have an :index and others have none; give all of them one, or none",
             ));
         }
         let before = self.history.events.last();
-        event.index = said.index.unwrap_or(self.lines.len() as u64);
+        event.index = optional.index.unwrap_or(self.lines.len() as u64);
         if let Some(before) = before.filter(|before| before.index >= event.index) {
             let (now, before) = (event.index, before.index);
-            return Err(Flaw::new(
+            return Err(ParseError::new(
                 at,
                 format!(
                     "index {now} comes after index {before}: operations must be in real-time order, with increasing indexes or none"
                 ),
             ));
         }
-        event.time = said.time.or(before.map(|before| before.time)).unwrap_or(0);
-        timestamp::check(event.time).map_err(|reason| Flaw::new(at, reason))?;
-        self.name_process(&mut event, said.process, at)?;
+        event.time = optional.time.or(before.map(|before| before.time)).unwrap_or(0);
+        timestamp::check(event.time).map_err(|reason| ParseError::new(at, reason))?;
+        self.name_process(&mut event, optional.process, at)?;
         self.lines.push(u32::try_from(at.line).unwrap_or(u32::MAX));
         self.history.events.push(event);
         Ok(())
     }
 
     /// Sets an event's process. If the history has no processes, each operation gets its own.
-    fn name_process(&mut self, event: &mut Event, who: Option<Who>, at: Position) -> Result<(), Flaw> {
+    fn name_process(
+        &mut self,
+        event: &mut Event,
+        who: Option<ProcessId>,
+        at: Position,
+    ) -> Result<(), ParseError> {
         if self.is_empty() && who.is_none() {
-            self.unnamed = Some(Unnamed::default());
+            self.unnamed = Some(AnonymousOperations::default());
         }
         event.process = match (&mut self.unnamed, who) {
-            (None, Some(Who::Numbered(number))) => {
+            (None, Some(ProcessId::Numbered(number))) => {
                 self.next_process = self.next_process.max(number + 1);
                 Process::Client(number)
             }
-            (None, Some(Who::Nemesis)) => {
+            (None, Some(ProcessId::Nemesis)) => {
                 self.next_process = self.next_process.max(1);
                 Process::Nemesis
             }
-            (None, Some(Who::Named(name))) => {
+            (None, Some(ProcessId::Named(name))) => {
                 self.note_name(name);
                 return Ok(());
             }
             (Some(unnamed), None) => {
-                Process::Client(unnamed.process_of(event).map_err(|reason| Flaw::new(at, reason))?)
+                Process::Client(unnamed.process_of(event).map_err(|reason| ParseError::new(at, reason))?)
             }
             (None, None) => {
-                return Err(Flaw::new(at, "this operation has no :process, and others have one"));
+                return Err(ParseError::new(at, "this operation has no :process, and others have one"));
             }
             (Some(_), Some(_)) => {
-                return Err(Flaw::new(at, "this operation has a :process, and others have none"));
+                return Err(ParseError::new(at, "this operation has a :process, and others have none"));
             }
         };
         Ok(())
@@ -142,8 +152,8 @@ impl Collector {
     }
 
     /// Validates the history and returns it.
-    pub(super) fn finish(mut self) -> Result<ReadHistory, Flaw> {
-        self.number_the_named();
+    pub(super) fn finish(mut self) -> Result<ReadHistory, ParseError> {
+        self.number_named_processes();
         let only_completions = has_only_completions(&self.history.events);
         if self.unnamed.is_some() && only_completions {
             self.warn("no operation has a :process; each is a session of its own".to_owned());
@@ -156,7 +166,7 @@ impl Collector {
         if only_completions {
             return Ok(self.history);
         }
-        if call_transactions_by_their_name(&mut self.history.events) {
+        if rename_transactions(&mut self.history.events) {
             self.warn("every value is a list of steps: all functions are treated as `txn`".to_owned());
         }
         if independent::split(&mut self.history.events) {
@@ -172,14 +182,14 @@ impl Collector {
                 let index = index_of(&error);
                 let position = self.history.events.partition_point(|event| event.index < index);
                 let line = self.lines.get(position).copied().unwrap_or(0);
-                Err(Flaw::new(Position { line: line.into(), column: 1 }, error.to_string()))
+                Err(ParseError::new(Position { line: line.into(), column: 1 }, error.to_string()))
             }
         }
     }
 
     /// Gives the named clients the numbers after the highest one in use. A name that has only `:info` events, none of them a
     /// transaction, invokes nothing and is treated as a nemesis.
-    fn number_the_named(&mut self) {
+    fn number_named_processes(&mut self) {
         let events = &mut self.history.events;
         let mut given: Vec<Option<u64>> = vec![None; self.names.len()];
         for &(at, place) in &self.named_events {
@@ -196,8 +206,8 @@ impl Collector {
         let told = |of: &dyn Fn(&str, Option<u64>) -> Option<String>| {
             let all: Vec<_> =
                 self.names.iter().zip(&given).filter_map(|(name, given)| of(name, *given)).collect();
-            let more = if all.len() > TOLD { ", …" } else { "" };
-            (!all.is_empty()).then(|| format!("{}{more}", all[..all.len().min(TOLD)].join(", ")))
+            let more = if all.len() > LISTED_MAX { ", …" } else { "" };
+            (!all.is_empty()).then(|| format!("{}{more}", all[..all.len().min(LISTED_MAX)].join(", ")))
         };
         let clients = told(&|name, given| given.map(|number| format!("{name} is {number}")));
         let others = told(&|name, given| given.is_none().then(|| name.to_owned()));
@@ -210,7 +220,7 @@ impl Collector {
 
 /// Some tools call a read-only transaction `read`, and a write-only one `write`. If all invocations are transactions, this
 /// renames them to `txn`. Returns whether any name changed.
-fn call_transactions_by_their_name(events: &mut [Event]) -> bool {
+fn rename_transactions(events: &mut [Event]) -> bool {
     let is_client = |event: &&mut Event| event.process != Process::Nemesis;
     let mut calls =
         events.iter().filter(|event| event.process != Process::Nemesis && event.kind == EventType::Invoke);
@@ -241,13 +251,13 @@ const OPEN_MAX: usize = 1_000;
 
 /// The operations of a history without processes. Each gets its own process.
 #[derive(Debug, Default)]
-struct Unnamed {
+struct AnonymousOperations {
     next: u64,
     open: Vec<(u64, Event)>,
     has_invocations: bool,
 }
 
-impl Unnamed {
+impl AnonymousOperations {
     /// A new process for an invocation. For a completion, the process of the only open operation that matches it.
     fn process_of(&mut self, event: &Event) -> Result<u64, String> {
         if event.kind == EventType::Invoke {

@@ -15,7 +15,7 @@ use std::fmt;
 pub(super) use reader::Reader;
 
 /// The deepest nesting that is accepted, which prevents a stack overflow.
-pub(super) const DEEPEST: usize = 100;
+pub(super) const DEPTH_MAX: usize = 100;
 
 /// The most forms inside one top-level form. No operation has a million elements.
 pub(super) const FORMS_MAX: usize = 1 << 20;
@@ -85,20 +85,20 @@ impl Node {
 
 /// What is wrong with the input, and where.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Flaw {
+pub(super) struct ParseError {
     pub(super) at: Position,
     pub(super) reason: String,
     /// Whether the only problem is that the input ends here, as when its writer was killed.
     pub(super) cut: bool,
 }
 
-impl Flaw {
+impl ParseError {
     pub(super) fn new(at: Position, reason: impl Into<String>) -> Self {
         Self { at, reason: reason.into(), cut: false }
     }
 }
 
-impl fmt::Display for Flaw {
+impl fmt::Display for ParseError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} (column {})", self.reason, self.at.column)
     }

@@ -27,9 +27,9 @@ use growler_checker::history::{
 };
 use serde_json::Value;
 
-use super::collect::{Collector, Said, Who};
-use super::edn::{Flaw, Form, Node, Position, Reader};
-use super::values::Words;
+use super::collect::{Collector, OptionalFields, ProcessId};
+use super::edn::{Form, Node, ParseError, Position, Reader};
+use super::values::Converter;
 use crate::history::ReadHistory;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,8 +40,8 @@ pub(super) enum Dialect {
 }
 
 impl Dialect {
-    fn admit(self, event: &Event, said: &Said, at: Position) -> Result<(), Flaw> {
-        if self == Self::KeyValue { refuse_other_objects(event, said, at) } else { Ok(()) }
+    fn admit(self, event: &Event, optional: &OptionalFields, at: Position) -> Result<(), ParseError> {
+        if self == Self::KeyValue { refuse_other_objects(event, optional, at) } else { Ok(()) }
     }
 }
 
@@ -49,12 +49,12 @@ impl Dialect {
 const SAMPLE: usize = 4_096;
 
 /// Reads a history to its end. `size` is the number of bytes expected, or 0.
-pub(super) fn read(input: impl Read, size: u64, dialect: Dialect) -> Result<ReadHistory, Flaw> {
+pub(super) fn read(input: impl Read, size: u64, dialect: Dialect) -> Result<ReadHistory, ParseError> {
     let mut forms = Reader::new(input);
     let mut collector = Collector::default();
-    let (mut words, mut packer) = (Words::default(), StepPacker::default());
+    let (mut words, mut packer) = (Converter::default(), StepPacker::default());
     let mut bytes = 0;
-    let mut count = |forms: &mut Reader<_>, words: &mut Words| {
+    let mut count = |forms: &mut Reader<_>, words: &mut Converter| {
         let more = forms.take_bytes();
         words.names.room.read(more);
         bytes += more;
@@ -66,11 +66,11 @@ pub(super) fn read(input: impl Read, size: u64, dialect: Dialect) -> Result<Read
             collector.reserve(usize::try_from(size).unwrap_or(0) / (taken / SAMPLE).max(1));
         }
         let room = words.names.room;
-        if let Some((event, said, length)) = scanner::event(forms.ahead(), &mut words, &mut packer) {
+        if let Some((event, optional, length)) = scanner::event(forms.ahead(), &mut words, &mut packer) {
             let at = forms.position();
             forms.pass(length);
-            dialect.admit(&event, &said, at)?;
-            collector.push(event, said, at)?;
+            dialect.admit(&event, &optional, at)?;
+            collector.push(event, optional, at)?;
             continue;
         }
         words.names.room = room;
@@ -78,21 +78,21 @@ pub(super) fn read(input: impl Read, size: u64, dialect: Dialect) -> Result<Read
             Ok(Some(form)) => form,
             Ok(None) => break,
             // A truncation is tolerated only after at least one complete event.
-            Err(flaw) if !collector.is_empty() && forms.only_the_last_line_is_cut(&flaw) => {
+            Err(error) if !collector.is_empty() && forms.is_truncated_last_line(&error) => {
                 let line = forms.position().line;
                 collector.warn(format!(
                     "the history is truncated at line {line} ({}): only complete events were read",
-                    flaw.reason
+                    error.reason
                 ));
                 break;
             }
-            Err(flaw) => return Err(flaw),
+            Err(error) => return Err(error),
         };
         let at = form.at;
         count(&mut forms, &mut words);
-        let (event, said) = event_of(form, &mut words)?;
-        dialect.admit(&event, &said, at)?;
-        collector.push(event, said, at)?;
+        let (event, optional) = event_of(form, &mut words)?;
+        dialect.admit(&event, &optional, at)?;
+        collector.push(event, optional, at)?;
     }
     collector.finish()
 }
@@ -115,14 +115,14 @@ struct Fields {
 }
 
 impl Fields {
-    fn of(form: Form) -> Result<Self, Flaw> {
+    fn of(form: Form) -> Result<Self, ParseError> {
         let at = form.at;
         let entries = match form.node {
             Node::Map(entries) => entries,
             Node::Tagged(_, inner) if matches!(inner.node, Node::Map(_)) => return Self::of(*inner),
             node => {
                 let found = node.describe();
-                return Err(Flaw::new(
+                return Err(ParseError::new(
                     at,
                     format!(
                         "expected an operation, a map such as {{:process 0, :type :invoke, :f :read}}, \
@@ -156,20 +156,20 @@ impl Fields {
 }
 
 /// Converts a map to an event, and the fields that the collector fills in.
-fn event_of(form: Form, words: &mut Words) -> Result<(Event, Said), Flaw> {
+fn event_of(form: Form, words: &mut Converter) -> Result<(Event, OptionalFields), ParseError> {
     let at = form.at;
     let fields = Fields::of(form)?;
-    let who = fields.process.as_ref().map(who_of).transpose()?;
+    let who = fields.process.as_ref().map(process_of).transpose()?;
     let kind = kind_of(fields.kind.as_ref(), at)?;
     // An `:info` event of a named process may belong to a nemesis.
     let is_client = match &who {
-        Some(Who::Named(_)) => kind != EventType::Info,
-        who => *who != Some(Who::Nemesis),
+        Some(ProcessId::Named(_)) => kind != EventType::Info,
+        who => *who != Some(ProcessId::Nemesis),
     };
     let f = match &fields.f {
         Some(form) => function_of(form, is_client, words)?,
         None if fields.value.as_ref().is_some_and(has_steps) => "txn".to_owned(),
-        None if is_client => return Err(Flaw::new(at, "this operation has no :f")),
+        None if is_client => return Err(ParseError::new(at, "this operation has no :f")),
         None => "nil".to_owned(),
     };
     let value = match fields.value {
@@ -190,12 +190,12 @@ fn event_of(form: Form, words: &mut Words) -> Result<(Event, Said), Flaw> {
     let eventual = fields.consistency.as_ref().and_then(name_of) == Some("eventual");
     event.consistency = eventual.then_some(Consistency::Eventual);
     event.via = fields.is_final.filter(|form| form.node == Node::Bool(true)).map(|_| words.names.name(FINAL));
-    let said = Said {
+    let optional = OptionalFields {
         index: match &fields.index {
             // Old versions of Jepsen write -1 for events that have no index yet.
             Some(form) => match whole(form) {
                 Some(n) => u64::try_from(n).ok(),
-                None => return Err(Flaw::new(form.at, "an :index should be an integer")),
+                None => return Err(ParseError::new(form.at, "an :index should be an integer")),
             },
             None => None,
         },
@@ -205,17 +205,19 @@ fn event_of(form: Form, words: &mut Words) -> Result<(Event, Said), Flaw> {
         },
         process: who,
     };
-    Ok((event, said))
+    Ok((event, optional))
 }
 
-pub(super) fn who_of(form: &Form) -> Result<Who, Flaw> {
+pub(super) fn process_of(form: &Form) -> Result<ProcessId, ParseError> {
     match (&form.node, whole(form)) {
-        (_, Some(n)) if n >= 0 => Ok(Who::Numbered(n.unsigned_abs())),
-        _ if name_of(form) == Some("nemesis") => Ok(Who::Nemesis),
-        (Node::Keyword(_) | Node::Text(_) | Node::Symbol(_), None) => Ok(Who::Named(form.node.describe())),
+        (_, Some(n)) if n >= 0 => Ok(ProcessId::Numbered(n.unsigned_abs())),
+        _ if name_of(form) == Some("nemesis") => Ok(ProcessId::Nemesis),
+        (Node::Keyword(_) | Node::Text(_) | Node::Symbol(_), None) => {
+            Ok(ProcessId::Named(form.node.describe()))
+        }
         (node, _) => {
             let found = node.describe();
-            Err(Flaw::new(
+            Err(ParseError::new(
                 form.at,
                 format!("a :process should be a number from 0 or a name such as :nemesis, not {found}"),
             ))
@@ -227,8 +229,8 @@ const NO_TYPE: &str =
     "this operation has no :type; if this is not a history, look for the history.edn beside this file";
 
 /// `:invoke`, `:ok`, `:fail` or `:info`.
-pub(super) fn kind_of(form: Option<&Form>, operation: Position) -> Result<EventType, Flaw> {
-    let Some(form) = form else { return Err(Flaw::new(operation, NO_TYPE)) };
+pub(super) fn kind_of(form: Option<&Form>, operation: Position) -> Result<EventType, ParseError> {
+    let Some(form) = form else { return Err(ParseError::new(operation, NO_TYPE)) };
     match name_of(form) {
         Some("invoke") => Ok(EventType::Invoke),
         Some("ok") => Ok(EventType::Ok),
@@ -236,25 +238,28 @@ pub(super) fn kind_of(form: Option<&Form>, operation: Position) -> Result<EventT
         Some("info") => Ok(EventType::Info),
         _ => {
             let found = form.node.describe();
-            Err(Flaw::new(form.at, format!("a :type should be :invoke, :ok, :fail or :info, not {found}")))
+            Err(ParseError::new(
+                form.at,
+                format!("a :type should be :invoke, :ok, :fail or :info, not {found}"),
+            ))
         }
     }
 }
 
 /// The name of a function. A nemesis may use any form, because its events are only shown.
-pub(super) fn function_of(form: &Form, is_client: bool, words: &mut Words) -> Result<String, Flaw> {
+pub(super) fn function_of(form: &Form, is_client: bool, words: &mut Converter) -> Result<String, ParseError> {
     match name_of(form) {
         Some(name) => Ok(name.to_owned()),
         None if is_client => {
             let found = form.node.describe();
-            Err(Flaw::new(form.at, format!("an :f should be a name such as :read, not {found}")))
+            Err(ParseError::new(form.at, format!("an :f should be a name such as :read, not {found}")))
         }
         None => words.plain(form.clone()).map(|value| value.to_string()),
     }
 }
 
 /// An operation's error, in a form that no check interprets.
-pub(super) fn error_of(form: Form, words: &mut Words) -> Result<Value, Flaw> {
+pub(super) fn error_of(form: Form, words: &mut Converter) -> Result<Value, ParseError> {
     Ok(match words.plain(form)? {
         Value::String(text) if text != "condition-failed" => Value::String(text),
         Value::Array(parts) => Value::Array(parts),
@@ -285,12 +290,12 @@ fn argument(f: &str, mut value: Value) -> Value {
     value
 }
 
-fn key_of(form: Form, words: &mut Words) -> Result<Key, Flaw> {
+fn key_of(form: Form, words: &mut Converter) -> Result<Key, ParseError> {
     let (at, found) = (form.at, form.node.describe());
     match words.value(form)? {
         Value::String(text) => Ok(Key::Text(words.names.name(&text))),
         Value::Number(number) if number.is_i64() => Ok(Key::from(number.as_i64().unwrap_or_default())),
-        _ => Err(Flaw::new(at, format!("a :key should be a name or an integer, not {found}"))),
+        _ => Err(ParseError::new(at, format!("a :key should be a name or an integer, not {found}"))),
     }
 }
 
@@ -303,13 +308,13 @@ fn has_steps(form: &Form) -> bool {
     items(form).and_then(|step| items(&step)).is_some_and(|head| matches!(head.node, Node::Keyword(_)))
 }
 
-fn time_of(form: &Form) -> Result<u64, Flaw> {
+fn time_of(form: &Form) -> Result<u64, ParseError> {
     match &form.node {
         Node::Int(n) => Ok(u64::try_from(*n).unwrap_or(0)),
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it saturates")]
         Node::Float(n) => Ok(*n as u64),
         Node::Number(_) => Ok(0),
-        node => Err(Flaw::new(form.at, format!("a :time should be a number, not {}", node.describe()))),
+        node => Err(ParseError::new(form.at, format!("a :time should be a number, not {}", node.describe()))),
     }
 }
 
@@ -324,13 +329,13 @@ fn name_of(form: &Form) -> Option<&str> {
     }
 }
 
-fn refuse_other_objects(event: &Event, said: &Said, at: Position) -> Result<(), Flaw> {
-    if said.process == Some(Who::Nemesis)
+fn refuse_other_objects(event: &Event, optional: &OptionalFields, at: Position) -> Result<(), ParseError> {
+    if optional.process == Some(ProcessId::Nemesis)
         || ["get", "put", "append"].contains(&&*event.f) && event.key.is_some()
     {
         return Ok(());
     }
-    Err(Flaw::new(
+    Err(ParseError::new(
         at,
         format!(
             "`{}` is not an operation of Porcupine's key-value files, which have :get, :put and :append \

@@ -23,13 +23,13 @@ pub(super) fn read(mut input: impl BufRead, file: &Path) -> Result<ReadHistory, 
     splitter
         .read(&mut input, size, &mut names, &mut history.events)
         .map_err(|e| refuse(splitter.line + 1, format!("read error: {e}")))?;
-    let place = Place { line: splitter.line.into(), ..Place::default() };
-    let mut flaw = None;
-    let elements = Elements { place: &place, names, events: &mut history.events, flaw: &mut flaw };
+    let place = Progress { line: splitter.line.into(), ..Progress::default() };
+    let mut error = None;
+    let elements = Elements { place: &place, names, events: &mut history.events, error: &mut error };
     let input = splitter.text.as_slice().chain(input);
-    let mut json = serde_json::Deserializer::from_reader(Watched { input, place: &place });
+    let mut json = serde_json::Deserializer::from_reader(ProgressReader { input, place: &place });
     let read = elements.deserialize(&mut json).and_then(|()| json.end());
-    match (flaw, read) {
+    match (error, read) {
         (Some((line, what)), _) => Err(refuse(line, what)),
         (None, Err(e)) if e.is_eof() && !history.events.is_empty() => {
             let line = place.line.get() + 1;
@@ -124,7 +124,7 @@ fn placed(mut event: Event, before: &[Event]) -> Result<Event, String> {
 
 /// How far the parser has read.
 #[derive(Default)]
-struct Place {
+struct Progress {
     /// Newlines so far.
     line: Cell<u64>,
     /// Bytes since the last element.
@@ -132,12 +132,12 @@ struct Place {
 }
 
 /// Tracks the parser's progress. This is exact, because the parser reads one byte at a time and does not read ahead.
-struct Watched<'p, R> {
+struct ProgressReader<'p, R> {
     input: R,
-    place: &'p Place,
+    place: &'p Progress,
 }
 
-impl<R: BufRead> Read for Watched<'_, R> {
+impl<R: BufRead> Read for ProgressReader<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let bytes = self.input.read(buffer)?;
         let ends = buffer[..bytes].iter().filter(|&&byte| byte == b'\n').count();
@@ -152,11 +152,11 @@ impl<R: BufRead> Read for Watched<'_, R> {
 
 /// The elements of the array, to be read into `events`.
 struct Elements<'e> {
-    place: &'e Place,
+    place: &'e Progress,
     names: Names,
     events: &'e mut Vec<Event>,
     /// The line of the first invalid element, and the reason.
-    flaw: &'e mut Option<(u64, String)>,
+    error: &'e mut Option<(u64, String)>,
 }
 
 impl<'de> DeserializeSeed<'de> for Elements<'_> {
@@ -184,7 +184,7 @@ impl<'de> Visitor<'de> for Elements<'_> {
                 Ok(event) => self.events.push(event),
                 Err(why) => {
                     let nth = self.events.len() + 1;
-                    *self.flaw = Some((line, format!("element {nth} of the array: {why}")));
+                    *self.error = Some((line, format!("element {nth} of the array: {why}")));
                     return Err(A::Error::custom("no event"));
                 }
             }

@@ -19,10 +19,10 @@ use std::io::{BufRead, ErrorKind, Read};
 use growler_checker::history::{Event, EventType, Process};
 use serde_json::Value;
 
-use super::collect::{Collector, Said, Who};
-use super::edn::{Flaw, Form, Node, Position, Reader};
-use super::jepsen_edn::{error_of, function_of, kind_of, who_of};
-use super::values::Words;
+use super::collect::{Collector, OptionalFields, ProcessId};
+use super::edn::{Form, Node, ParseError, Position, Reader};
+use super::jepsen_edn::{error_of, function_of, kind_of, process_of};
+use super::values::Converter;
 use crate::history::{EVENT_BYTES_MAX, ReadHistory, TOO_LONG};
 
 /// The names of Jepsen's logger for operations: the old one and the current one.
@@ -30,16 +30,16 @@ pub(super) const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];
 
 /// What a file contains besides the operations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Beside {
+pub(super) enum LineFormat {
     /// Nothing: `history.txt`.
-    Nothing,
+    Plain,
     /// The logger's name before each operation, and other log lines.
-    ALog,
+    Log,
 }
 
-pub(super) fn read(mut input: impl BufRead, beside: Beside) -> Result<ReadHistory, Flaw> {
+pub(super) fn read(mut input: impl BufRead, format: LineFormat) -> Result<ReadHistory, ParseError> {
     let mut collector = Collector::default();
-    let mut words = Words::default();
+    let mut words = Converter::default();
     let mut line = Vec::new();
     let mut others = 0_u64;
     // Whether the last operation's error may continue on the next line.
@@ -49,32 +49,37 @@ pub(super) fn read(mut input: impl BufRead, beside: Beside) -> Result<ReadHistor
         line.clear();
         match input.by_ref().take(EVENT_BYTES_MAX as u64).read_until(b'\n', &mut line) {
             Ok(0) => break,
-            Ok(EVENT_BYTES_MAX) => return Err(Flaw::new(at, TOO_LONG)),
+            Ok(EVENT_BYTES_MAX) => return Err(ParseError::new(at, TOO_LONG)),
             Ok(bytes) => words.names.room.read(bytes),
             Err(e) if e.kind() == ErrorKind::Interrupted => continue,
-            Err(e) => return Err(Flaw::new(at, format!("read error: {e}"))),
+            Err(e) => return Err(ParseError::new(at, format!("read error: {e}"))),
         }
         let whole = line.ends_with(b"\n");
         let text = line.trim_ascii_end();
         if text.is_empty() {
             continue;
         }
-        let told = match beside {
-            Beside::Nothing if in_error && !TYPES.contains(&second_word(text)) => None,
-            Beside::Nothing => Some((&b""[..], text)),
-            Beside::ALog => after_logger(text),
+        let told = match format {
+            LineFormat::Plain if in_error && !TYPES.contains(&second_word(text)) => None,
+            LineFormat::Plain => Some((&b""[..], text)),
+            LineFormat::Log => after_logger(text),
         };
-        match told.map_or_else(|| not_of_jepsen(text, at), |told| event_of(told, at, &mut words).map(Some)) {
+        match told.map_or_else(|| skip_other_line(text, at), |told| event_of(told, at, &mut words).map(Some))
+        {
             Ok(Some((event, who))) => {
                 in_error = event.error.as_deref().is_some_and(Value::is_string);
-                collector.push(event, Said { process: Some(who), ..Said::default() }, at)?;
+                collector.push(
+                    event,
+                    OptionalFields { process: Some(who), ..OptionalFields::default() },
+                    at,
+                )?;
             }
             Ok(None) => others += 1,
             // Only the last line can lack a newline.
-            Err(flaw) if flaw.cut && !whole => {
+            Err(error) if error.cut && !whole => {
                 collector.warn(format!("the last line ({number}) was dropped: it is truncated"));
             }
-            Err(flaw) => return Err(flaw),
+            Err(error) => return Err(error),
         }
     }
     if others > 0 {
@@ -82,7 +87,10 @@ pub(super) fn read(mut input: impl BufRead, beside: Beside) -> Result<ReadHistor
     }
     let history = collector.finish()?;
     if others > 0 && history.events.is_empty() {
-        return Err(Flaw::new(Position { line: 1, column: 1 }, format!("there is {NO_LINE} in this file")));
+        return Err(ParseError::new(
+            Position { line: 1, column: 1 },
+            format!("there is {NO_LINE} in this file"),
+        ));
     }
     Ok(history)
 }
@@ -93,19 +101,26 @@ const NO_LINE: &str = "no log line such as `INFO  jepsen.util - 0 :invoke :read 
 pub(super) const TYPES: [&[u8]; 4] = [b":invoke", b":ok", b":fail", b":info"];
 
 /// Skips a line that is not from Jepsen's logger. One that looks like an operation is an error, because none may be dropped.
-fn not_of_jepsen<T>(line: &[u8], at: Position) -> Result<Option<T>, Flaw> {
+fn skip_other_line<T>(line: &[u8], at: Position) -> Result<Option<T>, ParseError> {
     // An `:info` may belong to a nemesis, and a type that no function follows is ordinary text.
     let words: Vec<&[u8]> = line.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty()).collect();
     let tells = |words: &[&[u8]]| TYPES[..3].contains(&words[0]) && words[1].starts_with(b":");
     if words.windows(2).any(tells) {
         let advice = "if there is a history.edn next to this log, use that";
-        return Err(Flaw::new(at, format!("this looks like an operation, but matches {NO_LINE}; {advice}")));
+        return Err(ParseError::new(
+            at,
+            format!("this looks like an operation, but matches {NO_LINE}; {advice}"),
+        ));
     }
     Ok(None)
 }
 
 /// Parses the event in `after`, and its process. `before` is the line's prefix.
-fn event_of((before, after): (&[u8], &[u8]), at: Position, words: &mut Words) -> Result<(Event, Who), Flaw> {
+fn event_of(
+    (before, after): (&[u8], &[u8]),
+    at: Position,
+    words: &mut Converter,
+) -> Result<(Event, ProcessId), ParseError> {
     let column = String::from_utf8_lossy(before).chars().count() as u64 + 1;
     let at = Position { column, ..at };
     let mut forms = Reader::starting_at(after, at, after.len());
@@ -113,19 +128,19 @@ fn event_of((before, after): (&[u8], &[u8]), at: Position, words: &mut Words) ->
         (forms.next_within()?, forms.next_within()?, forms.next_within()?)
     else {
         let reason = "a process, a type, a function and a value should follow";
-        return Err(Flaw { at, reason: reason.to_owned(), cut: true });
+        return Err(ParseError { at, reason: reason.to_owned(), cut: true });
     };
-    let who = who_of(&process)?;
+    let who = process_of(&process)?;
     let kind = kind_of(Some(&kind), at)?;
-    let f = function_of(&f, who != Who::Nemesis, words)?;
+    let f = function_of(&f, who != ProcessId::Nemesis, words)?;
     let value = forms.next_within()?;
-    let error = error_behind(forms, kind, words)?;
+    let error = trailing_error(forms, kind, words)?;
     let (value, error) = match (value, error) {
         (Some(reason), None) if is_reason(&reason, kind) => (None, Some(error_of(reason, words)?)),
         told => told,
     };
     let value = match value {
-        Some(value) if who == Who::Nemesis => words.plain(value)?,
+        Some(value) if who == ProcessId::Nemesis => words.plain(value)?,
         Some(value) => words.value(value)?,
         None => Value::Null,
     };
@@ -137,7 +152,11 @@ fn event_of((before, after): (&[u8], &[u8]), at: Position, words: &mut Words) ->
 
 /// Parses the error after the value: a form, or an exception's message. Such a message needs a tab before it, unless the
 /// type is `:info` or `:fail`.
-fn error_behind(mut forms: Reader<&[u8]>, kind: EventType, words: &mut Words) -> Result<Option<Value>, Flaw> {
+fn trailing_error(
+    mut forms: Reader<&[u8]>,
+    kind: EventType,
+    words: &mut Converter,
+) -> Result<Option<Value>, ParseError> {
     let rest = String::from_utf8_lossy(forms.rest()).into_owned();
     let form = forms.next_within();
     let more = if matches!(form, Ok(Some(_))) { forms.next_within() } else { Ok(None) };
@@ -148,9 +167,9 @@ fn error_behind(mut forms: Reader<&[u8]>, kind: EventType, words: &mut Words) ->
             Ok(Some(Value::String(rest.trim().to_owned())))
         }
         (Ok(Some(_)), Ok(Some(more))) => {
-            Err(Flaw::new(more.at, format!("unexpected extra field {}", more.node.describe())))
+            Err(ParseError::new(more.at, format!("unexpected extra field {}", more.node.describe())))
         }
-        (Err(flaw), _) | (_, Err(flaw)) => Err(flaw),
+        (Err(error), _) | (_, Err(error)) => Err(error),
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Two values must be equal after conversion exactly if they were equal before, or the verdict would be about another
 //! history. Keywords, symbols and characters become strings, because growler spells functions, accounts and micro-operations
-//! that way. That would merge `:x` and `"x"`, so [`Words`] records each word's kind, and rejects a word that appears as two
+//! that way. That would merge `:x` and `"x"`, so [`Converter`] records each word's kind, and rejects a word that appears as two
 //! kinds.
 //!
 //! Integers beyond 64 bits, ratios and exact decimals become strings. A tagged value becomes an object with the tag as its
@@ -13,7 +13,7 @@ use std::collections::HashMap;
 use growler_checker::history::Names;
 use serde_json::{Map, Number, Value};
 
-use super::edn::{Flaw, Form, Node, Position};
+use super::edn::{Form, Node, ParseError, Position};
 
 /// The EDN type of a word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,25 +39,25 @@ impl WordKind {
 
 /// Converts forms to JSON values, and records each word's kind.
 #[derive(Debug, Default)]
-pub(super) struct Words {
+pub(super) struct Converter {
     pub(super) seen: HashMap<Box<str>, WordKind>,
     /// Interns functions, keys and nodes.
     pub(super) names: Names,
 }
 
-impl Words {
+impl Converter {
     /// Converts a value that checks compare. Fails if it could be confused with another value.
-    pub(super) fn value(&mut self, form: Form) -> Result<Value, Flaw> {
+    pub(super) fn value(&mut self, form: Form) -> Result<Value, ParseError> {
         self.convert(form, Some(0))
     }
 
     /// Converts a value that is only shown.
-    pub(super) fn plain(&mut self, form: Form) -> Result<Value, Flaw> {
+    pub(super) fn plain(&mut self, form: Form) -> Result<Value, ParseError> {
         self.convert(form, None)
     }
 
     /// `depth` is the nesting depth in a value that checks compare. Without it, words are not recorded.
-    fn convert(&mut self, form: Form, depth: Option<usize>) -> Result<Value, Flaw> {
+    fn convert(&mut self, form: Form, depth: Option<usize>) -> Result<Value, ParseError> {
         let at = form.at;
         let inner_depth = depth.map(|depth| depth + 1);
         let mut word =
@@ -87,7 +87,10 @@ impl Words {
                     let (key_at, key) = (key.at, self.key_text(key)?);
                     let value = self.convert(value, inner_depth)?;
                     if object.contains_key(&key) {
-                        return Err(Flaw::new(key_at, format!("the key `{key}` appears twice in this map")));
+                        return Err(ParseError::new(
+                            key_at,
+                            format!("the key `{key}` appears twice in this map"),
+                        ));
                     }
                     object.insert(key, value);
                 }
@@ -110,7 +113,7 @@ impl Words {
     }
 
     /// JSON's keys are strings.
-    fn key_text(&mut self, key: Form) -> Result<String, Flaw> {
+    fn key_text(&mut self, key: Form) -> Result<String, ParseError> {
         Ok(match self.plain(key)? {
             Value::String(text) => text,
             other => other.to_string(),
@@ -118,16 +121,16 @@ impl Words {
     }
 
     /// Counts an element of a collection against the memory limit.
-    fn element(&mut self, at: Position) -> Result<(), Flaw> {
-        self.names.room.element().map_err(|full| Flaw::new(at, full.to_string()))
+    fn element(&mut self, at: Position) -> Result<(), ParseError> {
+        self.names.room.element().map_err(|full| ParseError::new(at, full.to_string()))
     }
 
     /// Counts a map against the memory limit.
-    fn object(&mut self, entries: &[(Form, Form)]) -> Result<(), Flaw> {
+    fn object(&mut self, entries: &[(Form, Form)]) -> Result<(), ParseError> {
         let Some((first, _)) = entries.first() else { return Ok(()) };
         let room = &mut self.names.room;
         let counted = entries.iter().try_for_each(|_| room.element()).and_then(|()| room.object());
-        counted.map_err(|full| Flaw::new(first.at, full.to_string()))
+        counted.map_err(|full| ParseError::new(first.at, full.to_string()))
     }
 
     /// The kind with which a word first appeared.
@@ -138,13 +141,13 @@ impl Words {
         })
     }
 
-    fn word(&mut self, word: String, kind: WordKind, at: Position) -> Result<Value, Flaw> {
+    fn word(&mut self, word: String, kind: WordKind, at: Position) -> Result<Value, ParseError> {
         let before = self.first_kind(&word, kind);
         if before == kind {
             return Ok(Value::String(word));
         }
         let (before, now) = (before.name(), kind.name());
-        Err(Flaw::new(
+        Err(ParseError::new(
             at,
             format!(
                 "`{word}` is {now} here and was {before} before; the two would be treated as one value, so \

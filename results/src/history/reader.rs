@@ -18,7 +18,7 @@ use blocks::End;
 use growler_checker::history::Event;
 use parse::Pipeline;
 
-use super::source::{Source, skip_mark};
+use super::source::{Source, skip_bom};
 use crate::history::timestamp;
 
 /// A history as read.
@@ -50,7 +50,7 @@ pub struct ReadError {
 /// [`ReadError`] when the file is missing or malformed.
 pub fn read_history(path: &Path) -> Result<ReadHistory, ReadError> {
     let mut source = Source::open(path)?;
-    skip_mark(&mut source.text);
+    skip_bom(&mut source.text);
     read_lines(&source.file, source.text)
 }
 
@@ -82,9 +82,9 @@ pub(crate) fn read_lines(file: &Path, input: impl Read) -> Result<ReadHistory, R
             blocks.reuse(block);
         }
         match blocks.end() {
-            End::Whole => {}
-            End::CutShort => history.warnings.push(dropped(lines, "the compressed file is truncated")),
-            End::Broken(e) => return Err(refuse(lines, format!("read error: {e}"))),
+            End::Complete => {}
+            End::Truncated => history.warnings.push(dropped(lines, "the compressed file is truncated")),
+            End::Failed(e) => return Err(refuse(lines, format!("read error: {e}"))),
         }
         Ok(history)
     })

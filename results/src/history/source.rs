@@ -3,7 +3,7 @@
 //! Histories are untrusted input, so every reader must enforce these limits:
 //!
 //! - An event has at most [`EVENT_BYTES_MAX`] bytes.
-//! - A compressed file expands by a bounded factor ([`Unpacked`]).
+//! - A compressed file expands by a bounded factor ([`Decompressor`]).
 //! - Times are bounded ([`crate::history::timestamp`]).
 //! - The memory of parsed values is bounded ([`growler_checker::history::Room`]).
 //!
@@ -28,10 +28,10 @@ const BUFFER_BYTES: usize = 64 << 10;
 const ZSTD: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 
 /// The UTF-8 byte order mark, which some editors add.
-pub(crate) const MARK: [u8; 3] = [0xef, 0xbb, 0xbf];
+pub(crate) const BOM: [u8; 3] = [0xef, 0xbb, 0xbf];
 
 /// The magic numbers of unsupported files, and advice for each.
-const NO_TEXT: [(&[u8], &str); 8] = [
+const UNSUPPORTED: [(&[u8], &str); 8] = [
     (&[0x1f, 0x8b], "it is compressed with gzip: decompress it with `gunzip` first"),
     (b"\xfd7zXZ", "it is compressed with xz: decompress it with `unxz` first"),
     (b"BZh", "it is compressed with bzip2: decompress it with `bunzip2` first"),
@@ -70,13 +70,13 @@ impl Source {
         let opened = File::open(&file).map_err(|e| refuse(format!("cannot open the history: {e}")))?;
         let mut input = BufReader::with_capacity(BUFFER_BYTES, opened);
         let head = input.fill_buf().map_err(|e| refuse(format!("cannot read the history: {e}")))?;
-        if let Some((_, advice)) = NO_TEXT.iter().find(|(magic, _)| head.starts_with(magic)) {
+        if let Some((_, advice)) = UNSUPPORTED.iter().find(|(magic, _)| head.starts_with(magic)) {
             return Err(refuse((*advice).to_owned()));
         }
         let compressed = head.starts_with(&ZSTD);
         let text: Box<dyn BufRead> = if compressed {
-            let unpacked =
-                Unpacked::new(input).map_err(|e| refuse(format!("cannot decompress the history: {e}")))?;
+            let unpacked = Decompressor::new(input)
+                .map_err(|e| refuse(format!("cannot decompress the history: {e}")))?;
             Box::new(BufReader::with_capacity(BUFFER_BYTES, unpacked))
         } else {
             Box::new(input)
@@ -86,18 +86,18 @@ impl Source {
 }
 
 /// Skips a byte order mark.
-pub(crate) fn skip_mark(text: &mut impl BufRead) {
+pub(crate) fn skip_bom(text: &mut impl BufRead) {
     // The next read reports any error.
-    if text.fill_buf().is_ok_and(|head| head.starts_with(&MARK)) {
-        text.consume(MARK.len());
+    if text.fill_buf().is_ok_and(|head| head.starts_with(&BOM)) {
+        text.consume(BOM.len());
     }
 }
 
 /// Decompresses a history, with a limit on its expansion.
 ///
 /// A real history compresses by a factor of 10 to 20. A decompression bomb expands by thousands.
-struct Unpacked<R: BufRead> {
-    decoder: zstd::stream::read::Decoder<'static, Counted<R>>,
+struct Decompressor<R: BufRead> {
+    decoder: zstd::stream::read::Decoder<'static, CountingReader<R>>,
     text: u64,
 }
 
@@ -106,14 +106,14 @@ const TEXT_BYTES: u64 = 8 << 20;
 /// Beyond that, it may expand by this factor.
 const TEXT_PER_BYTE: u64 = 32;
 
-impl<R: BufRead> Unpacked<R> {
+impl<R: BufRead> Decompressor<R> {
     fn new(input: R) -> io::Result<Self> {
-        let decoder = zstd::stream::read::Decoder::with_buffer(Counted { input, taken: 0 })?;
+        let decoder = zstd::stream::read::Decoder::with_buffer(CountingReader { input, taken: 0 })?;
         Ok(Self { decoder, text: 0 })
     }
 }
 
-impl<R: BufRead> Read for Unpacked<R> {
+impl<R: BufRead> Read for Decompressor<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let bytes = self.decoder.read(buffer).map_err(|e| match e.kind() {
             io::ErrorKind::UnexpectedEof => e,
@@ -132,12 +132,12 @@ impl<R: BufRead> Read for Unpacked<R> {
     }
 }
 
-struct Counted<R> {
+struct CountingReader<R> {
     input: R,
     taken: u64,
 }
 
-impl<R: BufRead> Read for Counted<R> {
+impl<R: BufRead> Read for CountingReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let bytes = self.input.read(buffer)?;
         self.taken += bytes as u64;
@@ -145,7 +145,7 @@ impl<R: BufRead> Read for Counted<R> {
     }
 }
 
-impl<R: BufRead> BufRead for Counted<R> {
+impl<R: BufRead> BufRead for CountingReader<R> {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
         self.input.fill_buf()
     }

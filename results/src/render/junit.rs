@@ -21,7 +21,7 @@ use crate::verdict::figures::{CHECK, Evaluation, Status};
 use crate::verdict::{Expectations, Results, Verdict, total_of};
 
 /// The most explanations that are listed for one check.
-const TOLD_MAX: usize = 5;
+const LISTED_MAX: usize = 5;
 
 /// Writes `junit.xml` from `results.json` and `test.json`.
 ///
@@ -181,7 +181,7 @@ fn explanations(results: &Results, check: &CheckResult) -> Vec<String> {
     let mut lines: Vec<String> = results
         .worth_telling(check)
         .iter()
-        .take(TOLD_MAX)
+        .take(LISTED_MAX)
         .map(|a| format!("{}: {}", a.kind, a.explanation))
         .collect();
     if let more @ 1.. = total_of(check) - lines.len() as u64 {

@@ -20,7 +20,7 @@ pub(super) struct Tick {
 
 /// An interval of the axis: in per cent of the run, and in microseconds for the zoom script.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
-pub(super) struct Stretch {
+pub(super) struct Interval {
     pub(super) at: f64,
     pub(super) width: f64,
     pub(super) from_us: u64,
@@ -38,20 +38,20 @@ impl Axis {
     }
 
     /// The position of an interval.
-    pub(super) fn stretch(self, from_ns: u64, to_ns: u64) -> Stretch {
+    pub(super) fn interval(self, from_ns: u64, to_ns: u64) -> Interval {
         let at = self.at(from_ns);
         let [from_us, to_us] = [from_ns, to_ns.max(from_ns)].map(|ns| ns.min(self.run_ns) / 1000);
-        Stretch { at, width: rounded((self.at(to_ns) - at).max(0.0)), from_us, to_us }
+        Interval { at, width: rounded((self.at(to_ns) - at).max(0.0)), from_us, to_us }
     }
 
     pub(super) fn ticks(self) -> Vec<Tick> {
-        let moments = round_moments(0, self.run_ns, TICKS).into_iter();
+        let moments = round_times(0, self.run_ns, TICKS).into_iter();
         moments.map(|(ns, label)| Tick { at: self.at(ns), label }).collect()
     }
 }
 
 /// At most `most + 1` round times in an interval, with their labels.
-pub(super) fn round_moments(from_ns: u64, to_ns: u64, most: u64) -> Vec<(u64, String)> {
+pub(super) fn round_times(from_ns: u64, to_ns: u64, most: u64) -> Vec<(u64, String)> {
     const MS: u64 = 1_000_000;
     let length = to_ns.saturating_sub(from_ns).max(1);
     let steps = [1, 2, 5].into_iter();
@@ -92,6 +92,9 @@ mod tests {
     fn moments_lie_within_the_axis() {
         let axis = Axis::new(200_000);
         assert_eq!([axis.at(0), axis.at(50_000), axis.at(900_000)], [0.0, 25.0, 100.0]);
-        assert_eq!(axis.stretch(50_000, 900_000), Stretch { at: 25.0, width: 75.0, from_us: 50, to_us: 200 });
+        assert_eq!(
+            axis.interval(50_000, 900_000),
+            Interval { at: 25.0, width: 75.0, from_us: 50, to_us: 200 }
+        );
     }
 }

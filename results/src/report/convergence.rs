@@ -82,10 +82,10 @@ struct Curve {
 }
 
 /// Builds a block from a check's stats.
-type Tell = fn(&Stats<'_>) -> Block;
+type BlockBuilder = fn(&Stats<'_>) -> Block;
 
 /// The checks that have a block, in display order.
-const CHECKS: [(&str, Tell); 9] = [
+const CHECKS: [(&str, BlockBuilder); 9] = [
     ("convergence", blocks::convergence),
     ("set-full", blocks::sets),
     ("resurrection", blocks::deletes),
@@ -98,16 +98,16 @@ const CHECKS: [(&str, Tell); 9] = [
 ];
 
 /// Whether this section shows a check's stats.
-pub(super) fn tells(check: &str) -> bool {
+pub(super) fn shows_stats(check: &str) -> bool {
     CHECKS.iter().any(|(name, _)| *name == check)
 }
 
 /// `None` if none of these checks ran, or none counted anything.
 pub(super) fn section(contents: &Contents<'_>) -> Option<Section> {
     let checks = &contents.results.as_ref()?.checks;
-    let block = |&(name, tell): &(&str, Tell)| {
+    let block = |&(name, build): &(&str, BlockBuilder)| {
         let result = checks.get(name)?;
-        let mut block = tell(&Stats::of(&result.stats));
+        let mut block = build(&Stats::of(&result.stats));
         let is_measured = block.only_measured && result.valid == Validity::Valid;
         block.answer = if is_measured { "measured" } else { result_name(result) };
         block.undecided.clone_from(&result.unknown);

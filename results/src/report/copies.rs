@@ -38,7 +38,7 @@ const CONFLICTS: [(&str, &str, &str); 2] = [
 ];
 
 /// Whether these sections show the lists and objects among a check's statistics.
-pub(super) fn tells(check: &str) -> bool {
+pub(super) fn shows_stats(check: &str) -> bool {
     [global_table::NAME, restore::NAME].contains(&check)
 }
 

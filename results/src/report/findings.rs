@@ -21,7 +21,7 @@ use crate::text::words::{grouped, join_and};
 use crate::verdict::{Results, numbering};
 
 /// The most findings that are shown, unless there are more kinds. The others are counted.
-const TOLD_MAX: usize = 12;
+const LISTED_MAX: usize = 12;
 
 /// The most kinds whose first finding is shown.
 const KINDS_MAX: usize = 40;
@@ -100,9 +100,9 @@ struct StepRow {
 
 /// The anomalies that are shown, in the order of their numbers, with their checks' names. Those of one name that name no
 /// operations count as one.
-pub(super) fn told<'c>(contents: &'c Contents<'_>) -> impl Iterator<Item = (&'c str, &'c Anomaly)> {
+pub(super) fn shown<'c>(contents: &'c Contents<'_>) -> impl Iterator<Item = (&'c str, &'c Anomaly)> {
     let kinds: BTreeSet<&str> = anomalies(contents).map(|(_, anomaly)| anomaly.kind.as_str()).collect();
-    contents.results.iter().flat_map(numbering::findings).take(kinds.len().clamp(TOLD_MAX, KINDS_MAX))
+    contents.results.iter().flat_map(numbering::findings).take(kinds.len().clamp(LISTED_MAX, KINDS_MAX))
 }
 
 /// All anomalies, in display order.
@@ -112,7 +112,7 @@ pub(super) fn anomalies<'c>(contents: &'c Contents<'_>) -> impl Iterator<Item = 
 
 pub(super) fn findings(contents: &Contents<'_>, folder: &str, run_ns: u64) -> Findings {
     let mut seen = BTreeSet::new();
-    let all = told(contents).zip(1..).map(|((check, anomaly), number)| {
+    let all = shown(contents).zip(1..).map(|((check, anomaly), number)| {
         let subject = Subject { check, anomaly, facts: contents.facts(check, anomaly), contents };
         (anomaly.kind.as_str(), finding(subject, number, folder, run_ns, &mut seen))
     });

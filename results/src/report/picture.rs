@@ -50,7 +50,7 @@ pub(super) struct Picture {
     lanes: Vec<Lane>,
     bars: Vec<Bar>,
     bands: Vec<Band>,
-    ticks: Vec<Moment>,
+    ticks: Vec<Tick>,
     headline: Option<String>,
     callout: Option<Callout>,
     arrows: Vec<Arrow>,
@@ -111,7 +111,7 @@ struct Band {
 }
 
 #[derive(Debug, Serialize)]
-struct Moment {
+struct Tick {
     x: f64,
     label: String,
     /// Whether its label has no room on its right.
@@ -334,7 +334,7 @@ fn gap(ns: u64) -> f64 {
 }
 
 /// Labels as many times as fit. At the right edge, a label is left of its position.
-fn ticks(story: &Story<'_>, places: &[(Mark, u64, f64)], stretch: f64, end: f64) -> Vec<Moment> {
+fn ticks(story: &Story<'_>, places: &[(Mark, u64, f64)], stretch: f64, end: f64) -> Vec<Tick> {
     if story.span.1 == 0 {
         // The history has no times.
         return Vec::new();
@@ -348,7 +348,7 @@ fn ticks(story: &Story<'_>, places: &[(Mark, u64, f64)], stretch: f64, end: f64)
         let from = if last { x - TICK } else { x };
         if from >= free_from {
             let label = format!("{:.digits$} s", *ns as f64 / 1e9);
-            ticks.push(Moment { x: rounded(GUTTER + x), label, last });
+            ticks.push(Tick { x: rounded(GUTTER + x), label, last });
             free_from = from + TICK;
         }
     }

@@ -21,7 +21,7 @@ use serde::Serialize;
 use super::axis::Axis;
 use crate::plan::{FaultEntry, PlanFile};
 use crate::text::words::{clipped, join_and, seconds};
-use cells::{Cells, Held};
+use cells::{Cells, ReplicaValue};
 use missing::Missing;
 use picture::KeyPicture;
 
@@ -69,7 +69,7 @@ struct Row {
 }
 
 /// The reads that show the key's final state.
-struct Answers<'a> {
+struct FinalReads<'a> {
     asked: bool,
     /// Sorted by node for replica reads, and otherwise in the history's order.
     all: Vec<Operation<'a>>,
@@ -99,7 +99,7 @@ pub(super) fn replicas(
     let all_faults = plan.into_iter().flat_map(|plan| &plan.faults);
     let faults: Vec<&FaultEntry> = all_faults.filter(|f| f.overlaps(from, to, axis.run_ns)).collect();
     let rows = rows(anomaly, &answers);
-    let held: Vec<Held> = rows.iter().map(|row| row.cells.held()).collect();
+    let held: Vec<ReplicaValue> = rows.iter().map(|row| row.cells.held()).collect();
     let ends = (answers.all.as_slice(), held.as_slice());
     Some(Replicas {
         asked: answers.asked,
@@ -128,7 +128,7 @@ fn named<'o, 'a>(
 
 /// The final reads. If the facts name none, as for some findings of earlier releases, these are each node's last replica
 /// read, or else the reads that the anomaly names.
-fn answers<'a>(anomaly: &Anomaly, final_reads: &[Op], of_key: &[Operation<'a>]) -> Option<Answers<'a>> {
+fn answers<'a>(anomaly: &Anomaly, final_reads: &[Op], of_key: &[Operation<'a>]) -> Option<FinalReads<'a>> {
     let replica_reads = of_key.iter().filter(|op| op.is_replica_read());
     let last: BTreeMap<&str, &Operation<'a>> =
         replica_reads.map(|op| (op.node().unwrap_or("?"), op)).collect();
@@ -150,10 +150,10 @@ fn answers<'a>(anomaly: &Anomaly, final_reads: &[Op], of_key: &[Operation<'a>]) 
     };
     let asked = all.first()?.is_replica_read();
     all.sort_by_key(|op| op.node().filter(|_| asked));
-    Some(Answers { asked, all, others })
+    Some(FinalReads { asked, all, others })
 }
 
-fn rows(anomaly: &Anomaly, answers: &Answers<'_>) -> Vec<Row> {
+fn rows(anomaly: &Anomaly, answers: &FinalReads<'_>) -> Vec<Row> {
     let cells = cells::side_by_side(&answers.all);
     let row = |(op, cells): (&Operation<'_>, Cells)| Row {
         node: clipped(&cells::source(op)),

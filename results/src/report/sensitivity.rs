@@ -14,12 +14,12 @@ pub(super) struct Row {
     /// The bar's length, in percent.
     percent: f64,
     of: String,
-    rest: Vec<Hidden>,
+    rest: Vec<Undetected>,
 }
 
 /// The mutations that went undetected for one reason.
 #[derive(Debug, Serialize)]
-struct Hidden {
+struct Undetected {
     count: String,
     name: String,
     about: &'static str,
@@ -31,7 +31,7 @@ pub(super) fn rows(contents: &Contents<'_>) -> Vec<Row> {
     let row = |(kind, tally): (&str, &Tally)| {
         let mut rest: Vec<_> = tally.rest.iter().collect();
         rest.sort_by_key(|&(name, &count)| (std::cmp::Reverse(count), name));
-        let hidden = |(name, &n): (&String, &u64)| Hidden {
+        let hidden = |(name, &n): (&String, &u64)| Undetected {
             count: count(n),
             name: name.clone(),
             about: reason(name).map_or("", |reason| reason.about),

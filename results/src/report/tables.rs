@@ -109,7 +109,7 @@ pub(super) fn tables(contents: &Contents<'_>, availability: &Availability) -> Ta
 fn checks(contents: &Contents<'_>) -> Vec<Check> {
     let checks = contents.results.iter().flat_map(|results| &results.checks);
     let rows = checks.map(|(name, check)| {
-        let has_section = convergence::tells(name) || copies::tells(name);
+        let has_section = convergence::shows_stats(name) || copies::shows_stats(name);
         let is_told = |value: &Value| has_section && (value.is_object() || value.is_array());
         Check {
             name: name.clone(),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::axis::{Axis, Stretch, Tick};
+use super::axis::{Axis, Interval, Tick};
 use super::charts::{Chart, charts};
 use super::findings;
 use crate::analysis::availability::{Availability, Part, Second, in_order};
@@ -23,20 +23,20 @@ const LEADER_ROWS_MAX: usize = 4;
 #[derive(Debug, Serialize)]
 pub(super) struct Tracks {
     ticks: Vec<Tick>,
-    phases: Vec<Labelled>,
-    anomalies: Vec<Found>,
+    phases: Vec<PhaseBar>,
+    anomalies: Vec<AnomalyMark>,
     /// When any fault was active, for the shading behind the charts.
-    shades: Vec<Stretch>,
+    shades: Vec<Interval>,
     faults: Vec<FaultTrack>,
-    recoveries: Vec<Back>,
+    recoveries: Vec<RecoveryBar>,
     leaders: Vec<LeaderTrack>,
     charts: Vec<Chart>,
     availability: Vec<Strip>,
 }
 
 #[derive(Debug, Serialize)]
-pub(super) struct Labelled {
-    place: Stretch,
+pub(super) struct PhaseBar {
+    place: Interval,
     label: String,
     /// The tooltip.
     about: String,
@@ -44,8 +44,8 @@ pub(super) struct Labelled {
 
 /// The time span of an anomaly.
 #[derive(Debug, Serialize)]
-struct Found {
-    place: Stretch,
+struct AnomalyMark {
+    place: Interval,
     about: String,
     /// The number of its finding, if the page shows it.
     finding: Option<usize>,
@@ -53,12 +53,12 @@ struct Found {
 
 /// The time from a heal until the system served again.
 #[derive(Debug, Serialize)]
-struct Back {
-    place: Stretch,
+struct RecoveryBar {
+    place: Interval,
     label: String,
     about: String,
     /// The room for the label: from the bar's end to the next heal.
-    after: Stretch,
+    after: Interval,
 }
 
 /// The leaders of one partition.
@@ -72,7 +72,7 @@ struct LeaderTrack {
 
 #[derive(Debug, Serialize)]
 struct Claim {
-    place: Stretch,
+    place: Interval,
     node: String,
     about: String,
     row: usize,
@@ -87,7 +87,7 @@ struct FaultTrack {
 
 #[derive(Debug, Serialize)]
 struct Window {
-    place: Stretch,
+    place: Interval,
     label: String,
     about: String,
     outcome: &'static str,
@@ -107,7 +107,7 @@ struct Strip {
 
 #[derive(Debug, Serialize)]
 struct StripRun {
-    place: Stretch,
+    place: Interval,
     state: &'static str,
 }
 
@@ -123,7 +123,7 @@ pub(super) fn tracks(
         ticks: axis.ticks(),
         phases: phases(contents, axis),
         anomalies: anomalies(contents, axis),
-        shades: windows.map(|(from, to)| axis.stretch(from, to)).collect(),
+        shades: windows.map(|(from, to)| axis.interval(from, to)).collect(),
         faults: fault_tracks(contents, axis),
         recoveries: recoveries(contents, axis),
         leaders: leader_tracks(&contents.leaders, axis),
@@ -132,10 +132,10 @@ pub(super) fn tracks(
     }
 }
 
-fn phases(contents: &Contents<'_>, axis: Axis) -> Vec<Labelled> {
+fn phases(contents: &Contents<'_>, axis: Axis) -> Vec<PhaseBar> {
     let phases = contents.phases().iter().filter(|phase| phase.end_ns > phase.start_ns);
-    let labelled = phases.map(|phase| Labelled {
-        place: axis.stretch(phase.start_ns, phase.end_ns),
+    let labelled = phases.map(|phase| PhaseBar {
+        place: axis.interval(phase.start_ns, phase.end_ns),
         label: visible(&phase.name).into_owned(),
         about: format!("{}: {} to {}", visible(&phase.name), seconds(phase.start_ns), seconds(phase.end_ns)),
     });
@@ -143,15 +143,15 @@ fn phases(contents: &Contents<'_>, axis: Axis) -> Vec<Labelled> {
 }
 
 /// The anomalies in reverse order, so that the most important are drawn on top.
-fn anomalies(contents: &Contents<'_>, axis: Axis) -> Vec<Found> {
-    let told: Vec<_> = findings::told(contents).map(|(_, anomaly)| anomaly).collect();
+fn anomalies(contents: &Contents<'_>, axis: Axis) -> Vec<AnomalyMark> {
+    let told: Vec<_> = findings::shown(contents).map(|(_, anomaly)| anomaly).collect();
     let number = |anomaly| told.iter().position(|told| std::ptr::eq(*told, anomaly)).map(|at| at + 1);
     let marks = findings::anomalies(contents).filter_map(|(_, anomaly)| {
         let ops = contents.proof(anomaly);
         let from = ops.iter().map(|op| op.start_ns()).min()?;
         let to = ops.iter().filter_map(|op| op.end_ns()).max().unwrap_or(from);
         let about = format!("{}: {} to {}", visible(&anomaly.kind), seconds(from), seconds(to));
-        Some(Found { place: axis.stretch(from, to), about, finding: number(anomaly) })
+        Some(AnomalyMark { place: axis.interval(from, to), about, finding: number(anomaly) })
     });
     let mut marks: Vec<_> = marks.collect();
     marks.reverse();
@@ -165,7 +165,7 @@ fn fault_tracks(contents: &Contents<'_>, axis: Axis) -> Vec<FaultTrack> {
         let words: Vec<_> =
             fault.particular().into_iter().chain(fault.targets.iter().map(String::as_str)).collect();
         let window = Window {
-            place: axis.stretch(from, to),
+            place: axis.interval(from, to),
             label: visible(&(words.join(" ") + fault.reach())).into_owned(),
             about: visible(&about_fault(fault, axis.run_ns)).into_owned(),
             outcome: outcome_name(fault),
@@ -186,7 +186,7 @@ pub(super) fn outcome_name(fault: &FaultEntry) -> &'static str {
     fault.outcome.map_or("planned", FaultOutcome::name)
 }
 
-fn recoveries(contents: &Contents<'_>, axis: Axis) -> Vec<Back> {
+fn recoveries(contents: &Contents<'_>, axis: Axis) -> Vec<RecoveryBar> {
     let recoveries = contents.recoveries().iter();
     let next_heals = recoveries.clone().skip(1).map(|next| next.healed_ns).chain([axis.run_ns]);
     let measured = recoveries.zip(next_heals).map(|(recovery, next_heal)| {
@@ -199,7 +199,7 @@ fn recoveries(contents: &Contents<'_>, axis: Axis) -> Vec<Back> {
             (None, None) => (format!("> {took}"), format!("not within {took}")),
         };
         let about = format!("healed at {}; every partition through every node: {words}", seconds(healed));
-        Back { place: axis.stretch(healed, end), label, about, after: axis.stretch(end, next_heal) }
+        RecoveryBar { place: axis.interval(healed, end), label, about, after: axis.interval(end, next_heal) }
     });
     measured.collect()
 }
@@ -222,7 +222,7 @@ fn leader_track(partition: &str, tenures: &[&Tenure], axis: Axis) -> LeaderTrack
         busy_until[row] = tenure.to_ns;
         let node = visible(&tenure.node).into_owned();
         let about = format!("{node} {led} from {} to {}", seconds(tenure.from_ns), seconds(tenure.to_ns));
-        Claim { place: axis.stretch(tenure.from_ns, tenure.to_ns), node, about, row }
+        Claim { place: axis.interval(tenure.from_ns, tenure.to_ns), node, about, row }
     });
     let claims: Vec<_> = claims.collect();
     LeaderTrack { partition, rows: claims.iter().map(|claim| claim.row + 1).max().unwrap_or(1), claims }
@@ -246,7 +246,7 @@ fn runs(part: &Part, axis: Axis) -> Vec<StripRun> {
     let mut from = 0;
     for chunk in part.seconds.chunk_by(PartialEq::eq) {
         let to = from + chunk.len() as u64;
-        let place = axis.stretch(from * part.second_ns, to * part.second_ns);
+        let place = axis.interval(from * part.second_ns, to * part.second_ns);
         match chunk[0] {
             Second::Unasked => {}
             Second::Served => runs.push(StripRun { place, state: "served" }),

@@ -76,18 +76,18 @@ pub enum Over {
 
 /// A figure's value over several runs.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Whole {
+pub(super) enum Aggregate {
     /// No run has it.
     Missing,
     Number(f64),
     /// The numbers of valid, unknown and invalid results of a check.
-    Answers {
+    Validities {
         held: usize,
         unknown: usize,
         broken: usize,
     },
     /// The distinct values of any other type.
-    Words(String),
+    Text(String),
 }
 
 impl Unit {
@@ -109,7 +109,7 @@ struct PathOrTable;
 /// A figure in its table form.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Full {
+struct FigureTable {
     path: String,
     of: Option<String>,
     label: Option<String>,
@@ -133,8 +133,8 @@ impl<'de> Visitor<'de> for PathOrTable {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Figure, A::Error> {
-        let Full { path, of, label, unit, better, over } =
-            Full::deserialize(MapAccessDeserializer::new(map))?;
+        let FigureTable { path, of, label, unit, better, over } =
+            FigureTable::deserialize(MapAccessDeserializer::new(map))?;
         Ok(Figure { label: label.unwrap_or_else(|| path.clone()), path, of, unit, better, over })
     }
 }
@@ -166,14 +166,14 @@ impl Figure {
     }
 
     /// Aggregates the values of several runs.
-    pub(super) fn whole<'a>(&self, values: impl IntoIterator<Item = &'a Value>) -> Whole {
+    pub(super) fn aggregate<'a>(&self, values: impl IntoIterator<Item = &'a Value>) -> Aggregate {
         let present: Vec<&Value> = values.into_iter().filter(|value| !value.is_null()).collect();
         if present.is_empty() {
-            return Whole::Missing;
+            return Aggregate::Missing;
         }
         let numbers: Vec<f64> = present.iter().filter_map(|value| value.as_f64()).collect();
         if numbers.len() == present.len() {
-            return Whole::Number(match self.over {
+            return Aggregate::Number(match self.over {
                 Over::Mean => numbers.iter().sum::<f64>() / numbers.len() as f64,
                 Over::Min => numbers.iter().copied().fold(f64::INFINITY, f64::min),
                 Over::Max => numbers.iter().copied().fold(f64::NEG_INFINITY, f64::max),
@@ -183,21 +183,21 @@ impl Figure {
         let [held, broken] = [true, false].map(|answer| count(&Value::Bool(answer)));
         let unknown = count(&Value::from("unknown"));
         if held + broken + unknown == present.len() {
-            return Whole::Answers { held, unknown, broken };
+            return Aggregate::Validities { held, unknown, broken };
         }
         let mut words: Vec<String> = present.iter().copied().map(words::unquoted).collect();
         words.sort_unstable();
         words.dedup();
-        Whole::Words(words.join(", "))
+        Aggregate::Text(words.join(", "))
     }
 
     /// Formats an aggregate.
-    pub(super) fn words(&self, whole: &Whole) -> String {
+    pub(super) fn words(&self, whole: &Aggregate) -> String {
         match whole {
-            Whole::Missing => "–".to_owned(),
-            Whole::Number(number) => self.number(*number),
-            Whole::Words(words) => words.clone(),
-            Whole::Answers { held, unknown, broken } => {
+            Aggregate::Missing => "–".to_owned(),
+            Aggregate::Number(number) => self.number(*number),
+            Aggregate::Text(words) => words.clone(),
+            Aggregate::Validities { held, unknown, broken } => {
                 let all = held + unknown + broken;
                 let (word, times) = match (broken, unknown) {
                     (0, 0) => ("yes", all),
@@ -292,12 +292,12 @@ mod tests {
     fn several_runs_become_one_and_a_broken_answer_counts() {
         let figure = |over| Figure { over, ..Figure::default() };
         let numbers = [json!(1), json!(4), json!(null), json!(7.0)];
-        let whole = |over| figure(over).whole(&numbers);
-        assert_eq!([Over::Mean, Over::Min, Over::Max].map(whole), [4.0, 1.0, 7.0].map(Whole::Number));
-        assert_eq!(figure(Over::Mean).whole(&[]), Whole::Missing);
+        let whole = |over| figure(over).aggregate(&numbers);
+        assert_eq!([Over::Mean, Over::Min, Over::Max].map(whole), [4.0, 1.0, 7.0].map(Aggregate::Number));
+        assert_eq!(figure(Over::Mean).aggregate(&[]), Aggregate::Missing);
         let said = |answers: &[Value]| {
             let figure = figure(Over::Mean);
-            figure.words(&figure.whole(answers))
+            figure.words(&figure.aggregate(answers))
         };
         assert_eq!(said(&[json!(true), json!(true)]), "yes");
         assert_eq!(said(&[json!(true), json!(false), json!("unknown")]), "no (1 of 3)");

@@ -18,7 +18,7 @@ use crate::text::words::{grouped, unquoted};
 use crate::verdict::{OpCounts, Verdict};
 
 /// The most runs whose reasons are listed. The others are counted.
-const TOLD_MAX: usize = 20;
+const LISTED_MAX: usize = 20;
 
 /// `suite.json`, and what `growler suite --json` prints.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -173,8 +173,8 @@ impl SuiteFile {
         for row in &self.rows {
             reasons.extend(row.runs.iter().filter(|run| run.fails()).map(|run| reason(row, run)));
         }
-        let untold = reasons.len().saturating_sub(TOLD_MAX);
-        reasons.truncate(TOLD_MAX);
+        let untold = reasons.len().saturating_sub(LISTED_MAX);
+        reasons.truncate(LISTED_MAX);
         if untold > 0 {
             reasons.push(format!("and {untold} more runs"));
         }
@@ -419,10 +419,10 @@ mod tests {
 
     #[test]
     fn many_reasons_are_counted() {
-        let red = [Some(Verdict::Unknown); TOLD_MAX + 3];
+        let red = [Some(Verdict::Unknown); LISTED_MAX + 3];
         let suite = concluded(vec![row("a", true, &red)]);
-        assert_eq!(suite.reasons.len(), TOLD_MAX + 1);
-        assert_eq!(suite.reasons[TOLD_MAX], "and 3 more runs");
+        assert_eq!(suite.reasons.len(), LISTED_MAX + 1);
+        assert_eq!(suite.reasons[LISTED_MAX], "and 3 more runs");
     }
 
     #[test]

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
-use super::figure::{Better, Figure, Unit, Whole};
+use super::figure::{Aggregate, Better, Figure, Unit};
 use super::file::{Map, Row, SuiteFile};
 
 /// The number of shades from the best value to the worst.
@@ -69,8 +69,8 @@ pub fn draw(suite: &SuiteFile) -> Vec<Drawn> {
 }
 
 /// A cell without its colour.
-struct Spot {
-    whole: Whole,
+struct UnstyledCell {
+    whole: Aggregate,
     row: Option<usize>,
 }
 
@@ -78,7 +78,7 @@ struct Spot {
 struct Grid {
     panel: Vec<String>,
     xs: Vec<String>,
-    rows: Vec<(String, Vec<Spot>)>,
+    rows: Vec<(String, Vec<UnstyledCell>)>,
 }
 
 fn drawn(suite: &SuiteFile, map: &Map, figure: &Figure) -> Drawn {
@@ -86,8 +86,8 @@ fn drawn(suite: &SuiteFile, map: &Map, figure: &Figure) -> Drawn {
     let spots = || grids.iter().flat_map(|grid| &grid.rows).flat_map(|(_, spots)| spots);
     let wholes = || spots().map(|spot| &spot.whole);
     let scale = Scale::of(figure, wholes());
-    let answers = wholes().any(|whole| matches!(whole, Whole::Answers { .. }));
-    let holes = wholes().any(|whole| *whole == Whole::Missing);
+    let answers = wholes().any(|whole| matches!(whole, Aggregate::Validities { .. }));
+    let holes = wholes().any(|whole| *whole == Aggregate::Missing);
     Drawn {
         label: figure.label.clone(),
         path: figure.of.iter().fold(figure.path.clone(), |path, of| format!("{path} / {of}")),
@@ -101,8 +101,12 @@ fn drawn(suite: &SuiteFile, map: &Map, figure: &Figure) -> Drawn {
 }
 
 fn grids(suite: &SuiteFile, map: &Map, figure: &Figure) -> Vec<Grid> {
-    let places: Vec<(usize, Place)> =
-        suite.rows.iter().enumerate().filter_map(|(at, row)| Some((at, Place::of(row, map)?))).collect();
+    let places: Vec<(usize, Coordinates)> = suite
+        .rows
+        .iter()
+        .enumerate()
+        .filter_map(|(at, row)| Some((at, Coordinates::of(row, map)?)))
+        .collect();
     let grid = |panel: Vec<String>| {
         let here: Vec<_> = places.iter().filter(|(_, place)| place.panel == panel).collect();
         let xs = axis(here.iter().map(|(_, place)| &place.x));
@@ -136,8 +140,8 @@ fn coloured(grids: Vec<Grid>, map: &Map, figure: &Figure, scale: &Scale) -> Vec<
     grids.into_iter().map(panel).collect()
 }
 
-fn cells((y, spots): (String, Vec<Spot>), figure: &Figure, scale: &Scale) -> (String, Vec<Cell>) {
-    let cell = |spot: Spot| Cell {
+fn cells((y, spots): (String, Vec<UnstyledCell>), figure: &Figure, scale: &Scale) -> (String, Vec<Cell>) {
+    let cell = |spot: UnstyledCell| Cell {
         text: figure.words(&spot.whole),
         style: scale.style(&spot.whole),
         row: spot.row.map(|at| at + 1),
@@ -146,13 +150,13 @@ fn cells((y, spots): (String, Vec<Spot>), figure: &Figure, scale: &Scale) -> (St
 }
 
 /// Where a row is drawn. A row that lacks a value for an axis is not drawn.
-struct Place {
+struct Coordinates {
     panel: Vec<String>,
     x: String,
     y: String,
 }
 
-impl Place {
+impl Coordinates {
     fn of(row: &Row, map: &Map) -> Option<Self> {
         let panel = map.panels.iter().map(|name| row.option(name).unwrap_or_else(|| "default".to_owned()));
         Some(Self { panel: panel.collect(), x: row.option(&map.x)?, y: row.option(&map.y)? })
@@ -175,14 +179,14 @@ fn axis<'a>(values: impl Iterator<Item = &'a String>) -> Vec<String> {
     values
 }
 
-fn spot(suite: &SuiteFile, figure: &Figure, rows: &[usize]) -> Spot {
+fn spot(suite: &SuiteFile, figure: &Figure, rows: &[usize]) -> UnstyledCell {
     let runs = rows.iter().flat_map(|at| &suite.rows[*at].runs);
-    let whole = figure.whole(runs.filter_map(|run| run.figures.get(&figure.label)));
+    let whole = figure.aggregate(runs.filter_map(|run| run.figures.get(&figure.label)));
     let row = match rows {
         [one] => Some(*one),
         _ => None,
     };
-    Spot { whole, row }
+    UnstyledCell { whole, row }
 }
 
 /// An option's name without `set.`.
@@ -223,10 +227,10 @@ struct Scale {
 }
 
 impl Scale {
-    fn of<'a>(figure: &Figure, wholes: impl Iterator<Item = &'a Whole>) -> Self {
+    fn of<'a>(figure: &Figure, wholes: impl Iterator<Item = &'a Aggregate>) -> Self {
         let numbers: Vec<f64> = wholes
             .filter_map(|whole| match whole {
-                Whole::Number(number) if number.is_finite() => Some(*number),
+                Aggregate::Number(number) if number.is_finite() => Some(*number),
                 _ => None,
             })
             .collect();
@@ -244,14 +248,14 @@ impl Scale {
         })
     }
 
-    fn style(&self, whole: &Whole) -> String {
+    fn style(&self, whole: &Aggregate) -> String {
         match whole {
-            Whole::Missing => "none".to_owned(),
-            Whole::Words(_) => "plain".to_owned(),
-            Whole::Answers { broken: 1.., .. } => "broken".to_owned(),
-            Whole::Answers { unknown: 1.., .. } => "unknown".to_owned(),
-            Whole::Answers { .. } => "held".to_owned(),
-            Whole::Number(number) => format!("shade-{}", self.shade(*number)),
+            Aggregate::Missing => "none".to_owned(),
+            Aggregate::Text(_) => "plain".to_owned(),
+            Aggregate::Validities { broken: 1.., .. } => "broken".to_owned(),
+            Aggregate::Validities { unknown: 1.., .. } => "unknown".to_owned(),
+            Aggregate::Validities { .. } => "held".to_owned(),
+            Aggregate::Number(number) => format!("shade-{}", self.shade(*number)),
         }
     }
 

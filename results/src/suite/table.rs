@@ -41,7 +41,7 @@ pub(super) fn cells(suite: &SuiteFile) -> (Vec<String>, Vec<Vec<String>>) {
         cells.extend(promises.iter().map(|promise| measured(row, promise)));
         cells.extend(figures.iter().map(|figure| {
             let values = row.runs.iter().filter_map(|run| run.figures.get(&figure.label));
-            figure.words(&figure.whole(values))
+            figure.words(&figure.aggregate(values))
         }));
         cells
     };

@@ -94,7 +94,7 @@ impl Exposure {
                     let sort = if is_written { WriteKind::Blind } else { WriteKind::Check };
                     objects.entry(object).or_default().push(Write { call, ret, sort, ok });
                 }
-            } else if let Some(sort) = sort_of(operation.f(), operation.argument()) {
+            } else if let Some(sort) = write_kind(operation.f(), operation.argument()) {
                 // An exclusion without an operation covers all remaining observations of its kind.
                 let is_denied = denied.contains(&Some(operation.index)) || denied.contains(&None);
                 let ok = !is_denied && operation.outcome() == Outcome::Ok;
@@ -150,7 +150,7 @@ impl Exposure {
 }
 
 /// The kind of write, if the operation is one.
-fn sort_of(f: &str, argument: &Value) -> Option<WriteKind> {
+fn write_kind(f: &str, argument: &Value) -> Option<WriteKind> {
     match f {
         "read" | "replica-read" | "get" | FINAL_READ | BACKUP | RESTORE | RESTORE_STEP => None,
         "cas" => Some(WriteKind::Conditional),
@@ -243,12 +243,12 @@ mod tests {
         let operations = pair(events).unwrap();
         let mut raced = [Raced::default(); 3];
         for one in &operations {
-            let Some(sort) = sort_of(one.f(), one.argument()) else { continue };
+            let Some(sort) = write_kind(one.f(), one.argument()) else { continue };
             let end = |operation: &Operation<'_>| operation.ret.unwrap_or(usize::MAX);
             let overlaps = operations.iter().any(|other| {
                 other.call != one.call
                     && other.key() == one.key()
-                    && sort_of(other.f(), other.argument()).is_some()
+                    && write_kind(other.f(), other.argument()).is_some()
                     && other.call < end(one)
                     && one.call < end(other)
             });

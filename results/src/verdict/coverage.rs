@@ -95,7 +95,7 @@ impl Coverage {
     }
 
     /// The reason, if there was less contention than required.
-    pub(super) fn too_little_raced(&self) -> Option<String> {
+    pub(super) fn contention_shortfall(&self) -> Option<String> {
         let (exposure, floor) = (self.exposure.as_ref()?, self.min_exposure?);
         let raced = exposure.acknowledged();
         (raced < floor).then(|| {
@@ -108,7 +108,7 @@ impl Coverage {
     }
 
     /// What an early end of the load left untested, if it ended early.
-    pub(super) fn cost_of_cut(&self) -> Option<String> {
+    pub(super) fn untested_by_cut(&self) -> Option<String> {
         let Cut { by, after_ns, planned_ns } = self.cut.as_ref()?;
         let untested = share(planned_ns.saturating_sub(*after_ns), *planned_ns);
         let unreached: Vec<_> = self.faults.iter().filter(|(_, covered)| covered.unreached > 0).collect();
@@ -187,7 +187,7 @@ mod tests {
             Coverage { cut: Some(cut), faults: [("kill".to_owned(), kill)].into(), ..Coverage::default() };
         let told = "the cap of 400 requests ended the load after 5.000 s of 20.000 s, so that 75.00 % of the time \
                     was not tested; planned faults that were not reached: 2 kill";
-        assert_eq!(coverage.cost_of_cut().as_deref(), Some(told));
-        assert_eq!(Coverage::default().cost_of_cut(), None);
+        assert_eq!(coverage.untested_by_cut().as_deref(), Some(told));
+        assert_eq!(Coverage::default().untested_by_cut(), None);
     }
 }

@@ -49,7 +49,7 @@ impl RunEnd {
     }
 
     /// The coverage of the final reads, unless the run was interrupted or ended with an error.
-    pub(super) fn last_answers(&self) -> Option<&Ending> {
+    pub(super) fn final_reads(&self) -> Option<&Ending> {
         let whole = self.interrupted.is_none() && self.usage.is_empty() && self.environment.is_empty();
         self.coverage.ending.as_ref().filter(|_| whole)
     }

@@ -33,10 +33,10 @@ pub struct Ending {
 
 /// The outcome of one key's final reads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Look {
-    Unasked,
-    Unanswered,
-    Answered,
+enum ReadOutcome {
+    NotAttempted,
+    Failed,
+    Succeeded,
 }
 
 /// An object that is written and read.
@@ -64,15 +64,19 @@ impl Ending {
     /// The coverage of a history whose final reads began at `from_ns`.
     #[must_use]
     pub fn of(operations: &[Operation<'_>], from_ns: u64, ours: bool) -> Self {
-        let mut keys: BTreeMap<Object<'_>, Look> = BTreeMap::new();
+        let mut keys: BTreeMap<Object<'_>, ReadOutcome> = BTreeMap::new();
         for operation in operations.iter().filter(|operation| operation.outcome() != Outcome::Fail) {
             let written = touched(operation).into_iter().filter(|(_, is_written)| *is_written);
-            keys.extend(written.map(|(object, _)| (object, Look::Unasked)));
+            keys.extend(written.map(|(object, _)| (object, ReadOutcome::NotAttempted)));
         }
         for operation in operations.iter().filter(|operation| operation.invocation.time >= from_ns) {
             let answered = operation.outcome() == Outcome::Ok;
-            let mark = |look: &mut Look| {
-                *look = if answered || *look == Look::Answered { Look::Answered } else { Look::Unanswered };
+            let mark = |look: &mut ReadOutcome| {
+                *look = if answered || *look == ReadOutcome::Succeeded {
+                    ReadOutcome::Succeeded
+                } else {
+                    ReadOutcome::Failed
+                };
             };
             // A poll reads the changes of every key.
             if operation.f() == POLL {
@@ -88,7 +92,7 @@ impl Ending {
         if !operations.iter().any(is_read) {
             keys.clear();
         }
-        let number = |sort: Look| keys.values().filter(|look| **look == sort).count() as u64;
+        let number = |sort: ReadOutcome| keys.values().filter(|look| **look == sort).count() as u64;
         let name = |object: &Object<'_>| match object {
             Object::Key(None) => "the object".to_owned(),
             Object::Key(Some(key)) => key.to_string(),
@@ -96,9 +100,9 @@ impl Ending {
         };
         Self {
             keys: keys.len() as u64,
-            unanswered: number(Look::Unanswered),
-            unasked: number(Look::Unasked),
-            first: keys.iter().find(|(_, look)| **look != Look::Answered).map(|(key, _)| name(key)),
+            unanswered: number(ReadOutcome::Failed),
+            unasked: number(ReadOutcome::NotAttempted),
+            first: keys.iter().find(|(_, look)| **look != ReadOutcome::Succeeded).map(|(key, _)| name(key)),
             ours,
         }
     }

@@ -52,7 +52,7 @@ impl VerdictInput {
         };
         let late = run.not_recovered.iter().map(late_recovery);
         let silent =
-            run.last_answers().filter(|ending| ending.is_not_recovered()).and_then(failed_final_reads);
+            run.final_reads().filter(|ending| ending.is_not_recovered()).and_then(failed_final_reads);
         // On the bundled store, failed final reads count as a failed recovery too.
         let is_foreign = run.coverage.ending.as_ref().is_some_and(|ending| !ending.ours);
         let no_faults = (is_foreign && run.coverage.faults.is_empty()).then_some("no fault was injected");
@@ -74,8 +74,8 @@ impl VerdictInput {
             notes.push(Note::new(NoteKind::BlindSpot, "no check had anything to examine"));
         }
         let run = self.run.as_ref();
-        let cut = run.and_then(|run| run.coverage.cost_of_cut());
-        let few = run.and_then(RunEnd::last_answers).filter(|ending| !ending.is_open());
+        let cut = run.and_then(|run| run.coverage.untested_by_cut());
+        let few = run.and_then(RunEnd::final_reads).filter(|ending| !ending.is_open());
         let remarks = cut.into_iter().chain(few.and_then(Ending::sentence));
         let remarks = remarks.chain(reports.values().filter_map(violation_notes::facets));
         notes.extend(

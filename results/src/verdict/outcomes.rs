@@ -5,7 +5,7 @@
 //! the protocol, and decides which errors those are.
 //!
 //! Error messages contain keys and values, so a word with a digit is replaced by `…`. An error that still has more than
-//! [`WORDINGS`] messages is counted under its name alone.
+//! [`MESSAGES_MAX`] messages is counted under its name alone.
 
 use std::collections::BTreeMap;
 
@@ -16,13 +16,13 @@ use serde_json::Value;
 use crate::text::words::{count, share, unquoted};
 
 /// The most distinct messages of one error that are counted separately.
-const WORDINGS: usize = 4;
+const MESSAGES_MAX: usize = 4;
 
 /// A run is vacuous if more than one in this many operations of a function is rejected as invalid.
 const ONE_IN: u64 = 100;
 
 /// The most reasons in one function's line.
-const TOLD: usize = 6;
+const LISTED_MAX: usize = 6;
 
 /// One reason why operations of one function did not succeed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,7 +64,7 @@ impl FailureReason {
         }
         let mut table = Vec::new();
         for ((f, kind, error, refused), mut wordings) in found {
-            if wordings.len() > WORDINGS {
+            if wordings.len() > MESSAGES_MAX {
                 wordings = [(String::new(), wordings.values().sum())].into();
             }
             let row = |(message, count)| Self {
@@ -98,8 +98,8 @@ pub fn failure_lines(table: &[FailureReason]) -> Vec<(String, String)> {
     let same = |a: &FailureReason, b: &FailureReason| (&a.f, a.kind) == (&b.f, b.kind);
     let line = |rows: &[FailureReason]| {
         let mut reasons: Vec<_> =
-            rows.iter().take(TOLD).map(|row| format!("{} {}", count(row.count), row.why())).collect();
-        let rest: u64 = rows.iter().skip(TOLD).map(|row| row.count).sum();
+            rows.iter().take(LISTED_MAX).map(|row| format!("{} {}", count(row.count), row.why())).collect();
+        let rest: u64 = rows.iter().skip(LISTED_MAX).map(|row| row.count).sum();
         reasons.extend((rest > 0).then(|| format!("{} for other reasons", count(rest))));
         let outcome = if rows[0].kind == EventType::Fail { "fail" } else { "info" };
         (format!("{} {outcome}", rows[0].f), reasons.join(", "))

@@ -65,7 +65,7 @@ pub(super) fn reasons(
         let expected = join_and(&expectations.expect, "or");
         reasons.push(Reason::new(Verdict::Violation, format!("expected {expected}, but it was not found")));
     }
-    reasons.extend(input.run.iter().flat_map(accidents));
+    reasons.extend(input.run.iter().flat_map(run_reasons));
     reasons.extend(input.evaluation.defects.iter().map(|why| Reason::new(Verdict::Internal, why)));
     for (name, report) in reports {
         // A finding may hide more in what could not be decided.
@@ -92,7 +92,7 @@ pub(super) fn reasons(
 }
 
 /// The reasons that come from how the run ended.
-fn accidents(run: &RunEnd) -> impl Iterator<Item = Reason> {
+fn run_reasons(run: &RunEnd) -> impl Iterator<Item = Reason> {
     let all = [
         (Verdict::Internal, run.internal.as_slice()),
         (Verdict::Interrupted, run.interrupted.as_slice()),
@@ -167,7 +167,7 @@ fn gaps(input: &VerdictInput, admits: Admits<'_>) -> Vec<String> {
     }
     let open = coverage.ending.as_ref().filter(|ending| ending.is_open());
     gaps.extend(open.and_then(Ending::sentence));
-    gaps.extend(coverage.too_little_raced());
+    gaps.extend(coverage.contention_shortfall());
     let permits = |name: &str| input.expectations.permit(name, admits);
     gaps.extend(shortfalls(&coverage.sensitivity, coverage.min_sensitivity, permits));
     gaps.extend(input.evaluation.reports.values().flat_map(violation_notes::too_little_left));

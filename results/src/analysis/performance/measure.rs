@@ -123,7 +123,7 @@ fn tallies(load: &Load<'_>, period: &Range<u64>) -> Vec<[Tally; 2]> {
     for request in load.requests.iter().filter(|request| !request.is_noisy) {
         let both = &mut tallies[request.kind];
         if request.origin != Origin::Extra && period.contains(&request.sent_ns) {
-            both[usize::from(load.met_fault(request))].add(request);
+            both[usize::from(load.overlaps_fault(request))].add(request);
         }
         if request.is_served && period.contains(&request.end_ns) {
             both[usize::from(overlaps(&load.fault_windows, request.end_ns, request.end_ns))].completed += 1;
@@ -167,7 +167,7 @@ pub(super) fn starvation(pacing: &Pacing) -> Option<String> {
 fn notes(load: &Load<'_>, period: &Range<u64>) -> Vec<String> {
     let sent = load.requests.iter().filter(|r| r.origin == Origin::Client && period.contains(&r.sent_ns));
     let all = sent.clone().count() as u64;
-    let queued = sent.filter(|r| r.sent_ns - r.due_ns > LATE_NS && !load.met_fault(r)).count() as u64;
+    let queued = sent.filter(|r| r.sent_ns - r.due_ns > LATE_NS && !load.overlaps_fault(r)).count() as u64;
     let (backlog, skipped, shed) =
         load.pacing.filter(|_| *period == load.period).map_or((0, 0, 0), |p| (p.backlog, p.skipped, p.shed));
     let notes = [

@@ -69,7 +69,7 @@ impl Sample {
         let within = |&(from, to): &(u64, u64)| to.min(period.end).saturating_sub(from.max(period.start));
         let length_ns = period.end - period.start - load.fault_windows.iter().map(within).sum::<u64>();
         let mut sample = Self { tally: Tally::default(), requests: 0, served: 0, kept_up: 0, length_ns };
-        let due = load.requests.iter().filter(|r| period.contains(&r.due_ns) && !load.met_fault(r));
+        let due = load.requests.iter().filter(|r| period.contains(&r.due_ns) && !load.overlaps_fault(r));
         for request in due.filter(|request| is_member(request)) {
             let origin = if request.origin == Origin::Backlog { request.origin } else { Origin::Client };
             sample.tally.add(&Request { origin, ..*request });

@@ -103,7 +103,7 @@ impl<'a> Load<'a> {
     }
 
     /// Whether a request was queued or in flight during a fault window.
-    pub(super) fn met_fault(&self, request: &Request) -> bool {
+    pub(super) fn overlaps_fault(&self, request: &Request) -> bool {
         overlaps(&self.fault_windows, request.due_ns, request.end_ns)
     }
 

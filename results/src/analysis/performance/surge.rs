@@ -34,7 +34,7 @@ const BASELINE_REQUESTS: u64 = 50;
 
 /// Whether goodput returned after one surge.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum Aftermath {
+pub(crate) enum SurgeOutcome {
     /// It returned this many ns after the surge's end.
     Returned(u64),
     /// It did not return: the facts, and the explanation.
@@ -119,7 +119,7 @@ impl Completions {
 }
 
 /// The outcome of each surge that began, in order.
-pub(super) fn aftermaths(load: &Load<'_>, test: &TestFile, plan: &PlanFile) -> Vec<Aftermath> {
+pub(super) fn surge_outcomes(load: &Load<'_>, test: &TestFile, plan: &PlanFile) -> Vec<SurgeOutcome> {
     let is_surge = |fault: &FaultEntry| fault.fault == SURGE;
     let surges = plan.faults.iter().filter(|fault| is_surge(fault));
     let mut surges: Vec<_> =
@@ -139,7 +139,7 @@ pub(super) fn aftermaths(load: &Load<'_>, test: &TestFile, plan: &PlanFile) -> V
         // The time after a surge is no baseline, because goodput may not have returned. The time after another fault is one,
         // if goodput had returned, because that fault may have changed the system permanently.
         let calm = others.iter().filter(|(from, _)| *from < start).map(|(_, to)| *to).max().unwrap_or(0);
-        let has_returned = matches!(found.last(), None | Some(Aftermath::Returned(_)));
+        let has_returned = matches!(found.last(), None | Some(SurgeOutcome::Returned(_)));
         let before = completions.traffic(calm.max(settled)..start);
         if calm >= previous_end && has_returned && before.is_baseline() {
             baseline = Some((before, start));
@@ -149,7 +149,7 @@ pub(super) fn aftermaths(load: &Load<'_>, test: &TestFile, plan: &PlanFile) -> V
         let (Some((baseline, measured_ns)), Some(deadline_ns)) = (baseline, deadline_ns) else {
             let why =
                 format!("too few requests were served without faults before the surge at {}", seconds(start));
-            found.push(Aftermath::Unobserved(why));
+            found.push(SurgeOutcome::Unobserved(why));
             continue;
         };
         let next_fault = others.iter().filter(|(_, to)| *to > measured_ns).map(|(from, _)| *from).min();
@@ -163,7 +163,7 @@ pub(super) fn aftermaths(load: &Load<'_>, test: &TestFile, plan: &PlanFile) -> V
             starved: starved.as_deref(),
             is_open_loop: load.open_loop,
         };
-        found.push(surge.aftermath(&completions));
+        found.push(surge.outcome(&completions));
     }
     found
 }
@@ -190,23 +190,25 @@ struct Surge<'a> {
 }
 
 impl Surge<'_> {
-    fn aftermath(&self, completions: &Completions) -> Aftermath {
+    fn outcome(&self, completions: &Completions) -> SurgeOutcome {
         let (end, before) = (self.window.end, self.baseline.goodput());
         let name = format!("the surge from {} to {}", seconds(self.window.start), seconds(end));
         let window_ns = WINDOW_NS.max((WINDOW_REQUESTS / before * 1e9) as u64);
         let horizon = end.saturating_add(self.deadline_ns).saturating_add(window_ns.saturating_mul(2));
         let until = horizon.min(self.observed_until);
         match (completions.reaches(RETURNS * before, window_ns, end..until), self.starved) {
-            (Some(_), _) if !self.is_delivered => Aftermath::Unobserved(format!("{name} was not delivered")),
+            (Some(_), _) if !self.is_delivered => {
+                SurgeOutcome::Unobserved(format!("{name} was not delivered"))
+            }
             // In a closed loop, a starved harness lowers the baseline too.
             (Some(_), Some(why)) if !self.is_open_loop => {
-                Aftermath::Unobserved(format!("goodput returned after {name}, but {why}"))
+                SurgeOutcome::Unobserved(format!("goodput returned after {name}, but {why}"))
             }
-            (Some(at), _) => Aftermath::Returned(at - end),
-            (None, _) if self.next_fault < until => Aftermath::Unobserved(format!(
+            (Some(at), _) => SurgeOutcome::Returned(at - end),
+            (None, _) if self.next_fault < until => SurgeOutcome::Unobserved(format!(
                 "goodput was not seen to return after {name}, but another fault was in the way"
             )),
-            (None, _) if until < horizon => Aftermath::Unobserved(format!(
+            (None, _) if until < horizon => SurgeOutcome::Unobserved(format!(
                 "goodput was not seen to return in the {} between {name} and the next surge or the end of the load",
                 duration(until.saturating_sub(end))
             )),
@@ -215,7 +217,7 @@ impl Surge<'_> {
     }
 
     /// Explains why goodput stayed low. `after` is the second half of the time in which it could have returned.
-    fn blame(&self, name: &str, after: Traffic) -> Aftermath {
+    fn blame(&self, name: &str, after: Traffic) -> SurgeOutcome {
         let (baseline, unserved) = (self.baseline, after.ended - after.served);
         let found = format!(
             "goodput did not return within {} of {name}: it was {} before and {} after, when {} of {} requests failed and the \
@@ -253,9 +255,9 @@ impl Surge<'_> {
                     before: period(baseline),
                     after: period(after),
                 };
-                return Aftermath::Metastable(facts, found);
+                return SurgeOutcome::Metastable(facts, found);
             }
         };
-        Aftermath::Doubtful(format!("{found}, but {doubt}"))
+        SurgeOutcome::Doubtful(format!("{found}, but {doubt}"))
     }
 }

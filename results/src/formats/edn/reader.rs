@@ -6,7 +6,7 @@
 
 use std::io::{ErrorKind, Read};
 
-use super::{DEEPEST, FORMS_MAX, Flaw, Form, Node, Position};
+use super::{DEPTH_MAX, FORMS_MAX, Form, Node, ParseError, Position};
 use crate::history::{EVENT_BYTES_MAX, TOO_LONG};
 
 const CHUNK_BYTES: usize = 64 << 10;
@@ -19,7 +19,7 @@ pub(in crate::formats) struct Reader<R> {
     filled: usize,
     at: Position,
     /// The line of the last byte that was not whitespace.
-    last_ink: u64,
+    last_text_line: u64,
     /// The outer bracket, while it is open.
     around: Option<Bracket>,
     /// Where the current top-level form began.
@@ -52,7 +52,7 @@ impl<R: Read> Reader<R> {
             taken: 0,
             filled: 0,
             at,
-            last_ink: at.line,
+            last_text_line: at.line,
             around: None,
             form_began: at,
             form_bytes: None,
@@ -63,7 +63,7 @@ impl<R: Read> Reader<R> {
     }
 
     /// The next top-level form, or the next form in the outer collection. `None` at the end.
-    pub(in crate::formats) fn next(&mut self) -> Result<Option<Form>, Flaw> {
+    pub(in crate::formats) fn next(&mut self) -> Result<Option<Form>, ParseError> {
         loop {
             self.begin_form()?;
             let Some(byte) = self.peek()? else {
@@ -83,7 +83,10 @@ impl<R: Read> Reader<R> {
                     self.bump()?;
                 }
                 _ if self.around_closed => {
-                    return Err(Flaw::new(self.at, "unexpected data after the collection of operations"));
+                    return Err(ParseError::new(
+                        self.at,
+                        "unexpected data after the collection of operations",
+                    ));
                 }
                 (b'#', None) => {
                     if let Some(form) = self.tagged_at_the_top()? {
@@ -96,7 +99,7 @@ impl<R: Read> Reader<R> {
     }
 
     /// Skips to the next top-level form.
-    fn begin_form(&mut self) -> Result<(), Flaw> {
+    fn begin_form(&mut self) -> Result<(), ParseError> {
         self.form_bytes = None;
         self.skip_blank(0)?;
         self.form_began = self.at;
@@ -105,7 +108,7 @@ impl<R: Read> Reader<R> {
     }
 
     /// The next form, without removing outer brackets. `None` at the end.
-    pub(in crate::formats) fn next_within(&mut self) -> Result<Option<Form>, Flaw> {
+    pub(in crate::formats) fn next_within(&mut self) -> Result<Option<Form>, ParseError> {
         self.begin_form()?;
         if self.peek()?.is_some() { self.form(0).map(Some) } else { Ok(None) }
     }
@@ -116,12 +119,12 @@ impl<R: Read> Reader<R> {
     }
 
     /// Whether the error is only that the file's last line is truncated.
-    pub(in crate::formats) fn only_the_last_line_is_cut(&self, flaw: &Flaw) -> bool {
-        flaw.cut && (self.form_began.line >= self.last_ink)
+    pub(in crate::formats) fn is_truncated_last_line(&self, error: &ParseError) -> bool {
+        error.cut && (self.form_began.line >= self.last_text_line)
     }
 
     /// A tag may precede the outer collection. Returns `None` in that case.
-    fn tagged_at_the_top(&mut self) -> Result<Option<Form>, Flaw> {
+    fn tagged_at_the_top(&mut self) -> Result<Option<Form>, ParseError> {
         let at = self.at;
         let form_follows = matches!(self.peek_second()?, Some(b'{' | b':' | b'#'));
         if form_follows {
@@ -138,14 +141,14 @@ impl<R: Read> Reader<R> {
     }
 
     /// Reads any form. Preceding whitespace has been skipped.
-    fn form(&mut self, depth: usize) -> Result<Form, Flaw> {
+    fn form(&mut self, depth: usize) -> Result<Form, ParseError> {
         let at = self.at;
-        if depth > DEEPEST {
-            return Err(Flaw::new(at, format!("forms are nested more than {DEEPEST} deep")));
+        if depth > DEPTH_MAX {
+            return Err(ParseError::new(at, format!("forms are nested more than {DEPTH_MAX} deep")));
         }
         self.forms += 1;
         if self.forms > FORMS_MAX {
-            return Err(Flaw::new(
+            return Err(ParseError::new(
                 self.form_began,
                 format!("this form contains more than {FORMS_MAX} forms, too many for an operation"),
             ));
@@ -162,11 +165,11 @@ impl<R: Read> Reader<R> {
             b'#' => self.dispatch(depth)?,
             b']' | b')' | b'}' => {
                 let found = char::from(byte);
-                return Err(Flaw::new(at, format!("unmatched `{found}`")));
+                return Err(ParseError::new(at, format!("unmatched `{found}`")));
             }
             b'@' | b'^' | b'`' | b'~' | b'\'' => {
                 let found = char::from(byte);
-                return Err(Flaw::new(at, format!("`{found}` cannot start an EDN form")));
+                return Err(ParseError::new(at, format!("`{found}` cannot start an EDN form")));
             }
             _ => self.atom()?,
         };
@@ -174,14 +177,14 @@ impl<R: Read> Reader<R> {
     }
 
     /// Reads a form that starts with `#`: a set, a map of qualified keywords, a symbolic number, or a tag.
-    fn dispatch(&mut self, depth: usize) -> Result<Node, Flaw> {
+    fn dispatch(&mut self, depth: usize) -> Result<Node, ParseError> {
         let at = self.at;
         self.bump()?;
         match self.peek()? {
             Some(b'{') => Ok(Node::Set(self.items(depth)?)),
             Some(b':') => {
                 let Node::Keyword(space) = self.atom()? else {
-                    return Err(Flaw::new(at, "`#:` needs a namespace and a map"));
+                    return Err(ParseError::new(at, "`#:` needs a namespace and a map"));
                 };
                 self.skip_blank(depth)?;
                 if self.peek()? != Some(b'{') {
@@ -207,19 +210,19 @@ impl<R: Read> Reader<R> {
     }
 
     /// Reads a tag's name, after its `#`.
-    fn tag(&mut self, at: Position) -> Result<String, Flaw> {
+    fn tag(&mut self, at: Position) -> Result<String, ParseError> {
         match self.peek()? {
             Some(byte) if byte.is_ascii_alphabetic() || byte >= 0x80 => {}
             _ => return Err(self.cut_or(at, "a tag's name should follow `#`")),
         }
         match self.atom()? {
             Node::Symbol(name) => Ok(name),
-            node => Err(Flaw::new(at, format!("{} cannot be a tag", node.describe()))),
+            node => Err(ParseError::new(at, format!("{} cannot be a tag", node.describe()))),
         }
     }
 
     /// Reads a collection's elements, from its opening bracket to its closing one.
-    fn items(&mut self, depth: usize) -> Result<Vec<Form>, Flaw> {
+    fn items(&mut self, depth: usize) -> Result<Vec<Form>, ParseError> {
         let bracket = self.open()?;
         let mut items = Vec::new();
         loop {
@@ -236,19 +239,22 @@ impl<R: Read> Reader<R> {
     }
 
     /// A map's keys and values.
-    fn entries(&mut self, depth: usize) -> Result<Vec<(Form, Form)>, Flaw> {
+    fn entries(&mut self, depth: usize) -> Result<Vec<(Form, Form)>, ParseError> {
         let at = self.at;
         let mut entries: Vec<(Form, Form)> = Vec::new();
         let mut items = self.items(depth)?.into_iter();
         while let Some(key) = items.next() {
             let Some(value) = items.next() else {
-                return Err(Flaw::new(key.at, format!("{} has no value in this map", key.node.describe())));
+                return Err(ParseError::new(
+                    key.at,
+                    format!("{} has no value in this map", key.node.describe()),
+                ));
             };
             // An operation's map has only a few keys, all of them keywords.
             let is_keyword = matches!(key.node, Node::Keyword(_));
             if is_keyword && entries.len() < 64 && entries.iter().any(|(other, _)| other.node == key.node) {
                 let name = key.node.describe();
-                return Err(Flaw::new(
+                return Err(ParseError::new(
                     key.at,
                     format!("{name} appears twice in the map of line {}", at.line),
                 ));
@@ -258,14 +264,14 @@ impl<R: Read> Reader<R> {
         Ok(entries)
     }
 
-    fn open(&mut self) -> Result<Bracket, Flaw> {
+    fn open(&mut self) -> Result<Bracket, ParseError> {
         let bracket = Bracket { at: self.at, open: self.peek()?.unwrap_or(b'[') };
         self.bump()?;
         Ok(bracket)
     }
 
     /// Skips white space, commas, comments, and forms that `#_` discards.
-    pub(super) fn skip_blank(&mut self, depth: usize) -> Result<(), Flaw> {
+    pub(super) fn skip_blank(&mut self, depth: usize) -> Result<(), ParseError> {
         while let Some(byte) = self.peek()? {
             match byte {
                 b',' => self.bump()?,
@@ -278,8 +284,11 @@ impl<R: Read> Reader<R> {
                 b'#' if self.peek_second()? == Some(b'_') => {
                     self.bump()?;
                     self.bump()?;
-                    if depth >= DEEPEST {
-                        return Err(Flaw::new(self.at, format!("forms are nested more than {DEEPEST} deep")));
+                    if depth >= DEPTH_MAX {
+                        return Err(ParseError::new(
+                            self.at,
+                            format!("forms are nested more than {DEPTH_MAX} deep"),
+                        ));
                     }
                     if self.form_bytes.is_none() {
                         self.forms = 0;
@@ -295,7 +304,7 @@ impl<R: Read> Reader<R> {
 
     /// The next byte, without consuming it.
     #[inline]
-    pub(super) fn peek(&mut self) -> Result<Option<u8>, Flaw> {
+    pub(super) fn peek(&mut self) -> Result<Option<u8>, ParseError> {
         if self.taken == self.filled {
             self.taken = 0;
             self.filled = 0;
@@ -305,7 +314,7 @@ impl<R: Read> Reader<R> {
     }
 
     /// The byte after the next one, without consuming either.
-    fn peek_second(&mut self) -> Result<Option<u8>, Flaw> {
+    fn peek_second(&mut self) -> Result<Option<u8>, ParseError> {
         if self.taken + 1 >= self.filled {
             self.chunk.copy_within(self.taken..self.filled, 0);
             self.filled -= self.taken;
@@ -316,7 +325,7 @@ impl<R: Read> Reader<R> {
     }
 
     /// Reads more bytes into the chunk, which has room for at least one.
-    fn fill(&mut self) -> Result<(), Flaw> {
+    fn fill(&mut self) -> Result<(), ParseError> {
         loop {
             match self.input.read(&mut self.chunk[self.filled..]) {
                 Ok(bytes) => {
@@ -327,17 +336,17 @@ impl<R: Read> Reader<R> {
                         *of_form
                     });
                     let is_event = of_form <= EVENT_BYTES_MAX;
-                    return if is_event { Ok(()) } else { Err(Flaw::new(self.form_began, TOO_LONG)) };
+                    return if is_event { Ok(()) } else { Err(ParseError::new(self.form_began, TOO_LONG)) };
                 }
                 Err(e) if e.kind() == ErrorKind::Interrupted => {}
-                Err(e) => return Err(Flaw::new(self.at, format!("read error: {e}"))),
+                Err(e) => return Err(ParseError::new(self.at, format!("read error: {e}"))),
             }
         }
     }
 
     /// Consumes the next byte.
     #[inline]
-    pub(super) fn bump(&mut self) -> Result<(), Flaw> {
+    pub(super) fn bump(&mut self) -> Result<(), ParseError> {
         let Some(byte) = self.peek()? else { return Ok(()) };
         self.taken += 1;
         if byte == b'\n' {
@@ -346,7 +355,7 @@ impl<R: Read> Reader<R> {
             // UTF-8 continuation bytes do not advance the column.
             self.at.column += u64::from(byte & 0xc0 != 0x80);
             if !byte.is_ascii_whitespace() {
-                self.last_ink = self.at.line;
+                self.last_text_line = self.at.line;
             }
         }
         Ok(())
@@ -362,7 +371,7 @@ impl<R: Read> Reader<R> {
     pub(in crate::formats) fn pass(&mut self, letters: usize) {
         self.taken += letters;
         self.at.column += letters as u64;
-        self.last_ink = self.at.line;
+        self.last_text_line = self.at.line;
     }
 
     /// The number of bytes read since the last call.
@@ -375,14 +384,14 @@ impl<R: Read> Reader<R> {
     }
 
     /// An error for an unexpected end of the input.
-    pub(super) fn cut(&self, at: Position, reason: &str) -> Flaw {
-        Flaw { at, reason: reason.to_owned(), cut: true }
+    pub(super) fn cut(&self, at: Position, reason: &str) -> ParseError {
+        ParseError { at, reason: reason.to_owned(), cut: true }
     }
 
     /// An error that counts as a truncation if the input ends here.
-    pub(super) fn cut_or(&mut self, at: Position, reason: impl Into<String>) -> Flaw {
+    pub(super) fn cut_or(&mut self, at: Position, reason: impl Into<String>) -> ParseError {
         let cut = matches!(self.peek(), Ok(None));
-        Flaw { at, reason: reason.into(), cut }
+        ParseError { at, reason: reason.into(), cut }
     }
 }
 

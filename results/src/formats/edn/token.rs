@@ -2,11 +2,11 @@
 
 use std::io::Read;
 
-use super::{Flaw, Node, Position, Reader};
+use super::{Node, ParseError, Position, Reader};
 
 impl<R: Read> Reader<R> {
     /// A number, keyword, symbol, `nil`, `true` or `false`.
-    pub(super) fn atom(&mut self) -> Result<Node, Flaw> {
+    pub(super) fn atom(&mut self) -> Result<Node, ParseError> {
         let at = self.position();
         // The fast path: nearly every token is ASCII and ends within the buffer.
         let ahead = self.rest();
@@ -22,7 +22,7 @@ impl<R: Read> Reader<R> {
     }
 
     /// Appends to `before` the characters up to the next whitespace, bracket or quote.
-    fn word(&mut self, at: Position, before: String) -> Result<String, Flaw> {
+    fn word(&mut self, at: Position, before: String) -> Result<String, ParseError> {
         let mut bytes = before.into_bytes();
         while let Some(byte) = self.peek()? {
             if ends_word(byte) {
@@ -38,7 +38,7 @@ impl<R: Read> Reader<R> {
         String::from_utf8(bytes).map_err(|_| self.cut_or(at, "invalid UTF-8"))
     }
 
-    pub(super) fn text(&mut self) -> Result<String, Flaw> {
+    pub(super) fn text(&mut self) -> Result<String, ParseError> {
         let at = self.position();
         self.bump()?;
         let mut bytes = Vec::new();
@@ -47,7 +47,8 @@ impl<R: Read> Reader<R> {
             match byte {
                 b'"' => {
                     self.bump()?;
-                    return String::from_utf8(bytes).map_err(|_| Flaw::new(at, "this string is not UTF-8"));
+                    return String::from_utf8(bytes)
+                        .map_err(|_| ParseError::new(at, "this string is not UTF-8"));
                 }
                 b'\\' => {
                     let letter = self.escape()?;
@@ -62,7 +63,7 @@ impl<R: Read> Reader<R> {
     }
 
     /// Reads an escape sequence in a string.
-    fn escape(&mut self) -> Result<char, Flaw> {
+    fn escape(&mut self) -> Result<char, ParseError> {
         let at = self.position();
         self.bump()?;
         let Some(byte) = self.peek()? else { return Err(self.cut(at, "this string is never closed")) };
@@ -85,7 +86,7 @@ impl<R: Read> Reader<R> {
     }
 
     /// Reads `\u` with four digits, or a surrogate pair. The backslash has been consumed.
-    fn unicode(&mut self, at: Position) -> Result<char, Flaw> {
+    fn unicode(&mut self, at: Position) -> Result<char, ParseError> {
         let first = self.four_digits(at)?;
         if !(0xd800..0xdc00).contains(&first) {
             return char::from_u32(first).ok_or_else(|| bad_escape(at));
@@ -104,7 +105,7 @@ impl<R: Read> Reader<R> {
     }
 
     /// The `u`, and four hexadecimal digits.
-    fn four_digits(&mut self, at: Position) -> Result<u32, Flaw> {
+    fn four_digits(&mut self, at: Position) -> Result<u32, ParseError> {
         self.bump()?;
         let began = self.position().column;
         let code = self.digits(16, 4)?;
@@ -114,7 +115,7 @@ impl<R: Read> Reader<R> {
         Ok(code)
     }
 
-    fn digits(&mut self, radix: u32, most: usize) -> Result<u32, Flaw> {
+    fn digits(&mut self, radix: u32, most: usize) -> Result<u32, ParseError> {
         let mut code = 0;
         for _ in 0..most {
             let Some(digit) = self.peek()?.and_then(|byte| char::from(byte).to_digit(radix)) else { break };
@@ -125,7 +126,7 @@ impl<R: Read> Reader<R> {
     }
 
     /// A character: `\a`, `\newline`, `\u00e9`.
-    pub(super) fn character(&mut self) -> Result<char, Flaw> {
+    pub(super) fn character(&mut self) -> Result<char, ParseError> {
         let at = self.position();
         self.bump()?;
         // The first character is always part of it: `\(` and `\"` are characters.
@@ -176,8 +177,8 @@ fn ends_word(byte: u8) -> bool {
         || matches!(byte, b'@' | b'^' | b'`' | b'~' | 0x7f)
 }
 
-fn bad_escape(at: Position) -> Flaw {
-    Flaw::new(at, "invalid EDN escape; write `\\\\` for a backslash")
+fn bad_escape(at: Position) -> ParseError {
+    ParseError::new(at, "invalid EDN escape; write `\\\\` for a backslash")
 }
 
 fn parse(word: &str) -> Result<Node, String> {

@@ -31,41 +31,41 @@ pub(super) struct Translated {
 }
 
 /// How an event is translated.
-enum Change {
-    Stays,
-    Goes,
-    Becomes { kind: EventType, f: &'static str, value: Value },
+enum Rewrite {
+    Keep,
+    Remove,
+    Replace { kind: EventType, f: &'static str, value: Value },
 }
 
 pub(super) fn translated(events: &[Event]) -> Result<Translated, ExportError> {
     let operations = pair(events)?;
     let absent = unused_word(events);
-    let mut changes: Vec<Change> = events.iter().map(|_| Change::Stays).collect();
+    let mut changes: Vec<Rewrite> = events.iter().map(|_| Rewrite::Keep).collect();
     let mut left_out = 0;
     for operation in &operations {
         if operation.is_eventual() || operation.is_on_index() || operation.f() == "replica-read" {
             left_out += 1;
             for at in [operation.call].into_iter().chain(operation.ret) {
-                changes[at] = Change::Goes;
+                changes[at] = Rewrite::Remove;
             }
             continue;
         }
-        let (f, argument, result) = said(operation, &absent)?;
+        let (f, argument, result) = rewritten(operation, &absent)?;
         let kind = if result.is_some() { EventType::Ok } else { kind_of(operation) };
         if let Some(ret) = operation.ret {
             let value = result.unwrap_or_else(|| argument.clone());
-            changes[ret] = Change::Becomes { kind, f, value };
+            changes[ret] = Rewrite::Replace { kind, f, value };
         }
-        changes[operation.call] = Change::Becomes { kind: EventType::Invoke, f, value: argument };
+        changes[operation.call] = Rewrite::Replace { kind: EventType::Invoke, f, value: argument };
     }
     let mut written = first_writes(events, &absent);
     let mut recorded = vec![None; written.len()];
     for (event, change) in events.iter().zip(changes) {
         let mut event = event.clone();
         match change {
-            Change::Goes => continue,
-            Change::Stays => {}
-            Change::Becomes { kind, f, value } => {
+            Rewrite::Remove => continue,
+            Rewrite::Keep => {}
+            Rewrite::Replace { kind, f, value } => {
                 (event.kind, event.f, event.value) = (kind, f.into(), value.into());
             }
         }
@@ -80,7 +80,7 @@ pub(super) fn translated(events: &[Event]) -> Result<Translated, ExportError> {
 }
 
 /// An operation for Knossos: its function, its argument, and the result of a read.
-fn said(
+fn rewritten(
     operation: &Operation<'_>,
     absent: &Value,
 ) -> Result<(&'static str, Value, Option<Value>), ExportError> {

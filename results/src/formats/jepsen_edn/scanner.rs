@@ -8,8 +8,8 @@ use growler_checker::history::{
 };
 use serde_json::Value;
 
-use crate::formats::collect::{Said, Who};
-use crate::formats::values::{WordKind, Words};
+use crate::formats::collect::{OptionalFields, ProcessId};
+use crate::formats::values::{Converter, WordKind};
 
 /// Any number with this many digits fits into 64 bits.
 const DIGITS: usize = 19;
@@ -18,20 +18,20 @@ const DIGITS: usize = 19;
 const OTHER_KEYS: usize = 8;
 
 /// Vectors other than steps may be nested this deep.
-const DEEPEST: usize = 3;
+const DEPTH_MAX: usize = 3;
 
 /// The event at the start of `bytes`, and its length.
 pub(super) fn event(
     bytes: &[u8],
-    words: &mut Words,
+    words: &mut Converter,
     packer: &mut StepPacker,
-) -> Option<(Event, Said, usize)> {
+) -> Option<(Event, OptionalFields, usize)> {
     let mut scanner = Scanner { bytes, at: 0 };
     if !scanner.word(b"{") && !scanner.word(b"#jepsen.history.Op{") {
         return None;
     }
     let (mut process, mut kind, mut f, mut value, mut index, mut time) = (None, None, None, None, None, None);
-    let (mut others, mut compared) = (Others::default(), Compared::new());
+    let (mut others, mut compared) = (ExtraFields::default(), Compared::new());
     while scanner.ahead() != b'}' {
         let is_repeated = if scanner.word(b":process ") {
             process.replace(u64::try_from(scanner.integer()?).ok()?).is_some()
@@ -61,15 +61,15 @@ pub(super) fn event(
     // The collector sets the process.
     let mut event = Event::new(Process::Nemesis, kind?, words.names.name(f), Value::Null);
     event.value = value;
-    let said = Said {
+    let optional = OptionalFields {
         index: index.and_then(|index| u64::try_from(index).ok()),
         time: time.map(|time| u64::try_from(time).unwrap_or(0)),
-        process: Some(Who::Numbered(process?)),
+        process: Some(ProcessId::Numbered(process?)),
     };
     others.fill_in(&mut event, &mut compared, &mut words.names)?;
     // Only now is it known to be a client's event, whose words must be recorded.
     let is_clear = compared.iter().all(|&(word, kind)| words.first_kind(word, kind) == kind);
-    is_clear.then_some((event, said, scanner.at + 1))
+    is_clear.then_some((event, optional, scanner.at + 1))
 }
 
 /// The words in those values that checks compare.
@@ -100,9 +100,9 @@ impl<'t> Atom<'t> {
 
 /// The entries of an event other than the usual ones.
 #[derive(Default)]
-struct Others<'t>(Vec<(&'t [u8], Atom<'t>)>);
+struct ExtraFields<'t>(Vec<(&'t [u8], Atom<'t>)>);
 
-impl<'t> Others<'t> {
+impl<'t> ExtraFields<'t> {
     fn take(&mut self, name: &'t [u8], value: Atom<'t>) -> Option<()> {
         // A usual key arrives here if no space follows it.
         let is_usual = matches!(name, b"process" | b"type" | b"f" | b"value" | b"index" | b"time");
@@ -303,7 +303,7 @@ impl<'t> Scanner<'t> {
             let atom = self.atom().filter(|atom| depth == 0 || !matches!(atom, Atom::Word(..)))?;
             return Some(atom.scalar(compared).into());
         };
-        if depth == DEEPEST {
+        if depth == DEPTH_MAX {
             return None;
         }
         let mut values = Vec::with_capacity(2);
@@ -337,15 +337,15 @@ mod tests {
     /// Compares both readers on a line, and returns whether the scanner accepted it.
     fn agrees(line: &[u8]) -> bool {
         let shown = String::from_utf8_lossy(line);
-        let (mut words, mut general_words) = (Words::default(), Words::default());
-        let Some((fast, said, length)) = event(line, &mut words, &mut StepPacker::default()) else {
+        let (mut words, mut general_words) = (Converter::default(), Converter::default());
+        let Some((fast, optional, length)) = event(line, &mut words, &mut StepPacker::default()) else {
             return false;
         };
         let mut forms = Reader::new(line);
-        let form = forms.next().unwrap_or_else(|flaw| panic!("{shown}: {flaw}")).unwrap();
+        let form = forms.next().unwrap_or_else(|error| panic!("{shown}: {flaw}")).unwrap();
         let (general, general_said) =
-            event_of(form, &mut general_words).unwrap_or_else(|flaw| panic!("{shown}: {flaw}"));
-        assert_eq!((fast, said), (general, general_said), "{shown}");
+            event_of(form, &mut general_words).unwrap_or_else(|error| panic!("{shown}: {flaw}"));
+        assert_eq!((fast, optional), (general, general_said), "{shown}");
         assert_eq!(words.seen, general_words.seen, "{shown}");
         assert_eq!((forms.position().line, forms.position().column), (1, length as u64 + 1), "{shown}");
         true

@@ -18,11 +18,11 @@ const SIZE: u64 = 1 << 18;
 #[derive(Debug)]
 pub(super) enum End {
     /// At the end of the file.
-    Whole,
+    Complete,
     /// A compressed file is truncated.
-    CutShort,
+    Truncated,
     /// A read failed.
-    Broken(io::Error),
+    Failed(io::Error),
 }
 
 #[derive(Debug)]
@@ -45,10 +45,10 @@ impl<R: Read> Blocks<R> {
         while self.end.is_none() {
             let old = block.len();
             match (&mut self.input).take(SIZE).read_to_end(block) {
-                Ok(0) => self.end = Some(End::Whole),
+                Ok(0) => self.end = Some(End::Complete),
                 Ok(_) => {}
-                Err(e) if e.kind() == io::ErrorKind::UnexpectedEof => self.end = Some(End::CutShort),
-                Err(e) => self.end = Some(End::Broken(e)),
+                Err(e) if e.kind() == io::ErrorKind::UnexpectedEof => self.end = Some(End::Truncated),
+                Err(e) => self.end = Some(End::Failed(e)),
             }
             if let Some(at) = memrchr(b'\n', &block[old..]) {
                 let whole = old + at + 1;
@@ -57,10 +57,10 @@ impl<R: Read> Blocks<R> {
                 return true;
             }
             if block.len() > EVENT_BYTES_MAX {
-                self.end = Some(End::Broken(io::Error::other(TOO_LONG)));
+                self.end = Some(End::Failed(io::Error::other(TOO_LONG)));
             }
         }
-        if !matches!(self.end, Some(End::Whole)) {
+        if !matches!(self.end, Some(End::Complete)) {
             // An incomplete line is not parsed, but `nothing_left` must see it.
             self.rest.append(block);
         }
@@ -69,12 +69,12 @@ impl<R: Read> Blocks<R> {
 
     /// How the input ended, once [`Self::fill`] found the end.
     pub(super) fn end(&mut self) -> End {
-        self.end.take().unwrap_or(End::Whole)
+        self.end.take().unwrap_or(End::Complete)
     }
 
     /// Whether everything in the file but whitespace has been returned.
     pub(super) fn nothing_left(&self) -> bool {
-        !matches!(self.end, Some(End::Broken(_))) && self.rest.trim_ascii().is_empty()
+        !matches!(self.end, Some(End::Failed(_))) && self.rest.trim_ascii().is_empty()
     }
 }
 
@@ -115,7 +115,7 @@ mod tests {
         text.extend(vec![b'x'; 3 << 18]);
         text.extend(b"\nlast");
         let (all, end, clean) = blocks(&text[..]);
-        assert!(all.len() > 4 && matches!(end, End::Whole) && clean);
+        assert!(all.len() > 4 && matches!(end, End::Complete) && clean);
         assert_eq!(all.concat(), text);
         let (last, whole) = all.split_last().unwrap();
         assert!(whole.iter().all(|block| block.ends_with(b"\n")) && last == b"last");
@@ -123,23 +123,23 @@ mod tests {
 
     #[test]
     fn an_empty_file_has_no_block() {
-        assert!(matches!(blocks(&b""[..]), (all, End::Whole, true) if all.is_empty()));
+        assert!(matches!(blocks(&b""[..]), (all, End::Complete, true) if all.is_empty()));
     }
 
     #[test]
     fn what_breaks_off_ends_before_the_half_line() {
         let (all, end, clean) = blocks(Fails(b"one\ntw", io::ErrorKind::UnexpectedEof));
         assert_eq!(all, [b"one\n"]);
-        assert!(matches!(end, End::CutShort) && !clean);
+        assert!(matches!(end, End::Truncated) && !clean);
         let (all, end, clean) = blocks(Fails(b"one\n", io::ErrorKind::UnexpectedEof));
-        assert!(all.len() == 1 && matches!(end, End::CutShort) && clean);
+        assert!(all.len() == 1 && matches!(end, End::Truncated) && clean);
         let (_, end, clean) = blocks(Fails(b"one\n", io::ErrorKind::PermissionDenied));
-        assert!(matches!(end, End::Broken(_)) && !clean);
+        assert!(matches!(end, End::Failed(_)) && !clean);
     }
 
     #[test]
     fn a_line_without_end_is_not_read_to_its_end() {
         let (all, end, clean) = blocks(b"one\n".chain(io::repeat(b'a')));
-        assert!(all == [b"one\n"] && matches!(end, End::Broken(_)) && !clean);
+        assert!(all == [b"one\n"] && matches!(end, End::Failed(_)) && !clean);
     }
 }

@@ -18,19 +18,19 @@ const AHEAD: usize = 2;
 
 /// A block and its parsed events.
 #[derive(Debug, Default)]
-pub(super) struct Parsed {
+pub(super) struct ParsedBlock {
     text: Vec<u8>,
     /// The events before the first invalid line.
     pub(super) events: Vec<Event>,
     /// Lines in the block.
     pub(super) lines: u64,
     /// The first invalid line.
-    pub(super) bad: Option<Bad>,
+    pub(super) bad: Option<BadLine>,
 }
 
 /// A line that is not a valid event.
 #[derive(Debug)]
-pub(super) struct Bad {
+pub(super) struct BadLine {
     /// Its line number in the block, from 0.
     pub(super) line: u64,
     /// What is wrong with it.
@@ -42,7 +42,7 @@ pub(super) struct Bad {
     last: bool,
 }
 
-impl Parsed {
+impl ParsedBlock {
     fn parse(&mut self, names: &mut Names) {
         self.events.clear();
         (self.lines, self.bad) = (0, None);
@@ -57,7 +57,7 @@ impl Parsed {
                     Err(error) => {
                         let last = rest.trim_ascii().is_empty();
                         let cut = error.is_eof() || line.contains(&0);
-                        self.bad = Some(Bad { line: self.lines, error, cut, last });
+                        self.bad = Some(BadLine { line: self.lines, error, cut, last });
                         return;
                     }
                 }
@@ -81,14 +81,14 @@ impl Parsed {
 }
 
 struct Worker {
-    blocks: SyncSender<Parsed>,
-    results: Receiver<Parsed>,
+    blocks: SyncSender<ParsedBlock>,
+    results: Receiver<ParsedBlock>,
 }
 
 impl Worker {
     /// `None` if no more threads can be started.
     fn start<'scope>(scope: &'scope Scope<'scope, '_>) -> Option<Self> {
-        let (blocks, inbox) = sync_channel::<Parsed>(AHEAD);
+        let (blocks, inbox) = sync_channel::<ParsedBlock>(AHEAD);
         let (outbox, results) = sync_channel(AHEAD);
         let work = move || {
             let mut names = Names::default();
@@ -115,7 +115,7 @@ pub(super) struct Pipeline<'scope, 'env, R> {
     sent: usize,
     taken: usize,
     /// Blocks for reuse.
-    spare: Vec<Parsed>,
+    spare: Vec<ParsedBlock>,
 }
 
 impl<'scope, 'env, R: Read> Pipeline<'scope, 'env, R> {
@@ -127,7 +127,7 @@ impl<'scope, 'env, R: Read> Pipeline<'scope, 'env, R> {
     }
 
     /// The next block; none at the end.
-    pub(super) fn next(&mut self) -> Option<Parsed> {
+    pub(super) fn next(&mut self) -> Option<ParsedBlock> {
         while self.sent - self.taken < (AHEAD * self.workers_max).max(1) {
             let mut block = self.spare.pop().unwrap_or_default();
             if !self.blocks.fill(&mut block.text) {
@@ -154,12 +154,12 @@ impl<'scope, 'env, R: Read> Pipeline<'scope, 'env, R> {
     }
 
     /// Returns a drained block for reuse.
-    pub(super) fn reuse(&mut self, block: Parsed) {
+    pub(super) fn reuse(&mut self, block: ParsedBlock) {
         self.spare.push(block);
     }
 
     /// Whether only whitespace follows a bad line. This consumes the rest of the input.
-    pub(super) fn nothing_follows(&mut self, bad: &Bad) -> bool {
+    pub(super) fn nothing_follows(&mut self, bad: &BadLine) -> bool {
         if !bad.last {
             return false;
         }

@@ -17,7 +17,7 @@ const HEIGHT: f64 = 100.0;
 const CURVES_MAX: usize = 4;
 
 /// Reads by the age of the newest acknowledged write of their key.
-struct Ages<'a> {
+struct AgeHistogram<'a> {
     kind: &'a str,
     below_us: Vec<u64>,
     reads: Vec<u64>,
@@ -33,7 +33,8 @@ pub(super) fn block(stats: &Stats<'_>) -> Block {
         rows: kinds.iter().filter_map(|(kind, stats)| row(kind, stats)).collect(),
         folded: false,
     };
-    let ages: Vec<Ages<'_>> = kinds.iter().filter_map(|(kind, stats)| Ages::new(kind, stats)).collect();
+    let ages: Vec<AgeHistogram<'_>> =
+        kinds.iter().filter_map(|(kind, stats)| AgeHistogram::new(kind, stats)).collect();
     let mut tables = blocks::some(table);
     tables.extend(blocks::some(by_age(&ages)));
     let bound = stats.number("max_ns").map(|max| {
@@ -63,7 +64,7 @@ fn row(kind: &str, stats: &Stats<'_>) -> Option<TableRow> {
     Some(TableRow { name: kind.to_owned(), cells, bad: false })
 }
 
-impl<'a> Ages<'a> {
+impl<'a> AgeHistogram<'a> {
     fn new(kind: &'a str, stats: &Stats<'a>) -> Option<Self> {
         let ages = stats.object("by_age")?;
         let [below_us, reads, stale] = ["below_us", "reads", "stale"].map(|name| ages.numbers(name));
@@ -81,7 +82,7 @@ impl<'a> Ages<'a> {
 }
 
 /// The numbers behind the chart.
-fn by_age(ages: &[Ages<'_>]) -> Table {
+fn by_age(ages: &[AgeHistogram<'_>]) -> Table {
     let rows = ages.iter().flat_map(|ages| {
         ages.buckets().map(|(from, below, reads, stale)| {
             let time = format!("{} – {}", duration(from * 1_000), duration(below.saturating_mul(1_000)));
@@ -102,8 +103,8 @@ fn place(us: u64) -> f64 {
     (us.max(1) as f64).log2()
 }
 
-fn chart(ages: &[Ages<'_>]) -> Option<Chart> {
-    let all = || ages.iter().take(CURVES_MAX).flat_map(Ages::buckets);
+fn chart(ages: &[AgeHistogram<'_>]) -> Option<Chart> {
+    let all = || ages.iter().take(CURVES_MAX).flat_map(AgeHistogram::buckets);
     let first = all().map(|(from, ..)| place(from)).reduce(f64::min)?;
     let last = all().map(|(_, below, ..)| place(below)).reduce(f64::max)?;
     if last <= first {
@@ -113,7 +114,7 @@ fn chart(ages: &[Ages<'_>]) -> Option<Chart> {
     let most = all().map(|(_, _, reads, stale)| chance(reads, stale)).fold(1.0, f64::max);
     let top = nice(most).min(100.0);
     let x = |us: u64| rounded((place(us) - first) / (last - first) * WIDTH);
-    let curve = |ages: &Ages<'_>| {
+    let curve = |ages: &AgeHistogram<'_>| {
         let mut path = String::new();
         let mut before = None;
         for (from, below, reads, stale) in ages.buckets() {

@@ -19,7 +19,7 @@ use serde_json::Value;
 use super::quote::{Quote, call, caller, model, precedes, starts_empty, text};
 use super::{Diagram, Subject};
 use crate::text::words::duration;
-use expectation::{Element, Expected, Flaw, returned};
+use expectation::{Element, Expected, Mismatch, returned};
 
 /// How many of a finding's reads are tried, from the last.
 const TRIED_MAX: usize = 4;
@@ -35,7 +35,7 @@ struct Figure {
     flaw: &'static str,
     rows: Vec<Row>,
     element: String,
-    life: Vec<lifecycle::Step>,
+    life: Vec<lifecycle::LifecycleEvent>,
 }
 
 #[derive(Debug, Serialize)]
@@ -96,7 +96,7 @@ fn figure<'h>(
     }
     let at = choose(subject, named, &elements)?;
     let flaw = elements[at].flaw()?;
-    let may_lag = |its: Flaw| its != flaw && matches!(its, Flaw::Missing | Flaw::Removed);
+    let may_lag = |its: Mismatch| its != flaw && matches!(its, Mismatch::Missing | Mismatch::Removed);
     for other in
         elements.iter_mut().filter(|other| check != "linearizable" && other.flaw().is_some_and(may_lag))
     {
@@ -105,7 +105,7 @@ fn figure<'h>(
     // Merging concurrent versions may legitimately restore a removed element, and only the check knows which.
     if check == "convergence" || model(contents) == Some("cart") {
         let others = elements.iter_mut().enumerate().filter(|(place, _)| *place != at);
-        for (_, other) in others.filter(|(_, other)| other.flaw() == Some(Flaw::Removed)) {
+        for (_, other) in others.filter(|(_, other)| other.flaw() == Some(Mismatch::Removed)) {
             other.expected = Expected::Either;
         }
     }
@@ -138,10 +138,10 @@ fn choose(subject: Subject<'_>, named: &[&Operation<'_>], elements: &[Element<'_
     let found = match anomaly.kind.as_str() {
         // These name only the read. Earlier releases listed each such read, and only the first has facts today.
         DUPLICATE_ELEMENT => wrong().find(|(_, one)| one.count > 1),
-        UNEXPECTED_ELEMENT => wrong().find(|(_, one)| one.flaw() == Some(Flaw::Unexpected)),
+        UNEXPECTED_ELEMENT => wrong().find(|(_, one)| one.flaw() == Some(Mismatch::Unexpected)),
         _ if !cited.is_empty() => wrong().find(|(_, one)| cited.contains(one.value)),
         _ if subject.check == "linearizable" => wrong().next(),
-        _ => wrong().find(|(_, one)| one.flaw() == Some(Flaw::Unexpected)),
+        _ => wrong().find(|(_, one)| one.flaw() == Some(Mismatch::Unexpected)),
     };
     found.map(|(at, _)| at)
 }
@@ -150,20 +150,20 @@ fn shown(element: &Value) -> String {
     text(&element.to_string())
 }
 
-fn headline(kind: &str, key: &str, element: &Element<'_>, flaw: Flaw, read: &Operation<'_>) -> String {
+fn headline(kind: &str, key: &str, element: &Element<'_>, flaw: Mismatch, read: &Operation<'_>) -> String {
     let (reader, value) = (caller(read), shown(element.value));
     let after = |op: &Operation<'_>| match read.start_ns().saturating_sub(op.end_ns().unwrap_or(u64::MAX)) {
         0 => String::new(),
         ns => format!(" {} earlier", duration(ns)),
     };
     match (flaw, element.expected) {
-        (Flaw::Missing, Expected::Present(op)) if kind == SIBLING_LOST => {
+        (Mismatch::Missing, Expected::Present(op)) if kind == SIBLING_LOST => {
             format!(
                 "{reader} returned {key} without element {value}, although its version vector covers the {} that added it",
                 call(&op)
             )
         }
-        (Flaw::Missing, Expected::Present(op)) => {
+        (Mismatch::Missing, Expected::Present(op)) => {
             let done = if op.f() == "add" { "was acknowledged" } else { "returned it" };
             let whose = if op.f() == "add" { "its" } else { "another" };
             let what = if kind == LOST_ELEMENT || kind == LOST_WRITE {
@@ -173,10 +173,12 @@ fn headline(kind: &str, key: &str, element: &Element<'_>, flaw: Flaw, read: &Ope
             };
             format!("{what}, although {whose} {} {done}{}", call(&op), after(&op))
         }
-        (Flaw::Removed, Expected::Absent(op)) => {
+        (Mismatch::Removed, Expected::Absent(op)) => {
             format!("{reader} returned element {value} of {key}, although it was removed{}", after(&op))
         }
-        (Flaw::Repeated, _) => format!("{reader} returned element {value} of {key} {} times", element.count),
+        (Mismatch::Repeated, _) => {
+            format!("{reader} returned element {value} of {key} {} times", element.count)
+        }
         _ => format!(
             "{reader} returned element {value} of {key}, {}",
             match element.unadded() {
@@ -196,7 +198,7 @@ fn rows(elements: &[Element<'_>], at: usize) -> Vec<Row> {
     let mut rows = Vec::new();
     let mut from = 0;
     for place in places.into_iter().chain([elements.len()]) {
-        let flaws: Vec<Flaw> = elements[from..place].iter().filter_map(Element::flaw).collect();
+        let flaws: Vec<Mismatch> = elements[from..place].iter().filter_map(Element::flaw).collect();
         let common = flaws.first().filter(|first| flaws.iter().all(|flaw| flaw == *first));
         let (wrong, flaw) = (flaws.len(), common.map_or("not as expected", |flaw| flaw.words()));
         rows.extend((place > from).then_some(Row::Fold { right: place - from - wrong, wrong, flaw }));

@@ -42,7 +42,7 @@ struct Case<'h> {
 }
 
 /// The rest of the headline after the index's name, what was expected, and the operation that the read had to reflect.
-type Fault<'h> = (String, String, Option<&'h Operation<'h>>);
+type Violation<'h> = (String, String, Option<&'h Operation<'h>>);
 
 pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
     let Facts::Dynamodb(DynamodbFacts::Index(facts)) = subject.facts else { return None };
@@ -53,7 +53,7 @@ pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
     let on_item: Vec<_> = operations.iter().filter(|op| op.key() == subject.anomaly.key.as_ref()).collect();
     let writes = on_item.iter().copied().filter(|op| is_write(op) && op.outcome() != Outcome::Fail).collect();
     let case = Case { entries: entries(read, &key), key, read, cited, writes };
-    let (predicate, expected, decisive) = case.fault(&facts.rule)?;
+    let (predicate, expected, decisive) = case.violation(&facts.rule)?;
 
     let table = case.table_lane(&on_item);
     let (index_lane, earlier) =
@@ -157,7 +157,7 @@ impl<'h> Case<'h> {
         }
     }
 
-    fn fault(&self, rule: &IndexRule) -> Option<Fault<'h>> {
+    fn violation(&self, rule: &IndexRule) -> Option<Violation<'h>> {
         let key = text(&self.key);
         let behind = |predicate: String, by| (predicate + &self.since(by), self.expected(by), Some(by));
         let phantom = |what: String| {

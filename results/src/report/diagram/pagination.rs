@@ -11,7 +11,7 @@ use super::table::{Link, Part, Summary, counted, fold, json, text};
 use super::{Diagram, Subject};
 use crate::text::words::seconds;
 use pages::{Item, Page, Pages};
-use violation::{Evidence, Fault};
+use violation::{Evidence, Violation};
 
 /// Items that are shown on each side of a mark, and at each end of a page.
 const NEIGHBOURS: usize = 2;
@@ -54,24 +54,27 @@ struct Chip {
 }
 
 pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
-    let (read, pages, fault) = violation::locate(subject)?;
-    let marked = marked_pages(&fault);
+    let (read, pages, violation) = violation::locate(subject)?;
+    let marked = marked_pages(&violation);
     let members = request(pages.list.get(marked.first().copied().unwrap_or(0))?);
     let view = View {
         read: Link::to(read),
         request: format!("{} to {}{members}", seconds(read.start_ns()), seconds(read.end_ns()?)),
-        rows: rows(&pages, &fault, &marked),
-        unplaced: fault.skipped.filter(|(_, place)| place.is_none()).map(|(key, _)| key),
-        summary: fault.summary,
-        evidence: fault.evidence,
+        rows: rows(&pages, &violation, &marked),
+        unplaced: violation.skipped.filter(|(_, place)| place.is_none()).map(|(key, _)| key),
+        summary: violation.summary,
+        evidence: violation.evidence,
     };
     Some(Diagram::new("pagination.html", &view))
 }
 
-fn marked_pages(fault: &Fault) -> Vec<usize> {
-    let places =
-        fault.items.iter().map(|(place, _)| *place).chain(fault.skipped.iter().filter_map(|gap| gap.1));
-    places.map(|(page, _)| page).chain(fault.members.iter().map(|(page, _)| *page)).collect()
+fn marked_pages(violation: &Violation) -> Vec<usize> {
+    let places = violation
+        .items
+        .iter()
+        .map(|(place, _)| *place)
+        .chain(violation.skipped.iter().filter_map(|gap| gap.1));
+    places.map(|(page, _)| page).chain(violation.members.iter().map(|(page, _)| *page)).collect()
 }
 
 /// The members of a request that decide which items it returns, and in which order.
@@ -88,14 +91,14 @@ fn request(page: &Page) -> String {
         .collect()
 }
 
-fn rows(pages: &Pages, fault: &Fault, marked: &[usize]) -> Vec<Row> {
+fn rows(pages: &Pages, violation: &Violation, marked: &[usize]) -> Vec<Row> {
     let list = &pages.list;
     // One read may consist of several segments, or of a Query for each partition key.
     let part = |at: usize| (list[at].segment, &list[at].request["ExpressionAttributeValues"]);
     let is_near = |at: usize, mark: usize| at.abs_diff(mark) <= 1 && part(at) == part(mark);
     let is_shown = |at| if marked.is_empty() { at < 3 } else { marked.iter().any(|mark| is_near(at, *mark)) };
     let row = |part| match part {
-        Part::Shown(at) => row(at, &list[at], fault),
+        Part::Shown(at) => row(at, &list[at], violation),
         Part::Folded(run) => {
             let items = counted(list[run.clone()].iter().map(|page| page.items.len()).sum(), "item");
             Row::Folded { folded: format!("{} with {items}", counted(run.len(), "other page")) }
@@ -104,8 +107,8 @@ fn rows(pages: &Pages, fault: &Fault, marked: &[usize]) -> Vec<Row> {
     fold(list.len(), is_shown).into_iter().map(row).collect()
 }
 
-fn row(at: usize, page: &Page, fault: &Fault) -> Row {
-    let member = |name, text| Member { text, is_marked: fault.members.contains(&(at, name)) };
+fn row(at: usize, page: &Page, violation: &Violation) -> Row {
+    let member = |name, text| Member { text, is_marked: violation.members.contains(&(at, name)) };
     let cursor = |cursor: &Option<Item>| cursor.as_ref().map_or("none".to_owned(), Item::name);
     let segment = page.segment.map(|segment| format!("segment {segment}, ")).unwrap_or_default();
     Row::Page {
@@ -114,7 +117,7 @@ fn row(at: usize, page: &Page, fault: &Fault) -> Row {
             member("ExclusiveStartKey", cursor(&page.start)),
             member("Limit", json(&page.request["Limit"])),
         ],
-        items: chips(at, page, fault),
+        items: chips(at, page, violation),
         after: [
             member("LastEvaluatedKey", cursor(&page.last)),
             member("Count", json(&page.count)),
@@ -123,14 +126,15 @@ fn row(at: usize, page: &Page, fault: &Fault) -> Row {
     }
 }
 
-fn chips(at: usize, page: &Page, fault: &Fault) -> Vec<Chip> {
+fn chips(at: usize, page: &Page, violation: &Violation) -> Vec<Chip> {
     let chip = |(slot, item): (usize, &Item)| {
-        let label = fault.items.iter().find(|(place, _)| *place == (at, slot)).map_or("", |(_, label)| label);
+        let label =
+            violation.items.iter().find(|(place, _)| *place == (at, slot)).map_or("", |(_, label)| label);
         Chip { class: if label.is_empty() { "plain" } else { "wrong" }, text: item.name(), label }
     };
     let mut chips: Vec<Chip> = page.items.iter().enumerate().map(chip).collect();
     if let Some((key, Some((_, slot)))) =
-        fault.skipped.as_ref().filter(|gap| gap.1.is_some_and(|gap| gap.0 == at))
+        violation.skipped.as_ref().filter(|gap| gap.1.is_some_and(|gap| gap.0 == at))
     {
         chips.insert(*slot, Chip { class: "missing", text: key.clone(), label: "skipped" });
     }

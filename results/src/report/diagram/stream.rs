@@ -69,7 +69,7 @@ struct Log<'h> {
 }
 
 /// What to mark.
-struct Fault {
+struct Violation {
     summary: Summary,
     /// Positions of records, in order.
     marks: Vec<(usize, &'static str)>,
@@ -77,25 +77,26 @@ struct Fault {
     lost: Option<(Change, Option<usize>)>,
 }
 
-fn fault(marks: Vec<(usize, &'static str)>, [headline, expected, observed]: [String; 3]) -> Fault {
-    Fault { summary: Summary { headline, expected, observed }, marks, lost: None }
+fn violation(marks: Vec<(usize, &'static str)>, [headline, expected, observed]: [String; 3]) -> Violation {
+    Violation { summary: Summary { headline, expected, observed }, marks, lost: None }
 }
 
 pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
     let Facts::Dynamodb(DynamodbFacts::Stream(facts)) = subject.facts else { return None };
     let log = Log::new(subject)?;
-    let fault = delivery_fault(subject, facts, &log.key).or_else(|| record_fault(facts, &log.key))?;
+    let violation =
+        delivery_violation(subject, facts, &log.key).or_else(|| record_violation(facts, &log.key))?;
     // Stored facts may not be those of this history.
     let records = log.deliveries.len();
-    if fault.marks.iter().any(|(at, _)| *at >= records)
-        || fault.lost.is_some_and(|(_, at)| at > Some(records))
+    if violation.marks.iter().any(|(at, _)| *at >= records)
+        || violation.lost.is_some_and(|(_, at)| at > Some(records))
     {
         return None;
     }
     let acknowledged = log.writes.values().filter(|write| write.outcome() == Outcome::Ok).count();
     let view = View {
-        rows: log.rows(&fault),
-        summary: fault.summary,
+        rows: log.rows(&violation),
+        summary: violation.summary,
         writes: counted(acknowledged, "acknowledged write"),
         records: counted(log.deliveries.len(), "record"),
         key: log.key,
@@ -125,12 +126,12 @@ impl<'h> Log<'h> {
         self.deliveries.iter().position(|one| one.record.change() == Some(change))
     }
 
-    fn rows(&self, fault: &Fault) -> Vec<Row> {
-        let lost = fault.lost.map(|(change, at)| (change, at.unwrap_or(self.deliveries.len())));
-        let marked = || fault.marks.iter().map(|(at, _)| *at);
+    fn rows(&self, violation: &Violation) -> Vec<Row> {
+        let lost = violation.lost.map(|(change, at)| (change, at.unwrap_or(self.deliveries.len())));
+        let marked = || violation.marks.iter().map(|(at, _)| *at);
         let first = marked().chain(lost.map(|(_, at)| at)).min().unwrap_or(0);
         let last = marked().max().unwrap_or(first);
-        let is_crossing = fault.marks.iter().any(|(_, mark)| *mark == "early");
+        let is_crossing = violation.marks.iter().any(|(_, mark)| *mark == "early");
         let is_between = |at| is_crossing && first < at && at < last;
         // The record after a gap is itself a neighbour.
         let end = last + NEIGHBOURS + usize::from(lost.is_none());
@@ -162,7 +163,7 @@ impl<'h> Log<'h> {
             rows.extend(
                 previous.filter(|change| listed.insert(*change)).map(|change| undelivered(change, "")),
             );
-            let mark = fault.marks.iter().find(|mark| mark.0 == at).map_or("", |mark| mark.1);
+            let mark = violation.marks.iter().find(|mark| mark.0 == at).map_or("", |mark| mark.1);
             // The writes of two swapped records are listed in their own order.
             let source = match mark {
                 "early" => last,
@@ -223,14 +224,14 @@ fn change(write: &Write) -> Change {
 }
 
 /// A record that is lost, repeated or out of order.
-fn delivery_fault(subject: Subject<'_>, facts: &StreamFacts, key: &str) -> Option<Fault> {
+fn delivery_violation(subject: Subject<'_>, facts: &StreamFacts, key: &str) -> Option<Violation> {
     let one_record = |write: &Write| format!("one record of {}", write.noun());
     Some(match facts {
         StreamFacts::OverdueRecord { write, poll } => {
             let delay = delay(find(subject, write.operation)?, find(subject, *poll)?)?;
             let headline = format!("The stream had not delivered {} item {key} after {delay}", change(write));
             let words = [headline, one_record(write), "none, up to and including the final poll".to_owned()];
-            Fault { lost: Some((change(write), None)), ..fault(Vec::new(), words) }
+            Violation { lost: Some((change(write), None)), ..violation(Vec::new(), words) }
         }
         StreamFacts::SkippedRecord { write, later, later_write, evidence } => {
             let is_named = *evidence == Evidence::OldImage && !write.is_delete;
@@ -246,7 +247,7 @@ fn delivery_fault(subject: Subject<'_>, facts: &StreamFacts, key: &str) -> Optio
             let headline = format!("The stream lost the record of {} item {key}", change(write));
             let marks = is_named.then_some((later.position, "proof")).into_iter().collect();
             let lost = Some((change(write), Some(later.position)));
-            Fault { lost, ..fault(marks, [headline, one_record(write), observed]) }
+            Violation { lost, ..violation(marks, [headline, one_record(write), observed]) }
         }
         StreamFacts::DuplicateRecord { write, first, again } => {
             let numbers = if first.sequence == again.sequence {
@@ -259,7 +260,7 @@ fn delivery_fault(subject: Subject<'_>, facts: &StreamFacts, key: &str) -> Optio
                 format!("{}, which was sent once", one_record(write)),
                 format!("two records, with {numbers}"),
             ];
-            fault(vec![(first.position, "first"), (again.position, "again")], words)
+            violation(vec![(first.position, "first"), (again.position, "again")], words)
         }
         StreamFacts::RecordsOutOfOrder { early, early_write, late, late_write, .. } => {
             let why = match delay(find(subject, late_write.operation)?, find(subject, early_write.operation)?)
@@ -272,25 +273,25 @@ fn delivery_fault(subject: Subject<'_>, facts: &StreamFacts, key: &str) -> Optio
                 format!("{} before {}: {why}", late_write.noun(), early_write.noun()),
                 format!("{} before {}", early_write.noun(), late_write.noun()),
             ];
-            fault(vec![(early.position, "early"), (late.position, "late")], words)
+            violation(vec![(early.position, "early"), (late.position, "late")], words)
         }
         _ => return None,
     })
 }
 
 /// A record that is wrong in itself.
-fn record_fault(facts: &StreamFacts, key: &str) -> Option<Fault> {
+fn record_violation(facts: &StreamFacts, key: &str) -> Option<Violation> {
     let phantom = |record: &Record, why: &str| {
         let words = [
             format!("The stream delivered a change of item {key} {why}"),
             "records only of writes that were applied".to_owned(),
             format!("a record with OldImage {} and NewImage {}", json(&record.old), json(&record.new)),
         ];
-        fault(vec![(record.position, "phantom")], words)
+        violation(vec![(record.position, "phantom")], words)
     };
     let wrong = |write: &Write, mark, member: &str, expected: String, observed: String| {
         let headline = format!("The stream record of {} item {key} has the wrong {member}", change(write));
-        fault(vec![mark], [headline, format!("{member} {expected}"), format!("{member} {observed}")])
+        violation(vec![mark], [headline, format!("{member} {expected}"), format!("{member} {observed}")])
     };
     Some(match facts {
         StreamFacts::UnrequestedRecord { record } => phantom(record, "that no client requested"),

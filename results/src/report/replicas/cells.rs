@@ -43,13 +43,13 @@ pub(super) struct Line {
 
 impl Cells {
     /// A short form of the replica's value. For a list that lacks elements, it names those.
-    pub(super) fn held(&self) -> Held {
+    pub(super) fn held(&self) -> ReplicaValue {
         let text = match self.value.lines.as_slice() {
             [_] if self.value.elements > NAMED_MAX => format!("{} elements", self.value.elements),
             lines => lines.last().map(|line| line.text.clone()).unwrap_or_default(),
         };
         let differs = self.value.differs || self.version.as_ref().is_some_and(|version| version.differs);
-        Held { text, differs }
+        ReplicaValue { text, differs }
     }
 }
 
@@ -83,7 +83,7 @@ pub(super) fn side_by_side(answers: &[Operation<'_>]) -> Vec<Cells> {
 }
 
 /// A short form of one replica's value.
-pub(super) struct Held {
+pub(super) struct ReplicaValue {
     pub(super) text: String,
     /// Whether it differs from the most common value.
     pub(super) differs: bool,

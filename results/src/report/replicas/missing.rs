@@ -18,7 +18,7 @@ use crate::plan::PlanFile;
 use crate::text::words::{clipped, join_and, seconds};
 
 /// The most writes that are listed. Those that the anomaly names, or that a replica holds, take priority.
-const TOLD_MAX: usize = 8;
+const LISTED_MAX: usize = 8;
 
 /// The writes that some replica lacks.
 #[derive(Debug, Default, Serialize)]
@@ -63,10 +63,10 @@ impl Missing {
 
 /// The status of a write on one replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Has {
-    Shows,
-    Knows,
-    Lacks,
+enum WriteStatus {
+    Visible,
+    Superseded,
+    Absent,
 }
 
 /// Whether an operation may have changed the key.
@@ -90,16 +90,17 @@ pub(super) fn missing(
     for op in of_key.iter().filter(|op| writes(op) && op.outcome() == Outcome::Ok) {
         let proof = anomaly.ops.contains(&op.invocation.index);
         let by: Vec<_> = answers.iter().map(|answer| (answer, has(answer, op, of_key))).collect();
-        let any = |what: Has| by.iter().any(|(_, has)| *has == Some(what));
-        let is_missing = any(Has::Lacks) && (!forgetful || any(Has::Shows) || any(Has::Knows));
+        let any = |what: WriteStatus| by.iter().any(|(_, has)| *has == Some(what));
+        let is_missing = any(WriteStatus::Absent)
+            && (!forgetful || any(WriteStatus::Visible) || any(WriteStatus::Superseded));
         if is_missing || proof {
-            let first = proof || any(Has::Shows);
+            let first = proof || any(WriteStatus::Visible);
             found.push((first, told(op, &by, proof, plan, run_ns)));
         }
     }
     found.sort_by_key(|(first, write)| (!first, std::cmp::Reverse(write.index)));
-    let untold = found.len().saturating_sub(TOLD_MAX);
-    found.truncate(TOLD_MAX);
+    let untold = found.len().saturating_sub(LISTED_MAX);
+    found.truncate(LISTED_MAX);
     let mut writes: Vec<Write> = found.into_iter().map(|(_, write)| write).collect();
     writes.sort_by_key(|write| write.index);
     Missing {
@@ -114,12 +115,12 @@ pub(super) fn missing(
 
 fn told(
     op: &Operation<'_>,
-    by: &[(&Operation<'_>, Option<Has>)],
+    by: &[(&Operation<'_>, Option<WriteStatus>)],
     proof: bool,
     plan: Option<&PlanFile>,
     run_ns: u64,
 ) -> Write {
-    let nodes = |what: Has| {
+    let nodes = |what: WriteStatus| {
         let of = by.iter().filter(|(_, has)| *has == Some(what));
         let names: Vec<String> = of.map(|(answer, _)| clipped(&source(answer))).collect();
         join_and(&names, "and")
@@ -138,9 +139,9 @@ fn told(
         time: seconds(op.start_ns()),
         sentence: Step { op: *op, proof }.sentence(),
         version: version.map(plain).unwrap_or_default(),
-        shown: nodes(Has::Shows),
-        known: nodes(Has::Knows),
-        missing: nodes(Has::Lacks),
+        shown: nodes(WriteStatus::Visible),
+        known: nodes(WriteStatus::Superseded),
+        missing: nodes(WriteStatus::Absent),
         meanwhile: meanwhile.join(", "),
         proof,
     }
@@ -151,15 +152,15 @@ fn plain(version: &Version) -> String {
 }
 
 /// A write's status in a response. `None` if the two cannot be compared.
-fn has(answer: &Operation<'_>, write: &Operation<'_>, of_key: &[Operation<'_>]) -> Option<Has> {
+fn has(answer: &Operation<'_>, write: &Operation<'_>, of_key: &[Operation<'_>]) -> Option<WriteStatus> {
     let held = answer.completion.filter(|_| answer.outcome() == Outcome::Ok)?;
     let wrote = write.completion?;
     match (&wrote.extra().version, &held.extra().version) {
         (Some(Version::Text(dot)), _) => by_clock(dot, held),
         (Some(Version::Number(wrote)), Some(Version::Number(held))) => Some(match wrote.cmp(held) {
-            std::cmp::Ordering::Less => Has::Knows,
-            std::cmp::Ordering::Equal => Has::Shows,
-            std::cmp::Ordering::Greater => Has::Lacks,
+            std::cmp::Ordering::Less => WriteStatus::Superseded,
+            std::cmp::Ordering::Equal => WriteStatus::Visible,
+            std::cmp::Ordering::Greater => WriteStatus::Absent,
         }),
         (Some(_), _) => None,
         (None, _) => by_element(&write.invocation.value, held, write, of_key),
@@ -167,20 +168,25 @@ fn has(answer: &Operation<'_>, write: &Operation<'_>, of_key: &[Operation<'_>]) 
 }
 
 /// Compares a version such as `n1/3:5` with a clock such as `{"n1/3": 6}`.
-fn by_clock(dot: &str, held: &Event) -> Option<Has> {
+fn by_clock(dot: &str, held: &Event) -> Option<WriteStatus> {
     let (actor, counter) = dot.rsplit_once(':')?;
     let counter: u64 = counter.parse().ok()?;
     let clock = held.extra().context.as_ref()?.clock()?;
     let shown = held.extra().version.as_ref().and_then(Version::as_str);
     if shown.is_some_and(|versions| versions.split('|').any(|version| version == dot)) {
-        return Some(Has::Shows);
+        return Some(WriteStatus::Visible);
     }
     let covered = clock.iter().any(|(name, covered)| name == actor && *covered >= counter);
-    Some(if covered { Has::Knows } else { Has::Lacks })
+    Some(if covered { WriteStatus::Superseded } else { WriteStatus::Absent })
 }
 
 /// Looks for an element in the returned list. This applies only to `add`.
-fn by_element(element: &Value, held: &Event, write: &Operation<'_>, of_key: &[Operation<'_>]) -> Option<Has> {
+fn by_element(
+    element: &Value,
+    held: &Event,
+    write: &Operation<'_>,
+    of_key: &[Operation<'_>],
+) -> Option<WriteStatus> {
     let removes = |op: &&Operation<'_>| op.invocation.f == "remove" && op.invocation.value == *element;
     let may_be_removed = || of_key.iter().filter(removes).any(|op| op.outcome() != Outcome::Fail);
     if write.invocation.f != "add" {
@@ -192,9 +198,9 @@ fn by_element(element: &Value, held: &Event, write: &Operation<'_>, of_key: &[Op
         _ => return None,
     };
     match list.contains(element) {
-        true => Some(Has::Shows),
+        true => Some(WriteStatus::Visible),
         false if may_be_removed() => None,
-        false => Some(Has::Lacks),
+        false => Some(WriteStatus::Absent),
     }
 }
 
@@ -299,7 +305,7 @@ mod tests {
         history = dressed(replica(history, 3), "n1", json!("n1/1:3"), json!({"n1/1": 20}));
         history = dressed(replica(history, ()), "n2", json!(""), json!({}));
         let missing = found(&history.events(), &[0]);
-        assert_eq!((missing.writes.len(), missing.untold), (TOLD_MAX, 12));
+        assert_eq!((missing.writes.len(), missing.untold), (LISTED_MAX, 12));
         let versions: Vec<_> = missing.writes.iter().map(|w| w.version.as_str()).collect();
         assert_eq!(versions[..3], ["n1/1:1", "n1/1:3", "n1/1:15"]);
     }

@@ -8,11 +8,11 @@
 use growler_checker::history::{Operation, Outcome, REPLICA_READ};
 use serde::Serialize;
 
-use super::cells::Held;
+use super::cells::ReplicaValue;
 use super::missing::{Missing, writes};
 use crate::narrative::{fault_sentence, label};
 use crate::plan::FaultEntry;
-use crate::report::axis::{round_moments, rounded};
+use crate::report::axis::{round_times, rounded};
 use crate::text::words::seconds;
 
 const WIDTH: f64 = 1040.0;
@@ -114,7 +114,7 @@ impl Scale {
 /// Draws the key between two times. `answers` are its final reads, and `held` their values as text.
 pub(super) fn draw(
     of_key: &[Operation<'_>],
-    (answers, held): (&[Operation<'_>], &[Held]),
+    (answers, held): (&[Operation<'_>], &[ReplicaValue]),
     missing: &Missing,
     faults: &[&FaultEntry],
     (from_ns, to_ns): (u64, u64),
@@ -158,7 +158,7 @@ pub(super) fn draw(
                 Read { x: scale.x(op.start_ns()), y: y_of(op), about }
             })
             .collect(),
-        ticks: round_moments(scale.from_ns, scale.to_ns, TICKS)
+        ticks: round_times(scale.from_ns, scale.to_ns, TICKS)
             .into_iter()
             .map(|(ns, label)| Tick { x: scale.x(ns), label })
             .collect(),
@@ -171,7 +171,7 @@ fn node<'a>(op: &Operation<'a>) -> &'a str {
 }
 
 /// The lanes, with the value of each node's last response.
-fn lanes(nodes: &[&str], answers: &[Operation<'_>], held: &[Held], top: f64) -> Vec<Lane> {
+fn lanes(nodes: &[&str], answers: &[Operation<'_>], held: &[ReplicaValue], top: f64) -> Vec<Lane> {
     let lane = |(at, name): (usize, &&str)| {
         let held = answers.iter().zip(held).rev().find(|(op, _)| node(op) == *name).map(|(_, held)| held);
         Lane {
@@ -302,7 +302,7 @@ mod tests {
         let missing = missing(&Anomaly::claim("diverged", &[4, 6]), &operations, answers, Some(&plan), 1);
         let faults: Vec<_> = plan.faults.iter().collect();
         let span = (2_000_000_000, 10_000_000_000);
-        let held = [2, 1].map(|n| Held { text: n.to_string(), differs: n == 1 });
+        let held = [2, 1].map(|n| ReplicaValue { text: n.to_string(), differs: n == 1 });
         let picture = draw(&operations, (answers, &held), &missing, &faults, span, 10_000_000_000);
 
         let held: Vec<_> =

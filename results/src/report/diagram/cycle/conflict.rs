@@ -5,7 +5,7 @@ use growler_checker::internal::Op;
 use growler_checker::internal::facts::isolation::{IsolationFacts, Loss, Read, Sighting, Update, Write};
 use serde_json::Value;
 
-use super::transaction::{Step, Transaction, key_name, text};
+use super::transaction::{MicroOp, Transaction, key_name, text};
 
 /// The transactions that get a box. None of them is repeated, and the earliest is first.
 pub(super) fn members(facts: &IsolationFacts) -> Vec<u64> {
@@ -104,14 +104,14 @@ impl<'h> Boxes<'_, 'h> {
         Some(self.member(op)?.title())
     }
 
-    fn read(&mut self, read: &Read) -> Option<&mut Step<'h>> {
+    fn read(&mut self, read: &Read) -> Option<&mut MicroOp<'h>> {
         self.member(read.op)?.steps.get_mut(read.step).filter(|step| step.is_read() && *step.key == read.key)
     }
 
     /// Shows a write.
-    fn write(&mut self, write: &Write) -> Option<&mut Step<'h>> {
+    fn write(&mut self, write: &Write) -> Option<&mut MicroOp<'h>> {
         let is_it =
-            |step: &&mut Step<'h>| !step.is_read() && *step.key == write.key && *step.value == write.value;
+            |step: &&mut MicroOp<'h>| !step.is_read() && *step.key == write.key && *step.value == write.value;
         let step = self.member(write.op)?.steps.iter_mut().find(is_it)?;
         step.show(Some(&write.value));
         Some(step)

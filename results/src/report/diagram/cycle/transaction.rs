@@ -20,11 +20,11 @@ pub(super) struct Transaction<'h> {
     pub(super) op: Operation<'h>,
     /// Its label: `T1`.
     pub(super) name: String,
-    pub(super) steps: Vec<Step<'h>>,
+    pub(super) steps: Vec<MicroOp<'h>>,
 }
 
 #[derive(Debug)]
-pub(super) struct Step<'h> {
+pub(super) struct MicroOp<'h> {
     function: &'h str,
     pub(super) key: &'h Value,
     pub(super) value: &'h Value,
@@ -34,7 +34,7 @@ pub(super) struct Step<'h> {
     remark: Option<String>,
 }
 
-impl<'h> Step<'h> {
+impl<'h> MicroOp<'h> {
     pub(super) fn is_read(&self) -> bool {
         matches!(self.function, "r" | "read")
     }
@@ -119,7 +119,7 @@ impl<'h> Transaction<'h> {
     pub(super) fn new(op: Operation<'h>, number: usize) -> Option<Self> {
         let result = op.result().filter(|value| op.outcome() == Outcome::Ok && value.is_array());
         let steps = Some(result.unwrap_or_else(|| op.argument())).filter(|steps| is_transaction(steps))?;
-        let step = |step: &'h Value| Step {
+        let step = |step: &'h Value| MicroOp {
             function: step[0].as_str().unwrap_or_default(),
             key: &step[1],
             value: &step[2],
@@ -140,13 +140,13 @@ impl<'h> Transaction<'h> {
         self.op.api() == Some("TransactWriteItems")
     }
 
-    pub(super) fn reads(&mut self, key: &Value) -> impl Iterator<Item = &mut Step<'h>> {
+    pub(super) fn reads(&mut self, key: &Value) -> impl Iterator<Item = &mut MicroOp<'h>> {
         self.steps.iter_mut().filter(move |step| step.is_read() && step.key == key)
     }
 
     /// Shows its write of this value, and returns that write's verb.
     pub(super) fn show_write(&mut self, key: &Value, value: &Value) -> Option<&'static str> {
-        let is_it = |step: &&mut Step<'h>| !step.is_read() && step.key == key && step.value == value;
+        let is_it = |step: &&mut MicroOp<'h>| !step.is_read() && step.key == key && step.value == value;
         let write = self.steps.iter_mut().find(is_it)?;
         write.show(Some(value));
         Some(write.wrote())
@@ -187,7 +187,7 @@ impl<'h> Transaction<'h> {
         }
     }
 
-    fn line(&self, step: &Step<'_>) -> Line {
+    fn line(&self, step: &MicroOp<'_>) -> Line {
         let key = key_name(step.key);
         let (before, after) = match step.function {
             _ if step.is_read() && self.reads_by_condition() => (format!("check {key} = "), String::new()),

@@ -21,14 +21,14 @@ pub(super) enum Expected<'h> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Flaw {
+pub(super) enum Mismatch {
     Missing,
     Removed,
     Unexpected,
     Repeated,
 }
 
-impl Flaw {
+impl Mismatch {
     pub(super) fn words(self) -> &'static str {
         match self {
             Self::Missing => "missing",
@@ -50,12 +50,12 @@ pub(super) struct Element<'h> {
 }
 
 impl<'h> Element<'h> {
-    pub(super) fn flaw(&self) -> Option<Flaw> {
+    pub(super) fn flaw(&self) -> Option<Mismatch> {
         match (self.expected, self.count) {
-            (Expected::Present(_), 0) => Some(Flaw::Missing),
-            (Expected::NotAdded, 1..) => Some(Flaw::Unexpected),
-            (_, 2..) => Some(Flaw::Repeated),
-            (Expected::Absent(_), 1) => Some(Flaw::Removed),
+            (Expected::Present(_), 0) => Some(Mismatch::Missing),
+            (Expected::NotAdded, 1..) => Some(Mismatch::Unexpected),
+            (_, 2..) => Some(Mismatch::Repeated),
+            (Expected::Absent(_), 1) => Some(Mismatch::Removed),
             _ => None,
         }
     }

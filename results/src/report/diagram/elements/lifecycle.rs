@@ -14,7 +14,7 @@ const FAULTS_MAX: usize = 2;
 const FAULT_CHARS_MAX: usize = 120;
 
 #[derive(Debug, Serialize)]
-pub(super) struct Step {
+pub(super) struct LifecycleEvent {
     what: String,
     op: Option<Quote>,
     /// `right`, `wrong` or `fault`.
@@ -27,7 +27,7 @@ pub(super) fn steps(
     of_key: &[&Operation<'_>],
     element: &Element<'_>,
     read: &Operation<'_>,
-) -> Vec<Step> {
+) -> Vec<LifecycleEvent> {
     let (cause, is_expected, words) = match (element.expected, element.count) {
         (Expected::Present(op), 0) => {
             (op, true, ["Last seen", "First missed", "Still missing", "Seen later"])
@@ -56,12 +56,12 @@ pub(super) fn steps(
     ops.extend(right_again.map(|op| (op, words[3], "right")));
     ops.sort_by_key(|(op, ..)| op.call);
     let step = |(op, what, class): (&Operation<'_>, &str, _)| {
-        (op.start_ns(), Step { what: what.to_owned(), op: Some(Quote::of(op)), class })
+        (op.start_ns(), LifecycleEvent { what: what.to_owned(), op: Some(Quote::of(op)), class })
     };
     let mut steps: Vec<_> = ops.into_iter().map(step).collect();
     for (start, what) in faults(contents, cause.start_ns(), first_wrong.end_ns().unwrap_or(0)) {
         let at = steps.iter().position(|step| step.0 > start).unwrap_or(steps.len());
-        steps.insert(at, (start, Step { what, op: None, class: "fault" }));
+        steps.insert(at, (start, LifecycleEvent { what, op: None, class: "fault" }));
     }
     steps.into_iter().map(|(_, step)| step).collect()
 }

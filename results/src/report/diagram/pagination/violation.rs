@@ -26,7 +26,7 @@ pub(super) struct Evidence {
 
 /// What to mark.
 #[derive(Debug)]
-pub(super) struct Fault {
+pub(super) struct Violation {
     pub(super) summary: Summary,
     /// Returned items, each with a label.
     pub(super) items: Vec<(Place, &'static str)>,
@@ -37,7 +37,7 @@ pub(super) struct Fault {
     pub(super) evidence: Vec<Evidence>,
 }
 
-impl Fault {
+impl Violation {
     fn new(headline: String, expected: String, observed: String) -> Self {
         let (items, members, skipped, evidence) = Default::default();
         Self { summary: Summary { headline, expected, observed }, items, members, skipped, evidence }
@@ -45,12 +45,12 @@ impl Fault {
 }
 
 /// The read that a finding is about, its pages, and what is wrong with them. None if the pages do not show it.
-pub(super) fn locate(subject: Subject<'_>) -> Option<(&Operation<'_>, Pages, Fault)> {
-    let marked = |read: Op, fault: &dyn Fn(Case<'_>) -> Option<Fault>| {
+pub(super) fn locate(subject: Subject<'_>) -> Option<(&Operation<'_>, Pages, Violation)> {
+    let marked = |read: Op, violation: &dyn Fn(Case<'_>) -> Option<Violation>| {
         let read = find(subject, read).filter(|read| is_paged(read))?;
         let pages = Pages::of(read, subject.contents.operations)?;
-        let fault = fault(Case { subject, read, pages: &pages })?;
-        Some((read, pages, fault))
+        let violation = violation(Case { subject, read, pages: &pages })?;
+        Some((read, pages, violation))
     };
     if let Facts::Dynamodb(DynamodbFacts::Call(facts)) = subject.facts {
         let CallFacts { rule: CallRule::Page(rule), operation, call, .. } = facts else { return None };
@@ -82,7 +82,7 @@ struct Case<'a> {
 
 impl Case<'_> {
     /// `call` is the position of the call that breaks the rule.
-    fn broken(&self, rule: &PageRule, call: usize) -> Option<Fault> {
+    fn broken(&self, rule: &PageRule, call: usize) -> Option<Violation> {
         let (at, page) = self.pages.of_call(call)?;
         match rule {
             PageRule::PhantomItem { position } => {
@@ -98,22 +98,22 @@ impl Case<'_> {
                 let (name, other) = (self.name((at, *position))?, text(&previous_key.to_string()));
                 let direction = if *is_descending { "descending" } else { "ascending" };
                 let cursor = if previous_position.is_none() { "ExclusiveStartKey " } else { "" };
-                let mut fault = Fault::new(
+                let mut violation = Violation::new(
                     format!("Query returned item {name} out of order"),
                     format!("{name} before {other}, in {direction} order of the sort key"),
                     format!("{name} after {cursor}{other}, on {}", page.name()),
                 );
-                fault.items.push(((at, *position), "too late"));
+                violation.items.push(((at, *position), "too late"));
                 match previous_position {
-                    Some(slot) => fault.items.push(((at, *slot), "too early")),
-                    None => fault.members.push((at, "ExclusiveStartKey")),
+                    Some(slot) => violation.items.push(((at, *slot), "too early")),
+                    None => violation.members.push((at, "ExclusiveStartKey")),
                 }
-                Some(fault)
+                Some(violation)
             }
             PageRule::WrongCount { member, items, observed, may_exceed } => {
                 let name = ["Count", "ScannedCount"].into_iter().find(|name| name == member)?;
                 let count = json(observed);
-                let fault = Fault::new(
+                let violation = Violation::new(
                     format!(
                         "{} reported {name} {count} for a page of {}",
                         api(self.read),
@@ -122,7 +122,7 @@ impl Case<'_> {
                     format!("{name} {items}{}", if *may_exceed { " or more" } else { "" }),
                     format!("{name} {count} on {}", page.name()),
                 );
-                Some(Fault { members: vec![(at, name)], ..fault })
+                Some(Violation { members: vec![(at, name)], ..violation })
             }
             PageRule::OverLimit { limit, evaluated } => Some(self.over_limit(at, page, *limit, *evaluated)),
             PageRule::CursorNotLastItem { is_full, .. } => self.wrong_cursor(at, page, *is_full),
@@ -146,7 +146,7 @@ impl Case<'_> {
         pages.items().find(|(_, item)| item.sk == account).map(|(_, item)| item.key.clone())
     }
 
-    fn skipped(&self, key: &str) -> Option<Fault> {
+    fn skipped(&self, key: &str) -> Option<Violation> {
         let Self { pages, read, .. } = *self;
         if pages.is_truncated || pages.find(key).next().is_some() {
             return None;
@@ -177,18 +177,18 @@ impl Case<'_> {
             place = Some(gap);
         }
         let (items, count) = (counted(pages.items().count(), "item"), counted(pages.list.len(), "page"));
-        let fault = Fault::new(
+        let violation = Violation::new(
             format!("{call} skipped item {name}{age}"),
             format!("{name} on one of the pages: no delete explains its absence"),
             format!("{items} on {count}, without {name}"),
         );
-        Some(Fault { skipped: Some((name, place)), evidence, ..fault })
+        Some(Violation { skipped: Some((name, place)), evidence, ..violation })
     }
 
-    fn repeated(&self, first: Place, again: Place) -> Option<Fault> {
+    fn repeated(&self, first: Place, again: Place) -> Option<Violation> {
         let (name, [one, other]) =
             (self.name(again)?, [first, again].map(|(at, _)| self.pages.list[at].name()));
-        let fault = Fault::new(
+        let violation = Violation::new(
             format!("{} returned item {name} twice", api(self.read)),
             "each item once, over all pages".to_owned(),
             if one == other {
@@ -197,20 +197,20 @@ impl Case<'_> {
                 format!("{name} on {one}, and again on {other}")
             },
         );
-        Some(Fault { items: vec![(first, "first"), (again, "again")], ..fault })
+        Some(Violation { items: vec![(first, "first"), (again, "again")], ..violation })
     }
 
-    fn unwanted(&self, place: Place, predicate: &str, label: &'static str) -> Option<Fault> {
+    fn unwanted(&self, place: Place, predicate: &str, label: &'static str) -> Option<Violation> {
         let name = self.name(place)?;
-        let fault = Fault::new(
+        let violation = Violation::new(
             format!("{} returned item {name}, which {predicate}", api(self.read)),
             format!("no {name} in this response"),
             format!("{name} on {}", self.pages.list[place.0].name()),
         );
-        Some(Fault { items: vec![(place, label)], ..fault })
+        Some(Violation { items: vec![(place, label)], ..violation })
     }
 
-    fn wrong_cursor(&self, at: usize, page: &Page, is_full: bool) -> Option<Fault> {
+    fn wrong_cursor(&self, at: usize, page: &Page, is_full: bool) -> Option<Violation> {
         let end = page.items.last().map(Item::name);
         let cursor = page.last.as_ref()?.name();
         let which = end.as_ref().map_or("is empty".to_owned(), |end| format!("ends with {end}"));
@@ -218,28 +218,28 @@ impl Case<'_> {
             Some(end) => format!("LastEvaluatedKey {end}, the last item of a full page"),
             None => "the key at which the page stopped".to_owned(),
         };
-        let fault = Fault::new(
+        let violation = Violation::new(
             format!("{} returned LastEvaluatedKey {cursor} for a page that {which}", api(self.read)),
             expected,
             format!("LastEvaluatedKey {cursor} on {}", page.name()),
         );
-        Some(Fault { members: vec![(at, "LastEvaluatedKey")], ..fault })
+        Some(Violation { members: vec![(at, "LastEvaluatedKey")], ..violation })
     }
 
-    fn over_limit(&self, at: usize, page: &Page, limit: usize, evaluated: usize) -> Fault {
+    fn over_limit(&self, at: usize, page: &Page, limit: usize, evaluated: usize) -> Violation {
         let items = counted(evaluated, "item");
-        let mut fault = Fault::new(
+        let mut violation = Violation::new(
             format!("{} evaluated {items} for one page, with Limit {limit}", api(self.read)),
             format!("at most {}", counted(limit, "item")),
             format!("{items} for {}", page.name()),
         );
-        fault.members.push((at, "Limit"));
+        violation.members.push((at, "Limit"));
         if page.items.len() > limit {
-            fault.items.push(((at, limit), "over the limit"));
+            violation.items.push(((at, limit), "over the limit"));
         } else {
-            fault.members.push((at, "ScannedCount"));
+            violation.members.push((at, "ScannedCount"));
         }
-        fault
+        violation
     }
 }
 

@@ -54,7 +54,7 @@ struct Accounts {
 struct Row {
     account: String,
     before: String,
-    transfers: Vec<Side>,
+    transfers: Vec<TransferLeg>,
     more: usize,
     range: String,
     balance: String,
@@ -66,7 +66,7 @@ struct Row {
 
 /// One account's side of a transfer.
 #[derive(Debug, Serialize)]
-struct Side {
+struct TransferLeg {
     index: u64,
     what: String,
     state: &'static str,
@@ -360,7 +360,7 @@ fn row(account: &Account<'_>, has_range: bool, is_torn: impl Fn(&Change<'_>) -> 
             None if change.op.outcome() == Outcome::Ok => "concurrent",
             None => "indeterminate",
         };
-        Side {
+        TransferLeg {
             index: change.op.index,
             what: format!("{:+} {other}", change.delta),
             state,
