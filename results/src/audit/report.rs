@@ -3,7 +3,7 @@
 use minijinja::value::Serde;
 use minijinja::{Value, context};
 
-use super::{Answer, Asked, Audit, AuditFile, CauseGroup};
+use super::{Answer, Asked, Audit, CauseGroup};
 use crate::files::contents::ReportError;
 use crate::files::test_file::rerun_line;
 use crate::report::{STYLE, render_template};
@@ -11,7 +11,6 @@ use crate::suite::page::SUITE_STYLE;
 use crate::suite::{SuiteFile, summary};
 use crate::text::visible::visible;
 use crate::text::words::{self, count, grouped};
-use crate::verdict::Verdict;
 
 const TEMPLATES: [(&str, &str); 1] = [("audit.html", include_str!("audit.html"))];
 
@@ -172,6 +171,7 @@ mod tests {
 
     use super::*;
     use crate::audit::AuditFile;
+    use crate::verdict::Verdict;
 
     #[test]
     fn the_page_and_the_table_say_what_became_of_each_promise() {

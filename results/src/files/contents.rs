@@ -43,7 +43,6 @@ pub enum ReportError {
     },
 }
 
-/// The contents of a run directory.
 #[derive(Debug, Default)]
 pub(crate) struct Contents<'h> {
     pub(crate) test: Option<TestFile>,
@@ -156,7 +155,7 @@ impl<'h> Contents<'h> {
 
 fn optional<T: DeserializeOwned>(
     run: &RunFolder,
-    path: &std::path::Path,
+    path: &Path,
     name: &str,
     notes: &mut Vec<String>,
 ) -> Result<Option<T>, RunError> {

@@ -61,6 +61,13 @@ pub(super) enum Node {
     Tagged(String, Box<Form>),
 }
 
+impl Form {
+    /// An error that says what was expected, and what this form is instead.
+    pub(super) fn unexpected(&self, expected: &str) -> ParseError {
+        ParseError::new(self.at, format!("{expected}, not {}", self.node.describe()))
+    }
+}
+
 impl Node {
     /// A description for error messages.
     pub(super) fn describe(&self) -> String {

@@ -97,6 +97,8 @@ pub(super) fn read(input: impl Read, size: u64, dialect: Dialect) -> Result<Read
     collector.finish()
 }
 
+const EXPECTED_MAP: &str = "expected an operation, a map such as {:process 0, :type :invoke, :f :read}";
+
 /// The known fields of an event's map.
 #[derive(Default)]
 struct Fields {
@@ -116,20 +118,10 @@ struct Fields {
 
 impl Fields {
     fn of(form: Form) -> Result<Self, ParseError> {
-        let at = form.at;
         let entries = match form.node {
             Node::Map(entries) => entries,
             Node::Tagged(_, inner) if matches!(inner.node, Node::Map(_)) => return Self::of(*inner),
-            node => {
-                let found = node.describe();
-                return Err(ParseError::new(
-                    at,
-                    format!(
-                        "expected an operation, a map such as {{:process 0, :type :invoke, :f :read}}, \
-                         not {found}"
-                    ),
-                ));
-            }
+            _ => return Err(form.unexpected(EXPECTED_MAP)),
         };
         let mut fields = Self::default();
         for (name, value) in entries {
@@ -199,10 +191,7 @@ fn event_of(form: Form, words: &mut Converter) -> Result<(Event, OptionalFields)
             },
             None => None,
         },
-        time: match &fields.time {
-            Some(form) => Some(time_of(form)?),
-            None => None,
-        },
+        time: fields.time.as_ref().map(time_of).transpose()?,
         process: who,
     };
     Ok((event, optional))
@@ -215,13 +204,7 @@ pub(super) fn process_of(form: &Form) -> Result<ProcessId, ParseError> {
         (Node::Keyword(_) | Node::Text(_) | Node::Symbol(_), None) => {
             Ok(ProcessId::Named(form.node.describe()))
         }
-        (node, _) => {
-            let found = node.describe();
-            Err(ParseError::new(
-                form.at,
-                format!("a :process should be a number from 0 or a name such as :nemesis, not {found}"),
-            ))
-        }
+        _ => Err(form.unexpected("a :process should be a number from 0 or a name such as :nemesis")),
     }
 }
 
@@ -236,13 +219,7 @@ pub(super) fn kind_of(form: Option<&Form>, operation: Position) -> Result<EventT
         Some("ok") => Ok(EventType::Ok),
         Some("fail") => Ok(EventType::Fail),
         Some("info") => Ok(EventType::Info),
-        _ => {
-            let found = form.node.describe();
-            Err(ParseError::new(
-                form.at,
-                format!("a :type should be :invoke, :ok, :fail or :info, not {found}"),
-            ))
-        }
+        _ => Err(form.unexpected("a :type should be :invoke, :ok, :fail or :info")),
     }
 }
 
@@ -250,10 +227,7 @@ pub(super) fn kind_of(form: Option<&Form>, operation: Position) -> Result<EventT
 pub(super) fn function_of(form: &Form, is_client: bool, words: &mut Converter) -> Result<String, ParseError> {
     match name_of(form) {
         Some(name) => Ok(name.to_owned()),
-        None if is_client => {
-            let found = form.node.describe();
-            Err(ParseError::new(form.at, format!("an :f should be a name such as :read, not {found}")))
-        }
+        None if is_client => Err(form.unexpected("an :f should be a name such as :read")),
         None => words.plain(form.clone()).map(|value| value.to_string()),
     }
 }
@@ -314,7 +288,7 @@ fn time_of(form: &Form) -> Result<u64, ParseError> {
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it saturates")]
         Node::Float(n) => Ok(*n as u64),
         Node::Number(_) => Ok(0),
-        node => Err(ParseError::new(form.at, format!("a :time should be a number, not {}", node.describe()))),
+        _ => Err(form.unexpected("a :time should be a number")),
     }
 }
 

@@ -342,9 +342,9 @@ mod tests {
             return false;
         };
         let mut forms = Reader::new(line);
-        let form = forms.next().unwrap_or_else(|error| panic!("{shown}: {flaw}")).unwrap();
+        let form = forms.next().unwrap_or_else(|error| panic!("{shown}: {error}")).unwrap();
         let (general, general_said) =
-            event_of(form, &mut general_words).unwrap_or_else(|error| panic!("{shown}: {flaw}"));
+            event_of(form, &mut general_words).unwrap_or_else(|error| panic!("{shown}: {error}"));
         assert_eq!((fast, optional), (general, general_said), "{shown}");
         assert_eq!(words.seen, general_words.seen, "{shown}");
         assert_eq!((forms.position().line, forms.position().column), (1, length as u64 + 1), "{shown}");

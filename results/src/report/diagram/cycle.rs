@@ -9,11 +9,10 @@ mod transaction;
 
 use std::collections::BTreeSet;
 
-use DependencyKind::{Anti, Item, Read, RealTime, Session, Update, Write};
 use growler_checker::anomaly::dynamodb::{
     CONDITION_CHECK_IGNORED, PARTIAL_TRANSACTION, TOKEN_MISMATCH_ACCEPTED,
 };
-use growler_checker::anomaly::{Anomaly, Dependency, LOST_WRITE};
+use growler_checker::anomaly::{Anomaly, Dependency, DependencyKind, LOST_WRITE};
 use growler_checker::finding::Facts;
 use growler_checker::internal::facts::isolation::{IsolationFacts, Write};
 use serde::Serialize;
@@ -31,7 +30,6 @@ const BOXES_MAX: usize = 12;
 /// Edges that get a sentence.
 const SENTENCES_MAX: usize = 60;
 
-/// What the template draws.
 #[derive(Debug, Serialize)]
 struct View {
     headline: String,
@@ -141,6 +139,8 @@ fn reused_token(anomaly: &Anomaly, members: &[Transaction<'_>]) -> Option<String
 
 /// Describes a cycle by the kinds of its edges. `members` has the source of each dependency, in the same order.
 fn cycle_headline(anomaly: &Anomaly, members: &[Transaction<'_>], assumed: bool) -> String {
+    use DependencyKind::{Anti, Item, Read, RealTime, Session, Update, Write};
+
     if assumed {
         return "Every possible order of the writes leads to a cycle, such as this one".to_owned();
     }
