@@ -237,7 +237,6 @@ impl Times {
         Ok(times)
     }
 
-    /// The log's length at a time.
     pub(crate) fn length_at(&self, ns: u64) -> u64 {
         let after = self.entries.partition_point(|entry| entry.0 <= ns);
         after.checked_sub(1).map_or(0, |last| self.entries[last].1)

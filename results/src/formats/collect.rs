@@ -51,7 +51,6 @@ enum Numbering {
     ByPosition,
 }
 
-/// The fields that an event may omit.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct OptionalFields {
     pub(super) index: Option<u64>,

@@ -14,7 +14,6 @@ use serde_json::value::RawValue;
 
 use crate::history::{EVENT_BYTES_MAX, ReadError, ReadHistory, TOO_LONG, place, reason};
 
-/// Reads a history to its end.
 pub(super) fn read(mut input: impl BufRead, file: &Path) -> Result<ReadHistory, ReadError> {
     let refuse = |line: u64, reason| ReadError { file: file.to_owned(), line: Some(line), reason };
     let (mut history, mut names) = (ReadHistory::default(), Names::default());

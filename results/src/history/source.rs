@@ -85,7 +85,6 @@ impl Source {
     }
 }
 
-/// Skips a byte order mark.
 pub(crate) fn skip_bom(text: &mut impl BufRead) {
     // The next read reports any error.
     if text.fill_buf().is_ok_and(|head| head.starts_with(&BOM)) {

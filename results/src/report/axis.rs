@@ -37,7 +37,6 @@ impl Axis {
         rounded(ns.min(self.run_ns) as f64 / self.run_ns as f64 * 100.0)
     }
 
-    /// The position of an interval.
     pub(super) fn interval(self, from_ns: u64, to_ns: u64) -> Interval {
         let at = self.at(from_ns);
         let [from_us, to_us] = [from_ns, to_ns.max(from_ns)].map(|ns| ns.min(self.run_ns) / 1000);

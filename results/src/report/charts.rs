@@ -40,7 +40,6 @@ pub(super) struct YTick {
     pub(super) label: String,
 }
 
-/// The three charts of a run.
 pub(super) fn charts(series: &Series, run_ns: u64) -> Vec<Chart> {
     vec![served(series, run_ns), not_ok(series, run_ns), latency(series, run_ns)]
 }

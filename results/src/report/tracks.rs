@@ -61,7 +61,6 @@ struct RecoveryBar {
     after: Interval,
 }
 
-/// The leaders of one partition.
 #[derive(Debug, Serialize)]
 struct LeaderTrack {
     partition: String,
@@ -181,7 +180,6 @@ fn about_fault(fault: &FaultEntry, run_ns: u64) -> String {
     format!("{}: {}{reason}", fault_sentence(fault, run_ns), outcome_name(fault))
 }
 
-/// The name of a fault's outcome.
 pub(super) fn outcome_name(fault: &FaultEntry) -> &'static str {
     fault.outcome.map_or("planned", FaultOutcome::name)
 }

@@ -68,7 +68,6 @@ pub fn draw(suite: &SuiteFile) -> Vec<Drawn> {
     map.figures.iter().map(|figure| drawn(suite, map, figure)).collect()
 }
 
-/// A cell without its colour.
 struct UnstyledCell {
     whole: Aggregate,
     row: Option<usize>,

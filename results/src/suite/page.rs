@@ -97,7 +97,6 @@ struct RunView {
     link: Option<String>,
 }
 
-/// What was found in a run.
 #[derive(Debug, Serialize)]
 struct Finding {
     seed: u64,

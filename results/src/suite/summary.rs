@@ -11,10 +11,8 @@ use crate::files::test_file::rerun_line;
 use crate::render::summary::{escaped, fenced};
 use crate::verdict::Verdict;
 
-/// The most rows that are listed.
 const ROWS_MAX: usize = 300;
 
-/// The most notes that are listed.
 const NOTES_MAX: usize = 100;
 
 /// Renders the file.

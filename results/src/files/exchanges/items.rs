@@ -6,7 +6,6 @@ use serde_json::Value;
 pub(crate) const WRITE_APIS: [&str; 5] =
     ["PutItem", "UpdateItem", "DeleteItem", "BatchWriteItem", "TransactWriteItems"];
 
-/// An item's primary key.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ItemKey {
     pub(crate) pk: String,

@@ -238,7 +238,6 @@ impl<R: Read> Reader<R> {
         }
     }
 
-    /// A map's keys and values.
     fn entries(&mut self, depth: usize) -> Result<Vec<(Form, Form)>, ParseError> {
         let at = self.at;
         let mut entries: Vec<(Form, Form)> = Vec::new();

@@ -14,7 +14,6 @@ use crate::history::{EVENT_BYTES_MAX, TOO_LONG};
 /// cache when it is parsed.
 const SIZE: u64 = 1 << 18;
 
-/// How the input ended.
 #[derive(Debug)]
 pub(super) enum End {
     /// At the end of the file.

@@ -16,7 +16,6 @@ use super::blocks::{Blocks, End};
 /// The length of each worker's input and output queue.
 const AHEAD: usize = 2;
 
-/// A block and its parsed events.
 #[derive(Debug, Default)]
 pub(super) struct ParsedBlock {
     text: Vec<u8>,

@@ -21,7 +21,6 @@ pub(super) struct Summary {
     pub(super) observed: String,
 }
 
-/// A link to an operation.
 #[derive(Debug, Serialize)]
 pub(super) struct Link {
     index: u64,

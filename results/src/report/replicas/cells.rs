@@ -15,7 +15,6 @@ use crate::text::words::{clipped, count, counted_up};
 /// The most entries of a clock in a cell, and the most elements of a list in the picture.
 const NAMED_MAX: usize = 8;
 
-/// The cells of one response.
 #[derive(Debug, Serialize)]
 pub(super) struct Cells {
     pub(super) value: Cell,

@@ -108,7 +108,6 @@ impl<'h> Boxes<'_, 'h> {
         self.member(read.op)?.steps.get_mut(read.step).filter(|step| step.is_read() && *step.key == read.key)
     }
 
-    /// Shows a write.
     fn write(&mut self, write: &Write) -> Option<&mut MicroOp<'h>> {
         let is_it =
             |step: &&mut MicroOp<'h>| !step.is_read() && *step.key == write.key && *step.value == write.value;

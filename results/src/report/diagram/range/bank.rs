@@ -74,7 +74,6 @@ struct TransferLeg {
     is_torn: bool,
 }
 
-/// One account of a read.
 struct Account<'h> {
     name: &'h str,
     balance: i128,
