@@ -8,16 +8,12 @@ mod purpose;
 
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::dynamodb::restore::{BACKUP, RESTORE, Request, Source};
-use growler_checker::history::{Event, INDEX_READ, POLL, REPLICA_READ};
+use growler_checker::history::{Event, INDEX_READ, Operation, Outcome, POLL, REPLICA_READ};
 use growler_checker::verdict::Anomaly;
 use serde_json::Value;
 
 use crate::plan::{FaultEntry, PlanFile};
-use crate::text::words::{counted_up, duration, join_and, seconds};
-use growler_checker::history::{Operation, Outcome};
-
-/// Characters of a value or a name in a label.
-const LABEL_CHARS_MAX: usize = 48;
+use crate::text::words::{LABEL_CHARS_MAX, clip, clipped, counted_up, duration, join_and, seconds};
 
 /// Characters of a value or a name in a sentence about a context operation.
 const CONTEXT_CHARS_MAX: usize = 1_000;
@@ -273,19 +269,6 @@ impl Phrases {
 
 fn read_value<'a>(op: &Operation<'a>) -> Option<&'a Value> {
     op.completion.filter(|_| op.outcome() == Outcome::Ok).map(|end| &*end.value)
-}
-
-/// Truncates a text to the length of a label.
-pub(crate) fn clipped(text: &str) -> String {
-    clip(text, LABEL_CHARS_MAX)
-}
-
-/// Truncates a text to `chars_max` characters, and adds an ellipsis if it was longer.
-pub(crate) fn clip(text: &str, chars_max: usize) -> String {
-    match text.char_indices().nth(chars_max) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text.to_owned(),
-    }
 }
 
 /// `partition of n1 (client links only), from 11.400 s to 14.000 s`.

@@ -12,9 +12,10 @@ use crate::files::contents::Contents;
 use crate::files::exchanges::body::layout;
 use crate::files::exchanges::{Exchange, FindingExchanges};
 use crate::files::test_file::TestFile;
-use crate::narrative::{clip, fault_sentence, tell};
+use crate::narrative::{fault_sentence, tell};
 use crate::render::summary::escaped;
 use crate::text::visible::visible;
+use crate::text::words::clip;
 
 /// Exchanges beyond this are left out, so that the report fits in a GitHub issue (65,536 characters).
 const EXCHANGE_BYTES_MAX: usize = 30_000;

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::case::{Case, Oracle};
 use crate::files::exchanges::body::split_padding;
-use crate::narrative::clip;
+use crate::text::words::clip;
 
 const RUNTIME: &str = include_str!("python/runtime.py");
 const MODEL: &str = include_str!("python/model.py");

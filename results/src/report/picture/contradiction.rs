@@ -3,6 +3,7 @@
 //! A register's facts name the operations. For other findings, the kind determines what to look for, and the text cites only
 //! operations that support it. If none do, the response that the check excluded is marked without a reason.
 
+use growler_checker::anomaly::descriptor::Descriptor;
 use growler_checker::anomaly::{self, admits, dynamodb};
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::finding::Facts;
@@ -16,22 +17,6 @@ use super::call::{condition, name, request, required, returned, seen, short, tex
 use crate::narrative::Story;
 use crate::report::meaning;
 use crate::text::words::duration;
-
-/// The anomalies in which a response showed a value after it was replaced.
-const OUTDATED: [&str; 12] = [
-    anomaly::STALE_READ,
-    anomaly::STALE_IMAGE,
-    anomaly::LOST_WRITE,
-    anomaly::LOST_UPDATE,
-    anomaly::RESURRECTED,
-    anomaly::DOUBLE_APPLY,
-    anomaly::READ_YOUR_WRITES_VIOLATED,
-    anomaly::MONOTONIC_READS_VIOLATED,
-    dynamodb::SKIPPED_ITEM,
-    dynamodb::MISSING_BATCH_ITEM,
-    dynamodb::LOST_BATCH_WRITE,
-    dynamodb::EARLY_EXPIRY,
-];
 
 /// Operations are named by their indexes.
 #[derive(Debug)]
@@ -270,7 +255,7 @@ impl<'h> Case<'_, 'h> {
 
     /// A response that shows a value after another response had shown a newer one.
     fn outdated(&self) -> Option<Contradiction> {
-        OUTDATED.contains(&self.kind).then_some(())?;
+        Descriptor::of(self.kind).filter(|kind| kind.outdated)?;
         let pairs = self.proof.iter().flat_map(|op| self.proof.iter().map(move |newer| (op, newer)));
         let found = pairs.filter_map(|(op, newer)| {
             let (old, new) = (seen(op)?, applied(newer).or(seen(newer))?);
