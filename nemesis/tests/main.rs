@@ -9,5 +9,10 @@ mod leader_pauses;
 mod nemesis;
 mod partition_evidence;
 mod plans;
+#[path = "../../tools/test-support/ports.rs"]
+mod ports;
 mod processes;
 mod proxy_network;
+#[path = "../../tools/test-support/skip.rs"]
+mod skip;
+mod skip_reports;

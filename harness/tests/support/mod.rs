@@ -2,7 +2,11 @@
 #![allow(clippy::unwrap_used, dead_code, unreachable_pub, reason = "each test file uses its own part")]
 
 pub mod hostile;
+#[path = "../../../tools/test-support/ports.rs"]
+pub mod ports;
 pub mod schema;
+#[path = "../../../tools/test-support/skip.rs"]
+pub mod skip;
 pub mod store;
 pub mod wire;
 
