@@ -1,7 +1,7 @@
 //! Two users on one machine, who share the folder for temporary files and a folder for runs. What one of them puts there can
 //! neither make the other's growler touch anything, nor stop it.
 //!
-//! Needs root, to be two others: elsewhere it says so and passes.
+//! Needs root, to be two others: elsewhere the tests are skipped.
 
 use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
@@ -13,6 +13,7 @@ use std::process::{Child, Command, Output, Stdio};
 
 use tempfile::TempDir;
 
+use crate::support::skip::skip;
 use crate::support::{SHORT, code, stderr, stdout};
 
 /// The one who runs growler. Neither needs an account.
@@ -27,7 +28,7 @@ impl Machine {
     /// None where nobody can be somebody else.
     fn new() -> Option<Self> {
         if !nix::unistd::geteuid().is_root() {
-            eprintln!("skipped: only root can be two other users");
+            skip("other-users", "only root can be two other users");
             return None;
         }
         let machine = Self(tempfile::tempdir().unwrap());
@@ -53,7 +54,7 @@ impl Machine {
         mode(&machine.at("growler"), 0o755);
         let can_run = machine.as_user(ONE, &machine.at("growler")).arg("--version").output();
         if !can_run.is_ok_and(|output| output.status.success()) {
-            eprintln!("skipped: another user cannot run what is in {}", machine.0.path().display());
+            skip("other-users", format!("they cannot run programs in {}", machine.0.path().display()));
             return None;
         }
         Some(machine)

@@ -18,6 +18,8 @@ use nix::sys::mman::{MapFlags, MsFlags, ProtFlags, mmap, msync, munmap};
 use nix::sys::statvfs::statvfs;
 use tempfile::TempDir;
 
+use crate::skip::skip;
+
 const INSIDE: &str = "GROWLER_TEST_IN_NAMESPACE";
 
 /// Whether this process has a mount namespace of its own. If not, runs the calling test in one that has.
@@ -27,7 +29,7 @@ fn in_namespace() -> bool {
     }
     let allowed = Command::new("unshare").args(["-Urm", "sh", "-c", ": <> /dev/fuse"]).output();
     if !fs::exists("/dev/fuse").unwrap() || !allowed.is_ok_and(|output| output.status.success()) {
-        let _ = writeln!(std::io::stderr(), "skipped: needs user namespaces and /dev/fuse");
+        skip("fuse", "cannot open /dev/fuse in a user namespace");
         return false;
     }
     let test = std::thread::current().name().unwrap().to_owned();

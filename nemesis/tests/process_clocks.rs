@@ -4,7 +4,9 @@
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 #![allow(clippy::unwrap_used, reason = "tests, and helpers of tests")]
 
-use std::io::Write;
+#[path = "../../tools/test-support/skip.rs"]
+mod skip;
+
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -38,8 +40,8 @@ struct Nodes {
     _ready: TcpListener,
 }
 
-fn skipped<T>(reason: impl std::fmt::Display) -> Option<T> {
-    let _ = writeln!(std::io::stderr(), "skipped: {reason}");
+fn skipped<T>(prerequisite: &str, reason: impl std::fmt::Display) -> Option<T> {
+    skip::skip(prerequisite, reason);
     None
 }
 
@@ -58,15 +60,17 @@ impl Nodes {
         // Only a refusal skips the tests; a wrong reading has no remedy, and fails them.
         if let Err(e) = probe().await {
             assert!(e.remedy.is_some() || e.reason.contains("vDSO"), "{e}");
-            return skipped(e);
+            return skipped("vdso", e);
         }
         let folder = tempfile::tempdir().unwrap();
         let source = build[build.len() - 1];
         let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/process_clocks");
         std::fs::copy(sources.join(source), folder.path().join(source)).unwrap();
         match Command::new(build[0]).args(&build[1..]).current_dir(&folder).output() {
-            Err(e) => return skipped(format!("cannot run {}: {e}", build[0])),
-            Ok(output) if !output.status.success() && build == STATIC_C => return skipped("no static libc"),
+            Err(e) => return skipped(build[0], e),
+            Ok(output) if !output.status.success() && build == STATIC_C => {
+                return skipped("static-libc", "`cc -static` fails");
+            }
             Ok(output) => assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr)),
         }
         let ready = TcpListener::bind("127.0.0.1:0").unwrap();

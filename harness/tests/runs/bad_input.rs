@@ -4,6 +4,8 @@
 use std::io::Write;
 use std::net::TcpListener;
 
+use crate::support::ports::reserve_address;
+use crate::support::skip::skip;
 use crate::support::{code, growler, run, stderr, stdout};
 
 fn refused(arguments: &[&str], expected: i32, fragments: &[&str]) {
@@ -107,9 +109,7 @@ fn half_a_pair_of_credentials_is_a_usage_error() {
 #[test]
 fn an_unreachable_endpoint_is_an_environment_error_that_names_it() {
     let out = tempfile::tempdir().unwrap();
-    // A port that was free a moment ago, and below those that the kernel hands out.
-    let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-    let url = format!("http://127.0.0.1:{port}");
+    let url = format!("http://{}", reserve_address());
     refused(&["test", "--endpoint", &url, "--time", "2s", "--out", out.path().to_str().unwrap()], 4, &[]);
     let results = crate::support::json(&crate::support::latest(out.path()).join("results.json"));
     assert_eq!(results["verdict"], "environment");
@@ -118,7 +118,7 @@ fn an_unreachable_endpoint_is_an_environment_error_that_names_it() {
 
 #[test]
 fn a_port_in_use_is_an_environment_error() {
-    let taken = (20_000..32_000).find_map(|p| TcpListener::bind(("127.0.0.1", p)).ok()).unwrap();
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port().to_string();
     refused(&["store", "--nodes", "1", "--port", &port], 4, &[&port, "--port"]);
 }
@@ -200,8 +200,7 @@ fn a_check_that_runs_out_of_time_is_unknown_and_no_pass() {
 fn a_full_disk_under_the_run_folder_is_an_environment_error_and_keeps_what_was_recorded() {
     let probe = std::process::Command::new("unshare").args(["-rm", "true"]).status();
     if !probe.is_ok_and(|s| s.success()) {
-        eprintln!("skipped: this machine refuses user namespaces, so there is no small disk to fill");
-        return;
+        return skip("namespaces", "`unshare -rm` fails, so there is no small disk to fill");
     }
     let out = tempfile::tempdir().unwrap();
     let keep = tempfile::tempdir().unwrap();

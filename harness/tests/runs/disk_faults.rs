@@ -1,9 +1,8 @@
 //! Which failures of a node a disk fault excuses, on the bundled store with real FUSE disks.
 
-use std::io::Write;
-
 use serde_json::{Value, json};
 
+use crate::support::skip::skip;
 use crate::support::{code, run, stderr, stdout};
 
 const CLUSTER: &str = include_str!("../../../examples/clusters/growler.toml");
@@ -28,7 +27,7 @@ fn run_fault(fault: &str, targets: &Value) -> Option<(i32, String)> {
     let output = run(&[&files[..], &load, &["--min-sensitivity", "0"]].concat());
     let said = stdout(&output) + &stderr(&output);
     if let Some(line) = said.lines().find(|line| line.contains("does not work on this machine")) {
-        let _ = writeln!(std::io::stderr(), "skipped: {line}");
+        skip("fuse", line);
         return None;
     }
     Some((code(output.status), said))

@@ -2,12 +2,12 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::fs;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use nix::sys::signal::Signal;
 use serde_json::Value;
 
+use crate::support::skip::skip;
 use crate::support::{Running, code, eventually, growler, json, latest, processes_with, run, stderr, stdout};
 
 /// Whether one of these backends is missing here, in which case the test is reported as skipped.
@@ -15,12 +15,7 @@ pub(crate) fn is_skipped(backends: &[&str]) -> bool {
     let findings: Vec<Value> = serde_json::from_slice(&run(&["doctor", "--json"]).stdout).unwrap();
     let finding = |backend: &&str| findings.iter().find(|finding| finding["backend"] == *backend).unwrap();
     let missing = backends.iter().map(finding).find(|finding| finding["works"] != true);
-    missing.inspect(|missing| skip(&missing["reason"].to_string())).is_some()
-}
-
-/// Reports a skipped test, past the test harness's capture of output.
-pub(crate) fn skip(reason: &str) {
-    let _ = writeln!(std::io::stderr(), "skipped: {reason}");
+    missing.inspect(|missing| skip(missing["backend"].as_str().unwrap(), &missing["reason"])).is_some()
 }
 
 /// An example cluster file with some text replaced.

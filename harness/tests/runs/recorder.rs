@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::process::Command;
 
+use crate::support::skip::skip;
 use crate::support::{code, run, stderr, stdout};
 
 #[test]
@@ -12,8 +13,7 @@ fn what_the_documented_recorder_writes_is_judged() {
     let folder = tempfile::tempdir().unwrap();
     let history = folder.path().join("history.jsonl");
     let Ok(recorded) = Command::new("python3").arg(recorder).arg(&history).output() else {
-        eprintln!("skipped: this machine has no python3");
-        return;
+        return skip("python", "cannot run python3");
     };
     assert!(recorded.status.success(), "{}", stderr(&recorded));
     let judged = run(&["check", history.to_str().unwrap()]);

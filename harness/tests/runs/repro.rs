@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use crate::support::hostile::{Hostile, Since};
 use crate::support::schema::Schema;
+use crate::support::skip::skip;
 use crate::support::store::Store;
 use crate::support::wire::{self, Lie};
 use crate::support::{code, growler, json, latest, run, stderr, stdout};
@@ -23,7 +24,7 @@ fn reproduce(bug: &str, workload: &str) {
     if !python(&["-c", "import sys; sys.exit(sys.version_info < (3, 10))"])
         .is_ok_and(|ran| ran.status.success())
     {
-        return eprintln!("skipped: repro scripts need Python 3.10");
+        return skip("python", "repro scripts need Python 3.10");
     }
     let (out, broken) = (tempfile::tempdir().unwrap(), Store::start(&["--nodes", "1", "--bug", bug]));
     let place = ["--endpoint", broken.url(), "--out", out.path().to_str().unwrap()];

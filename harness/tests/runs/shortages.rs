@@ -6,6 +6,7 @@ use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
+use crate::support::skip::skip;
 use crate::support::{Running, children_of, code, growler, json, latest, run, stderr, stdout};
 use nix::unistd::Pid;
 
@@ -101,7 +102,11 @@ impl Disk {
         let mut mount = Command::new("mount");
         mount.args(["-t", "tmpfs", "-o", &format!("size={size}"), "tmpfs"]).arg(folder.path());
         let mounted = mount.stderr(Stdio::null()).status().is_ok_and(|status| status.success());
-        mounted.then_some(Self(folder))
+        if !mounted {
+            skip("tmpfs", "this user may not mount one");
+            return None;
+        }
+        Some(Self(folder))
     }
 }
 

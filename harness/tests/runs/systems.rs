@@ -7,7 +7,8 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::runs::namespaces::{is_skipped, skip};
+use crate::runs::namespaces::is_skipped;
+use crate::support::skip::skip;
 use crate::support::{self, growler, latest, stderr, stdout};
 
 /// Isolates n3 from its peers, and returns the verdict and the anomalies' types.
@@ -49,7 +50,7 @@ fn partitioned(client_flags: &str) -> (Value, Vec<Value>) {
 fn a_partitioned_etcd_serves_stale_reads_only_if_they_are_serializable() {
     for program in ["etcd", "/usr/bin/python3"] {
         if let Err(error) = Command::new(program).arg("--version").output() {
-            return skip(&format!("{program}: {error}"));
+            return skip("etcd", format!("{program}: {error}"));
         }
     }
     if is_skipped(&["namespaces"]) {

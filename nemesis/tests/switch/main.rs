@@ -10,6 +10,9 @@ mod processes;
 mod rig;
 #[cfg(target_os = "linux")]
 mod runner;
+#[cfg(target_os = "linux")]
+#[path = "../../../tools/test-support/skip.rs"]
+mod skip;
 
 fn main() {
     #[cfg(target_os = "linux")]

@@ -7,6 +7,7 @@ use futures_util::future::LocalBoxFuture;
 use growler_nemesis::namespace;
 use nix::unistd::{Gid, Uid, geteuid, setgid, setgroups, setuid};
 
+use crate::skip::skip_named;
 use crate::{links, processes, rig};
 
 const NOBODY: u32 = 65534;
@@ -74,14 +75,18 @@ fn run_apart(name: &str, user: u32) -> &'static str {
     }
     match child.wait().unwrap().code() {
         Some(0) => "ok",
-        Some(SKIPPED) => "skipped",
+        Some(SKIPPED) => {
+            let prerequisite = if user == geteuid().as_raw() { "namespaces" } else { "namespaces-as-nobody" };
+            skip_named(name, prerequisite, format!("as uid {user}; the reason is above"));
+            "skipped"
+        }
         _ => "FAILED",
     }
 }
 
 fn run_here((_, case): &Case, user: u32) {
     let skip = |reason: String| {
-        eprintln!("skipped: {reason}");
+        eprintln!("{reason}");
         exit(SKIPPED)
     };
     if user != geteuid().as_raw() {
