@@ -19,7 +19,7 @@ struct Case {
 }
 
 enum Answer {
-    /// Exit code 1, and one of the anomalies has one of these names; any name where there is none.
+    /// Exit code 1, and one of the anomalies has one of these names.
     Violation(&'static [&'static str]),
     /// Exit code 0.
     Pass,
@@ -87,10 +87,10 @@ const CASES: &[Case] = &[
     case("late-failed-invoke.edn", "--min-availability 0.9", Unknown("has no such period")),
     case("eventual-unread.edn", "--promise eventual", Unknown("or more after its last write")),
     // Transactions with blind writes get a verdict.
-    case("rw-stale.edn", "--promise strict-serializable", Violation(&[])),
-    case("rw-fractured.edn", "--promise read-atomic", Violation(&[])),
+    case("rw-stale.edn", "--promise strict-serializable", Violation(&["G-single-key-realtime"])),
+    case("rw-fractured.edn", "--promise read-atomic", Violation(&["fractured-read"])),
     case("rw-valid-unknown.edn", "--promise snapshot-isolation", Pass),
-    case("si-list-unknown.edn", "--promise snapshot-isolation", Violation(&[])),
+    case("si-list-unknown.edn", "--promise snapshot-isolation", Violation(&["G-single"])),
     case("rw-initial.edn", "--initial 0", Pass),
     // Where did this value come from?
     case("phantom-eventual-read.jsonl", "--model register --promise eventual", Violation(NOBODYS)),
@@ -100,10 +100,14 @@ const CASES: &[Case] = &[
     case("eventual-conv-phantom-final.jsonl", "--model register --promise eventual", Violation(NOBODYS)),
     case("eventual-conv-failed-final.jsonl", "--model register --promise eventual", Violation(NOBODYS)),
     case("eventual-set-set-phantom-replicas.jsonl", "--model set --promise eventual", Violation(NOBODYS)),
-    case("eventual-set-set-lost-in-replicas-only.jsonl", "--model set --promise eventual", Violation(&[])),
+    case(
+        "eventual-set-set-lost-in-replicas-only.jsonl",
+        "--model set --promise eventual",
+        Violation(&["lost-element"]),
+    ),
     case("phantom_in_repeated_values.jsonl", "--model cas-register", Violation(&["phantom-value"])),
-    case("unverified_multi_20.jsonl", "--model multi-register", Violation(&[])),
-    case("unverified_counter_20.jsonl", "--model counter", Violation(&[])),
+    case("unverified_multi_20.jsonl", "--model multi-register", Violation(&["phantom-value"])),
+    case("unverified_counter_20.jsonl", "--model counter", Violation(&["double-apply"])),
     case("aborted_read_before_write.jsonl", "", Violation(&["future-read", "phantom-value"])),
     // What is it called?
     case("stale_read_names_wrong_witness.jsonl", "", Violation(&["stale-read"])),
@@ -190,9 +194,7 @@ fn every_case_gets_its_answer() {
         let (exit, results, said) = check(case);
         let found = names(&results);
         let right = match case.answer {
-            Violation(expected) => {
-                exit == 1 && (expected.is_empty() || found.iter().any(|name| expected.contains(name)))
-            }
+            Violation(expected) => exit == 1 && found.iter().any(|name| expected.contains(name)),
             Pass => exit == 0,
             Says(text) => exit == 0 && stdout(&check_with(case, &[])).contains(text),
             Unknown(reason) => exit == 2 && results["reasons"].to_string().contains(reason),

@@ -13,7 +13,8 @@ use serde_json::Value;
 
 /// A run against this server, with these further options, whose folder is under `out`.
 fn test(server: &Hostile, out: &Path, more: &[&str]) -> Output {
-    let fixed = ["test", "--endpoint", server.url(), "--seed", "1", "--time", "3s", "--recovery", "2s"];
+    let time = if more.contains(&"--fail-fast") { "120s" } else { "3s" };
+    let fixed = ["test", "--endpoint", server.url(), "--seed", "1", "--time", time, "--recovery", "2s"];
     let small = ["--concurrency", "8", "--keys", "8", "--min-ok", "50", "--out", out.to_str().unwrap()];
     run(&[&fixed[..], &small, more].concat())
 }
@@ -37,6 +38,15 @@ fn must_end(habit: Habit, versions: bool, more: &[&str], codes: &[i32], words: &
     assert!(codes.contains(&code), "{habit:?} {more:?} ended with {code}: {results:#}");
     let reasons = results["reasons"].to_string();
     assert!(reasons.contains(words), "{habit:?} {more:?}: `{words}` is not in {reasons}");
+}
+
+/// The run must end in a violation, with one of these anomalies.
+fn must_find(habit: Habit, more: &[&str], names: &[&str]) {
+    let (code, results) = outcome(habit, false, more);
+    assert_eq!(code, 1, "{habit:?} {more:?}: {results:#}");
+    let mut anomalies = results["checks"]["linearizable"]["anomalies"].as_array().into_iter().flatten();
+    let found = anomalies.any(|anomaly| names.iter().any(|name| anomaly["type"] == *name));
+    assert!(found, "{habit:?} {more:?} shows none of {names:?}: {results:#}");
 }
 
 const CAS: &[&str] = &["--workload", "cas-register"];
@@ -153,7 +163,7 @@ fn values_that_nobody_wrote_and_versions_of_other_writes_are_found() {
 
 #[test]
 fn a_server_that_shows_the_first_value_for_ever_is_found() {
-    must_end(Habit::ShowsTheFirst, false, &[], &[1], "");
+    must_find(Habit::ShowsTheFirst, &[], &["stale-read", "lost-write", "resurrected"]);
     must_end(Habit::ShowsTheFirst, false, EVENTUAL, &[1], "lost-write");
 }
 
@@ -192,9 +202,23 @@ fn what_is_allowed_hides_nothing_and_proves_nothing() {
 
 #[test]
 fn writes_that_are_dropped_and_deletes_that_are_undone_are_found() {
-    must_end(Habit::DropsOneIn(50), false, &[], &[1], "");
-    must_end(Habit::DropsOneIn(50), false, CAS, &[1], "");
-    must_end(Habit::ForgetsDeletes, false, &[], &[1], "");
+    // An old value returns. The name depends on which operations meet it, and on what overlaps them.
+    let old_value = [
+        "lost-write",
+        "resurrected",
+        "stale-read",
+        "stale-image",
+        "lost-update",
+        "double-apply",
+        "nonlinearizable",
+    ];
+    // A condition may meet it too, and a rejected delete may explain an absence.
+    let conditions = ["condition-failed-though-it-held", "condition-held-though-it-failed", "aborted-read"];
+    // Few operations show these habits, so the load goes on until one has.
+    let until_found = ["--fail-fast"];
+    must_find(Habit::DropsOneIn(50), &until_found, &old_value);
+    must_find(Habit::DropsOneIn(50), &[CAS, &until_found].concat(), &[&old_value[..], &conditions].concat());
+    must_find(Habit::ForgetsDeletes, &until_found, &old_value);
 }
 
 #[test]
