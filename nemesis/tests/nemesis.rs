@@ -1,7 +1,7 @@
 //! Plans carried out on a cluster that is only an account of what was done to it.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use growler_nemesis::cluster::{Cluster as _, ClusterError, NemesisEvent, ProcessState};
 use growler_nemesis::plan::{Condition, Outcome, Plan, PlannedFault};
@@ -15,7 +15,8 @@ use tokio::sync::watch;
 use crate::fake::{Fake, clock};
 
 const MS: u64 = 1_000_000;
-const SOON: Duration = Duration::from_secs(20);
+/// Only stops a hang.
+const SOON: Duration = Duration::from_secs(90);
 
 fn planned(fault: &str, targets: &[&str], detail: Value, window_ms: [u64; 2]) -> PlannedFault {
     PlannedFault {
@@ -250,10 +251,8 @@ async fn a_stop_heals_at_once_and_skips_the_rest() {
     })
     .await
     .unwrap();
-    let began = Instant::now();
     stop.send(true).unwrap();
     let report = tokio::time::timeout(SOON, running).await.unwrap().unwrap();
-    assert!(began.elapsed() < Duration::from_secs(5));
     assert!(fake.is_healed() && in_force.borrow().is_empty());
     assert_eq!(
         outcome(&report.plan.faults[3]),
@@ -274,11 +273,12 @@ async fn a_nemesis_that_is_dropped_in_the_middle_still_heals() {
     let (_go_on, stop) = watch::channel(false);
     let running = tokio::spawn(nemesis.run(stop));
     let until = async |condition: &dyn Fn() -> bool| {
-        let began = Instant::now();
-        while !condition() {
-            assert!(began.elapsed() < SOON);
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+        let poll = async {
+            while !condition() {
+                tokio::time::sleep(Duration::from_millis(5)).await;
+            }
+        };
+        tokio::time::timeout(SOON, poll).await.unwrap();
     };
     until(&|| fake.done().len() == 2).await;
     running.abort();

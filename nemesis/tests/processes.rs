@@ -4,7 +4,7 @@
 #![allow(clippy::print_stdout, reason = "tests, and helpers of tests")]
 
 use std::ffi::OsString;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
@@ -17,18 +17,16 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use parking_lot::Mutex;
 
+use crate::ports::reserve_address;
+
 const SOON: Duration = Duration::from_secs(20);
 
 /// What the callbacks saw: `+n1` is up, `-n1` is down.
 type Seen = Arc<Mutex<Vec<String>>>;
 
-fn free_address() -> SocketAddr {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap().local_addr().unwrap()
-}
-
 /// A node that listens.
 fn node(name: &str, folder: &Path) -> NodeCommand {
-    let ready = free_address();
+    let ready = reserve_address();
     NodeCommand {
         node: name.to_owned(),
         program: std::env::current_exe().unwrap(),
@@ -199,17 +197,20 @@ async fn what_a_node_started_itself_dies_with_it() {
 #[tokio::test]
 async fn a_start_that_was_given_up_is_taken_up_by_the_next() {
     let folder = tempfile::tempdir().unwrap();
-    let (nodes, seen) = processes(vec![node("n1", folder.path())]);
-    assert!(tokio::time::timeout(Duration::from_millis(1), nodes.start("n1")).await.is_err());
+    let (mut n1, gate) = (node("n1", folder.path()), folder.path().join("gate"));
+    n1.env.push(("HELPER_GATE".into(), gate.clone().into()));
+    let address = n1.ready;
+    let (nodes, seen) = processes(vec![n1]);
+    tokio::select! {
+        started = nodes.start("n1") => panic!("the node does not listen yet: {started:?}"),
+        () = until("the node runs", || nodes.pid("n1").is_some()) => (),
+    }
+    let first = nodes.pid("n1");
+    std::fs::write(gate, "").unwrap();
     nodes.start("n1").await.unwrap();
-    std::net::TcpStream::connect(nodes_address(&folder, "n1")).unwrap();
+    assert_eq!(nodes.pid("n1"), first);
+    std::net::TcpStream::connect(address).unwrap();
     assert_eq!(*seen.lock(), ["+n1"]);
-}
-
-/// Where a helper node says that it listens.
-fn nodes_address(folder: &tempfile::TempDir, node: &str) -> String {
-    let log = std::fs::read_to_string(folder.path().join(format!("{node}.log"))).unwrap();
-    log.split("listening on ").nth(1).and_then(|rest| rest.split_whitespace().next()).unwrap().to_owned()
 }
 
 #[tokio::test]
@@ -330,8 +331,12 @@ fn is_zombie(pid: u32) -> bool {
 #[ignore = "not a test: a node, run by the others"]
 fn helper_node_that_listens() {
     let Ok(address) = std::env::var("HELPER_ADDRESS") else { return };
-    let listener = TcpListener::bind(&address).unwrap();
+    // Before it binds, since a test may read the log or kill the node as soon as the port is open.
     println!("listening on {address}");
+    while std::env::var_os("HELPER_GATE").is_some_and(|gate| !Path::new(&gate).exists()) {
+        std::thread::sleep(Duration::from_millis(5));
+    }
+    let listener = TcpListener::bind(&address).unwrap();
     for stream in listener.incoming() {
         drop(stream);
     }

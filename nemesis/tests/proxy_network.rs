@@ -3,20 +3,31 @@
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
+use std::os::fd::AsRawFd;
 use std::time::Duration;
 
 use growler_nemesis::cluster::{CLIENTS, Flaw, Network};
 use growler_nemesis::network::{Link, ProxyNetwork};
+use nix::sys::socket::{Shutdown, shutdown};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::conformance::{
     Rig, connect, counts, cut, grudge, heal, hears, hears_end, hears_nothing, hears_reset, says, soon,
 };
+use crate::ports::reserve_address;
 
 struct Proxied {
     network: ProxyNetwork,
     listeners: BTreeMap<String, TcpListener>,
+}
+
+impl Proxied {
+    /// Closing is not enough: a child that another test has just forked holds a copy of the listener.
+    fn stop_listening(&mut self, node: &str) {
+        let listener = self.listeners.remove(node).expect("a listener");
+        let _ = shutdown(listener.as_raw_fd(), Shutdown::Both);
+    }
 }
 
 impl Rig for Proxied {
@@ -37,7 +48,7 @@ async fn proxied() -> Proxied {
     let nodes = ["n1", "n2", "n3"];
     let mut listeners = BTreeMap::new();
     for node in nodes {
-        listeners.insert(node.to_owned(), TcpListener::bind("127.0.0.1:0").await.expect("bind"));
+        listeners.insert(node.to_owned(), TcpListener::bind(reserve_address()).await.expect("bind"));
     }
     let mut links = Vec::new();
     for from in nodes.into_iter().chain([CLIENTS]) {
@@ -105,7 +116,7 @@ async fn the_death_of_a_node_behind_a_cut_shows_only_at_the_heal() {
 async fn a_connect_that_meets_no_node_is_reset() {
     let mut rig = proxied().await;
     // The node dies, and nobody has told the proxy yet.
-    rig.listeners.remove("n2");
+    rig.stop_listening("n2");
     let mut ours = TcpStream::connect(rig.address("n1", "n2")).await.unwrap();
     hears_reset(&mut ours).await;
 }
@@ -116,7 +127,7 @@ async fn a_held_connect_is_refused_after_the_heal_if_the_node_died_meanwhile() {
     cut(&rig, &[("n1", "n2")]).await;
     let mut ours = TcpStream::connect(rig.address("n1", "n2")).await.unwrap();
     counts(&rig, "n1->n2", "connects_held", 1).await;
-    rig.listeners.remove("n2");
+    rig.stop_listening("n2");
     rig.network.node_down("n2");
     hears_nothing(&mut ours).await;
     heal(&rig).await;

@@ -1,7 +1,6 @@
 //! The scripts of the GitHub action. `tools/gate/action.py` runs all of its steps against dynalite.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
@@ -68,9 +67,10 @@ fn a_violation_is_annotated_and_its_artifact_rechecks() {
 #[test]
 fn arguments_stay_whole_and_output_stays_within_githubs_limits() {
     let job = tempfile::tempdir().unwrap();
-    let flood = job.path().join("flood");
-    fs::write(&flood, FLOOD).unwrap();
-    fs::set_permissions(&flood, fs::Permissions::from_mode(0o755)).unwrap();
+    let (script, flood) = (job.path().join("script"), job.path().join("flood"));
+    fs::write(&script, FLOOD).unwrap();
+    // A file that this process had open for writing may be busy, if another test forks meanwhile.
+    assert!(Command::new("install").args([&script, &flood]).status().unwrap().success());
     let command = "test --slo 'read.p99<10ms' \\\n \"$(touch x)\" *\n";
     let inputs = [("INPUT_BINARY", flood.to_str().unwrap()), ("INPUT_COMMAND", command)];
     let step = Step::run(job.path(), &["python3", "run.py"], &inputs);

@@ -7,7 +7,8 @@ use std::process::Output;
 
 use serde_json::Value;
 
-use crate::support::store::{Store, free_ports};
+use crate::support::ports::reserve_address;
+use crate::support::store::Store;
 use crate::support::{code, growler, json, latest, stderr, stdout};
 
 /// Runs an audit, asserts that all its outputs have this verdict, and returns `audit.json`.
@@ -82,7 +83,7 @@ fn a_mistyped_table_or_an_unreachable_server_is_not_a_missing_feature() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
     let (typo, _) = audit(store.url(), out.path(), &["--table", "typo", "--only", "register,ttl"], "usage");
     assert_eq!(answers(&typo), ["not-shown"; 2]);
-    let nobody = format!("http://127.0.0.1:{}", free_ports(1));
+    let nobody = format!("http://{}", reserve_address());
     let (unreachable, _) = audit(&nobody, out.path(), &["--only", "bank"], "environment");
     assert_eq!(answers(&unreachable), ["not-shown"]);
 }

@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
 
 use crate::support::store::Store;
-use crate::support::{Running, code, eventually, json, latest, run, stderr, stdout};
+use crate::support::{Running, code, eventually, growler, json, latest, run, stderr, stdout};
 
 /// Passes requests on to `target`, but denies `DeleteTable`.
 fn denying(target: &str) -> String {
@@ -239,7 +239,9 @@ fn a_mark_that_is_no_number_tells_nothing_so_the_tables_are_kept() {
 
 #[test]
 fn without_an_endpoint_it_says_one_line_for_each_thing() {
-    let said = stdout(&run(&["clean"]));
+    // In the shared directory it would remove what other tests' killed runs left.
+    let temporary = tempfile::tempdir().unwrap();
+    let said = stdout(&growler(&["clean"]).env("TMPDIR", temporary.path()).output().unwrap());
     assert!(said.contains("of killed runs removed") && said.lines().all(|line| !line.is_empty()), "{said:?}");
 }
 

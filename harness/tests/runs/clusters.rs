@@ -8,6 +8,7 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
+use crate::support::ports::reserve_address;
 use crate::support::{Running, SHORT, code, json, latest, run, stderr, stdout};
 
 /// A single node of the bundled store that somebody else keeps: growler may only run commands.
@@ -18,8 +19,7 @@ struct Elsewhere {
 
 impl Elsewhere {
     fn new() -> Self {
-        let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-        Self { folder: tempfile::tempdir().unwrap(), port }
+        Self { folder: tempfile::tempdir().unwrap(), port: reserve_address().port() }
     }
 
     fn path(&self, name: &str) -> PathBuf {

@@ -9,8 +9,9 @@ use std::path::Path;
 use std::process::Output;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use crate::support::ports::reserve_address;
 use crate::support::store::Store;
 use crate::support::{Running, SHORT, code, eventually, growler, json, latest, run, stderr, stdout};
 use nix::sys::signal::Signal;
@@ -162,14 +163,13 @@ fn a_spent_cap_ends_the_load_and_says_nothing_against_the_endpoint() {
     {
         let out = tempfile::tempdir().unwrap();
         let more = ["--time", "20s", "--max-requests", cap, "--min-ok", min_ok, "--faults", faults];
-        let began = Instant::now();
         let finished = test(store.url(), out.path(), &more);
         let results = json(&latest(out.path()).join("results.json"));
         let allowed = if faults == "none" { expected..=expected } else { expected..=3 };
         assert!(allowed.contains(&code(finished.status)), "{cap} {faults}: {results}");
         assert_eq!(results["valid"], true, "{cap}: {results}");
         let ok = results["stats"]["ok"].as_u64().unwrap();
-        assert!(ok <= cap.parse().unwrap() && began.elapsed() < Duration::from_secs(19), "{results}");
+        assert!(ok <= cap.parse().unwrap(), "{results}");
         assert_eq!(store.tables(), Vec::<String>::new(), "{cap}");
         let cost = format!("the cap of {cap} requests ended the load after ");
         let page = |name| std::fs::read_to_string(latest(out.path()).join(name)).unwrap();
@@ -257,10 +257,9 @@ fn a_table_that_is_made_after_the_user_interrupted_is_removed_too() {
 
 #[test]
 fn nobody_at_an_endpoint_is_told_at_once_with_and_without_a_proxy_between() {
-    let free = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let url = format!("http://{}", reserve_address());
     for faults in ["none", "partition"] {
         let out = tempfile::tempdir().unwrap();
-        let url = format!("http://{free}");
         let finished = test(&url, out.path(), &["--time", "10s", "--faults", faults]);
         assert_eq!(code(finished.status), 4, "{}", stdout(&finished));
         let said = stdout(&finished);

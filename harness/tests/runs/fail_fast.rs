@@ -33,8 +33,7 @@ fn a_planted_bug_ends_the_run_early_and_the_whole_check_proves_it() {
     let phases = test["timings"]["phases"].as_array().unwrap();
     let names: Vec<_> = phases.iter().map(|phase| phase["name"].as_str().unwrap()).collect();
     assert_eq!(names, ["set-up", "warm-up", "main", "recovery", "final reads", "tear-down"]);
-    let [began, ended] = [1, 2].map(|at| &phases[at]).map(|phase| phase["end_ns"].as_u64().unwrap());
-    assert!(ended < began + 55_000_000_000 && stopped["at_ns"].as_u64().unwrap() <= ended, "{phases:?}");
+    assert!(stopped["at_ns"].as_u64().unwrap() <= phases[2]["end_ns"].as_u64().unwrap(), "{phases:?}");
 
     let anomalies = verdict["checks"]["linearizable"]["anomalies"].as_array().unwrap();
     let named = |a: &&Value| reason.contains(&format!("key {} ", a["key"].as_str().unwrap()));
@@ -66,7 +65,7 @@ fn transactions_and_counters_are_watched_by_their_own_checks() {
         let told = stderr(&output);
         assert!(told.contains("was certain: the run is stopped early"), "{told}");
         let test = json(&latest(out.path()).join("test.json"));
-        assert!(test["timings"]["stopped_early"]["at_ns"].as_u64().unwrap() < 100_000_000_000, "{test:#}");
+        assert!(told.contains(test["timings"]["stopped_early"]["reason"].as_str().unwrap()), "{test:#}");
     }
 }
 

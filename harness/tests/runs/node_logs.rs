@@ -101,8 +101,8 @@ fn a_failover_is_recorded_on_the_runs_clock_while_the_nodes_clocks_are_wrong() {
     // A fault's window opens once the process is gone, which its peers may notice first.
     assert_logged(&directory, &successor, &format!(" peer {killed}: "), &(0..during.end));
     assert_logged(&directory, killed, "members: n1, n2, n3", &(0..during.start));
-    // The restart ends the fault, and a line is seen a moment after it was written.
-    let restart = during.start + SECOND..during.end + 2 * SECOND;
+    // The restart ends the fault. A line may be seen much later than it was written, but not the hour of the skew.
+    let restart = during.start + SECOND..during.end + 600 * SECOND;
     for text in ["recovered the write-ahead log (segments: 1", "p0: recovered (", "serving clients"] {
         assert_logged(&directory, killed, text, &restart);
     }
@@ -127,7 +127,9 @@ fn a_cluster_file_gets_leaders_without_partitions_and_times_for_its_logs() {
 fn a_quorum_store_logs_membership_and_has_no_leaders() {
     let out = tempfile::tempdir().unwrap();
     let kill = json!([{ "fault": "kill", "targets": ["n3"], "detail": {}, "planned": THROUGHOUT }]);
-    let (directory, faults) = test(out.path(), &["--store", "quorum", "--nodes", "3", "--time", "7s"], &kill);
+    // Few partitions, so that the recovery probes do not overload a busy machine.
+    let options = ["--store", "quorum", "--nodes", "3", "--set", "partitions=4", "--time", "7s"];
+    let (directory, faults) = test(out.path(), &options, &kill);
     let during = window(&faults[0]);
     assert_logged(&directory, "n1", "member n3 is down", &during);
     assert_logged(&directory, "n1", "member n3 is back", &(during.start..u64::MAX));

@@ -2,12 +2,12 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::fs;
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::support::ports::reserve_address;
 use crate::support::{SHORT, code, growler, stderr, stdout};
 
 fn example(name: &str) -> PathBuf {
@@ -26,9 +26,8 @@ impl Recipe {
             "failover = '1s'\n{}",
             fs::read_to_string(example(name)).unwrap().replace("failover", "# failover")
         );
-        let listeners = ["n1", "n2", "n3"].map(|node| (node, TcpListener::bind("127.0.0.1:0").unwrap()));
-        for (node, listener) in listeners {
-            let (port, section) = (listener.local_addr().unwrap().port(), format!("[nodes.{node}]"));
+        for node in ["n1", "n2", "n3"] {
+            let (port, section) = (reserve_address().port(), format!("[nodes.{node}]"));
             text = text.replace(&section, &format!("{section}\nendpoint = 'http://127.0.0.1:{port}'"));
             fs::write(recipe.path(&format!("{node}.port")), port.to_string()).unwrap();
         }

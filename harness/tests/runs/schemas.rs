@@ -41,7 +41,12 @@ const SUITE: &str = r#"
     options = { faults = "partition", time = "6s" }
     [[test]]
     name = "quorum"
-    options = { store = "quorum" }
+    # Small and patient, so that the recovery probes do not overload a busy machine.
+    [test.options]
+    store = "quorum"
+    nodes = 3
+    timeout = "30s"
+    set = { partitions = 4, suspect-ms = 20000, request-timeout-ms = 20000 }
     [[test]]
     name = "violation"
     expect-verdict = "violation"

@@ -9,6 +9,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
 
+use super::ports::bind_without_listening;
 use super::{eventually, growler};
 
 /// `growler store`, on ports of its own.
@@ -150,9 +151,9 @@ impl Drop for Store {
 pub fn free_ports(count: u16) -> u16 {
     const BLOCK: u16 = 10;
     assert!(count < BLOCK);
-    let bind = |port: u16| TcpListener::bind(("127.0.0.1", port));
+    let is_free = |start: u16| (1..=count).all(|offset| bind_without_listening(start + offset).is_ok());
     let claim = |start: u16| {
-        let listener = bind(start).ok().filter(|_| (1..=count).all(|offset| bind(start + offset).is_ok()))?;
+        let listener = TcpListener::bind(("127.0.0.1", start)).ok().filter(|_| is_free(start))?;
         std::mem::forget(listener);
         Some(start + 1)
     };
