@@ -4,7 +4,6 @@ pub(crate) mod contents;
 pub mod exchanges;
 pub(crate) mod leaders;
 pub(crate) mod node_log;
-
 pub mod run;
 pub(crate) mod run_file;
 pub mod schema;

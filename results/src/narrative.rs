@@ -100,8 +100,8 @@ pub(crate) fn label(op: &Operation<'_>) -> String {
     match (op.invocation.f.as_str(), pair) {
         ("write", _) if argument.is_null() => "delete".to_owned(),
         ("cas", Some(pair)) => format!("cas {} → {}", brief(&pair[0]), brief(&pair[1])),
-        ("read" | FINAL_READ, _) => format!("read {}", read_value(op).map_or_else(|| "?".to_owned(), brief)),
-        (REPLICA_READ, _) => format!("holds {}", read_value(op).map_or_else(|| "?".to_owned(), brief)),
+        ("read" | FINAL_READ, _) => format!("read {}", returned(op).map_or_else(|| "?".to_owned(), brief)),
+        (REPLICA_READ, _) => format!("holds {}", returned(op).map_or_else(|| "?".to_owned(), brief)),
         (RESTORE, _) => format!("restore {}", source(argument)),
         (POLL, _) => "poll".to_owned(),
         (INDEX_READ, _) => clipped(&format!("read {}", op.via().unwrap_or("index"))),
@@ -267,8 +267,9 @@ impl Phrases {
     }
 }
 
-fn read_value<'a>(op: &Operation<'a>) -> Option<&'a Value> {
-    op.completion.filter(|_| op.outcome() == Outcome::Ok).map(|end| &*end.value)
+/// The result of an operation that succeeded.
+pub(crate) fn returned<'h>(op: &Operation<'h>) -> Option<&'h Value> {
+    op.result().filter(|_| op.outcome() == Outcome::Ok)
 }
 
 /// `partition of n1 (client links only), from 11.400 s to 14.000 s`.

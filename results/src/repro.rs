@@ -20,7 +20,6 @@ use crate::files::contents::{ReportError, results_of};
 use crate::files::exchanges::{ExchangesFile, of_finding};
 use crate::files::run::{RunError, RunFolder, io_error, replace_file};
 use crate::files::test_file::TestFile;
-use crate::verdict::numbering;
 
 /// Why there is no bug report.
 #[derive(Debug, thiserror::Error)]
@@ -72,7 +71,7 @@ impl Repro {
         if test.has_external_client() {
             return Err(ReproError::ExternalClient);
         }
-        let findings: Vec<_> = numbering::findings(&results).collect();
+        let findings: Vec<_> = results.numbered().collect();
         let &(check, anomaly) = findings.get(number.wrapping_sub(1)).ok_or(match findings.len() {
             0 => ReproError::NoFindings,
             count => ReproError::NoSuchFinding(number, count),

@@ -11,7 +11,6 @@ pub(crate) mod figures;
 mod final_reads;
 mod findings;
 pub(crate) mod input;
-pub(crate) mod numbering;
 mod outcomes;
 mod placement;
 mod reasons;

@@ -28,13 +28,6 @@ const SECOND: u64 = 1_000_000_000;
 /// The approximate limit on the slices of all nodes together, and of all partitions.
 const SLICES_MAX: u64 = 1 << 21;
 
-/// Nodes or partitions in natural order: `n2` before `n10`.
-pub(crate) fn in_order(parts: &BTreeMap<String, Part>) -> impl Iterator<Item = (&String, &Part)> {
-    let mut parts: Vec<_> = parts.iter().collect();
-    parts.sort_by(|(a, _), (b, _)| counted_up(a).cmp(&counted_up(b)));
-    parts.into_iter()
-}
-
 /// The availability of nodes and partitions.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Availability {
@@ -42,6 +35,17 @@ pub struct Availability {
     pub nodes: BTreeMap<String, Part>,
     /// By partition.
     pub partitions: BTreeMap<String, Part>,
+}
+
+impl Availability {
+    /// Each part with its kind and name: nodes, then partitions, with `n2` before `n10`.
+    pub(crate) fn in_order(&self) -> impl Iterator<Item = (&'static str, &String, &Part)> {
+        [("node", &self.nodes), ("partition", &self.partitions)].into_iter().flat_map(|(kind, parts)| {
+            let mut parts: Vec<_> = parts.iter().map(|(name, part)| (kind, name, part)).collect();
+            parts.sort_by_key(|&(_, name, _)| counted_up(name));
+            parts
+        })
+    }
 }
 
 /// The availability of one part of the system.

@@ -13,7 +13,7 @@ use growler_checker::internal::facts::run::RunFacts;
 use crate::analysis::performance::{SurgeOutcome, measure, surge_outcomes};
 use crate::files::test_file::{Pacing, TestFile};
 use crate::plan::PlanFile;
-use crate::text::words::{count, duration};
+use crate::text::words::{count, counted, duration};
 pub use crate::verdict::figures::{CHECK, Evaluation, Status};
 use crate::verdict::figures::{
     Figure, GOODPUT, Measurement, Metric, Performance, QUIET, SAMPLES_MIN, SURVIVOR, Scope, Unit,
@@ -309,8 +309,7 @@ fn is_conclusive(metric: Metric, measured: Measurement) -> bool {
 fn describe(figure: &Figure, performance: &Performance, measured: Measurement) -> String {
     let is_recovery = figure.metric == Metric::Recovery;
     let noun = if is_recovery { "completed measurement" } else { "request" };
-    let samples =
-        format!("{} {noun}{}", count(measured.samples), if measured.samples == 1 { "" } else { "s" });
+    let samples = counted(measured.samples, noun);
     if measured.value.is_finite() {
         return format!("{figure} is {} over {samples}", figure.metric.unit().format(measured.value));
     }

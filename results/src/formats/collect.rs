@@ -20,7 +20,8 @@ pub(super) struct Collector {
     history: ReadHistory,
     /// The first line of each event. 32 bits suffice for a file that fits in memory.
     lines: Vec<u32>,
-    numbering: Option<Numbering>,
+    /// Whether the file numbers its events, once one is read.
+    has_indexes: Option<bool>,
     unnamed: Option<AnonymousOperations>,
     /// The names of processes, in order of first appearance.
     names: Vec<String>,
@@ -44,13 +45,6 @@ pub(super) enum ProcessId {
     Named(String),
 }
 
-/// Whether the file numbers its events.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Numbering {
-    Own,
-    ByPosition,
-}
-
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct OptionalFields {
     pub(super) index: Option<u64>,
@@ -66,8 +60,7 @@ impl Collector {
         optional: OptionalFields,
         at: Position,
     ) -> Result<(), ParseError> {
-        let numbering = if optional.index.is_some() { Numbering::Own } else { Numbering::ByPosition };
-        if *self.numbering.get_or_insert(numbering) != numbering {
+        if *self.has_indexes.get_or_insert(optional.index.is_some()) != optional.index.is_some() {
             return Err(ParseError::new(
                 at,
                 "some operations have an :index and others have none; give all of them one, or none",

@@ -40,8 +40,20 @@ pub(super) enum Dialect {
 }
 
 impl Dialect {
+    /// Rejects an operation that this dialect lacks.
     fn admit(self, event: &Event, optional: &OptionalFields, at: Position) -> Result<(), ParseError> {
-        if self == Self::KeyValue { refuse_other_objects(event, optional, at) } else { Ok(()) }
+        if self == Self::Jepsen
+            || optional.process == Some(ProcessId::Nemesis)
+            || ["get", "put", "append"].contains(&&*event.f) && event.key.is_some()
+        {
+            return Ok(());
+        }
+        let reason = format!(
+            "`{}` is not an operation of Porcupine's key-value files, which have :get, :put and :append \
+             with a :key; try --format jepsen-edn",
+            event.f
+        );
+        Err(ParseError::new(at, reason))
     }
 }
 
@@ -301,20 +313,4 @@ fn name_of(form: &Form) -> Option<&str> {
         Node::Keyword(name) | Node::Text(name) | Node::Symbol(name) => Some(name),
         _ => None,
     }
-}
-
-fn refuse_other_objects(event: &Event, optional: &OptionalFields, at: Position) -> Result<(), ParseError> {
-    if optional.process == Some(ProcessId::Nemesis)
-        || ["get", "put", "append"].contains(&&*event.f) && event.key.is_some()
-    {
-        return Ok(());
-    }
-    Err(ParseError::new(
-        at,
-        format!(
-            "`{}` is not an operation of Porcupine's key-value files, which have :get, :put and :append \
-             with a :key; try --format jepsen-edn",
-            event.f
-        ),
-    ))
 }

@@ -3,11 +3,11 @@
 //! A check cites such operations to help the reader, but gives no reason. The history often does: the operation wrote
 //! what another one of the story observed, or observed what another one wrote. Otherwise it is shown "for comparison".
 
-use serde_json::Value;
-
-use super::total;
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::history::{Operation, Outcome, REPLICA_READ};
+use serde_json::Value;
+
+use super::{returned, total};
 
 /// The purpose in a few words, from the first related operation among `others`.
 pub(super) fn of<'o, 'a: 'o>(op: &Operation<'a>, others: impl Iterator<Item = &'o Operation<'a>>) -> String {
@@ -28,7 +28,7 @@ fn relation(op: &Operation<'_>, other: &Operation<'_>) -> Option<String> {
     if let Some(value) = written(op) {
         let how = if read_result(other).is_some_and(|seen| shows(seen, value)) {
             "read"
-        } else if old_image(other) == Some(value) {
+        } else if other.observed() == Some(value) {
             if other.outcome() == Outcome::Ok { "replaced" } else { "observed" }
         } else if required(other) == Some(value) {
             "required"
@@ -66,12 +66,7 @@ fn required<'a>(op: &Operation<'a>) -> Option<&'a Value> {
 /// The result of a successful read.
 fn read_result<'a>(op: &Operation<'a>) -> Option<&'a Value> {
     let is_read = ["read", FINAL_READ, REPLICA_READ].contains(&op.invocation.f.as_str());
-    op.completion.filter(|_| is_read && op.outcome() == Outcome::Ok).map(|end| &*end.value)
-}
-
-/// A write's old image.
-fn old_image<'a>(op: &Operation<'a>) -> Option<&'a Value> {
-    op.completion?.observed.as_deref()
+    returned(op).filter(|_| is_read)
 }
 
 /// Whether a result is this value, or a list that contains it.

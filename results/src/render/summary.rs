@@ -16,7 +16,7 @@ use crate::files::run::{RunError, RunFolder};
 use crate::files::test_file::shell_quoted;
 use crate::narrative::{fault_sentence, tell};
 use crate::text::visible::visible;
-use crate::text::words::{clip, count, join_and, share};
+use crate::text::words::{clip, count, counted, join_and, share};
 use crate::verdict::figures::{CHECK, Status};
 use crate::verdict::{Results, Verdict, by_kind, failure_lines, on_keys, total_of, within};
 
@@ -69,9 +69,9 @@ fn render(contents: &Contents<'_>, folder: &str) -> String {
     }
     text.push_str("\n### Run it again\n\n");
     if let Some(test) = &contents.test {
-        fenced(&mut text, &test.command_line());
+        text += &code_block("sh", &test.command_line());
     }
-    fenced(&mut text, &format!("growler check {}", shell_quoted(folder)));
+    text += &code_block("sh", &format!("growler check {}", shell_quoted(folder)));
     if results.verdict == Verdict::Violation {
         text.push_str(
             "\nA seed repeats the fault plan and the random streams, but not the timing: a rare anomaly \
@@ -136,9 +136,7 @@ fn table(text: &mut String, contents: &Contents<'_>, results: &Results) {
         let kinds = if kinds.is_empty() { "none".to_owned() } else { escaped(&join_and(&kinds, "and")) };
         rows.push(("faults", format!("{installed} of {made} took effect: {kinds}")));
     }
-    for (name, line) in results.performance.iter().flat_map(headlines) {
-        rows.push((name, line));
-    }
+    rows.extend(results.performance.iter().flat_map(headlines));
     let totals: Vec<_> =
         results.totals().iter().map(|(name, n)| format!("{} {}", count(*n), escaped(name))).collect();
     if !totals.is_empty() {
@@ -164,13 +162,7 @@ fn table(text: &mut String, contents: &Contents<'_>, results: &Results) {
                 .map_or_else(|| "held".to_owned(), |why| format!("not checked: {}", escaped(why))),
             Validity::Unknown => "**unknown**".to_owned(),
             Validity::Invalid => {
-                let total = total_of(check);
-                format!(
-                    "**broken**{}, {} finding{}",
-                    on_keys(check),
-                    count(total),
-                    if total == 1 { "" } else { "s" }
-                )
+                format!("**broken**{}, {}", on_keys(check), counted(total_of(check), "finding"))
             }
         };
         let _ = writeln!(text, "| check {} | {answer} |", escaped(name));
@@ -226,15 +218,6 @@ fn counterexample(text: &mut String, contents: &Contents<'_>, results: &Results,
     let _ = writeln!(text, "\nActive faults: {faults}.");
 }
 
-/// Appends a code block, with a fence that its contents cannot close.
-pub(crate) fn fenced(text: &mut String, code: &str) {
-    let mut fence = "```".to_owned();
-    while code.contains(&fence) {
-        fence.push('`');
-    }
-    let _ = writeln!(text, "{fence}sh\n{code}\n{fence}");
-}
-
 /// Escapes text for Markdown and HTML, on one line.
 pub(crate) fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
@@ -254,4 +237,11 @@ pub(crate) fn escaped(text: &str) -> String {
     }
     // Web addresses would become links.
     out.replace("://", "&#58;//").replace("www.", "www&#46;")
+}
+
+/// A code block whose fence is longer than any run of backticks in it.
+pub(crate) fn code_block(language: &str, text: &str) -> String {
+    let longest = text.split(|c| c != '`').map(str::len).max().unwrap_or(0);
+    let fence = "`".repeat(longest.max(2) + 1);
+    format!("{fence}{language}\n{text}\n{fence}\n")
 }

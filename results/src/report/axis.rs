@@ -10,10 +10,10 @@ pub(super) struct Axis {
     pub(super) run_ns: u64,
 }
 
-/// A labelled time.
+/// A labelled position on an axis.
 #[derive(Debug, Serialize)]
 pub(super) struct Tick {
-    /// Per cent of the axis.
+    /// Per cent from the left, or from the bottom.
     pub(super) at: f64,
     pub(super) label: String,
 }

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 
 use serde::Serialize;
 
-use super::axis::rounded;
+use super::axis::{Tick, rounded};
 use crate::series::{Bucket, Series};
 use crate::text::words::{count, duration};
 
@@ -21,7 +21,7 @@ pub(super) struct Chart {
     /// Alternative text.
     pub(super) about: String,
     pub(super) curves: Vec<Curve>,
-    pub(super) ticks: Vec<YTick>,
+    pub(super) ticks: Vec<Tick>,
 }
 
 /// One line or area of a chart.
@@ -31,13 +31,6 @@ pub(super) struct Curve {
     /// `area` or `line`.
     pub(super) shape: &'static str,
     pub(super) path: String,
-}
-
-/// A labelled height, in per cent from the bottom.
-#[derive(Debug, Serialize)]
-pub(super) struct YTick {
-    pub(super) at: f64,
-    pub(super) label: String,
 }
 
 pub(super) fn charts(series: &Series, run_ns: u64) -> Vec<Chart> {
@@ -104,7 +97,7 @@ fn latency(series: &Series, run_ns: u64) -> Chart {
         ticks: (low..=high)
             .map(|power| {
                 let at = rounded(f64::from(power - low) / f64::from(high - low) * 100.0);
-                YTick { at, label: round_duration(10_u64.pow(power)) }
+                Tick { at, label: round_duration(10_u64.pow(power)) }
             })
             .collect(),
     }
@@ -134,13 +127,13 @@ pub(super) fn nice(x: f64) -> f64 {
     [1.0, 2.0, 5.0, 10.0].into_iter().map(|step| step * power).find(|top| *top >= x).unwrap_or(x)
 }
 
-fn linear_ticks(top: f64) -> Vec<YTick> {
+fn linear_ticks(top: f64) -> Vec<Tick> {
     linear_ticks_of(top, |v| if v < 10.0 && v.fract() != 0.0 { format!("{v:.1}") } else { count(v as u64) })
 }
 
 /// The bottom, middle and top of a scale.
-pub(super) fn linear_ticks_of(top: f64, label: impl Fn(f64) -> String) -> Vec<YTick> {
-    [0.0, 0.5, 1.0].map(|part| YTick { at: part * 100.0, label: label(part * top) }).into()
+pub(super) fn linear_ticks_of(top: f64, label: impl Fn(f64) -> String) -> Vec<Tick> {
+    [0.0, 0.5, 1.0].map(|part| Tick { at: part * 100.0, label: label(part * top) }).into()
 }
 
 /// A stepped curve through the buckets. A line breaks at a bucket without a value. An area is closed along the bottom.

@@ -12,7 +12,7 @@ use growler_checker::verdict::{CheckResult, Validity};
 use serde::Serialize;
 use serde_json::Value;
 
-use super::charts::YTick;
+use super::axis::Tick;
 use crate::files::contents::Contents;
 use crate::text::words::{count, duration};
 
@@ -70,9 +70,9 @@ struct TableRow {
 struct Chart {
     about: String,
     curves: Vec<Curve>,
-    /// Per cent from the left, and from the bottom.
-    moments: Vec<YTick>,
-    levels: Vec<YTick>,
+    /// The ticks of the horizontal and the vertical axis.
+    moments: Vec<Tick>,
+    levels: Vec<Tick>,
 }
 
 #[derive(Debug, Serialize)]

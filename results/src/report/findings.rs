@@ -9,7 +9,6 @@ use growler_checker::verdict::{Anomaly, Dropped, Facet, Precedence};
 use serde::Serialize;
 use serde_json::Value;
 
-use super::axis::Axis;
 use super::cause::{Cause, cause};
 use super::diagram::{self, Diagram, Subject};
 use super::picture::{Picture, draw};
@@ -18,7 +17,7 @@ use super::{exchanges, meaning};
 use crate::files::contents::Contents;
 use crate::narrative::{STEPS_MAX, Step, Story, tell};
 use crate::text::words::{grouped, join_and};
-use crate::verdict::{Results, numbering};
+use crate::verdict::Results;
 
 /// The most findings that are shown, unless there are more kinds. The others are counted.
 const LISTED_MAX: usize = 12;
@@ -102,7 +101,7 @@ struct StepRow {
 /// operations count as one.
 pub(super) fn shown<'c>(contents: &'c Contents<'_>) -> impl Iterator<Item = (&'c str, &'c Anomaly)> {
     let kinds: BTreeSet<&str> = anomalies(contents).map(|(_, anomaly)| anomaly.kind.as_str()).collect();
-    contents.results.iter().flat_map(numbering::findings).take(kinds.len().clamp(LISTED_MAX, KINDS_MAX))
+    contents.results.iter().flat_map(Results::numbered).take(kinds.len().clamp(LISTED_MAX, KINDS_MAX))
 }
 
 /// All anomalies, in display order.
@@ -141,11 +140,9 @@ fn finding(
     seen: &mut BTreeSet<u64>,
 ) -> Finding {
     let Subject { check, anomaly, facts, contents } = subject;
-    let operations = contents.operations;
-    let plan = contents.plan.as_ref();
     let stored = contents.finding(check, anomaly);
-    let story = tell(anomaly, operations, plan, run_ns);
-    let replicas = replicas(check, anomaly, facts, operations, plan, Axis { run_ns });
+    let story = tell(anomaly, contents.operations, contents.plan.as_ref(), run_ns);
+    let replicas = replicas(subject, run_ns);
     let needs_steps = replicas.as_ref().is_none_or(|replicas| !replicas.tells_all);
     let steps = story.iter().filter(|_| needs_steps);
     let steps = steps.flat_map(|story| story.steps.iter().map(move |step| (story, step)));

@@ -25,15 +25,9 @@ pub(super) struct Overview {
     sign: &'static str,
     lead: String,
     reasons: Vec<String>,
-    facts: Vec<Fact>,
+    facts: Vec<(&'static str, String)>,
     figures: Vec<Figure>,
     commands: Vec<Command>,
-}
-
-#[derive(Debug, Serialize)]
-struct Fact {
-    name: &'static str,
-    value: String,
 }
 
 /// A number that is shown in large type.
@@ -127,20 +121,20 @@ fn violated(contents: &Contents<'_>, promised: &str) -> String {
     }
 }
 
-fn facts(contents: &Contents<'_>) -> Vec<Fact> {
+fn facts(contents: &Contents<'_>) -> Vec<(&'static str, String)> {
     let mut facts = Vec::new();
     if let Some(test) = &contents.test {
-        facts.push(Fact { name: "System", value: test.system.description.clone() });
-        facts.push(Fact { name: "Workload", value: test.workload.clone() });
-        facts.push(Fact { name: "Consistency", value: test.promise.clone() });
-        facts.push(Fact { name: "Seed", value: test.seed.to_string() });
+        facts.push(("System", test.system.description.clone()));
+        facts.push(("Workload", test.workload.clone()));
+        facts.push(("Consistency", test.promise.clone()));
+        facts.push(("Seed", test.seed.to_string()));
     }
-    facts.push(Fact { name: "Length", value: duration(contents.end_ns()) });
+    facts.push(("Length", duration(contents.end_ns())));
     if let Some(stopped) = contents.test.as_ref().and_then(|test| test.timings.stopped_early.as_ref()) {
         let value = format!("after {}: {}", duration(stopped.at_ns), stopped.reason);
-        facts.push(Fact { name: "Stopped early", value });
+        facts.push(("Stopped early", value));
     }
-    facts.retain(|fact| !fact.value.is_empty());
+    facts.retain(|(_, value)| !value.is_empty());
     facts
 }
 

@@ -1,34 +1,15 @@
-//! The report's tables of objectives and figures.
+//! The report's table of performance figures.
 
 use std::collections::BTreeSet;
 
-use serde::Serialize;
+use minijinja::value::Serde;
+use minijinja::{Value, context};
 
 use crate::text::words::{count, duration};
 use crate::verdict::figures::{Figure, Metric, Performance, Scope};
 
-/// The figures, a row for each kind of operation and scope.
-#[derive(Debug, Serialize)]
-pub(super) struct Table {
-    metrics: Vec<&'static str>,
-    rows: Vec<Row>,
-    open_loop: bool,
-    duration: String,
-    /// The time in fault windows; empty if there was none.
-    faults: String,
-    notes: Vec<String>,
-}
-
-#[derive(Debug, Serialize)]
-struct Row {
-    operation: String,
-    scope: &'static str,
-    requests: String,
-    /// Each value, and whether it has enough samples.
-    cells: Vec<(String, bool)>,
-}
-
-pub(super) fn table(performance: &Performance) -> Table {
+/// A row for each kind of operation and scope. Each cell has a value, and whether that has enough samples.
+pub(super) fn table(performance: &Performance) -> Value {
     let has_relative = performance.figures().keys().any(|figure| figure.metric.is_relative());
     let is_column = |metric: &Metric| *metric != Metric::Recovery && (has_relative || !metric.is_relative());
     let metrics = || Metric::ALL.iter().copied().filter(is_column);
@@ -43,21 +24,20 @@ pub(super) fn table(performance: &Performance) -> Table {
             }
             None => ("–".to_owned(), true),
         };
-        Row {
-            requests: count(
-                get(Metric::Max).or(get(Metric::Availability)).map_or(0, |measured| measured.samples),
-            ),
-            cells: metrics().map(cell).collect(),
-            operation: operation.clone().unwrap_or_else(|| "all".to_owned()),
-            scope: scope.name(),
+        let requests = get(Metric::Max).or(get(Metric::Availability)).map_or(0, |measured| measured.samples);
+        context! {
+            requests => count(requests),
+            cells => Serde(metrics().map(cell).collect::<Vec<_>>()),
+            operation => operation.as_deref().unwrap_or("all"),
+            scope => scope.name(),
         }
     };
-    Table {
-        metrics: metrics().map(Metric::name).collect(),
-        rows: groups.into_iter().map(row).collect(),
-        open_loop: performance.open_loop,
-        duration: duration(performance.duration_ns),
-        faults: if performance.faults_ns > 0 { duration(performance.faults_ns) } else { String::new() },
-        notes: performance.starved.iter().chain(&performance.notes).cloned().collect(),
+    context! {
+        metrics => metrics().map(Metric::name).collect::<Value>(),
+        rows => groups.into_iter().map(row).collect::<Value>(),
+        open_loop => performance.open_loop,
+        duration => duration(performance.duration_ns),
+        faults => (performance.faults_ns > 0).then(|| duration(performance.faults_ns)),
+        notes => performance.starved.iter().chain(&performance.notes).collect::<Value>(),
     }
 }

@@ -18,8 +18,8 @@ use growler_checker::internal::Op;
 use growler_checker::verdict::Anomaly;
 use serde::Serialize;
 
-use super::axis::Axis;
-use crate::plan::{FaultEntry, PlanFile};
+use super::diagram::Subject;
+use crate::plan::FaultEntry;
 use crate::text::words::{clipped, join_and, seconds};
 use cells::{Cells, ReplicaValue};
 use missing::Missing;
@@ -77,27 +77,21 @@ struct FinalReads<'a> {
 }
 
 /// The replicas of an anomaly's key. `None` if it is not about the final state, or the key has no final reads.
-pub(super) fn replicas(
-    check: &str,
-    anomaly: &Anomaly,
-    facts: &Facts,
-    operations: &[Operation<'_>],
-    plan: Option<&PlanFile>,
-    axis: Axis,
-) -> Option<Replicas> {
+pub(super) fn replicas(subject: Subject<'_>, run_ns: u64) -> Option<Replicas> {
+    let Subject { check, anomaly, facts, contents } = subject;
     if !CHECKS.contains(&check) {
         return None;
     }
     let final_reads = if let Facts::Eventual(facts) = facts { facts.final_reads() } else { &[] };
-    let of_key: Vec<_> = operations.iter().filter(|op| op.invocation.key == anomaly.key).copied().collect();
+    let of_key: Vec<_> =
+        contents.operations.iter().filter(|op| op.invocation.key == anomaly.key).copied().collect();
     let answers = answers(anomaly, final_reads, &of_key)?;
-    let missing = missing::missing(anomaly, &of_key, &answers.all, plan, axis.run_ns);
+    let missing = missing::missing(anomaly, &of_key, &answers.all, contents.plan.as_ref(), run_ns);
     let told = missing.first_ns().into_iter().chain(named(anomaly, &of_key).map(Operation::start_ns));
     let since = answers.all.iter().map(Operation::start_ns).min()?;
     let from = told.chain([since]).min()?;
     let to = answers.all.iter().filter_map(Operation::end_ns).max().unwrap_or(since);
-    let all_faults = plan.into_iter().flat_map(|plan| &plan.faults);
-    let faults: Vec<&FaultEntry> = all_faults.filter(|f| f.overlaps(from, to, axis.run_ns)).collect();
+    let faults: Vec<&FaultEntry> = contents.faults().filter(|f| f.overlaps(from, to, run_ns)).collect();
     let rows = rows(anomaly, &answers);
     let held: Vec<ReplicaValue> = rows.iter().map(|row| row.cells.held()).collect();
     let ends = (answers.all.as_slice(), held.as_slice());
@@ -112,7 +106,7 @@ pub(super) fn replicas(
         rows,
         others: join_and(&answers.others.iter().map(|node| clipped(node)).collect::<Vec<_>>(), "and"),
         tells_all: anomaly.kind == DIVERGED,
-        picture: picture::draw(&of_key, ends, &missing, &faults, (from, to), axis.run_ns),
+        picture: picture::draw(&of_key, ends, &missing, &faults, (from, to), run_ns),
         missing,
         since_ns: from,
     })

@@ -2,193 +2,105 @@
 
 use std::collections::BTreeSet;
 
-use growler_checker::history::Operation;
-use serde::Serialize;
-use serde_json::Value;
+use growler_checker::verdict::CheckResult;
+use minijinja::value::Serde;
+use minijinja::{Value, context};
+use serde_json::Value as Json;
 
 use super::tracks::outcome_name;
 use super::{convergence, copies};
-use crate::analysis::availability::{Availability, Part, in_order};
+use crate::analysis::availability::{Availability, Part};
 use crate::files::contents::Contents;
 use crate::files::test_file::{PartRecovery, Recovery, TestFile};
 use crate::plan::FaultEntry;
-use crate::series::by_function;
+use crate::series::{FunctionCounts, by_function};
 use crate::text::words::{count, counted_up, duration, join_and, seconds, share, unquoted};
 use crate::verdict::counts_by_name;
 
-#[derive(Debug, Serialize)]
-pub(super) struct Tables {
-    checks: Vec<Check>,
-    functions: Vec<Function>,
-    faults: Vec<Fault>,
-    recoveries: Vec<RecoveryRow>,
-    recovery_matrix: Option<Matrix>,
-    availability: Vec<AvailabilityRow>,
-    settings: Vec<Setting>,
-}
-
-#[derive(Debug, Serialize)]
-struct Check {
-    name: String,
-    /// `held`, `broken`, `unknown`.
-    answer: &'static str,
-    anomalies: Vec<(String, u64)>,
-    unknown: Vec<String>,
-    stats: String,
-}
-
-#[derive(Debug, Serialize)]
-struct Function {
-    name: String,
-    ops: String,
-    ok: String,
-    condition_failed: String,
-    fail: String,
-    info: String,
-    errors: String,
-}
-
-#[derive(Debug, Serialize)]
-struct Fault {
-    kind: String,
-    targets: String,
-    detail: String,
-    planned: String,
-    actual: String,
-    outcome: &'static str,
-    reason: String,
-    evidence: String,
-}
-
-#[derive(Debug, Serialize)]
-struct RecoveryRow {
-    healed: String,
-    took: String,
-    allowed: String,
-    slowest: String,
-    /// `in time`, `too late`, `not measured`.
-    answer: &'static str,
-}
-
-/// The slowest recovery of each partition (rows) through each node (columns).
-#[derive(Debug, Serialize)]
-struct Matrix {
-    nodes: Vec<String>,
-    rows: Vec<(String, Vec<String>)>,
-}
-
-#[derive(Debug, Serialize)]
-struct AvailabilityRow {
-    what: &'static str,
-    name: String,
-    asked: String,
-    refused: String,
-    overall: String,
-    calm: String,
-}
-
-#[derive(Debug, Serialize)]
-struct Setting {
-    group: &'static str,
-    name: String,
-    value: String,
-}
-
-pub(super) fn tables(contents: &Contents<'_>, availability: &Availability) -> Tables {
-    Tables {
-        checks: checks(contents),
-        functions: functions(contents.operations),
-        faults: contents.faults().map(fault).collect(),
-        recoveries: contents.recoveries().iter().map(recovery).collect(),
-        recovery_matrix: matrix(contents.recoveries()),
-        availability: availability_rows(availability),
-        settings: contents.test.as_ref().map(settings).unwrap_or_default(),
+/// The data of `tables.html`.
+pub(super) fn tables(contents: &Contents<'_>, availability: &Availability) -> Value {
+    let checks = contents.results.iter().flat_map(|results| &results.checks);
+    context! {
+        checks => checks.map(check).collect::<Value>(),
+        functions => by_function(contents.operations).into_iter().map(function).collect::<Value>(),
+        faults => contents.faults().map(fault).collect::<Value>(),
+        recoveries => contents.recoveries().iter().map(recovery).collect::<Value>(),
+        recovery_matrix => matrix(contents.recoveries()),
+        availability => availability.in_order().map(error_free_seconds).collect::<Value>(),
+        settings => contents.test.as_ref().map(settings),
     }
 }
 
-fn checks(contents: &Contents<'_>) -> Vec<Check> {
-    let checks = contents.results.iter().flat_map(|results| &results.checks);
-    let rows = checks.map(|(name, check)| {
-        let has_section = convergence::shows_stats(name) || copies::shows_stats(name);
-        let is_told = |value: &Value| has_section && (value.is_object() || value.is_array());
-        Check {
-            name: name.clone(),
-            answer: convergence::result_name(check),
-            anomalies: counts_by_name(check)
-                .into_iter()
-                .map(|(kind, count)| (kind.to_owned(), count))
-                .collect(),
-            unknown: check.unknown.iter().cloned().chain(check.unchecked().map(str::to_owned)).collect(),
-            stats: check
-                .measurements()
-                .filter(|(_, v)| !is_told(v))
-                .map(|(name, v)| format!("{} {}", name.replace('_', " "), number_or_json(v)))
-                .collect::<Vec<_>>()
-                .join(", "),
-        }
-    });
-    rows.collect()
+fn check((name, check): (&String, &CheckResult)) -> Value {
+    let has_section = convergence::shows_stats(name) || copies::shows_stats(name);
+    let is_in_section = |value: &Json| has_section && (value.is_object() || value.is_array());
+    let stats = check.measurements().filter(|(_, value)| !is_in_section(value));
+    let stats = stats.map(|(name, value)| format!("{} {}", name.replace('_', " "), number_or_json(value)));
+    context! {
+        name,
+        answer => convergence::result_name(check),
+        anomalies => Serde(Vec::from_iter(counts_by_name(check))),
+        unknown => check.unknown.iter().map(String::as_str).chain(check.unchecked()).collect::<Value>(),
+        stats => stats.collect::<Vec<_>>().join(", "),
+    }
 }
 
-fn number_or_json(value: &Value) -> String {
+fn number_or_json(value: &Json) -> String {
     value.as_u64().map_or_else(|| unquoted(value), count)
 }
 
-fn functions(operations: &[Operation<'_>]) -> Vec<Function> {
-    let rows = by_function(operations).into_iter().map(|(name, counts)| {
-        let errors = counts.errors.iter().map(|(name, n)| format!("{name} {}", count(*n)));
-        Function {
-            ops: count(counts.ops),
-            ok: count(counts.ok),
-            condition_failed: count(counts.condition_failed),
-            fail: count(counts.fail),
-            info: count(counts.info),
-            errors: errors.collect::<Vec<_>>().join(", "),
-            name,
-        }
-    });
-    rows.collect()
+fn function((name, counts): (String, FunctionCounts)) -> Value {
+    let errors = counts.errors.iter().map(|(name, n)| format!("{name} {}", count(*n)));
+    context! {
+        name,
+        ops => count(counts.ops),
+        ok => count(counts.ok),
+        condition_failed => count(counts.condition_failed),
+        fail => count(counts.fail),
+        info => count(counts.info),
+        errors => errors.collect::<Vec<_>>().join(", "),
+    }
 }
 
-fn fault(fault: &FaultEntry) -> Fault {
+fn fault(fault: &FaultEntry) -> Value {
     let window = |from: u64, to: Option<u64>| {
         format!("{} – {}", seconds(from), to.map_or_else(|| "end".to_owned(), seconds))
     };
-    Fault {
-        kind: fault.fault.clone(),
-        targets: format!("{}{}", join_and(&fault.targets, "and"), fault.reach()),
-        detail: in_words(&fault.detail),
-        planned: fault.planned.map_or_else(|| "–".to_owned(), |(from, to)| window(from, Some(to))),
-        actual: fault.actual.map_or_else(|| "–".to_owned(), |(from, to)| window(from, to)),
-        outcome: outcome_name(fault),
-        reason: fault.reason.clone().unwrap_or_default(),
-        evidence: in_words(&fault.evidence),
+    context! {
+        kind => &fault.fault,
+        targets => format!("{}{}", join_and(&fault.targets, "and"), fault.reach()),
+        detail => in_words(&fault.detail),
+        planned => fault.planned.map_or_else(|| "–".to_owned(), |(from, to)| window(from, Some(to))),
+        actual => fault.actual.map_or_else(|| "–".to_owned(), |(from, to)| window(from, to)),
+        outcome => outcome_name(fault),
+        reason => fault.reason.as_deref(),
+        evidence => in_words(&fault.evidence),
     }
 }
 
 /// JSON as a phrase, with plain fields before nested ones. False fields are left out, true ones are only named, and `shape`
 /// has no label: `isolate, bytes dropped: 81 200, grudge (n1: n2 n3)`.
-fn in_words(value: &Value) -> String {
+fn in_words(value: &Json) -> String {
     match value {
-        Value::Null | Value::Bool(false) => String::new(),
-        Value::Array(items) => items.iter().map(in_words).collect::<Vec<_>>().join(" "),
-        Value::Object(fields) => {
+        Json::Null | Json::Bool(false) => String::new(),
+        Json::Array(items) => items.iter().map(in_words).collect::<Vec<_>>().join(" "),
+        Json::Object(fields) => {
             let (nested, plain): (Vec<_>, Vec<_>) = fields.iter().partition(|(_, value)| value.is_object());
             let phrases = plain.into_iter().chain(nested).map(|(name, value)| field_in_words(name, value));
             phrases.filter(|phrase| !phrase.is_empty()).collect::<Vec<_>>().join(", ")
         }
-        Value::Bool(true) | Value::Number(_) | Value::String(_) => plain(value),
+        Json::Bool(true) | Json::Number(_) | Json::String(_) => plain(value),
     }
 }
 
-fn field_in_words(name: &str, value: &Value) -> String {
+fn field_in_words(name: &str, value: &Json) -> String {
     let spaced = name.replace('_', " ");
     match (name, value) {
-        (_, Value::Null | Value::Bool(false)) => String::new(),
-        (_, Value::Bool(true)) => spaced,
-        (_, Value::Object(_)) => format!("{spaced} ({})", in_words(value)),
+        (_, Json::Null | Json::Bool(false)) => String::new(),
+        (_, Json::Bool(true)) => spaced,
+        (_, Json::Object(_)) => format!("{spaced} ({})", in_words(value)),
         ("shape", _) => in_words(value),
-        (_, Value::Number(n)) => match (spaced.strip_suffix(" ns"), n.as_i64()) {
+        (_, Json::Number(n)) => match (spaced.strip_suffix(" ns"), n.as_i64()) {
             (Some(what), Some(ns)) if ns < 0 => format!("{what}: −{}", duration(ns.unsigned_abs())),
             (Some(what), Some(ns)) => format!("{what}: {}", duration(ns.unsigned_abs())),
             _ if name.contains("bytes") => format!("{spaced}: {}", number_or_json(value)),
@@ -198,17 +110,16 @@ fn field_in_words(name: &str, value: &Value) -> String {
     }
 }
 
-fn recovery(recovery: &Recovery) -> RecoveryRow {
+fn recovery(recovery: &Recovery) -> Value {
     let after = |ns: u64| ns.saturating_sub(recovery.healed_ns);
     let slowest = recovery.per.iter().max_by_key(|part| part.acked_ns.unwrap_or(u64::MAX));
-    RecoveryRow {
-        healed: seconds(recovery.healed_ns),
-        took: recovery.recovered_ns.map_or_else(|| "–".to_owned(), |ns| duration(after(ns))),
-        allowed: duration(after(recovery.deadline_ns)),
-        slowest: slowest
-            .map(|part| format!("{} of {} through {}", part.asked, part.partition, part.node))
-            .unwrap_or_default(),
-        answer: match (recovery.missed(), recovery.recovered_ns) {
+    let slowest = slowest.map(|part| format!("{} of {} through {}", part.asked, part.partition, part.node));
+    context! {
+        healed => seconds(recovery.healed_ns),
+        took => recovery.recovered_ns.map_or_else(|| "–".to_owned(), |ns| duration(after(ns))),
+        allowed => duration(after(recovery.deadline_ns)),
+        slowest => slowest.unwrap_or_default(),
+        answer => match (recovery.missed(), recovery.recovered_ns) {
             (true, _) => "too late",
             (false, Some(_)) => "in time",
             (false, None) => "not measured: the next fault came first",
@@ -216,7 +127,8 @@ fn recovery(recovery: &Recovery) -> RecoveryRow {
     }
 }
 
-fn matrix(recoveries: &[Recovery]) -> Option<Matrix> {
+/// The slowest recovery of each partition (rows) through each node (columns).
+fn matrix(recoveries: &[Recovery]) -> Option<Value> {
     let parts = || recoveries.iter().flat_map(|r| r.per.iter().map(|part| (r.healed_ns, part)));
     let named = |of: fn(&PartRecovery) -> &String| {
         let names: BTreeSet<_> = parts().map(|(_, part)| of(part)).collect();
@@ -231,28 +143,26 @@ fn matrix(recoveries: &[Recovery]) -> Option<Matrix> {
         took.max().map_or_else(|| "–".to_owned(), duration)
     };
     let row = |partition: String| {
-        let cells = nodes.iter().map(|node| worst(node, &partition)).collect();
+        let cells: Vec<_> = nodes.iter().map(|node| worst(node, &partition)).collect();
         (partition, cells)
     };
     let rows: Vec<_> = partitions.into_iter().map(row).collect();
-    (!rows.is_empty()).then_some(Matrix { rows, nodes })
+    (!rows.is_empty()).then(|| context! { rows => Serde(rows), nodes })
 }
 
-fn availability_rows(availability: &Availability) -> Vec<AvailabilityRow> {
-    let row = |what, (name, part): (&String, &Part)| AvailabilityRow {
+fn error_free_seconds((what, name, part): (&str, &String, &Part)) -> Value {
+    context! {
         what,
-        name: name.clone(),
-        asked: count(part.overall.asked),
-        refused: count(part.overall.asked - part.overall.served),
-        overall: share(part.overall.served, part.overall.asked),
-        calm: share(part.calm.served, part.calm.asked),
-    };
-    let nodes = in_order(&availability.nodes).map(|part| row("node", part));
-    nodes.chain(in_order(&availability.partitions).map(|part| row("partition", part))).collect()
+        name,
+        asked => count(part.overall.asked),
+        refused => count(part.overall.asked - part.overall.served),
+        overall => share(part.overall.served, part.overall.asked),
+        calm => share(part.calm.served, part.calm.asked),
+    }
 }
 
-fn settings(test: &TestFile) -> Vec<Setting> {
-    let setting = |group, name: &str, value: String| Setting { group, name: name.to_owned(), value };
+fn settings(test: &TestFile) -> Value {
+    let setting = |group: &str, name: &str, value: String| context! { group, name, value };
     let endpoints = test.system.endpoints.iter().map(|e| setting("system", "endpoint", e.clone()));
     let system = std::iter::once(setting("system", "description", test.system.description.clone()));
     let options = test.options.iter().map(|(name, value)| setting("option", name, plain(value)));
@@ -262,10 +172,10 @@ fn settings(test: &TestFile) -> Vec<Setting> {
 }
 
 /// A setting's value: text as it is, all else as JSON.
-fn plain(value: &Value) -> String {
+fn plain(value: &Json) -> String {
     match value {
-        Value::Null => "–".to_owned(),
-        Value::Array(items) => items.iter().map(plain).collect::<Vec<_>>().join(", "),
+        Json::Null => "–".to_owned(),
+        Json::Array(items) => items.iter().map(plain).collect::<Vec<_>>().join(", "),
         _ => unquoted(value),
     }
 }
@@ -285,6 +195,6 @@ mod tests {
         let phrase = "bytes dropped: 81\u{202f}200, dead, nodes: n1 n2, pid: 31188, isolate, \
                       clock (offset: −3.00 s, tolerance: 4.00 ms)";
         assert_eq!(in_words(&evidence), phrase);
-        assert_eq!(in_words(&Value::Null), "");
+        assert_eq!(in_words(&Json::Null), "");
     }
 }

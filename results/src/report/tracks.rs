@@ -2,14 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use serde::Serialize;
+use minijinja::value::Serde;
+use minijinja::{Value, context};
 
-use super::axis::{Axis, Interval, Tick};
-use super::charts::{Chart, charts};
+use super::axis::Axis;
+use super::charts::charts;
 use super::findings;
-use crate::analysis::availability::{Availability, Part, Second, in_order};
+use crate::analysis::availability::{Availability, Part, Second};
 use crate::files::contents::Contents;
 use crate::files::leaders::Tenure;
+use crate::files::test_file::Phase;
 use crate::narrative::fault_sentence;
 use crate::plan::{FaultEntry, FaultOutcome};
 use crate::series::Series;
@@ -19,160 +21,70 @@ use crate::text::words::{duration, grouped, seconds, share};
 /// The most rows in a leader track. Further concurrent claims share the last row.
 const LEADER_ROWS_MAX: usize = 4;
 
-/// Everything that is drawn along the time axis.
-#[derive(Debug, Serialize)]
-pub(super) struct Tracks {
-    ticks: Vec<Tick>,
-    phases: Vec<PhaseBar>,
-    anomalies: Vec<AnomalyMark>,
-    /// When any fault was active, for the shading behind the charts.
-    shades: Vec<Interval>,
-    faults: Vec<FaultTrack>,
-    recoveries: Vec<RecoveryBar>,
-    leaders: Vec<LeaderTrack>,
-    charts: Vec<Chart>,
-    availability: Vec<Strip>,
-}
-
-#[derive(Debug, Serialize)]
-pub(super) struct PhaseBar {
-    place: Interval,
-    label: String,
-    /// The tooltip.
-    about: String,
-}
-
-/// The time span of an anomaly.
-#[derive(Debug, Serialize)]
-struct AnomalyMark {
-    place: Interval,
-    about: String,
-    /// The number of its finding, if the page shows it.
-    finding: Option<usize>,
-}
-
-/// The time from a heal until the system served again.
-#[derive(Debug, Serialize)]
-struct RecoveryBar {
-    place: Interval,
-    label: String,
-    about: String,
-    /// The room for the label: from the bar's end to the next heal.
-    after: Interval,
-}
-
-#[derive(Debug, Serialize)]
-struct LeaderTrack {
-    partition: String,
-    /// More than one where several nodes claimed to lead at once.
-    rows: usize,
-    claims: Vec<Claim>,
-}
-
-#[derive(Debug, Serialize)]
-struct Claim {
-    place: Interval,
-    node: String,
-    about: String,
-    row: usize,
-}
-
-/// The windows of one kind of fault.
-#[derive(Debug, Serialize)]
-struct FaultTrack {
-    kind: String,
-    windows: Vec<Window>,
-}
-
-#[derive(Debug, Serialize)]
-struct Window {
-    place: Interval,
-    label: String,
-    about: String,
-    outcome: &'static str,
-    /// False for one that was only planned.
-    active: bool,
-}
-
-/// The seconds of one node or partition.
-#[derive(Debug, Serialize)]
-struct Strip {
-    what: &'static str,
-    name: String,
-    share: String,
-    /// Runs of equal seconds: `served` or `refused`.
-    runs: Vec<StripRun>,
-}
-
-#[derive(Debug, Serialize)]
-struct StripRun {
-    place: Interval,
-    state: &'static str,
-}
-
+/// The data of `tracks.html`. Each bar has its `place` on the axis, and `about` is its tooltip.
 pub(super) fn tracks(
     contents: &Contents<'_>,
-
     series: &Series,
     availability: &Availability,
     axis: Axis,
-) -> Tracks {
+) -> Value {
     let windows = contents.faults().filter_map(|fault| fault.window(axis.run_ns));
-    Tracks {
-        ticks: axis.ticks(),
-        phases: phases(contents, axis),
-        anomalies: anomalies(contents, axis),
-        shades: windows.map(|(from, to)| axis.interval(from, to)).collect(),
-        faults: fault_tracks(contents, axis),
-        recoveries: recoveries(contents, axis),
-        leaders: leader_tracks(&contents.leaders, axis),
-        charts: charts(series, axis.run_ns),
-        availability: strips(availability, axis),
+    context! {
+        ticks => Serde(axis.ticks()),
+        phases => phases(contents, axis),
+        anomalies => anomalies(contents, axis),
+        // The shading behind the charts, while any fault was active.
+        shades => windows.map(|(from, to)| Serde(axis.interval(from, to))).collect::<Value>(),
+        faults => fault_tracks(contents, axis),
+        recoveries => recoveries(contents, axis),
+        leaders => leader_tracks(&contents.leaders, axis),
+        charts => Serde(charts(series, axis.run_ns)),
+        availability => availability.in_order().map(|part| strip(part, axis)).collect::<Value>(),
     }
 }
 
-fn phases(contents: &Contents<'_>, axis: Axis) -> Vec<PhaseBar> {
-    let phases = contents.phases().iter().filter(|phase| phase.end_ns > phase.start_ns);
-    let labelled = phases.map(|phase| PhaseBar {
-        place: axis.interval(phase.start_ns, phase.end_ns),
-        label: visible(&phase.name).into_owned(),
-        about: format!("{}: {} to {}", visible(&phase.name), seconds(phase.start_ns), seconds(phase.end_ns)),
-    });
-    labelled.collect()
+fn phases(contents: &Contents<'_>, axis: Axis) -> Value {
+    let bar = |phase: &Phase| {
+        let label = visible(&phase.name);
+        let about = format!("{label}: {} to {}", seconds(phase.start_ns), seconds(phase.end_ns));
+        context! { place => Serde(axis.interval(phase.start_ns, phase.end_ns)), label, about }
+    };
+    contents.phases().iter().filter(|phase| phase.end_ns > phase.start_ns).map(bar).collect()
 }
 
-/// The anomalies in reverse order, so that the most important are drawn on top.
-fn anomalies(contents: &Contents<'_>, axis: Axis) -> Vec<AnomalyMark> {
-    let told: Vec<_> = findings::shown(contents).map(|(_, anomaly)| anomaly).collect();
-    let number = |anomaly| told.iter().position(|told| std::ptr::eq(*told, anomaly)).map(|at| at + 1);
+/// The anomalies in reverse order, so that the most important are drawn on top. Those that the page shows have the number of
+/// their `finding`.
+fn anomalies(contents: &Contents<'_>, axis: Axis) -> Value {
+    let shown: Vec<_> = findings::shown(contents).map(|(_, anomaly)| anomaly).collect();
+    let number = |anomaly| shown.iter().position(|shown| std::ptr::eq(*shown, anomaly)).map(|at| at + 1);
     let marks = findings::anomalies(contents).filter_map(|(_, anomaly)| {
         let ops = contents.proof(anomaly);
         let from = ops.iter().map(|op| op.start_ns()).min()?;
         let to = ops.iter().filter_map(|op| op.end_ns()).max().unwrap_or(from);
         let about = format!("{}: {} to {}", visible(&anomaly.kind), seconds(from), seconds(to));
-        Some(AnomalyMark { place: axis.interval(from, to), about, finding: number(anomaly) })
+        Some(context! { place => Serde(axis.interval(from, to)), about, finding => number(anomaly) })
     });
     let mut marks: Vec<_> = marks.collect();
     marks.reverse();
-    marks
+    marks.into()
 }
 
-/// A track for each kind of fault, in the order of their first windows.
-fn fault_tracks(contents: &Contents<'_>, axis: Axis) -> Vec<FaultTrack> {
+/// A track for each kind of fault, in the order of their first windows. A fault that was only planned is not `active`.
+fn fault_tracks(contents: &Contents<'_>, axis: Axis) -> Value {
     let windows = contents.faults().filter_map(|fault| {
         let (from, to) = fault.window(axis.run_ns).or(fault.planned)?;
         let words: Vec<_> =
             fault.particular().into_iter().chain(fault.targets.iter().map(String::as_str)).collect();
-        let window = Window {
-            place: axis.interval(from, to),
-            label: visible(&(words.join(" ") + fault.reach())).into_owned(),
-            about: visible(&about_fault(fault, axis.run_ns)).into_owned(),
-            outcome: outcome_name(fault),
-            active: fault.window(axis.run_ns).is_some(),
+        let window = context! {
+            place => Serde(axis.interval(from, to)),
+            label => visible(&(words.join(" ") + fault.reach())),
+            about => visible(&about_fault(fault, axis.run_ns)),
+            outcome => outcome_name(fault),
+            active => fault.window(axis.run_ns).is_some(),
         };
-        Some((visible(&fault.fault).into_owned(), window))
+        Some((visible(&fault.fault), window))
     });
-    grouped(windows).into_iter().map(|(kind, windows)| FaultTrack { kind, windows }).collect()
+    grouped(windows).into_iter().map(|(kind, windows)| context! { kind, windows }).collect()
 }
 
 fn about_fault(fault: &FaultEntry, run_ns: u64) -> String {
@@ -184,7 +96,8 @@ pub(super) fn outcome_name(fault: &FaultEntry) -> &'static str {
     fault.outcome.map_or("planned", FaultOutcome::name)
 }
 
-fn recoveries(contents: &Contents<'_>, axis: Axis) -> Vec<RecoveryBar> {
+/// A bar from each heal until the system served again. Its label goes `after` it, up to the next heal.
+fn recoveries(contents: &Contents<'_>, axis: Axis) -> Value {
     let recoveries = contents.recoveries().iter();
     let next_heals = recoveries.clone().skip(1).map(|next| next.healed_ns).chain([axis.run_ns]);
     let measured = recoveries.zip(next_heals).map(|(recovery, next_heal)| {
@@ -197,13 +110,15 @@ fn recoveries(contents: &Contents<'_>, axis: Axis) -> Vec<RecoveryBar> {
             (None, None) => (format!("> {took}"), format!("not within {took}")),
         };
         let about = format!("healed at {}; every partition through every node: {words}", seconds(healed));
-        RecoveryBar { place: axis.interval(healed, end), label, about, after: axis.interval(end, next_heal) }
+        let [place, after] =
+            [(healed, end), (end, next_heal)].map(|(from, to)| Serde(axis.interval(from, to)));
+        context! { place, label, about, after }
     });
     measured.collect()
 }
 
 /// A track for each partition, `p2` before `p10`.
-fn leader_tracks(tenures: &[Tenure], axis: Axis) -> Vec<LeaderTrack> {
+fn leader_tracks(tenures: &[Tenure], axis: Axis) -> Value {
     let mut partitions: BTreeMap<_, Vec<&Tenure>> = BTreeMap::new();
     for tenure in tenures {
         partitions.entry((tenure.partition.len(), &tenure.partition)).or_default().push(tenure);
@@ -211,46 +126,37 @@ fn leader_tracks(tenures: &[Tenure], axis: Axis) -> Vec<LeaderTrack> {
     partitions.into_iter().map(|((_, partition), tenures)| leader_track(partition, &tenures, axis)).collect()
 }
 
-fn leader_track(partition: &str, tenures: &[&Tenure], axis: Axis) -> LeaderTrack {
-    let partition = visible(partition).into_owned();
+/// It has several rows if several nodes claimed to lead at once.
+fn leader_track(partition: &str, tenures: &[&Tenure], axis: Axis) -> Value {
+    let partition = visible(partition);
     let led = if partition.is_empty() { "led".to_owned() } else { format!("led {partition}") };
     let mut busy_until = [0; LEADER_ROWS_MAX];
+    let mut rows: usize = 1;
     let claims = tenures.iter().map(|tenure| {
         let row = busy_until.iter().position(|&until| until <= tenure.from_ns).unwrap_or(LEADER_ROWS_MAX - 1);
         busy_until[row] = tenure.to_ns;
-        let node = visible(&tenure.node).into_owned();
+        rows = rows.max(row + 1);
+        let node = visible(&tenure.node);
         let about = format!("{node} {led} from {} to {}", seconds(tenure.from_ns), seconds(tenure.to_ns));
-        Claim { place: axis.interval(tenure.from_ns, tenure.to_ns), node, about, row }
+        context! { place => Serde(axis.interval(tenure.from_ns, tenure.to_ns)), node, about, row }
     });
-    let claims: Vec<_> = claims.collect();
-    LeaderTrack { partition, rows: claims.iter().map(|claim| claim.row + 1).max().unwrap_or(1), claims }
+    let claims: Value = claims.collect();
+    context! { partition, rows, claims }
 }
 
-fn strips(availability: &Availability, axis: Axis) -> Vec<Strip> {
-    let strip = |what, (name, part): (&String, &Part)| Strip {
-        what,
-        name: visible(name).into_owned(),
-        share: share(part.overall.served, part.overall.asked),
-        runs: runs(part, axis),
-    };
-    let nodes = in_order(&availability.nodes).map(|part| strip("node", part));
-    let partitions = in_order(&availability.partitions).map(|part| strip("partition", part));
-    nodes.chain(partitions).collect()
-}
-
-/// Joins equal seconds. Seconds without operations are left blank.
-fn runs(part: &Part, axis: Axis) -> Vec<StripRun> {
+/// The seconds of one node or partition, with equal ones joined into runs. Seconds without operations are left blank.
+fn strip((what, name, part): (&str, &String, &Part), axis: Axis) -> Value {
     let mut runs = Vec::new();
     let mut from = 0;
     for chunk in part.seconds.chunk_by(PartialEq::eq) {
         let to = from + chunk.len() as u64;
-        let place = axis.interval(from * part.second_ns, to * part.second_ns);
+        let place = Serde(axis.interval(from * part.second_ns, to * part.second_ns));
         match chunk[0] {
             Second::Unasked => {}
-            Second::Served => runs.push(StripRun { place, state: "served" }),
-            Second::Refused => runs.push(StripRun { place, state: "refused" }),
+            Second::Served => runs.push(context! { place, state => "served" }),
+            Second::Refused => runs.push(context! { place, state => "refused" }),
         }
         from = to;
     }
-    runs
+    context! { what, name => visible(name), share => share(part.overall.served, part.overall.asked), runs }
 }

@@ -13,7 +13,7 @@ use crate::files::exchanges::body::layout;
 use crate::files::exchanges::{Exchange, FindingExchanges};
 use crate::files::test_file::TestFile;
 use crate::narrative::{fault_sentence, tell};
-use crate::render::summary::escaped;
+use crate::render::summary::{code_block, escaped};
 use crate::text::visible::visible;
 use crate::text::words::clip;
 
@@ -42,8 +42,7 @@ impl BugReport<'_> {
         let (test, end_ns) = (self.test, contents.end_ns());
         let story = tell(self.anomaly, contents.operations, None, end_ns);
         let (from, to) = story.as_ref().map_or((0, end_ns), |story| story.span);
-        let faults = contents.plan.iter().flat_map(|plan| &plan.faults);
-        let faults: Vec<_> = faults.filter(|fault| fault.overlaps(0, to, end_ns)).collect();
+        let faults: Vec<_> = contents.faults().filter(|fault| fault.overlaps(0, to, end_ns)).collect();
         let active = faults.iter().filter(|fault| fault.overlaps(from, to, end_ns));
         let mut fault_lines: Vec<_> = active.map(|fault| fault_sentence(fault, end_ns)).collect();
         if fault_lines.is_empty() {
@@ -149,7 +148,7 @@ impl BugReport<'_> {
             }
             false => "To repeat the whole test:",
         };
-        format!("{script}\n\n{rerun}\n\n{}", code("sh", &visible(&self.test.command_line())))
+        format!("{script}\n\n{rerun}\n\n{}", code_block("sh", &visible(&self.test.command_line())))
     }
 
     fn exchanges(&self) -> String {
@@ -193,17 +192,11 @@ fn reference(api: &str) -> String {
 
 fn exchange_text(exchange: &Exchange) -> String {
     let bodies = [&exchange.request].into_iter().chain(&exchange.response);
-    let bodies: String = bodies.map(|body| code("json", &layout(&clip(body, BODY_CHARS_MAX)))).collect();
+    let bodies: String =
+        bodies.map(|body| code_block("json", &layout(&clip(body, BODY_CHARS_MAX))) + "\n").collect();
     format!("**{}**, {}\n\n{bodies}", escaped(&exchange.api), escaped(&exchange.caption()))
 }
 
 fn list(lines: impl Iterator<Item = String>) -> String {
     lines.map(|line| format!("- {}\n", escaped(&line))).collect()
-}
-
-/// A code block whose fence is longer than any run of backticks in it.
-fn code(language: &str, text: &str) -> String {
-    let longest = text.split(|c| c != '`').map(str::len).max().unwrap_or(0);
-    let fence = "`".repeat(longest.max(2) + 1);
-    format!("{fence}{language}\n{text}\n{fence}\n\n")
 }

@@ -7,10 +7,9 @@ use std::path::{Path, PathBuf};
 
 use minijinja::value::Serde;
 use minijinja::{Value, context};
-use serde::Serialize;
 
 use super::entry::{Entry, Status};
-use super::table::COLUMNS;
+use super::table::{COLUMNS, Column};
 use crate::files::contents::ReportError;
 use crate::files::run::{RunError, replace_file};
 use crate::report::{STYLE, render_template};
@@ -84,41 +83,24 @@ fn is_index(path: &Path) -> bool {
     File::open(path).and_then(|mut file| file.read_exact(&mut head)).is_ok() && head == SIGNATURE.as_bytes()
 }
 
-#[derive(Debug, Serialize)]
-struct Row {
-    cells: Vec<Cell>,
-    link: Option<String>,
-    /// The class that colours the verdict.
-    tone: &'static str,
-    sign: &'static str,
-    notes: Vec<String>,
-}
-
-#[derive(Debug, Serialize)]
-struct Cell {
-    text: String,
-    /// What to sort by, if not the text.
-    key: Option<String>,
-}
-
 fn shown(text: &str) -> String {
     displayed(text, TEXT_CHARS_MAX)
 }
 
-fn row(entry: &Entry) -> Row {
-    let cells = COLUMNS.iter().map(|column| Cell {
-        text: shown(&(column.text)(entry)),
-        key: column.number.and_then(|number| number(entry)).map(|number| number.to_string()),
-    });
+fn row(entry: &Entry) -> Value {
+    // A cell is sorted by its `key`, or else by its text.
+    let cell = |column: &Column| {
+        context! { text => shown(&(column.text)(entry)), key => column.number.and_then(|number| number(entry)) }
+    };
     // Damaged files must not look like a clean pass.
     let verdict =
         entry.verdict.filter(|&verdict| entry.status == Status::Finished || verdict != Verdict::Pass);
-    Row {
-        cells: cells.collect(),
-        link: entry.page.map(|page| url(&entry.relative.join(page))),
-        tone: verdict.map_or("none", Verdict::name),
-        sign: verdict.map_or("?", Verdict::sign),
-        notes: entry.notes.iter().map(|note| shown(note)).collect(),
+    context! {
+        cells => COLUMNS.iter().map(cell).collect::<Value>(),
+        link => entry.page.map(|page| url(&entry.relative.join(page))),
+        tone => verdict.map_or("none", Verdict::name),
+        sign => verdict.map_or("?", Verdict::sign),
+        notes => entry.notes.iter().map(|note| shown(note)).collect::<Value>(),
     }
 }
 
@@ -150,7 +132,7 @@ fn render(entries: &[Entry], notes: &[String]) -> Result<String, ReportError> {
         script => Value::from_safe_string(include_str!("sort.js").to_owned()),
         tally => tally(entries),
         columns => Value::from(Serde(columns)),
-        rows => Value::from(Serde(entries.iter().map(|entry| row(&relative(entry))).collect::<Vec<_>>())),
+        rows => entries.iter().map(|entry| row(&relative(entry))).collect::<Value>(),
         notes => notes.iter().map(|note| shown(note)).collect::<Vec<_>>(),
     };
     render_template("index.html", &[("index.html", TEMPLATE)], page)

@@ -215,13 +215,7 @@ fn lead(suite: &SuiteFile) -> String {
     }
 }
 
-#[derive(Debug, Serialize)]
-struct Fact {
-    name: &'static str,
-    value: String,
-}
-
-fn facts(suite: &SuiteFile) -> Vec<Fact> {
+fn facts(suite: &SuiteFile) -> Vec<(&'static str, String)> {
     let ops = suite.runs().filter_map(|run| run.stats).map(|stats| stats.ops).sum();
     let took = suite.took_ms.map_or("–".to_owned(), |ms| words::duration(ms * 1_000_000));
     let endpoints: BTreeSet<&str> = suite.rows.iter().flat_map(Row::endpoints).collect();
@@ -235,8 +229,7 @@ fn facts(suite: &SuiteFile) -> Vec<Fact> {
         ("operations", words::count(ops)),
         ("took", took),
     ];
-    let told = pairs.into_iter().filter(|(_, value)| !value.is_empty());
-    told.map(|(name, value)| Fact { name, value }).collect()
+    pairs.into_iter().filter(|(_, value)| !value.is_empty()).collect()
 }
 
 fn versions(suite: &SuiteFile) -> String {

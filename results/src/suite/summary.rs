@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 use super::file::SuiteFile;
 use super::table;
 use crate::files::test_file::rerun_line;
-use crate::render::summary::{escaped, fenced};
+use crate::render::summary::{code_block, escaped};
 use crate::verdict::Verdict;
 
 const ROWS_MAX: usize = 300;
@@ -59,8 +59,7 @@ pub(crate) fn with_table(
         let _ = writeln!(text, "- and {more} more in the suite's index.html");
     }
     text.push_str("\n### Run it again\n\n");
-    fenced(&mut text, &rerun_line(&suite.command));
-    text
+    text + &code_block("sh", &rerun_line(&suite.command))
 }
 
 fn line(text: &mut String, cells: &[String]) {

@@ -242,6 +242,14 @@ impl Results {
         )
     }
 
+    /// The findings in the order of their numbers, from 1, which the report, `exchanges.json` and `growler repro` share.
+    /// Anomalies of one type that name no operations are one finding.
+    pub(crate) fn numbered(&self) -> impl Iterator<Item = (&str, &Anomaly)> {
+        let mut seen = BTreeSet::new();
+        let all = self.all_worth_telling().into_iter();
+        all.filter(move |(_, anomaly)| !anomaly.ops.is_empty() || seen.insert(anomaly.kind.clone()))
+    }
+
     /// Whether `checks` has the same anomalies as `findings`.
     fn findings_match_checks(&self) -> bool {
         let mut viewed: BTreeMap<_, Vec<&Anomaly>> = BTreeMap::new();

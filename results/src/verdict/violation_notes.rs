@@ -10,12 +10,12 @@ use growler_checker::internal::Report;
 use growler_checker::verdict::{Facets, Validity};
 
 use super::findings::total;
-use crate::text::words::{count, join_and};
+use crate::text::words::{count, counted, join_and};
 
 /// For an invalid check of single items: which kinds of observation are wrong on their own, and which are right.
 pub(super) fn facets(check: &Report) -> Option<String> {
     let Facets { reads, conditions, images } = check.facets.filter(|_| check.valid == Validity::Invalid)?;
-    let all = counted(check, "keys").unwrap_or_default();
+    let all = stat(check, "keys").unwrap_or_default();
     let mut told = Vec::new();
     for (how, answer) in
         [("wrong", Validity::Invalid), ("undecided", Validity::Unknown), ("right", Validity::Valid)]
@@ -24,10 +24,14 @@ pub(super) fn facets(check: &Report) -> Option<String> {
         let such: Vec<_> = named.into_iter().filter(|(_, share)| share.valid == answer).collect();
         if answer == Validity::Valid && !such.is_empty() {
             let names: Vec<&str> = such.iter().map(|&(name, _)| name).collect();
-            let everywhere = if all == 1 { String::new() } else { format!(" on all {}", keys(all)) };
+            let everywhere =
+                if all == 1 { String::new() } else { format!(" on all {}", counted(all, "key")) };
             told.push(format!("{} are {how}{everywhere}", join_and(&names, "and")));
         } else {
-            told.extend(such.iter().map(|(name, share)| format!("{name} are {how} on {}", keys(share.keys))));
+            told.extend(
+                such.iter()
+                    .map(|(name, share)| format!("{name} are {how} on {}", counted(share.keys, "key"))),
+            );
         }
     }
     Some(format!("checked separately: {}", told.join("; ")))
@@ -40,7 +44,7 @@ const HELD_FOR_EACH_REFUSED: u64 = 20;
 /// A note that the server ignores conditions, which single findings do not show.
 pub(super) fn ignores_conditions(check: &Report) -> Option<String> {
     let is_wrong = check.facets?.conditions.valid == Validity::Invalid;
-    let (held, refused) = (counted(check, "conditions_held")?, counted(check, "conditions_refused")?);
+    let (held, refused) = (stat(check, "conditions_held")?, stat(check, "conditions_refused")?);
     (is_wrong && held >= HELD_FOR_EACH_REFUSED * refused.max(1)).then(|| {
         let (held, all) = (count(held), count(held + refused));
         format!("this server seems to ignore ConditionExpression: {held} of {all} conditions passed")
@@ -48,12 +52,8 @@ pub(super) fn ignores_conditions(check: &Report) -> Option<String> {
 }
 
 /// A number from a check's stats.
-fn counted(check: &Report, name: &str) -> Option<u64> {
+fn stat(check: &Report, name: &str) -> Option<u64> {
     check.stats.get(name)?.as_u64()
-}
-
-fn keys(number: u64) -> String {
-    if number == 1 { "1 key".to_owned() } else { format!("{} keys", count(number)) }
 }
 
 /// The number of allowed or expected findings of each name.
@@ -67,7 +67,8 @@ pub(super) fn permitted(reports: &BTreeMap<String, Report>, permitted: &[&Findin
     let describe = |(name, (listed, on)): (&str, (usize, BTreeSet<_>))| {
         let total = total(name, listed, reports.values().map(|report| &report.stats));
         let least = if (listed as u64) < total { "at least " } else { "" };
-        let on = if on.is_empty() { String::new() } else { format!(" on {least}{}", keys(on.len() as u64)) };
+        let on =
+            if on.is_empty() { String::new() } else { format!(" on {least}{}", counted(on.len(), "key")) };
         format!("{} {name}{on}", count(total))
     };
     let all: Vec<String> = found.into_iter().map(describe).collect();
@@ -78,7 +79,7 @@ pub(super) fn permitted(reports: &BTreeMap<String, Report>, permitted: &[&Findin
 pub(super) fn too_little_left(check: &Report) -> Vec<String> {
     let short =
         [("reads", "reads_left"), ("writes", "writes_left")].into_iter().filter_map(|(name, left)| {
-            let (all, left) = (counted(check, name)?, counted(check, left)?);
+            let (all, left) = (stat(check, name)?, stat(check, left)?);
             let (all_told, left_told) = (count(all), count(left));
             (left * 2 < all).then(|| {
                 format!(

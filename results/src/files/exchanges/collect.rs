@@ -13,7 +13,7 @@ use super::items::{ItemKey, Relevance, WRITE_APIS, keys_in};
 use super::log::{ClosedLog, Entry, ExchangeLog, RawExchange};
 use super::{Exchange, ExchangesFile, FindingExchanges, Role};
 use crate::text::words::clip;
-use crate::verdict::{Results, Verdict, numbering};
+use crate::verdict::{Results, Verdict};
 
 /// Findings are numbered so that one of each type precedes the second of any, so these limits cost only repetitions.
 const FINDINGS_MAX: usize = 100;
@@ -43,7 +43,7 @@ pub fn collect(
     let set_up = collector.log.set_up.iter().map(|raw| collector.exchange(raw, Role::SetUp, None)).collect();
     let mut file = ExchangesFile { set_up, findings: Vec::new() };
     let mut bytes = json_length(&file);
-    for (at, (check, anomaly)) in numbering::findings(results).take(FINDINGS_MAX).enumerate() {
+    for (at, (check, anomaly)) in results.numbered().take(FINDINGS_MAX).enumerate() {
         let finding =
             FindingExchanges { number: at + 1, check: check.to_owned(), ..collector.finding(anomaly) };
         bytes += json_length(&finding);

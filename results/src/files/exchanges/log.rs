@@ -205,7 +205,7 @@ impl ClosedLog {
                 format!(
                     "the exchange log reached its cap of {} MiB and kept only the start and the end of the run; use \
                      --fail-fast or a shorter --time",
-                    ring.capacity().div_ceil(1 << 20)
+                    ring.capacity.div_ceil(1 << 20)
                 )
             } else if within(&self.dropped) {
                 "the disk was too slow for the exchange log".to_owned()

@@ -24,7 +24,7 @@ struct Frame {
 #[derive(Debug)]
 pub(super) struct Ring {
     file: File,
-    capacity: u64,
+    pub(super) capacity: u64,
     next_offset: u64,
     head: Vec<Frame>,
     tail: VecDeque<Frame>,
@@ -41,10 +41,6 @@ pub(super) fn widen(span: &mut Option<RangeInclusive<u64>>, ops: &RangeInclusive
 impl Ring {
     pub(super) fn new(file: File, capacity: u64) -> Self {
         Self { file, capacity, next_offset: 0, head: Vec::new(), tail: VecDeque::new(), evicted: None }
-    }
-
-    pub(super) fn capacity(&self) -> u64 {
-        self.capacity
     }
 
     pub(super) fn push(&mut self, bytes: &[u8], ops: RangeInclusive<u64>) -> io::Result<()> {

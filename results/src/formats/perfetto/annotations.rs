@@ -11,7 +11,7 @@ use crate::files::contents::{Contents, ReportError};
 use crate::files::run::RunFolder;
 use crate::plan::FaultOutcome;
 use crate::text::words::{clipped, counted_up};
-use crate::verdict::numbering::findings;
+use crate::verdict::Results;
 
 /// The tracks that a run's other files add to its trace. The default is none, for a bare history.
 #[derive(Debug, Default)]
@@ -76,7 +76,7 @@ impl Annotations {
 
     fn add_findings(&mut self, contents: &Contents<'_>) {
         let end_ns = contents.end_ns();
-        for ((check, anomaly), number) in contents.results.iter().flat_map(findings).zip(1_usize..) {
+        for ((check, anomaly), number) in contents.results.iter().flat_map(Results::numbered).zip(1_usize..) {
             let ops = contents.proof(anomaly);
             // A finding without operations is about the whole run.
             let from = ops.iter().map(|op| op.start_ns()).min().unwrap_or(0);

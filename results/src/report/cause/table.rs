@@ -11,7 +11,7 @@ use crate::analysis::finding_context::{Incident, Situation};
 use crate::files::contents::Contents;
 use crate::files::node_log::Log;
 use crate::files::run::folder_name;
-use crate::text::words::{count, join_and, seconds};
+use crate::text::words::{count, counted, join_and, seconds};
 
 /// How far the window reaches before and after the finding. Lines are captured a little after they are written.
 const MARGINS_NS: (u64, u64) = (2_000_000_000, 250_000_000);
@@ -148,11 +148,7 @@ impl Table {
                     op: None,
                 },
                 Entry::Gap { lines, bytes } => {
-                    let amount = match lines {
-                        Some(1) => "1 line".to_owned(),
-                        Some(lines) => format!("{} lines", count(lines)),
-                        None => size(bytes),
-                    };
+                    let amount = lines.map_or_else(|| size(bytes), |lines| counted(lines, "line"));
                     Row { ns, kind: "gap", text: format!("{amount} of {}", log.name), ..Row::default() }
                 }
             });

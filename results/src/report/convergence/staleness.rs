@@ -6,8 +6,8 @@
 use std::fmt::Write as _;
 
 use super::{Block, Chart, Curve, Stats, Table, TableRow, blocks};
-use crate::report::axis::rounded;
-use crate::report::charts::{YTick, linear_ticks_of, nice, round_duration};
+use crate::report::axis::{Tick, rounded};
+use crate::report::charts::{linear_ticks_of, nice, round_duration};
 use crate::text::words::{count, duration, share};
 
 const WIDTH: f64 = 1000.0;
@@ -130,7 +130,7 @@ fn chart(ages: &[AgeHistogram<'_>]) -> Option<Chart> {
     };
     let decades =
         (0..11).map(|power| 10_u64.pow(power)).filter(|&us| first <= place(us) && place(us) <= last);
-    let moment = |us: u64| YTick { at: rounded(x(us) / WIDTH * 100.0), label: round_duration(us * 1_000) };
+    let moment = |us: u64| Tick { at: rounded(x(us) / WIDTH * 100.0), label: round_duration(us * 1_000) };
     Some(Chart {
         about: format!(
             "probability that a read lacks the newest write, by the time since it: at most {most:.1} %"

@@ -12,9 +12,9 @@ use growler_checker::internal::facts::dynamodb::index::IndexRule;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::table::{Link, Part, Summary, api, counted, delay, find, fold, is_write, json, list, text};
+use super::table::{Link, Part, Summary, api, delay, find, fold, is_write, json, list, text};
 use super::{Diagram, Subject};
-use crate::text::words::seconds;
+use crate::text::words::{counted, seconds};
 
 /// The most runs of equal index reads that are shown before the contradicting read.
 const RUNS_MAX: usize = 2;

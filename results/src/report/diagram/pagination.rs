@@ -7,9 +7,9 @@ mod violation;
 
 use serde::Serialize;
 
-use super::table::{Link, Part, Summary, counted, fold, json, text};
+use super::table::{Link, Part, Summary, fold, json, text};
 use super::{Diagram, Subject};
-use crate::text::words::seconds;
+use crate::text::words::{counted, seconds};
 use pages::{Item, Page, Pages};
 use violation::{Evidence, Violation};
 
@@ -100,7 +100,7 @@ fn rows(pages: &Pages, violation: &Violation, marked: &[usize]) -> Vec<Row> {
     let row = |part| match part {
         Part::Shown(at) => row(at, &list[at], violation),
         Part::Folded(run) => {
-            let items = counted(list[run.clone()].iter().map(|page| page.items.len()).sum(), "item");
+            let items = counted(list[run.clone()].iter().map(|page| page.items.len()).sum::<usize>(), "item");
             Row::Folded { folded: format!("{} with {items}", counted(run.len(), "other page")) }
         }
     };

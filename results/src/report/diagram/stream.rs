@@ -12,9 +12,9 @@ use growler_checker::internal::facts::dynamodb::stream::{Evidence, Record, Strea
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::table::{Link, Part, Summary, api, counted, delay, find, fold, is_write, json, list, text};
+use super::table::{Link, Part, Summary, api, delay, find, fold, is_write, json, list, text};
 use super::{Diagram, Subject};
-use crate::text::words::seconds;
+use crate::text::words::{counted, seconds};
 
 /// Records that are shown before and after the violation.
 const NEIGHBOURS: usize = 2;

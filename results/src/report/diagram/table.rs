@@ -8,7 +8,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::Subject;
-use crate::text::words::{count, displayed, duration};
+use crate::text::words::{displayed, duration};
 
 /// Characters of a key or value that are shown.
 const TEXT_CHARS_MAX: usize = 64;
@@ -73,11 +73,6 @@ pub(super) fn json(value: &Value) -> String {
 /// The elements of a list. Empty for any other value.
 pub(super) fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
-}
-
-/// `1 page`, `2 pages`.
-pub(super) fn counted(number: usize, noun: &str) -> String {
-    format!("{} {noun}{}", count(number as u64), if number == 1 { "" } else { "s" })
 }
 
 /// A row that is shown, or a run of rows that are only counted.

@@ -4,7 +4,7 @@ use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::history::{Event, Operation, Outcome, is_transaction};
 use serde_json::Value;
 
-use crate::narrative::label;
+use crate::narrative::{label, returned};
 use crate::text::visible::visible;
 use crate::text::words::fitted;
 
@@ -45,11 +45,6 @@ pub(super) fn written<'h>(op: &Operation<'h>) -> Option<&'h Value> {
 /// The value that a condition requires.
 pub(super) fn required<'h>(op: &Operation<'h>) -> Option<&'h Value> {
     op.argument().get(0).filter(|_| op.f() == "cas")
-}
-
-/// The result of an operation that succeeded.
-pub(super) fn returned<'h>(op: &Operation<'h>) -> Option<&'h Value> {
-    op.result().filter(|_| op.outcome() == Outcome::Ok)
 }
 
 /// The register value that a response observed: by a read, an old image, or a condition that held.

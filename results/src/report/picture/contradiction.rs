@@ -13,8 +13,8 @@ use growler_checker::internal::facts::register::{Missed, Order, RegisterFacts, S
 use growler_checker::verdict::{Anomaly, Facet};
 use serde_json::Value;
 
-use super::call::{condition, name, request, required, returned, seen, short, text, written};
-use crate::narrative::Story;
+use super::call::{condition, name, request, required, seen, short, text, written};
+use crate::narrative::{Story, returned};
 use crate::report::meaning;
 use crate::text::words::duration;
 

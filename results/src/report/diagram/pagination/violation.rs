@@ -10,9 +10,10 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::pages::{Item, Page, Pages, Place, is_paged};
+use crate::narrative::returned;
 use crate::report::diagram::Subject;
-use crate::report::diagram::table::{Link, Summary, api, counted, delay, find, json, list, text};
-use crate::text::words::seconds;
+use crate::report::diagram::table::{Link, Summary, api, delay, find, json, list, text};
+use crate::text::words::{counted, seconds};
 
 /// Operations that are quoted to show that a skipped item existed.
 const EVIDENCE_MAX: usize = 3;
@@ -245,7 +246,7 @@ impl Case<'_> {
 
 /// The value of the item that an operation wrote or saw, with the verb for it.
 fn sighting<'h>(operation: &Operation<'h>, key: &str) -> Option<(&'static str, &'h Value)> {
-    let result = operation.result().filter(|_| operation.outcome() == Outcome::Ok);
+    let result = returned(operation);
     let own = match operation.f() {
         _ if operation.outcome() == Outcome::Fail => None,
         "write" => Some(("wrote", operation.argument())),
