@@ -178,7 +178,8 @@ impl FaultEntry {
         self.actual.map(|(start, end)| (start, end.unwrap_or(run_end_ns).max(start)))
     }
 
-    /// When operations could test it. A lasting fault may be over in an instant, so its window extends to the next invocation.
+    /// When operations could test it. A lasting fault may be over in an instant, so its window extends to the next
+    /// invocation.
     pub(crate) fn tested_window(&self, events: &[Event]) -> Option<(u64, u64)> {
         let (start, end) = self.window(u64::MAX)?;
         if !LASTING.contains(&self.fault.as_str()) {

@@ -1,8 +1,8 @@
-//! `test.json`: what was tested, how, and when each phase of it happened.
+//! `test.json`: the test's options, the system under test, and the times of the run's phases.
 //!
-//! The driver writes it when the run starts and again when it ends, so a run that was cut short still says
-//! what it was. It holds every option after defaults: enough to run the test again. It must never hold a
-//! secret: an endpoint that carries one is refused before there is a run, and [`SystemUnderTest::new`] would strip it.
+//! The driver writes it when the run starts and again when it ends, so an interrupted run still has one. It holds every
+//! option after defaults, which is enough to repeat the test. It must never hold a secret: an endpoint that contains one is
+//! rejected before the run, and [`SystemUnderTest::new`] would remove it.
 
 use std::collections::BTreeMap;
 
@@ -22,40 +22,40 @@ use crate::verdict::{Expectations, FinalPlacement, RunEnd};
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct TestFile {
-    /// The test's name, as in the folder's path.
+    /// The test's name, as in the path of the run directory.
     pub name: String,
     /// Every option by its name on the command line, without dashes, after defaults.
     pub options: Map<String, Value>,
     /// Arguments of `growler` that repeat this run, seed included: `["test", "--seed", "1", …]`.
     pub command: Vec<String>,
-    /// The seed that every random choice follows from.
+    /// The seed of all random choices.
     pub seed: u64,
     /// Versions of growler and of what it ran, by name.
     pub versions: BTreeMap<String, String>,
-    /// What was tested.
+    /// The system under test.
     pub system: SystemUnderTest,
-    /// Facts of the machine: cores, memory, kernel, ….
+    /// Properties of the machine, such as its cores, memory and kernel.
     pub host: BTreeMap<String, Value>,
     /// The workload.
     pub workload: String,
-    /// The model of the history's functions and values, `growler check --model`.
+    /// The data model of the history, as for `growler check --model`.
     pub model: String,
-    /// What the system is held to, `--promise`.
+    /// The consistency model that is checked: `--promise`.
     pub promise: String,
     /// The nodes' names, in order.
     pub nodes: Vec<String>,
-    /// When what happened.
+    /// The times of the phases and recoveries.
     pub timings: Timings,
     /// Where the replicas were after healing, if a fault changed the cluster's shape.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub placement: Option<FinalPlacement>,
-    /// How the run ended. None while it is going on, and for ever where growler was killed.
+    /// How the run ended. Absent while it is running, or if growler was killed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub end: Option<RunEnd>,
     /// The notes of `end`, each with its kind.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub typed_notes: Vec<Note>,
-    /// How well growler kept its pace in the main phase.
+    /// Growler's own delays and unsent arrivals in the main phase.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pacing: Option<Pacing>,
     /// The tables and the noise of the workload `noisy-neighbour`.
@@ -63,17 +63,17 @@ pub struct TestFile {
     pub neighbours: Option<Neighbours>,
 }
 
-/// What the history cannot tell about a run of `noisy-neighbour`.
+/// The facts of a run of `noisy-neighbour` that are not in its history.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 #[non_exhaustive]
 pub struct Neighbours {
-    /// What the keys of the noisy table begin with.
+    /// The prefix of the noisy table's keys.
     pub noisy_prefix: String,
     /// When the noise began and ended, ns since the run began.
     pub noise_ns: [u64; 2],
-    /// The requests per second that the noisy table was to get meanwhile.
+    /// The target rate of the noise, in requests per second.
     pub noise_rate: u64,
     /// The nodes of the quiet table's cell. Empty without cells.
     pub quiet_nodes: Vec<String>,
@@ -87,21 +87,21 @@ impl Neighbours {
     }
 }
 
-/// What the history cannot tell about the load: growler's own delays, and arrivals (`--rate`) that were never sent.
+/// The facts of the load that are not in the history: growler's own delays, and arrivals (`--rate`) that were never sent.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 #[non_exhaustive]
 pub struct Pacing {
-    /// How late a periodic timer of growler's fired, ns, by percentile: `p50` to `max`.
+    /// How late growler's periodic timer fired, ns, by percentile: `p50` to `max`.
     delays_ns: BTreeMap<String, u64>,
-    /// About so many arrivals were waiting for a free client at the end.
+    /// The approximate number of arrivals that were waiting for a free client at the end.
     pub backlog: u64,
     /// How long the oldest of them had waited, ns.
     pub backlog_age_ns: u64,
     /// Arrivals for which the workload had no operation ready.
     pub skipped: u64,
-    /// About so many arrivals were dropped because they were still waiting when a surge ended.
+    /// The approximate number of arrivals that were dropped because they were still waiting when a surge ended.
     pub shed: u64,
     /// As `delays_ns`, outside surges. Empty if there was none.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -109,7 +109,7 @@ pub struct Pacing {
 }
 
 impl Pacing {
-    /// With the percentiles of these timer delays, ns.
+    /// Stores the percentiles of these timer delays, ns.
     #[must_use]
     pub fn with_delays(mut delays_ns: Vec<u64>) -> Self {
         delays_ns.sort_unstable();
@@ -118,13 +118,13 @@ impl Pacing {
         Self { delays_ns: Metric::ALL.iter().filter_map(rank).collect(), ..Self::default() }
     }
 
-    /// The same, with the percentiles of the timer delays outside surges, ns.
+    /// Adds the percentiles of the timer delays outside surges, ns.
     #[must_use]
     pub fn with_calm_delays(self, delays_ns: Vec<u64>) -> Self {
         Self { calm_delays_ns: Self::with_delays(delays_ns).delays_ns, ..self }
     }
 
-    /// The delays outside surges, during which growler may well run late.
+    /// Only the delays outside surges, because growler is expected to run late during one.
     pub(crate) fn outside_surges(&self) -> Self {
         let delays_ns = if self.calm_delays_ns.is_empty() { &self.delays_ns } else { &self.calm_delays_ns };
         Self { delays_ns: delays_ns.clone(), ..Self::default() }
@@ -136,18 +136,18 @@ impl Pacing {
     }
 }
 
-/// The system under test, as far as it may be told.
+/// The system under test, without secrets.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct SystemUnderTest {
-    /// One line for people: `bundled leader store, 3 nodes, 3 partitions, reads=index`.
+    /// A one-line description: `bundled leader store, 3 nodes, 3 partitions, reads=index`.
     pub description: String,
     /// Endpoints, without credentials and queries.
     pub endpoints: Vec<String>,
 }
 
-/// When what happened. Times are ns since the run began, but for `started`.
+/// The times of a run. All but `started` are ns since the run began.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -156,14 +156,14 @@ pub struct Timings {
     pub started: String,
     /// The phases, in order.
     pub phases: Vec<Phase>,
-    /// One entry for each heal that left no fault in force.
+    /// One entry for each heal that left no fault active.
     pub recoveries: Vec<Recovery>,
-    /// When and why the load ended before its time, where a violation (`--fail-fast`) or a cap did that.
+    /// When and why the load ended early, if a violation (`--fail-fast`) or a cap ended it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stopped_early: Option<StoppedEarly>,
 }
 
-/// The end of a load before its time.
+/// An early end of the load.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct StoppedEarly {
@@ -188,31 +188,31 @@ pub struct Phase {
     pub end_ns: u64,
 }
 
-/// How the system came back after a heal that left no fault in force.
+/// The recovery after a heal that left no fault active.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Recovery {
     /// When the last fault was healed, ns since the run began.
     #[serde(deserialize_with = "timestamp::read")]
     pub healed_ns: u64,
-    /// When it had to serve again, ns since the run began.
+    /// The deadline for serving requests again, ns since the run began.
     #[serde(deserialize_with = "timestamp::read")]
     pub deadline_ns: u64,
-    /// When every partition had served everything that was asked for (a write, and the reads that the workload
-    /// makes) through every node; null if it never did.
+    /// When every partition had served a write, and each of the workload's kinds of read, through every node. Null if that
+    /// never happened.
     #[serde(default, deserialize_with = "timestamp::read")]
     pub recovered_ns: Option<u64>,
-    /// When the next fault (or the user, or `--fail-fast`) ended the measurement, where that came first: then a missing
-    /// `recovered_ns` says nothing.
+    /// When the next fault, the user or `--fail-fast` ended the measurement, if that came first. A missing `recovered_ns` is
+    /// then inconclusive.
     #[serde(default, deserialize_with = "timestamp::read", skip_serializing_if = "Option::is_none")]
     pub cut_short_ns: Option<u64>,
-    /// The same for each node asked, each partition, and each sort of request.
+    /// The recovery of each combination of node, partition and kind of request.
     #[serde(default)]
     pub per: Vec<PartRecovery>,
 }
 
 impl Recovery {
-    /// Whether it came too late or never, within a run that lasted to its deadline.
+    /// Whether it missed its deadline. False if the measurement ended before the deadline.
     #[must_use]
     pub fn missed(&self) -> bool {
         match (self.recovered_ns, self.cut_short_ns) {
@@ -223,15 +223,15 @@ impl Recovery {
     }
 }
 
-/// The first time that a partition served a request of one sort through a node after a heal.
+/// The first time that a partition served one kind of request through a node after a heal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PartRecovery {
-    /// The node asked.
+    /// The node that was probed.
     pub node: String,
     /// The partition.
     pub partition: String,
-    /// What was asked for: `write`, `strong read` or `eventual read`.
+    /// The kind of probe: `write`, `strong read` or `eventual read`.
     #[serde(default = "write")]
     pub asked: String,
     /// When it was served, ns since the run began; null if it never was.
@@ -239,13 +239,13 @@ pub struct PartRecovery {
     pub acked_ns: Option<u64>,
 }
 
-/// What was asked for before reads were asked for too.
+/// Earlier releases probed only with writes.
 fn write() -> String {
     "write".to_owned()
 }
 
 impl SystemUnderTest {
-    /// Describes a system. What endpoints carry of user names, passwords, tokens and queries is left out.
+    /// Describes a system. User names, passwords, tokens and queries are removed from the endpoints.
     #[must_use]
     pub fn new(description: impl Into<String>, endpoints: &[String]) -> Self {
         Self { description: description.into(), endpoints: endpoints.iter().map(|e| redacted(e)).collect() }
@@ -262,13 +262,13 @@ impl TestFile {
         rerun_line(&self.command)
     }
 
-    /// Whether an external client carried out the operations, so that growler saw no requests or responses.
+    /// Whether an external client executed the operations, so that growler saw no requests or responses.
     #[must_use]
     pub fn has_external_client(&self) -> bool {
         self.options.get("client").is_some_and(Value::is_string)
     }
 
-    /// What the run's options allowed and expected.
+    /// The run's `--allow` and `--expect`.
     #[must_use]
     pub fn expectations(&self) -> Expectations {
         Expectations { allow: self.values_of("allow"), expect: self.values_of("expect") }
@@ -317,7 +317,7 @@ pub fn command_line(arguments: &[String]) -> String {
     line
 }
 
-/// Quotes where a POSIX shell would not take the word as it is.
+/// Quotes a word for a POSIX shell, if necessary.
 pub(crate) fn shell_quoted(word: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_=+./:,@%".contains(c);
     if !word.is_empty() && word.chars().all(plain) {

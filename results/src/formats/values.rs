@@ -2,8 +2,8 @@
 //!
 //! Two values must be equal after conversion exactly if they were equal before, or the verdict would be about another
 //! history. Keywords, symbols and characters become strings, because growler spells functions, accounts and micro-operations
-//! that way. That would merge `:x` and `"x"`, so [`Converter`] records each word's kind, and rejects a word that appears as two
-//! kinds.
+//! that way. That would merge `:x` and `"x"`, so [`Converter`] records each word's kind, and rejects a word that appears as
+//! two kinds.
 //!
 //! Integers beyond 64 bits, ratios and exact decimals become strings. A tagged value becomes an object with the tag as its
 //! only key, and a set becomes a sorted array. Their memory is bounded by [`growler_checker::history::Room`].

@@ -54,7 +54,8 @@ impl SuiteFolder {
         Ok(paths.into_iter().rev().map(|path| Self { path }).collect())
     }
 
-    /// Prepares one of [`Self::newest_first`] for more runs. Archives drop empty directories, and may turn links into copies.
+    /// Prepares one of [`Self::newest_first`] for more runs. Archives drop empty directories, and may turn links into
+    /// copies.
     ///
     /// # Errors
     /// [`RunError::Io`] when a directory or `<out>/latest` cannot be made.

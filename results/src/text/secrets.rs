@@ -9,7 +9,8 @@ const NAMES: [&str; 8] = ["password", "passwd", "pwd", "secret", "token", "api_k
 /// What replaces a secret.
 pub const REDACTED: &str = "REDACTED";
 
-/// A command, URL or log line as it may be stored: without the values of secret options and variables, and URLs' credentials.
+/// A command, URL or log line as it may be stored: without the values of secret options and variables, and URLs'
+/// credentials.
 #[must_use]
 pub fn redacted(text: &str) -> String {
     let mut text = text.to_owned();

@@ -94,8 +94,8 @@ pub(super) fn ranked<'a, T>(
     all.into_iter().map(|(_, one)| one).collect()
 }
 
-/// The number of findings with this name, of which `listed` are known to be distinct. A check that lists only some counts all
-/// in its stats. Several checks may count the same ones, so their counts are not added.
+/// The number of findings with this name, of which `listed` are known to be distinct. A check that lists only some counts
+/// all in its stats. Several checks may count the same ones, so their counts are not added.
 pub(super) fn total<'s>(
     name: &str,
     listed: usize,

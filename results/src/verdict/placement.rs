@@ -22,11 +22,11 @@ use crate::text::words::seconds;
 pub struct FinalPlacement {
     /// How long growler waited for it to settle, ns.
     pub waited_ns: u64,
-    /// The nodes that may hold replicas, by growler's own account.
+    /// The nodes that may hold replicas, according to growler.
     pub members: Vec<String>,
     /// The zone of each node that has one.
     pub zones: BTreeMap<String, String>,
-    /// What the cluster said, for each cell. Empty if it gives no placement, or never responded.
+    /// The placement that the cluster reported, for each cell. Empty if it gives no placement, or never responded.
     pub cells: Vec<CellPlacement>,
     /// Why it never responded.
     pub error: Option<String>,

@@ -229,7 +229,8 @@ impl Results {
         if self.findings_match_checks() {
             return self.findings.iter().map(|finding| (finding.check.as_str(), &finding.anomaly)).collect();
         }
-        // An earlier release wrote this, or a caller changed it. That release's other files number the findings in its order, which ignores severity.
+        // An earlier release wrote this, or a caller changed it. That release's other files number the findings in its
+        // order, which ignores severity.
         let all = self
             .checks
             .iter()

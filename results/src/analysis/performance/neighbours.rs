@@ -93,7 +93,8 @@ impl Sample {
     }
 }
 
-/// Adds `survivor.availability`: of the requests that went to a live node, for a table in a live cell, while another cell was down.
+/// Adds `survivor.availability`: of the requests that went to a live node, for a table in a live cell, while another cell
+/// was down.
 pub(super) fn add_survivor(
     performance: &mut Performance,
     operations: &[Operation<'_>],
