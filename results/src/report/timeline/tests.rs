@@ -1,6 +1,9 @@
 //! Round trips through the page's own decoder, under Node.js. They are skipped, with a notice, where that is missing.
 
-use std::io::{ErrorKind, Write};
+#[path = "../../../../tools/test-support/skip.rs"]
+mod skip;
+
+use std::io::ErrorKind;
 use std::process::Command;
 
 use growler_checker::history::{Event, pair};
@@ -73,8 +76,7 @@ fn round_trip(events: &[Event], cited: &[&[u64]], limit: usize, filters: &[&Valu
     .unwrap();
     let output = match Command::new("node").arg(&script).output() {
         Err(error) if error.kind() == ErrorKind::NotFound => {
-            writeln!(std::io::stderr(), "skipped a test of the report's history: node is not installed")
-                .unwrap();
+            skip::skip("node", error);
             return None;
         }
         output => output.unwrap(),
