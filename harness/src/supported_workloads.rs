@@ -9,10 +9,9 @@ use std::time::Duration;
 
 use growler_checker::promise::Terms;
 use growler_workloads::dynamodb::Client;
+use growler_workloads::internal::Unrecorded;
 use growler_workloads::tables::{TABLE_WAIT, Tables, Tracker};
-use growler_workloads::workload::{
-    Completion, Description, Invocation, Journal, Mode, Popularity, SetUpError, Shape, Workload,
-};
+use growler_workloads::workload::{Description, Mode, Popularity, SetUpError, Shape, Workload};
 
 use crate::clean::{self, table_prefix};
 use crate::interrupt::Interrupt;
@@ -25,15 +24,6 @@ pub(crate) struct Offer {
     pub(crate) answer: Result<Vec<String>, SetUpError>,
     /// What could not be removed again, as a sentence.
     pub(crate) left: Option<String>,
-}
-
-/// Nobody judges what is tried here.
-struct Unrecorded;
-
-impl Journal for Unrecorded {
-    fn begin(&self, _op: &Invocation) {}
-
-    fn end(&self, _completion: &Completion) {}
 }
 
 /// Tries the workloads one after the other, except those that run only on request. An endpoint

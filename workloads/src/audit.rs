@@ -8,8 +8,9 @@ mod cause;
 mod classification;
 mod guarantee;
 
+pub use crate::compat::GUARANTEES;
 pub use crate::set_up::error::Limitation;
 pub use attribution::{Attribution, attribute};
 pub use cause::Cause;
 pub use classification::Evidence;
-pub use guarantee::{GUARANTEES, Guarantee};
+pub use guarantee::Guarantee;

@@ -1,16 +1,47 @@
 //! The built-in workloads, one module for each workload or family of workloads.
 
-pub(crate) mod append;
-pub(crate) mod bank;
-pub(crate) mod cart;
-pub(crate) mod counter;
-pub(crate) mod global_table;
-pub(crate) mod indexes;
-pub(crate) mod items;
-pub(crate) mod mutex;
-pub(crate) mod pagination;
+mod append;
+mod bank;
+mod cart;
+mod counter;
+mod global_table;
+mod indexes;
+mod items;
+mod mutex;
+mod pagination;
 pub(crate) mod register;
-pub(crate) mod restore;
-pub(crate) mod set;
-pub(crate) mod stream;
-pub(crate) mod ttl;
+mod restore;
+mod set;
+mod stream;
+mod ttl;
+
+use crate::descriptor::Descriptor;
+
+/// Every workload, in the order in which they are listed.
+pub const WORKLOADS: &[&Descriptor] = &[
+    &register::REGISTER,
+    &register::CAS_REGISTER,
+    &items::UPSERT,
+    &counter::COUNTER,
+    &items::ITEM,
+    &pagination::SCAN_PAGES,
+    &items::BATCHES,
+    &indexes::INDEX,
+    &set::SET,
+    &cart::CART,
+    &register::SESSION,
+    &register::LWW,
+    &bank::BANK,
+    &append::LIST_APPEND,
+    &append::RING,
+    &items::RW_REGISTER,
+    &items::LONG_FORK,
+    &items::CANCEL,
+    &mutex::MUTEX,
+    &ttl::TTL,
+    &stream::STREAM,
+    &register::neighbours::NOISY_NEIGHBOUR,
+    &global_table::GLOBAL_TABLE,
+    &register::strong::GLOBAL_TABLE_STRONG,
+    &restore::RESTORE,
+];

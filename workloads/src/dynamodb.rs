@@ -14,9 +14,10 @@ pub(crate) mod auth;
 pub mod caps;
 mod client;
 mod error;
+#[doc(hidden)]
 pub mod exchange;
 mod extension;
-pub(crate) mod limitation;
+#[doc(hidden)]
 pub mod mishaps;
 mod normalization;
 pub mod outcome;

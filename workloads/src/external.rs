@@ -5,56 +5,19 @@
 
 mod portable;
 pub mod protocol;
-mod transactions;
+
+use std::sync::LazyLock;
 
 use growler_checker::history::{CONDITION_FAILED, EventType};
 use growler_checker::verdict::Check;
 use serde_json::{Value, json};
 
-use crate::builtin::append::LIST_APPEND;
-use crate::builtin::bank::{self, BANK};
-use crate::builtin::counter::COUNTER;
-use crate::builtin::items::RW_REGISTER;
-use crate::builtin::register::{CAS_REGISTER, REGISTER};
-use crate::builtin::set::SET;
-use crate::registry::{UnknownWorkload, create};
-use crate::workload::{Completion, Description, Generator, Invocation, Mode, Service, Shape, Workload};
+use crate::builtin::WORKLOADS;
+use crate::descriptor::{Descriptor, External, Object, Scenario};
+use crate::registry::{UnknownWorkload, descriptor};
+use crate::workload::{Completion, Description, Generator, Invocation, Mode, Service, Shape};
 use portable::Portable;
 use protocol::{Call, Reply, Returns};
-use transactions::TransactionGenerator;
-
-/// Every isolation level, the default first.
-const ISOLATION: &[&str] = &[
-    "serializable",
-    "read-uncommitted",
-    "strong-session-read-uncommitted",
-    "strong-read-uncommitted",
-    "read-committed",
-    "strong-session-read-committed",
-    "strong-read-committed",
-    "read-atomic",
-    "causal",
-    "snapshot-isolation",
-    "strong-session-snapshot-isolation",
-    "strong-snapshot-isolation",
-    "strong-session-serializable",
-    "dynamodb-region",
-    "strict-serializable",
-];
-
-static WORKLOADS: [Description; 7] = [
-    Description { needs: &["read", "write"], ..REGISTER },
-    Description { needs: &["read", "write", "cas"], ..CAS_REGISTER },
-    Description { needs: &["add", "members"], promises: &["eventual", "linearizable"], ..SET },
-    Description {
-        needs: &["increment", "read"],
-        promises: &["linearizable", "dynamodb-region", "bounded"],
-        ..COUNTER
-    },
-    Description { needs: &["write", "transfer", "balances"], ..BANK },
-    Description { needs: &["txn"], promises: ISOLATION, ..LIST_APPEND },
-    Description { needs: &["txn"], promises: ISOLATION, ..RW_REGISTER.description },
-];
 
 /// The characters of a client's error that the history keeps.
 const LONGEST_ERROR: usize = 200;
@@ -66,15 +29,25 @@ const LONGEST_NAME: usize = 48;
 /// is the default.
 #[must_use]
 pub fn workloads() -> &'static [Description] {
-    &WORKLOADS
+    static ALL: LazyLock<Vec<Description>> = LazyLock::new(|| {
+        let mut bound: Vec<_> =
+            WORKLOADS.iter().filter_map(|one| Some((one, one.external.as_ref()?))).collect();
+        bound.sort_by_key(|(_, binding)| binding.position);
+        bound.into_iter().map(|(workload, binding)| describe(workload, binding)).collect()
+    });
+    &ALL
+}
+
+fn describe(workload: &Descriptor, binding: &External) -> Description {
+    Description { needs: binding.needs, promises: binding.promises, ..workload.description }
 }
 
 /// A workload whose operations an external client carries out.
 pub struct ExternalWorkload {
-    description: &'static Description,
+    description: Description,
+    scenario: &'static Scenario,
+    binding: &'static External,
     shape: Shape,
-    /// The DynamoDB workload of the same name. It sends nothing, and lends its generator and checks.
-    native: Box<dyn Workload>,
 }
 
 impl ExternalWorkload {
@@ -83,79 +56,75 @@ impl ExternalWorkload {
     /// # Errors
     /// When it is not one of [`workloads`].
     pub fn new(name: &str, shape: &Shape) -> Result<Self, UnknownWorkload> {
-        let description = WORKLOADS.iter().find(|description| description.name == name);
-        let description = description.ok_or_else(|| UnknownWorkload { name: name.to_owned() })?;
+        let Some(workload @ Descriptor { scenario, external: Some(binding), .. }) = descriptor(name) else {
+            return Err(UnknownWorkload { name: name.to_owned() });
+        };
         // The protocol has no old images, so more reads make up for them.
         let shape = Shape { distrusts_images: true, ..shape.clone() };
-        Ok(Self { description, native: create(name, &shape)?, shape })
+        Ok(Self { description: describe(workload, binding), scenario, binding, shape })
     }
 
     /// The source of operations.
     #[must_use]
     pub fn generator(&self) -> Box<dyn Generator> {
-        match self.description.name {
-            "list-append" | "rw-register" => {
-                Box::new(TransactionGenerator::new(&self.shape, self.has_lists()))
-            }
-            _ => Box::new(Portable::new(self.native.generator(), self.shape.mode)),
-        }
+        Box::new(Portable::new((self.binding.generator)(&self.shape), self.shape.mode))
     }
 
     /// The checks of a history against `promise`.
     #[must_use]
     pub fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        match self.description.name {
-            "bank" => self.native.checks(promise),
-            _ => self.description.checks(promise, &self.shape.terms),
-        }
+        self.scenario.checks(&self.description, &self.shape, promise)
     }
 
-    /// As [`Workload::functions`].
+    /// As [`crate::workload::Workload::functions`].
     #[must_use]
     pub fn functions(&self) -> Vec<&str> {
-        self.native.functions()
+        self.scenario.functions.to_vec()
     }
 
-    /// As [`Workload::races`].
+    /// As [`crate::workload::Workload::races`].
     #[must_use]
     pub fn races(&self) -> bool {
-        self.native.races()
+        self.scenario.races
     }
 
     /// What recovery probes ask for.
     #[must_use]
     pub fn services(&self) -> &'static [Service] {
-        match self.shape.mode {
-            Mode::Eventual if self.description.needs != ["txn"] => &[Service::Write, Service::EventualRead],
-            _ => &[Service::Write, Service::StrongRead],
+        match (self.binding.object, self.shape.mode) {
+            (Object::Transactions { .. }, _) | (_, Mode::Strong) => &[Service::Write, Service::StrongRead],
+            (_, Mode::Eventual) => &[Service::Write, Service::EventualRead],
         }
     }
 
     /// The idempotent writes that must succeed before the load.
     #[must_use]
     pub fn initial_writes(&self) -> Vec<Call> {
+        let Object::Accounts(initial) = self.binding.object else { return Vec::new() };
         let open =
-            |account| Call::new("write", Some(account), json!(bank::INITIAL_BALANCE), Returns::Nothing);
-        match self.description.name {
-            "bank" => bank::accounts(&self.shape).into_iter().map(open).collect(),
-            _ => Vec::new(),
-        }
+            |(account, balance)| Call::new("write", Some(account), Value::from(balance), Returns::Nothing);
+        initial(&self.shape).into_iter().map(open).collect()
     }
 
     /// A recovery probe of `key`, which the load must not use.
     #[must_use]
     pub fn probe(&self, service: Service, key: String) -> Call {
         let write = |f, key| Call::new(f, Some(key), json!(1), Returns::Nothing);
-        match (self.description.name, service) {
-            ("list-append", Service::Write) => self.transaction(json!([["append", key, 1]])),
-            ("rw-register", Service::Write) => self.transaction(json!([["w", key, 1]])),
-            ("list-append" | "rw-register", _) => self.transaction(json!([["r", key, null]])),
-            ("set", Service::Write) => write("add", key),
-            ("counter", Service::Write) => write("increment", key),
-            (_, Service::Write) => write("write", key),
-            ("set", _) => Call::new("members", Some(key), Value::Null, Returns::Members),
-            ("bank", _) => Call::new("balances", None, json!([key]), Returns::Balances),
-            _ => Call::new("read", Some(key), Value::Null, Returns::Integer),
+        let read = |f, key, returns| Call::new(f, Some(key), Value::Null, returns);
+        match (self.binding.object, service) {
+            (Object::Transactions { lists: true }, Service::Write) => {
+                self.transaction(json!([["append", key, 1]]))
+            }
+            (Object::Transactions { lists: false }, Service::Write) => {
+                self.transaction(json!([["w", key, 1]]))
+            }
+            (Object::Set, Service::Write) => write("add", key),
+            (Object::Counter, Service::Write) => write("increment", key),
+            (Object::Register | Object::Accounts(_), Service::Write) => write("write", key),
+            (Object::Transactions { .. }, _) => self.transaction(json!([["r", key, null]])),
+            (Object::Set, _) => read("members", key, Returns::Members),
+            (Object::Accounts(_), _) => Call::new("balances", None, json!([key]), Returns::Balances),
+            (Object::Register | Object::Counter, _) => read("read", key, Returns::Integer),
         }
     }
 
@@ -164,13 +133,14 @@ impl ExternalWorkload {
     pub fn call(&self, op: &Invocation) -> Option<Call> {
         let call =
             |f, returns| Call::new(f, op.key.as_ref().map(ToString::to_string), op.value.clone(), returns);
-        Some(match (self.description.name, op.f.as_str()) {
+        Some(match (self.binding.object, op.f.as_str()) {
             _ if !op.with.is_empty() => return None,
-            ("set", "read") => call("members", Returns::Members),
-            ("set", "add") => call("add", Returns::Nothing),
-            ("counter", "add") => call("increment", Returns::Nothing),
-            ("bank", "read") => {
-                Call::new("balances", None, json!(bank::accounts(&self.shape)), Returns::Balances)
+            (Object::Set, "read") => call("members", Returns::Members),
+            (Object::Set, "add") => call("add", Returns::Nothing),
+            (Object::Counter, "add") => call("increment", Returns::Nothing),
+            (Object::Accounts(initial), "read") => {
+                let accounts = initial(&self.shape).into_iter().map(|(account, _)| account).collect();
+                Call::new("balances", None, accounts, Returns::Balances)
             }
             (_, "read") => call("read", Returns::Integer),
             (_, "write") if op.value.is_i64() => call("write", Returns::Nothing),
@@ -192,18 +162,15 @@ impl ExternalWorkload {
             Reply::Fail(error) => return unsuccessful(op, EventType::Fail, &error_name(&error), &error),
             Reply::Info(error) => return unsuccessful(op, EventType::Info, &error_name(&error), &error),
             Reply::Ok(None) => op.value.clone(),
-            Reply::Ok(Some(Value::Null)) if self.description.name == "counter" => json!(0),
+            Reply::Ok(Some(Value::Null)) if matches!(self.binding.object, Object::Counter) => json!(0),
             Reply::Ok(Some(result)) => result,
         };
         completion(EventType::Ok, value, None)
     }
 
-    fn has_lists(&self) -> bool {
-        self.description.name == "list-append"
-    }
-
     fn transaction(&self, steps: Value) -> Call {
-        Call::new("txn", None, steps, Returns::Steps { lists: self.has_lists() })
+        let lists = matches!(self.binding.object, Object::Transactions { lists: true });
+        Call::new("txn", None, steps, Returns::Steps { lists })
     }
 }
 
@@ -245,7 +212,7 @@ mod tests {
             }
         }
         for level in growler_checker::transactions::LEVELS {
-            assert!(ISOLATION.contains(&level.name), "{}", level.name);
+            assert!(External::ISOLATION.contains(&level.name), "{}", level.name);
         }
     }
 
@@ -264,6 +231,16 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn only_workloads_with_an_external_binding_are_listed() {
+        let names: Vec<_> = workloads().iter().map(|workload| workload.name).collect();
+        assert_eq!(
+            names[..7],
+            ["register", "cas-register", "set", "counter", "bank", "list-append", "rw-register"]
+        );
+        assert!(ExternalWorkload::new("stream", &shape()).is_err());
     }
 
     #[test]

@@ -1,12 +1,39 @@
-//! What growler does to the system under test: workloads, their generators, and the DynamoDB client.
+//! Workloads: the operations that growler sends to a system under test, and the checks of their histories.
 //!
-//! A [`workload::Workload`] is what the driver runs; [`create`] makes one by name. Workloads share the
-//! pure parts in [`generator`], and send their requests through [`dynamodb`]. [`promises`] says what a system
-//! is held to, and [`probe`] shows when it serves again. [`external`] has the workloads of clients in other languages.
+//! ```
+//! use std::time::Duration;
+//!
+//! use growler_workloads::external::ExternalWorkload;
+//! use growler_workloads::tables::Tables;
+//! use growler_workloads::workload::{Context, Mode, Next, Popularity, Shape};
+//!
+//! let shape = Shape {
+//!     keys: 4,
+//!     popularity: Popularity::Uniform,
+//!     ops_per_key: 100,
+//!     concurrency: 1,
+//!     seed: 7,
+//!     tables: Tables::own("example-"),
+//!     mode: Mode::Strong,
+//!     terms: Default::default(),
+//!     convergence: Duration::ZERO,
+//!     distrusts_images: false,
+//!     clocks_jump: false,
+//! };
+//! let counter = ExternalWorkload::new("counter", &shape).unwrap();
+//! let next = counter.generator().next(&Context { time: Duration::ZERO, client: 0, nodes: 1 });
+//! assert!(matches!(next, Next::Op(op) if op.f == "add" || op.f == "read"));
+//! assert!(!counter.checks("linearizable").is_empty());
+//! ```
+//!
+//! A [`workload::Generator`] chooses operations, from the parts in [`generator`], and a [`workload::Executor`] sends them.
+//! [`create`] binds a built-in workload to the [`dynamodb`] client, and [`external`] to a client of any other protocol.
 
+#[doc(hidden)]
 pub mod audit;
 mod builtin;
-mod deprecated;
+mod compat;
+mod descriptor;
 pub mod dynamodb;
 pub mod external;
 pub mod generator;
@@ -14,8 +41,11 @@ mod observer;
 mod operations;
 mod options;
 mod pages;
+#[doc(hidden)]
 pub mod permissions;
+#[doc(hidden)]
 pub mod probe;
+#[doc(hidden)]
 pub mod promises;
 mod registry;
 mod set_up;
@@ -23,7 +53,16 @@ mod shared_table;
 pub mod tables;
 pub mod workload;
 
-pub use builtin::register::neighbours;
-pub use observer::Observer;
 pub use registry::{UnknownWorkload, create, create_with, workloads};
-pub use shared_table::SharedTable;
+#[doc(hidden)]
+pub use {builtin::register::neighbours, observer::Observer, shared_table::SharedTable};
+
+/// What growler's other crates need. It may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::builtin::WORKLOADS;
+    pub use crate::descriptor::cost::{Cost, Load, Spending, spending};
+    pub use crate::descriptor::{Descriptor, TableKind, Unrecorded};
+    pub use crate::registry::{DynamoDbWorkload, descriptor, table_kind};
+    pub use crate::set_up::error::PrepareError;
+}

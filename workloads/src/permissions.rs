@@ -7,6 +7,8 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
+use crate::descriptor::TableKind;
+use crate::registry::{descriptor, table_kind};
 use crate::workload::Description;
 
 /// Actions on a table's stream.
@@ -21,27 +23,6 @@ const ONLY_ON_OWN: [&str; 5] = ["CreateTable", "DeleteTable", "Scan", "UpdateTab
 /// The action that AWS does not allow to be limited to a resource.
 const ON_ANY: &str = "ListBackups";
 
-/// The actions that do not follow from [`Description::needs`]: those of optional requests and of transaction parts.
-fn further(workload: &str) -> &'static [&'static str] {
-    match workload {
-        "upsert" => &["BatchWriteItem"],
-        "item" => &["BatchGetItem", "Query", "Scan"],
-        "scan" => &["Scan", "UpdateItem"],
-        "batch" => &["DeleteItem"],
-        "index" => &["Scan"],
-        "bank" => &["UpdateItem"],
-        "list-append" | "ring" => &["ConditionCheckItem"],
-        "rw-register" => &["BatchGetItem", "ConditionCheckItem", "Query"],
-        "cancel" => &["Query"],
-        // AWS fills a replica or a restored table with the caller's permissions, so these need actions without a request.
-        "global-table" | "global-table-strong" => {
-            &["BatchWriteItem", "CreateTableReplica", "DeleteTableReplica", "Query", "Scan", "UpdateItem"]
-        }
-        "restore" => &["BatchWriteItem", "DescribeContinuousBackups", ON_ANY, "Query", "UpdateItem"],
-        _ => &[],
-    }
-}
-
 fn names(workload: &Description, existing: bool) -> BTreeSet<&'static str> {
     // The canary's.
     let mut names = BTreeSet::from(["GetItem", "PutItem"]);
@@ -50,7 +31,7 @@ fn names(workload: &Description, existing: bool) -> BTreeSet<&'static str> {
         return names;
     }
     names.extend(workload.needs.iter().filter(|operation| !operation.starts_with("Transact")));
-    names.extend(further(workload.name));
+    names.extend(descriptor(workload.name).iter().flat_map(|workload| workload.actions));
     if existing {
         names.retain(|name| !ONLY_ON_OWN.contains(name) && !ON_STREAMS.contains(name));
         names.extend(["DeleteItem", "Query"]);
@@ -97,8 +78,9 @@ impl Policy {
         let (streams, mut tables): (BTreeSet<_>, BTreeSet<_>) =
             all.partition(|name| ON_STREAMS.contains(name));
         let anywhere = tables.take(ON_ANY).into_iter().collect();
-        let has_indexes = existing.is_none()
-            && workloads.iter().any(|workload| matches!(workload.name, "index" | "restore"));
+        let mut kinds = workloads.iter().filter_map(|workload| table_kind(workload));
+        let has_indexes =
+            existing.is_none() && kinds.any(|kind| matches!(kind, TableKind::Indexed | TableKind::Restored));
         let indexes = ON_INDEXES.into_iter().filter(|_| has_indexes).collect();
         let statement = |(names, resource): (BTreeSet<&str>, String)| Statement {
             effect: "Allow",

@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use crate::dynamodb::request::{Expressions, GetItem, PutItem};
 use crate::dynamodb::{Client, Failure, Item, Number, Outcome, Request};
-use crate::set_up::error::SetUpError;
+use crate::set_up::error::{PrepareError, SetUpError};
 use crate::set_up::retry::Patient;
 use crate::tables::{ItemKey, Table, Tables};
 pub use crate::workload::Service;
@@ -60,7 +60,7 @@ impl Canary {
     ///
     /// # Errors
     /// When it is refused, or nobody answers in time.
-    pub async fn set_up(&self, client: &Client) -> Result<(), SetUpError> {
+    pub async fn create_table(&self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await
     }
 
@@ -118,7 +118,11 @@ impl Canary {
     ///
     /// # Errors
     /// When a write is refused for good, or nobody answers in time.
-    pub async fn discover(&self, client: &Client, nodes: usize) -> Result<Vec<(String, String)>, SetUpError> {
+    pub async fn find_keys(
+        &self,
+        client: &Client,
+        nodes: usize,
+    ) -> Result<Vec<(String, String)>, PrepareError> {
         let mut keys = BTreeMap::new();
         for i in 0..KEYS_TRIED {
             let (key, mut node) = (format!("c{i}"), i % nodes.max(1));

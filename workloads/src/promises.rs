@@ -15,6 +15,10 @@ use std::collections::BTreeMap;
 use growler_checker::history::Rules;
 use serde::Serialize;
 
+use crate::builtin::WORKLOADS;
+pub use crate::compat::{MEANINGLESS, Meaningless, why_meaningless};
+use crate::descriptor::promised::{CONVERGES, LINEARIZABLE, NO_HINT, NO_REPAIR, ONE_REGION};
+pub use crate::descriptor::promised::{Row, When};
 pub use guarantees::{GUARANTEES, Guarantee, GuaranteeRow, guarantees};
 
 /// What is tested, as far as promises go.
@@ -28,198 +32,35 @@ pub struct System<'a> {
     pub faults: &'a [String],
 }
 
-/// A part of a row's condition.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum When {
-    /// A setting has this value.
-    Set(&'static str, &'static str),
-    /// R + W > N: a read meets the last acknowledged write at some node.
-    Overlap,
-    /// R + W ≤ N.
-    NoOverlap,
-    /// R = N: a read asks every owner.
-    ReadsAll,
-    /// W = N: a write is acknowledged when every owner has it.
-    WritesAll,
-    /// This fault is injected.
-    Fault(&'static str),
-    /// It is not.
-    No(&'static str),
-    /// Some fault is injected.
-    Faults,
+/// The rows of a workload that is not built in.
+const GENERAL: [Row; 5] = [LINEARIZABLE, NO_REPAIR, NO_HINT, CONVERGES, ONE_REGION];
+
+/// What is promised: the rows of each descriptor, and then the general ones. The first row that applies decides.
+pub const PROMISES: &[Row] = &rows::<{ count_rows() }>();
+
+const fn count_rows() -> usize {
+    let (mut count, mut rest) = (GENERAL.len(), WORKLOADS);
+    while let [workload, others @ ..] = rest {
+        count += workload.promised.len();
+        rest = others;
+    }
+    count
 }
 
-/// What is promised, and why.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Row {
-    /// Style of the bundled store. None: endpoints.
-    pub store: Option<&'static str>,
-    /// The workloads that it is for. Empty: all others.
-    pub workloads: &'static [&'static str],
-    /// When it applies; all of it must.
-    pub when: &'static [When],
-    /// The strongest promise. None: nothing is promised.
-    pub promise: Option<&'static str>,
-    /// Why.
-    pub why: &'static str,
+const fn rows<const N: usize>() -> [Row; N] {
+    let (mut rows, mut filled, mut rest) = ([ONE_REGION; N], 0, WORKLOADS);
+    while let [workload, others @ ..] = rest {
+        let mut own = workload.promised;
+        while let [row, later @ ..] = own {
+            rows[filled] = Row { workloads: std::slice::from_ref(&workload.description.name), ..*row };
+            filled += 1;
+            own = later;
+        }
+        rest = others;
+    }
+    rows.split_at_mut(filled).1.copy_from_slice(&GENERAL);
+    rows
 }
-
-/// A workload whose history says nothing about a promise.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Meaningless {
-    /// The workload.
-    pub workload: &'static str,
-    /// The promise.
-    pub promise: &'static str,
-    /// Why.
-    pub why: &'static str,
-}
-
-const REGISTERS: &[&str] = &["register", "session", "lww"];
-
-/// What is promised. The first row that applies decides.
-pub const PROMISES: &[Row] = &[
-    Row {
-        store: Some("leader"),
-        workloads: &["set"],
-        when: &[],
-        promise: Some("eventual"),
-        why: "a paginated Query is not a snapshot, so every element need only become visible eventually \
-             and stay",
-    },
-    Row {
-        store: Some("leader"),
-        workloads: &["session"],
-        when: &[],
-        promise: Some("eventual"),
-        why: "eventual reads are served by lagging followers, so a client that switches nodes may miss its \
-             own write",
-    },
-    Row {
-        store: Some("leader"),
-        workloads: &["bank", "list-append", "ring", "rw-register", "long-fork"],
-        when: &[],
-        promise: Some("dynamodb-region"),
-        why: "transactions are serializable with each other and with single-item operations; a paginated \
-             Query is not a snapshot",
-    },
-    Row {
-        store: Some("leader"),
-        workloads: &["stream"],
-        when: &[],
-        promise: Some("dynamodb-region"),
-        why: "a stream delivers each change to an item exactly once, in order",
-    },
-    Row {
-        store: Some("leader"),
-        workloads: &["global-table"],
-        when: &[],
-        promise: Some("dynamodb-global"),
-        why: "regions replicate asynchronously, and the last writer wins",
-    },
-    Row {
-        store: Some("leader"),
-        workloads: &["global-table-strong"],
-        when: &[],
-        promise: Some("linearizable"),
-        why: "a majority of the regions orders every write and strong read of an item",
-    },
-    Row {
-        store: Some("leader"),
-        workloads: &["restore"],
-        when: &[],
-        promise: Some("dynamodb-region"),
-        why: "a restore holds each item as it was at the requested time, within the tolerance",
-    },
-    Row {
-        store: Some("leader"),
-        workloads: &[],
-        when: &[],
-        promise: Some("linearizable"),
-        why: "a leader orders every write of its partition, and strong reads go through it",
-    },
-    Row {
-        store: Some("quorum"),
-        workloads: &["cart"],
-        when: &[When::Set("resolve", "lww")],
-        promise: None,
-        why: "a cart merges siblings, but last-writer-wins has none and drops one of two concurrent adds \
-             by design",
-    },
-    Row {
-        store: Some("quorum"),
-        workloads: &[],
-        when: &[When::Set("anti-entropy", "off"), When::Set("hints", "off"), When::Faults],
-        promise: None,
-        why: "nothing delivers a write to a replica that missed it: read repair fixes only keys that are read",
-    },
-    Row {
-        store: Some("quorum"),
-        workloads: &[],
-        when: &[When::Set("anti-entropy", "off"), When::Fault("kill")],
-        promise: None,
-        why: "a coordinator killed during replication leaves no hint, and only anti-entropy finds the \
-             missing writes",
-    },
-    Row {
-        store: Some("quorum"),
-        workloads: REGISTERS,
-        when: &[
-            When::Set("quorum", "strict"),
-            When::ReadsAll,
-            When::Set("resolve", "lww"),
-            When::No("clock"),
-        ],
-        promise: Some("causal"),
-        why: "every read consults all replicas, so it includes every write acknowledged or observed \
-             earlier, and synchronized clocks order writes correctly",
-    },
-    Row {
-        store: Some("quorum"),
-        workloads: &[],
-        when: &[],
-        promise: Some("eventual"),
-        why: "every replica accepts writes and a read may miss some, but replicas converge with every \
-             acknowledged write present or superseded",
-    },
-    Row {
-        store: None,
-        workloads: &["set", "cart", "session", "lww"],
-        when: &[],
-        promise: Some("eventual"),
-        why: "DynamoDB guarantees only eventual consistency for ConsistentRead=false and across the pages \
-             of a Query",
-    },
-    Row {
-        store: None,
-        workloads: &["global-table"],
-        when: &[],
-        promise: Some("dynamodb-global"),
-        why: "the replicas of a DynamoDB global table converge, and the last writer wins",
-    },
-    Row {
-        store: None,
-        workloads: &["global-table-strong"],
-        when: &[],
-        promise: Some("linearizable"),
-        why: "with multi-region strong consistency, strong reads and conditions see the latest write anywhere",
-    },
-    Row {
-        store: None,
-        workloads: &[],
-        when: &[],
-        promise: Some("dynamodb-region"),
-        why: "in one region DynamoDB guarantees linearizable items and serializable transactions; a \
-             paginated Query is not a snapshot",
-    },
-];
-
-/// What is refused with a reason rather than checked.
-pub const MEANINGLESS: &[Meaningless] = &[Meaningless {
-    workload: "bank",
-    promise: "linearizable",
-    why: "a paginated Query is not a snapshot, so its total is not guaranteed",
-}];
 
 impl System<'_> {
     /// What a setting is; nothing, where the store has none of this name.
@@ -235,7 +76,7 @@ impl System<'_> {
     #[must_use]
     pub fn has(&self, when: When) -> bool {
         let (n, r, w) = (self.number("n"), self.number("r"), self.number("w"));
-        // Each of these is a kill, and more.
+        // Released names that imply `kill` or `clock`. Do not extend: the harness adds those two to `faults` from the descriptors.
         let kills = ["power-loss", "zone", "cell", "region", "replace", "membership"];
         let is = |kind: &str, fault: &str| {
             kind == fault
@@ -339,12 +180,6 @@ pub fn of_sessions() -> Vec<Listed> {
         Listed { system: "quorum", when: words(row.when), promise, why: row.why }
     };
     GUARANTEES.iter().map(listed).collect()
-}
-
-/// Why `workload` cannot be held to `promise`, where there is a reason worth telling.
-#[must_use]
-pub fn why_meaningless(workload: &str, promise: &str) -> Option<&'static str> {
-    MEANINGLESS.iter().find(|row| row.workload == workload && row.promise == promise).map(|row| row.why)
 }
 
 #[cfg(test)]

@@ -1,62 +1,23 @@
-//! The workloads that there are, by name.
+//! The built-in workloads by name, and the lists and properties that follow from their descriptors.
 
 use std::ops::RangeInclusive;
+use std::sync::LazyLock;
 use std::time::Duration;
 
-use crate::builtin::append::{LIST_APPEND, Lists, RING};
-use crate::builtin::bank::{BANK, Bank};
-use crate::builtin::cart::{CART, Carts};
-use crate::builtin::counter::{COUNTER, Counters};
-use crate::builtin::global_table::{GLOBAL_TABLE, GlobalTable};
-use crate::builtin::indexes::{INDEX, Indexes};
-use crate::builtin::items::{
-    BATCHES, CANCEL, Habits, ITEM, Items, LONG_FORK, RW_REGISTER, Transactions, UPSERT,
+use async_trait::async_trait;
+use growler_checker::dynamodb::call::Schema;
+use growler_checker::finding::Note;
+use growler_checker::history::REPLICA_READ;
+use growler_checker::verdict::Check;
+
+use crate::audit::{Cause, Guarantee};
+use crate::builtin::WORKLOADS;
+use crate::descriptor::{Audited, Binding, Descriptor, PrepareError, TableKind};
+use crate::dynamodb::Client;
+use crate::workload::{
+    Completion, Deadline, Description, Generator, Invocation, Journal, Options, Service, SetUpError, Shape,
+    Workload,
 };
-use crate::builtin::mutex::{Locks, MUTEX};
-use crate::builtin::pagination::{Pagination, SCAN_PAGES};
-use crate::builtin::register::neighbours::{NOISY_NEIGHBOUR, Neighbours};
-use crate::builtin::register::strong::{GLOBAL_TABLE_STRONG, StrongRegisters};
-use crate::builtin::register::{CAS_REGISTER, LWW, REGISTER, Registers, SESSION};
-use crate::builtin::restore::{RESTORE, Restores};
-use crate::builtin::set::{SET, Sets};
-use crate::builtin::stream::{STREAM, Streamed};
-use crate::builtin::ttl::{Expiring, TTL};
-use crate::workload::{Description, Options, Shape, Workload};
-
-/// Every workload, in the order in which they are listed.
-static WORKLOADS: [&Description; 25] = [
-    &REGISTER,
-    &CAS_REGISTER,
-    &UPSERT.description,
-    &COUNTER,
-    &ITEM.description,
-    &SCAN_PAGES.description,
-    &BATCHES.description,
-    &INDEX.description,
-    &SET,
-    &CART,
-    &SESSION,
-    &LWW,
-    &BANK,
-    &LIST_APPEND,
-    &RING,
-    &RW_REGISTER.description,
-    &LONG_FORK.description,
-    &CANCEL.description,
-    &MUTEX,
-    &TTL,
-    &STREAM,
-    &NOISY_NEIGHBOUR,
-    &GLOBAL_TABLE,
-    &GLOBAL_TABLE_STRONG,
-    &RESTORE,
-];
-
-/// Those that differ only in how items are asked.
-static OF_ITEMS: [&Habits; 4] = [&UPSERT, &ITEM, &BATCHES, &CANCEL];
-
-/// Those that make transactions of items.
-static OF_TRANSACTIONS: [&Habits; 2] = [&RW_REGISTER, &LONG_FORK];
 
 /// No workload has this name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -66,21 +27,34 @@ pub struct UnknownWorkload {
     pub name: String,
 }
 
+/// The descriptor of the built-in workload of this name, if there is one.
+#[must_use]
+pub fn descriptor(name: &str) -> Option<&'static Descriptor> {
+    WORKLOADS.iter().copied().find(|workload| workload.name() == name)
+}
+
+/// The tables of a workload. None if it is not built in.
+#[must_use]
+pub fn table_kind(workload: &Description) -> Option<TableKind> {
+    descriptor(workload.name).map(|workload| workload.tables)
+}
+
 impl Description {
     /// How many regions it runs in. None if it uses one region and no replicas.
     #[must_use]
     pub fn regions(&self) -> Option<RangeInclusive<usize>> {
-        match self.name {
-            name if name == GLOBAL_TABLE.name => Some(2..=usize::MAX),
-            name if name == GLOBAL_TABLE_STRONG.name => Some(3..=3),
-            _ => None,
+        use TableKind::{Expiring, Global, Indexed, Neighbours, Plain, Restored, Streamed, StrongGlobal};
+        match table_kind(self)? {
+            Global => Some(2..=usize::MAX),
+            StrongGlobal => Some(3..=3),
+            Plain { .. } | Indexed | Streamed | Expiring | Neighbours | Restored => None,
         }
     }
 
     /// Whether the bundled store needs an archive for it.
     #[must_use]
     pub fn needs_archive(&self) -> bool {
-        self.name == RESTORE.name
+        table_kind(self) == Some(TableKind::Restored)
     }
 
     /// Whether a remote endpoint gets it only on request, because it creates replicas or backups.
@@ -92,7 +66,7 @@ impl Description {
     /// The shortest load that can decide anything. A restore needs writes before and after the tolerated window.
     #[must_use]
     pub fn min_duration(&self, restore_tolerance: Duration) -> Duration {
-        if self.name == RESTORE.name {
+        if self.needs_archive() {
             restore_tolerance.saturating_mul(2).saturating_add(Duration::from_secs(4))
         } else {
             Duration::ZERO
@@ -103,7 +77,9 @@ impl Description {
 /// What `growler list workloads` shows.
 #[must_use]
 pub fn workloads() -> &'static [&'static Description] {
-    &WORKLOADS
+    static ALL: LazyLock<Vec<&Description>> =
+        LazyLock::new(|| WORKLOADS.iter().map(|workload| &workload.description).collect());
+    &ALL
 }
 
 /// The workload of this name.
@@ -123,36 +99,135 @@ pub fn create_with(
     shape: &Shape,
     options: &Options,
 ) -> Result<Box<dyn Workload>, UnknownWorkload> {
-    if let Some(habits) = OF_ITEMS.iter().find(|habits| habits.description.name == name) {
-        return Ok(Box::new(Items::new(habits, shape)));
-    }
-    if let Some(habits) = OF_TRANSACTIONS.iter().find(|habits| habits.description.name == name) {
-        return Ok(Box::new(Transactions::new(habits, shape)));
-    }
-    match WORKLOADS.iter().find(|description| description.name == name) {
-        Some(description) if description.name == BANK.name => Ok(Box::new(Bank::new(shape))),
-        Some(description) if [LIST_APPEND.name, RING.name].contains(&description.name) => {
-            Ok(Box::new(Lists::new(description, shape)))
-        }
-        Some(description) if description.name == COUNTER.name => Ok(Box::new(Counters::new(shape))),
-        Some(description) if description.name == SET.name => Ok(Box::new(Sets::new(shape))),
-        Some(description) if description.name == CART.name => Ok(Box::new(Carts::new(shape))),
-        Some(description) if description.name == MUTEX.name => Ok(Box::new(Locks::new(shape))),
-        Some(_) if name == SCAN_PAGES.description.name => Ok(Box::new(Pagination::new(shape))),
-        Some(_) if name == INDEX.description.name => Ok(Box::new(Indexes::new(shape))),
-        Some(description) if description.name == TTL.name => Ok(Box::new(Expiring::new(shape))),
-        Some(description) if description.name == STREAM.name => Ok(Box::new(Streamed::new(shape))),
-        Some(_) if name == NOISY_NEIGHBOUR.name => Ok(Box::new(Neighbours::new(shape))),
-        Some(_) if name == GLOBAL_TABLE.name => Ok(Box::new(GlobalTable::new(shape, options))),
-        Some(_) if name == GLOBAL_TABLE_STRONG.name => Ok(Box::new(StrongRegisters::new(shape, options))),
-        Some(_) if name == RESTORE.name => Ok(Box::new(Restores::new(shape, options))),
-        Some(description) => Ok(Box::new(Registers::new(description, shape))),
-        None => Err(UnknownWorkload { name: name.to_owned() }),
-    }
+    Ok(Box::new(DynamoDbWorkload::new(name, shape, options)?))
 }
 
 fn names() -> Vec<&'static str> {
-    WORKLOADS.iter().map(|description| description.name).collect()
+    WORKLOADS.iter().map(|workload| workload.name()).collect()
+}
+
+/// A built-in workload with its binding to DynamoDB's protocol.
+pub struct DynamoDbWorkload {
+    descriptor: &'static Descriptor,
+    shape: Shape,
+    binding: Box<dyn Binding>,
+}
+
+impl DynamoDbWorkload {
+    /// As [`create_with`].
+    pub fn new(name: &str, shape: &Shape, options: &Options) -> Result<Self, UnknownWorkload> {
+        let descriptor = descriptor(name).ok_or_else(|| UnknownWorkload { name: name.to_owned() })?;
+        Ok(Self { descriptor, shape: shape.clone(), binding: (descriptor.dynamodb)(shape, options) })
+    }
+
+    /// [`Workload::set_up`] with a typed error.
+    pub async fn prepare(&mut self, client: &Client) -> Result<(), PrepareError> {
+        self.binding.set_up(client).await
+    }
+
+    /// [`Workload::probe`] with a typed error and typed notes.
+    pub async fn probe_features(
+        &mut self,
+        client: &Client,
+        journal: &dyn Journal,
+    ) -> Result<Vec<Note>, PrepareError> {
+        self.binding.probe(client, journal).await
+    }
+}
+
+#[async_trait]
+impl Workload for DynamoDbWorkload {
+    fn description(&self) -> &'static Description {
+        &self.descriptor.description
+    }
+
+    fn schema(&self) -> Option<Schema> {
+        self.binding.schema()
+    }
+
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+        self.prepare(client).await.map_err(PrepareError::released)
+    }
+
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<String>, SetUpError> {
+        let notes = self.probe_features(client, journal).await.map_err(PrepareError::released)?;
+        Ok(notes.iter().map(Note::to_string).collect())
+    }
+
+    fn generator(&self) -> Box<dyn Generator> {
+        self.generator_until(Deadline::bound(self.shape.convergence))
+    }
+
+    fn generator_until(&self, deadline: Deadline) -> Box<dyn Generator> {
+        self.binding.generator(deadline)
+    }
+
+    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
+        self.binding.invoke(client, op).await
+    }
+
+    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
+        self.descriptor.scenario.checks(self.description(), &self.shape, promise)
+    }
+
+    fn functions(&self) -> Vec<&str> {
+        let replica_read = self.binding.reads_replicas().then_some(REPLICA_READ);
+        self.descriptor.scenario.functions.iter().copied().chain(replica_read).collect()
+    }
+
+    fn services(&self) -> &'static [Service] {
+        self.binding.services()
+    }
+
+    fn races(&self) -> bool {
+        self.descriptor.scenario.races
+    }
+
+    fn may_repeat(&self, f: &str) -> bool {
+        self.binding.may_repeat(f)
+    }
+
+    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
+        self.binding.tear_down(client).await
+    }
+}
+
+/// Every guarantee, in the order of the report.
+pub const GUARANTEES: &[Guarantee] = &guarantees::<{ count_guarantees() }>();
+
+const fn count_guarantees() -> usize {
+    let (mut count, mut rest) = (0, WORKLOADS);
+    while let [workload, others @ ..] = rest {
+        count += workload.audit.is_some() as usize;
+        rest = others;
+    }
+    count
+}
+
+const fn guarantees<const N: usize>() -> [Guarantee; N] {
+    let mut rows = [const { Guarantee { workload: "", statement: "", source: "", causes: &[] } }; N];
+    let mut rest = WORKLOADS;
+    while let [workload, others @ ..] = rest {
+        if let Some(Audited { position, statement, source, causes }) = workload.audit {
+            assert!(rows[position].workload.is_empty(), "two guarantees have the same position");
+            rows[position] = Guarantee { workload: workload.description.name, statement, source, causes };
+        }
+        rest = others;
+    }
+    rows
+}
+
+impl Guarantee {
+    /// The description of its workload.
+    #[must_use]
+    pub fn description(&self) -> Option<&'static Description> {
+        descriptor(self.workload).map(|workload| &workload.description)
+    }
+
+    /// The guarantee that this cause breaks wherever it is found.
+    pub(crate) fn broken_by(cause: Cause) -> Option<&'static str> {
+        GUARANTEES.iter().find(|row| row.causes.contains(&cause)).map(|row| row.workload)
+    }
 }
 
 #[cfg(test)]
@@ -195,6 +270,24 @@ pub(crate) mod tests {
                 assert_eq!(!workload.checks(promise.name).is_empty(), listed, "{}", promise.name);
             }
         }
+    }
+
+    #[test]
+    fn every_descriptor_says_what_each_of_its_targets_always_promises() {
+        for workload in WORKLOADS {
+            for store in workload.description.stores.iter().copied().map(Some).chain([None]) {
+                let has_row = workload.promised.iter().any(|row| row.store == store && row.when.is_empty());
+                assert!(has_row, "{} on {store:?}", workload.name());
+            }
+        }
+    }
+
+    #[test]
+    fn a_workload_that_is_not_built_in_needs_no_special_tables() {
+        let own = Description { name: "own", ..workloads()[0].clone() };
+        assert!(descriptor(own.name).is_none() && !own.is_opt_in());
+        assert_eq!(own.min_duration(Duration::from_secs(1)), Duration::ZERO);
+        assert!(crate::permissions::actions(&own, false).contains("dynamodb:CreateTable"));
     }
 
     #[test]

@@ -1,11 +1,11 @@
 //! One table for many runs in a row, which each use it as an existing table, and the registers that outlive them.
 
-use serde::Serialize;
 use serde_json::Value;
 
 use crate::dynamodb::request::{Expressions, GetItem, GetOutput, PutItem};
 use crate::dynamodb::{Client, Number};
-use crate::tables::{ItemKey, Left, Table, Tables, remove_items};
+use crate::set_up::error::PrepareError;
+use crate::tables::{Left, Register, Table, Tables, remove_items};
 use crate::workload::{Completion, Invocation, SetUpError};
 
 const NAME: &str = "watch";
@@ -16,13 +16,6 @@ pub struct SharedTable {
     table: Table,
     /// What the partition keys of its own registers begin with.
     prefix: String,
-}
-
-#[derive(Serialize)]
-struct Register<'a> {
-    #[serde(flatten)]
-    key: ItemKey<'a>,
-    v: Number,
 }
 
 impl SharedTable {
@@ -44,7 +37,7 @@ impl SharedTable {
     /// # Errors
     /// When it is refused or unfit, or nobody responds in time.
     pub async fn create(&self, client: &Client) -> Result<(), SetUpError> {
-        self.table.create(client).await
+        self.table.create(client).await.map_err(PrepareError::released)
     }
 
     /// Sends a strong `read` or a `write` of one of its own registers, once.

@@ -22,14 +22,16 @@ use growler_checker::dynamodb::item::Layout;
 use serde::Serialize;
 
 pub(crate) use backups::Copies;
+#[doc(hidden)]
 pub use backups::{Backup, backups, remove_backup};
+#[doc(hidden)]
 pub use leftovers::{Left, items, list, made_at, remove, remove_items};
 pub(crate) use regions::Replicated;
 pub use tracker::{TABLE_WAIT, Tracker};
 
 use crate::dynamodb::request::{DescribeTable, TableDescription};
-use crate::dynamodb::{Client, Failure, Outcome, Request, Text};
-use crate::set_up::error::SetUpError;
+use crate::dynamodb::{Client, Failure, Number, Outcome, Request, Text};
+use crate::set_up::error::{PrepareError, SetUpError};
 use crate::set_up::retry::Patient;
 use existing::Lent;
 use owned::Own;
@@ -82,6 +84,14 @@ impl<'a> ItemKey<'a> {
     pub(crate) fn sorted(partition: &'a str, name: &'a str) -> Self {
         Self { pk: Text(partition), sk: Some(Text(name)) }
     }
+}
+
+/// The item of a register.
+#[derive(Serialize)]
+pub(crate) struct Register<'a> {
+    #[serde(flatten)]
+    pub(crate) key: ItemKey<'a>,
+    pub(crate) v: Number,
 }
 
 /// An index that a workload's table has, of all its attributes. Its keys are strings.
@@ -209,7 +219,7 @@ impl Table {
     ///
     /// # Errors
     /// When it is refused or unfit, or nobody answers in time.
-    pub(crate) async fn create(&self, client: &Client) -> Result<(), SetUpError> {
+    pub(crate) async fn create(&self, client: &Client) -> Result<(), PrepareError> {
         match &self.0 {
             Place::Own(own) if client.regions().len() > 1 => regions::create_in_each(client, own).await,
             Place::Own(own) => own.create(client).await,
@@ -221,7 +231,7 @@ impl Table {
     ///
     /// # Errors
     /// As [`Table::create`], and when the server does not replicate in this mode.
-    pub(crate) async fn create_global(&self, client: &Client, mode: Replicated) -> Result<(), SetUpError> {
+    pub(crate) async fn create_global(&self, client: &Client, mode: Replicated) -> Result<(), PrepareError> {
         match &self.0 {
             Place::Own(own) => regions::create_global(client, own, mode).await,
             Place::Lent(lent) => Err(lent.lacking(client, "replicas")),
@@ -247,7 +257,7 @@ async fn active(
     patient: &Patient<'_>,
     node: usize,
     table_name: &str,
-) -> Result<TableDescription, SetUpError> {
+) -> Result<TableDescription, PrepareError> {
     let status = |table: &TableDescription| {
         // A server that tells no status has the table, or it would not describe it.
         let status = table.table_status.as_ref().filter(|status| !status.eq_ignore_ascii_case("ACTIVE"))?;
@@ -263,7 +273,7 @@ async fn describe_until(
     node: usize,
     table_name: &str,
     pending: impl Fn(&TableDescription) -> Option<String>,
-) -> Result<TableDescription, SetUpError> {
+) -> Result<TableDescription, PrepareError> {
     loop {
         match describe(client, node, table_name).await {
             Ok(table) => match pending(&table) {

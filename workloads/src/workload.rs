@@ -19,9 +19,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
-use growler_checker::finding::Note;
 use growler_checker::history::{CONDITION_FAILED, CausalContext, Consistency, Event, EventType, Key, Name};
-use growler_checker::promise::{EVENTUAL, Terms, checks_on_terms};
+use growler_checker::promise::{EVENTUAL, Terms};
 use growler_checker::verdict::Check;
 use serde_json::Value;
 
@@ -59,16 +58,6 @@ pub struct Description {
     pub lags: bool,
 }
 
-impl Description {
-    /// The checks that hold a history of this workload to `promise`; none where it cannot be held to that.
-    pub(crate) fn checks(&self, promise: &str, terms: &Terms) -> Vec<Box<dyn Check>> {
-        if !self.promises.contains(&promise) {
-            return Vec::new();
-        }
-        checks_on_terms(self.model, promise, terms).unwrap_or_default()
-    }
-}
-
 /// What is done to the system under test, and which promise is checked.
 #[async_trait]
 pub trait Workload: Send + Sync {
@@ -92,17 +81,7 @@ pub trait Workload: Send + Sync {
     ///
     /// # Errors
     /// When it refuses a kind of operation, or nobody answers in time.
-    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<String>, SetUpError> {
-        Ok(self.probe_features(client, journal).await?.iter().map(Note::to_string).collect())
-    }
-
-    /// [`Workload::probe`] with typed notes, which growler's own workloads implement.
-    #[doc(hidden)]
-    async fn probe_features(
-        &mut self,
-        _client: &Client,
-        _journal: &dyn Journal,
-    ) -> Result<Vec<Note>, SetUpError> {
+    async fn probe(&mut self, _client: &Client, _journal: &dyn Journal) -> Result<Vec<String>, SetUpError> {
         Ok(Vec::new())
     }
 

@@ -9,14 +9,14 @@ mod history_size;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use growler_workloads::neighbours;
+use growler_workloads::internal::{Spending, TableKind, table_kind};
 use growler_workloads::permissions::{Policy, actions};
 
 use crate::clock::nanoseconds;
 use crate::error::{Blame, CommandError};
 use crate::spec::{Endpoints, Target, TestSpec, redacted};
 use crate::terminal::is_verbose;
-use estimate::{Spending, estimate, per_hour};
+use estimate::{estimate, per_hour};
 pub(crate) use history_size::memory_warning;
 
 /// DynamoDB's price for a million write request units on demand, in dollars (us-east-1, as of November 2024).
@@ -96,28 +96,31 @@ pub(crate) fn hourly_outlook(window: &TestSpec, caps: [Option<u64>; 3]) -> Optio
 
 /// The tables that a run uses on an endpoint.
 fn tables(spec: &TestSpec, endpoints: &Endpoints) -> String {
-    match &endpoints.table {
-        None if spec.workload.name == neighbours::NAME => {
+    use TableKind::{Expiring, Global, Indexed, Neighbours, Plain, Restored, Streamed, StrongGlobal};
+    if let Some(table) = &endpoints.table {
+        return format!(
+            "tables: items with run-specific keys are written to {table}, and removed at the end"
+        );
+    }
+    let name = spec.workload.name;
+    match table_kind(spec.workload) {
+        Some(Neighbours) => {
             "tables: growler-<run>-quiet, growler-<run>-noisy (provisioned, which AWS bills by the hour) and \
              growler-<run>-canary are created, and removed at the end"
                 .to_owned()
         }
-        None if spec.workload.regions().is_some() => format!(
-            "tables: growler-<run>-{} and growler-<run>-canary are created in every region, and removed at the end; on AWS, \
-                 a table that seeded a replica cannot be deleted for 24 hours",
-            spec.workload.name
+        Some(Global | StrongGlobal) => format!(
+            "tables: growler-<run>-{name} and growler-<run>-canary are created in every region, and removed at the end; on AWS, \
+             a table that seeded a replica cannot be deleted for 24 hours"
         ),
-        None if spec.workload.needs_archive() => format!(
-            "tables: growler-<run>-{} with point-in-time recovery, its backups, the tables restored from it and \
-                 growler-<run>-canary are created, and removed at the end; AWS bills backups and restores by size",
-            spec.workload.name
+        Some(Restored) => format!(
+            "tables: growler-<run>-{name} with point-in-time recovery, its backups, the tables restored from it and \
+             growler-<run>-canary are created, and removed at the end; AWS bills backups and restores by size"
         ),
-        None => format!(
-            "tables: growler-<run>-{} and growler-<run>-canary are created, and removed at the end",
-            spec.workload.name
-        ),
-        Some(table) => {
-            format!("tables: items with run-specific keys are written to {table}, and removed at the end")
+        Some(Plain { .. } | Indexed | Streamed | Expiring) | None => {
+            format!(
+                "tables: growler-<run>-{name} and growler-<run>-canary are created, and removed at the end"
+            )
         }
     }
 }

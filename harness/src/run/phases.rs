@@ -6,9 +6,11 @@ use std::time::Duration;
 use anyhow::Context;
 use growler_checker::history::{Event, EventType, Process};
 use growler_nemesis::cluster::NemesisEvent;
+use growler_nemesis::internal::Property;
 use growler_nemesis::{Nemesis, NemesisReport, Plan};
 use growler_results::test_file::{Recovery, StoppedEarly};
 use growler_results::verdict::Crash;
+use growler_workloads::internal::{TableKind, table_kind};
 use growler_workloads::workload::Description;
 use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
@@ -348,7 +350,7 @@ impl Run {
     async fn await_placement(&mut self, scene: &Scene<'_>) {
         use growler_nemesis::Standing::{Joining, Leaving};
         let (cluster, roster) = (scene.system.cluster(), &scene.probes.roster);
-        if !self.spec.faults.kinds.iter().any(|kind| super::placement::RESHAPING.contains(&kind.as_str())) {
+        if !Property::ChangesPlacement.holds_for_any(&self.spec.faults.kinds) {
             return;
         }
         let unfinished = |node| format!("the membership change of {node} did not finish: see plan.json");
@@ -404,10 +406,12 @@ impl Run {
 
 /// What the final reads of this workload wait for.
 fn lagging(workload: &Description) -> Option<&'static str> {
-    match workload.model {
-        "stream" => Some("the stream"),
-        "global-table" => Some("the regions"),
-        _ => workload.lags.then_some("global indexes"),
+    use TableKind::{Expiring, Global, Indexed, Neighbours, Plain, Restored, Streamed, StrongGlobal};
+    match table_kind(workload)? {
+        Streamed => Some("the stream"),
+        Global => Some("the regions"),
+        Indexed => Some("global indexes"),
+        Plain { .. } | Expiring | Neighbours | StrongGlobal | Restored => None,
     }
 }
 

@@ -9,9 +9,6 @@ use tokio::time::{Instant, sleep};
 
 use crate::clock::nanoseconds;
 
-/// The faults after which the placement is checked.
-pub(crate) const RESHAPING: [&str; 3] = ["membership", "replace", "split"];
-
 /// The least time that a placement gets to settle: moving data takes longer than an election.
 const SETTLES_WITHIN: Duration = Duration::from_secs(30);
 const POLL_EVERY: Duration = Duration::from_millis(250);

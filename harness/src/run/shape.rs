@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use growler_checker::anomaly::{STALE_IMAGE, admits};
 use growler_nemesis::Plan;
+use growler_nemesis::internal::Property;
 use growler_workloads::tables::Tables;
 use growler_workloads::workload::{Mode, Options, Shape};
 
@@ -24,7 +25,7 @@ pub(crate) fn shape(spec: &TestSpec, tables: Tables) -> Shape {
         terms: terms(&spec.target, spec.options.bounds),
         convergence: spec.recovery,
         distrusts_images: spec.options.allow.iter().any(|name| admits(name, STALE_IMAGE)),
-        clocks_jump: spec.faults.kinds.iter().any(|kind| kind == "clock" || kind == "region-clock"),
+        clocks_jump: Property::MovesClocks.holds_for_any(&spec.faults.kinds),
     }
 }
 

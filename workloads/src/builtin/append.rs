@@ -21,54 +21,86 @@ use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::item::Layout;
 use growler_checker::dynamodb::projection::retry_decides;
-use growler_checker::promise::Terms;
-use growler_checker::verdict::Check;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::descriptor::promised::ISOLATION;
+use crate::descriptor::{
+    Audited, Binding, Cause, Cost, Descriptor, External, Load, Object, PrepareError, Scenario, TableKind,
+    model_checks, promised, spending, table_and,
+};
 use crate::dynamodb::request::{
     GetItem, Request, RequestKind, TransactGetItem, TransactGetItems, TransactGetOutput, TransactWriteItems,
     WriteOutput,
 };
 use crate::dynamodb::{Answer, Client, Failure, Item, Outcome, Pairs};
+use crate::generator::TransactionGenerator;
 use crate::operations::request_tokens::RequestTokens;
 use crate::set_up::retry::Patient;
 use crate::tables::{ItemKey, Table};
-use crate::workload::{Completion, Description, Generator, Invocation, SetUpError, Shape, Workload};
+use crate::workload::{Completion, Deadline, Description, Generator, Invocation, SetUpError, Shape};
 use list_storage::{Given, Kept, Work};
 use transactions::AppendGenerator;
 
-/// `growler list workloads`: transactions over lists.
-pub(crate) static LIST_APPEND: Description = Description {
-    name: "list-append",
-    about: "Transactions that append to lists or read several; some are retried with the same ClientRequestToken",
-    stores: &["leader"],
-    model: "list-append",
-    promises: &[
-        "dynamodb-region",
-        "read-committed",
-        "snapshot-isolation",
-        "serializable",
-        "strict-serializable",
-    ],
-    needs: &[
-        "CreateTable",
-        "DescribeTable",
-        "DeleteTable",
-        "GetItem",
-        "UpdateItem",
-        "TransactWriteItems",
-        "TransactGetItems",
-    ],
-    lags: false,
+pub(crate) static LIST_APPEND: Descriptor = Descriptor {
+    description: Description {
+        name: "list-append",
+        about: "Transactions that append to lists or read several; some are retried with the same ClientRequestToken",
+        stores: &["leader"],
+        model: "list-append",
+        promises: ISOLATION,
+        needs: table_and!["GetItem", "UpdateItem", "TransactWriteItems", "TransactGetItems"],
+        lags: false,
+    },
+    scenario: Scenario { functions: &["txn"], races: true, checks: model_checks },
+    promised: promised::TRANSACTIONS,
+    dynamodb: |shape, _| Box::new(Lists::new(LIST_APPEND.name(), Kept::Whole, shape)),
+    tables: TableKind::Plain { carries_keys: false },
+    actions: &["ConditionCheckItem"],
+    cost,
+    audit: Some(Audited {
+        position: 11,
+        statement: "transactions are serializable, and retries with the same ClientRequestToken are idempotent",
+        source: Audited::TRANSACTIONS,
+        causes: &[Cause::Isolation, Cause::Tokens],
+    }),
+    external: Some(External {
+        position: 5,
+        object: Object::Transactions { lists: true },
+        needs: &["txn"],
+        promises: External::ISOLATION,
+        generator: |shape| Box::new(TransactionGenerator::new(shape, true)),
+    }),
 };
 
-/// `growler list workloads`: the same with lists of which only the end is kept.
-pub(crate) static RING: Description = Description {
-    name: "ring",
-    about: "List-append transactions on a few hot items: each item keeps only the length and the last elements of its list",
-    ..LIST_APPEND
+pub(crate) static RING: Descriptor = Descriptor {
+    description: Description {
+        name: "ring",
+        about: "List-append transactions on a few hot items: each item keeps only the length and the last elements of its list",
+        stores: &["leader"],
+        model: "list-append",
+        promises: ISOLATION,
+        needs: table_and!["GetItem", "UpdateItem", "TransactWriteItems", "TransactGetItems"],
+        lags: false,
+    },
+    scenario: Scenario { functions: &["txn"], races: true, checks: model_checks },
+    promised: promised::TRANSACTIONS,
+    dynamodb: |shape, _| Box::new(Lists::new(RING.name(), Kept::End, shape)),
+    tables: TableKind::Plain { carries_keys: false },
+    actions: &["ConditionCheckItem"],
+    cost,
+    audit: Some(Audited {
+        position: 12,
+        statement: "transactions are serializable under heavy contention",
+        source: Audited::TRANSACTIONS,
+        causes: &[Cause::Isolation],
+    }),
+    external: None,
 };
+
+fn cost(load: &Load) -> Cost {
+    Cost::new(spending(1.12, 1.8, 0.2, 1.9), 8.0 + 8.0 * load.keys.max(4.0), load.final_read(0.05, 2.0))
+}
 
 /// How a transaction is sent a second time.
 const AT_ONCE: &str = "at-once";
@@ -94,11 +126,10 @@ const MISMATCH: &str = "IdempotentParameterMismatchException";
 
 /// The lists.
 pub(crate) struct Lists {
-    description: &'static Description,
+    name: &'static str,
     kept: Kept,
     shape: Shape,
     table: Table,
-    terms: Terms,
     tokens: RequestTokens,
     /// Whether the server returns what an UpdateItem made.
     returns_lists: bool,
@@ -148,16 +179,14 @@ struct Step {
 }
 
 impl Lists {
-    /// Lists as one of the two workloads has them.
-    pub(crate) fn new(description: &'static Description, shape: &Shape) -> Self {
-        let table = shape.tables.table(description.name, false);
+    fn new(name: &'static str, kept: Kept, shape: &Shape) -> Self {
+        let table = shape.tables.table(name, false);
         Self {
-            description,
-            kept: if description.name == RING.name { Kept::End } else { Kept::Whole },
+            name,
+            kept,
             shape: shape.clone(),
             tokens: RequestTokens::new(&table),
             table,
-            terms: shape.terms,
             returns_lists: false,
         }
     }
@@ -310,20 +339,16 @@ fn of_both<T>(one: Answer<T>, other: Answer<T>) -> Answer<T> {
 }
 
 #[async_trait]
-impl Workload for Lists {
-    fn description(&self) -> &'static Description {
-        self.description
-    }
-
+impl Binding for Lists {
     fn schema(&self) -> Option<Schema> {
         Some(self.table.schema(if self.kept == Kept::Whole { Layout::List } else { Layout::Ring }))
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
         let place = self.table.partition("probe").into_owned();
         let step = Step { list: Value::Null, place, work: Work::Append(1) };
-        let patient = Patient::new(client, self.description.name);
+        let patient = Patient::new(client, self.name);
         patient.ask(&TransactGetItems { transact_items: &[self.get(&step)] }).await?;
         let values = step.work.values(self.kept);
         let token = self.tokens.next();
@@ -334,7 +359,7 @@ impl Workload for Lists {
         Ok(())
     }
 
-    fn generator(&self) -> Box<dyn Generator> {
+    fn generator(&self, _deadline: Deadline) -> Box<dyn Generator> {
         Box::new(AppendGenerator::new(&self.shape, self.kept, self.returns_lists))
     }
 
@@ -358,14 +383,6 @@ impl Workload for Lists {
             all => self.read(client, node, all).await,
         };
         answer.completion(op)
-    }
-
-    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        self.description.checks(promise, &self.terms)
-    }
-
-    fn functions(&self) -> Vec<&str> {
-        vec!["txn"]
     }
 
     async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {

@@ -19,6 +19,10 @@ use growler_checker::verdict::Check;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
+use crate::descriptor::{
+    Audited, Binding, Cause, Cost, Descriptor, External, Load, Object, PrepareError, Scenario, TableKind,
+    promised, spending, table_and,
+};
 use crate::dynamodb::request::{
     Expressions, PutItem, Query, TransactGetItem, TransactGetItems, TransactGetOutput, TransactWriteItems,
 };
@@ -27,33 +31,69 @@ use crate::operations::request_tokens::RequestTokens;
 use crate::pages;
 use crate::set_up::retry::Patient;
 use crate::tables::{ItemKey, Table};
-use crate::workload::{Completion, Description, Generator, Invocation, SetUpError, Shape, Workload};
+use crate::workload::{Completion, Deadline, Description, Generator, Invocation, SetUpError, Shape};
 use transfers::BankGenerator;
 
-/// `growler list workloads`: the bank.
-pub(crate) static BANK: Description = Description {
-    name: "bank",
-    about: "Transfers between accounts by transactions of two items, totals by transaction and by Query",
-    stores: &["leader"],
-    model: "bank",
-    promises: &["dynamodb-region", "conservation"],
-    needs: &[
-        "CreateTable",
-        "DescribeTable",
-        "DeleteTable",
-        "PutItem",
-        "Query",
-        "TransactWriteItems",
-        "TransactGetItems",
-    ],
-    lags: false,
+pub(crate) static BANK: Descriptor = Descriptor {
+    description: Description {
+        name: "bank",
+        about: "Transfers between accounts by transactions of two items, totals by transaction and by Query",
+        stores: &["leader"],
+        model: "bank",
+        promises: &["dynamodb-region", "conservation"],
+        needs: table_and!["PutItem", "Query", "TransactWriteItems", "TransactGetItems"],
+        lags: false,
+    },
+    scenario: Scenario { functions: &["transfer", "read"], races: true, checks },
+    promised: promised::TRANSACTIONS,
+    dynamodb: |shape, _| Box::new(Bank::new(shape)),
+    tables: TableKind::Plain { carries_keys: false },
+    actions: &["UpdateItem"],
+    cost,
+    audit: Some(Audited {
+        position: 10,
+        statement: "a transaction is applied and read atomically",
+        source: Audited::TRANSACTIONS,
+        causes: &[Cause::Atomicity],
+    }),
+    external: Some(External {
+        position: 4,
+        object: Object::Accounts(initial_balances),
+        needs: &["write", "transfer", "balances"],
+        promises: &["dynamodb-region", "conservation"],
+        generator: |shape| Box::new(BankGenerator::new(accounts(shape), shape.seed)),
+    }),
 };
+
+fn checks(_: &Description, shape: &Shape, promise: &str) -> Vec<Box<dyn Check>> {
+    let initial: Balances = initial_balances(shape).into_iter().collect();
+    let mut checks: Vec<Box<dyn Check>> =
+        vec![Box::new(Conservation::new(initial.clone())), Box::new(Provenance::of_bank(initial.clone()))];
+    if promise != "conservation" {
+        checks.push(Box::new(Transfers::new(initial)));
+    }
+    checks
+}
+
+/// Two thirds of the time, transfers are sent one by one, with pauses. In the rest they conflict.
+fn cost(load: &Load) -> Cost {
+    let accounts = load.keys.clamp(2.0, MOST_ACCOUNTS as f64);
+    let open = load.operations / load.seconds * TRANSFER_SECONDS;
+    let (busy, quiet) = (1.0 / 6.0, 2.0 / 3.0 / (2.0 + 3.0 * open));
+    let (served, totals) = (quiet + busy / (1.0 + open / 2.0), (1.0 - busy - quiet) / 2.0);
+    let (failed, reads) = (busy + quiet - served, totals * (2.0 * accounts + 6.0));
+    let each = spending(1.0 + 5.0 * totals, 4.0 * served, 4.0 * failed, reads);
+    Cost::new(each, accounts, spending(1.3, 1.0, 0.0, 4.3))
+}
+
+/// The latency that is assumed for a transfer: slower ones conflict more, and fewer are sent.
+const TRANSFER_SECONDS: f64 = 0.008;
 
 /// The partition keys that accounts stand under, in turn.
 const BRANCHES: [&str; 3] = ["branch0", "branch1", "branch2"];
 
 /// What every account holds at the start.
-pub(crate) const INITIAL_BALANCE: i64 = 100;
+const INITIAL_BALANCE: i64 = 100;
 
 /// A total is one transaction, and DynamoDB's transactions have their limits: so many accounts at most.
 const MOST_ACCOUNTS: usize = 25;
@@ -105,7 +145,7 @@ impl Bank {
     /// The bank, with as many accounts as the shape has keys, between 2 and 25.
     #[must_use]
     pub(crate) fn new(shape: &Shape) -> Self {
-        let table = shape.tables.table(BANK.name, true);
+        let table = shape.tables.table(BANK.name(), true);
         Self {
             seed: shape.seed,
             branches: BRANCHES.iter().map(|branch| table.partition(branch).into_owned()).collect(),
@@ -173,8 +213,8 @@ impl Bank {
     }
 
     /// Opens every account, and shows that the transactions are there.
-    async fn open(&self, client: &Client) -> Result<(), SetUpError> {
-        let patient = Patient::new(client, BANK.name);
+    async fn open(&self, client: &Client) -> Result<(), PrepareError> {
+        let patient = Patient::new(client, BANK.name());
         for name in &self.accounts {
             let balance = Number(INITIAL_BALANCE);
             let request = PutItem {
@@ -201,8 +241,12 @@ impl Bank {
 }
 
 /// The names of the accounts.
-pub(crate) fn accounts(shape: &Shape) -> Vec<String> {
+fn accounts(shape: &Shape) -> Vec<String> {
     (0..shape.keys.clamp(2, MOST_ACCOUNTS)).map(|n| format!("a{n}")).collect()
+}
+
+fn initial_balances(shape: &Shape) -> Vec<(String, i64)> {
+    accounts(shape).into_iter().map(|name| (name, INITIAL_BALANCE)).collect()
 }
 
 /// `{account: balance}`, as the history records a total.
@@ -218,21 +262,17 @@ fn balances(items: Vec<Item>) -> Value {
 }
 
 #[async_trait]
-impl Workload for Bank {
-    fn description(&self) -> &'static Description {
-        &BANK
-    }
-
+impl Binding for Bank {
     fn schema(&self) -> Option<Schema> {
         Some(self.table.schema(Layout::Account))
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
         self.open(client).await
     }
 
-    fn generator(&self) -> Box<dyn Generator> {
+    fn generator(&self, _deadline: Deadline) -> Box<dyn Generator> {
         Box::new(BankGenerator::new(self.accounts.clone(), self.seed))
     }
 
@@ -249,25 +289,6 @@ impl Workload for Bank {
             }
         };
         total.map(balances).completion(op)
-    }
-
-    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        if !BANK.promises.contains(&promise) {
-            return Vec::new();
-        }
-        let initial: Balances = self.accounts.iter().map(|name| (name.clone(), INITIAL_BALANCE)).collect();
-        let mut checks: Vec<Box<dyn Check>> = vec![
-            Box::new(Conservation::new(initial.clone())),
-            Box::new(Provenance::of_bank(initial.clone())),
-        ];
-        if promise != "conservation" {
-            checks.push(Box::new(Transfers::new(initial)));
-        }
-        checks
-    }
-
-    fn functions(&self) -> Vec<&str> {
-        vec!["transfer", "read"]
     }
 
     async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {

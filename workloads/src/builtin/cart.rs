@@ -14,28 +14,50 @@ use std::collections::BTreeSet;
 use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::item::Layout;
-use growler_checker::verdict::Check;
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::descriptor::promised::{CONVERGES, EVENTUAL_READS, NO_HINT, NO_REPAIR, Row, When};
+use crate::descriptor::{
+    Binding, Cost, Descriptor, PrepareError, Scenario, TableKind, model_checks, promised, spending, table_and,
+};
 use crate::dynamodb::request::{Expressions, GetItem, GetOutput, PutItem};
 use crate::dynamodb::{Answer, Ask, Client, Failure, Item, Numbers, Outcome};
 use crate::generator::{ElementsGenerator, REPLICA_READ, Share, Through};
 use crate::operations::replicas;
 use crate::probe::Service;
 use crate::tables::{ItemKey, Table};
-use crate::workload::{Completion, Description, Generator, Invocation, SetUpError, Shape, Workload};
+use crate::workload::{Completion, Deadline, Description, Generator, Invocation, SetUpError, Shape};
 
-/// `growler list workloads`: carts.
-pub(crate) static CART: Description = Description {
-    name: "cart",
-    about: "Shopping carts: read with all siblings, merged by union, written back in the context of the read",
-    stores: &["quorum"],
-    model: "cart",
-    promises: &["eventual"],
-    needs: &["CreateTable", "DescribeTable", "DeleteTable", "GetItem", "PutItem"],
-    lags: false,
+pub(crate) static CART: Descriptor = Descriptor {
+    description: Description {
+        name: "cart",
+        about: "Shopping carts: read with all siblings, merged by union, written back in the context of the read",
+        stores: &["quorum"],
+        model: "cart",
+        promises: &["eventual"],
+        needs: table_and!["GetItem", "PutItem"],
+        lags: false,
+    },
+    scenario: Scenario {
+        functions: &["add", "remove", "read", REPLICA_READ],
+        races: true,
+        checks: model_checks,
+    },
+    promised: &[NO_SIBLINGS, NO_REPAIR, NO_HINT, CONVERGES, EVENTUAL_READS],
+    dynamodb: |shape, _| Box::new(Carts::new(shape)),
+    tables: TableKind::Plain { carries_keys: false },
+    actions: &[],
+    cost: |load| Cost::new(spending(1.65, 0.65, 0.0, 0.5), load.pool(80.0), load.final_read(1.0, 0.5)),
+    audit: None,
+    external: None,
 };
+
+const NO_SIBLINGS: Row = promised::quorum(
+    &[When::Set("resolve", "lww")],
+    None,
+    "a cart merges siblings, but last-writer-wins has none and drops one of two concurrent adds by design",
+);
 
 /// More additions than removals: a cart that is empty shows nothing.
 const SHARE: Share = Share { reads: 35, removes: 15 };
@@ -61,7 +83,7 @@ struct Cart<'a> {
 
 impl Carts {
     pub(crate) fn new(shape: &Shape) -> Self {
-        Self { shape: shape.clone(), table: shape.tables.table(CART.name, false) }
+        Self { shape: shape.clone(), table: shape.tables.table(CART.name(), false) }
     }
 
     async fn get(&self, client: &Client, node: usize, cart: &str, ask: &Ask<'_>) -> Answer<GetOutput> {
@@ -141,28 +163,24 @@ fn merged(got: &GetOutput) -> Vec<Value> {
 }
 
 #[async_trait]
-impl Workload for Carts {
-    fn description(&self) -> &'static Description {
-        &CART
-    }
-
+impl Binding for Carts {
     fn schema(&self) -> Option<Schema> {
         Some(self.table.schema(Layout::Cart))
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
-        match replicas::probe(client, CART.name, &self.table).await? {
+        match replicas::probe(client, CART.name(), &self.table).await? {
             Through::Replicas => Ok(()),
-            Through::Reads => Err(SetUpError::unsupported(
+            Through::Reads => Err(PrepareError::unsupported(
                 client,
-                CART.name,
+                CART.name(),
                 "it keeps no versions, so one of two concurrent adds would legitimately be lost",
             )),
         }
     }
 
-    fn generator(&self) -> Box<dyn Generator> {
+    fn generator(&self, _deadline: Deadline) -> Box<dyn Generator> {
         Box::new(ElementsGenerator::new(&self.shape, SHARE, LIFE, false, Through::Replicas))
     }
 
@@ -173,14 +191,6 @@ impl Workload for Carts {
             "read" | REPLICA_READ => self.read(client, node, &cart, op).await,
             _ => self.change(client, node, &cart, op).await,
         }
-    }
-
-    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        CART.checks(promise, &self.shape.terms)
-    }
-
-    fn functions(&self) -> Vec<&str> {
-        vec!["add", "remove", "read", REPLICA_READ]
     }
 
     fn services(&self) -> &'static [Service] {

@@ -8,25 +8,54 @@ mod increments;
 use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::item::Layout;
-use growler_checker::verdict::Check;
 use serde_json::Value;
 
+use crate::descriptor::{
+    Audited, Binding, Cause, Cost, Descriptor, External, Object, PrepareError, Scenario, TableKind,
+    model_checks, promised, spending, table_and,
+};
 use crate::dynamodb::request::{ALL_OLD, Expressions, GetItem, UpdateItem, WriteOutput};
 use crate::dynamodb::{AttributeValue, Client, Item, Number, Pairs};
 use crate::set_up::retry::Patient;
 use crate::tables::{ItemKey, Table};
-use crate::workload::{Completion, Description, Generator, Invocation, SetUpError, Shape, Workload};
+use crate::workload::{Completion, Deadline, Description, Generator, Invocation, SetUpError, Shape};
 use increments::CounterGenerator;
 
-/// `growler list workloads`: counters.
-pub(crate) static COUNTER: Description = Description {
-    name: "counter",
-    about: "Concurrent increments of counters, by ADD and by SET",
-    stores: &["leader"],
-    model: "counter",
-    promises: &["linearizable", "dynamodb-region"],
-    needs: &["CreateTable", "DescribeTable", "DeleteTable", "GetItem", "UpdateItem"],
-    lags: false,
+pub(crate) static COUNTER: Descriptor = Descriptor {
+    description: Description {
+        name: "counter",
+        about: "Concurrent increments of counters, by ADD and by SET",
+        stores: &["leader"],
+        model: "counter",
+        promises: &["linearizable", "dynamodb-region"],
+        needs: table_and!["GetItem", "UpdateItem"],
+        lags: false,
+    },
+    scenario: Scenario { functions: &["add", "read"], races: true, checks: model_checks },
+    promised: promised::ITEMS,
+    dynamodb: |shape, _| Box::new(Counters::new(shape)),
+    tables: TableKind::Plain { carries_keys: false },
+    actions: &[],
+    cost: |load| {
+        Cost::new(
+            spending(1.0, 0.6, 0.0, 0.4),
+            load.keys + load.operations / 150.0,
+            load.final_read(1.0, 1.0),
+        )
+    },
+    audit: Some(Audited {
+        position: 4,
+        statement: "concurrent increments are atomic: none is lost, and each returns the value it found",
+        source: "Developer Guide, Working with items: atomic counters",
+        causes: &[Cause::Counters],
+    }),
+    external: Some(External {
+        position: 3,
+        object: Object::Counter,
+        needs: &["increment", "read"],
+        promises: &["linearizable", "dynamodb-region", "bounded"],
+        generator: |shape| Box::new(CounterGenerator::new(shape)),
+    }),
 };
 
 /// An addition by an expression; the others are by `ADD`.
@@ -42,7 +71,7 @@ pub(crate) struct Counters {
 
 impl Counters {
     pub(crate) fn new(shape: &Shape) -> Self {
-        let table = shape.tables.table(COUNTER.name, false);
+        let table = shape.tables.table(COUNTER.name(), false);
         Self { shape: shape.clone(), table, returns_images: false }
     }
 
@@ -73,20 +102,16 @@ fn sum(item: Option<&Item>) -> Value {
 }
 
 #[async_trait]
-impl Workload for Counters {
-    fn description(&self) -> &'static Description {
-        &COUNTER
-    }
-
+impl Binding for Counters {
     fn schema(&self) -> Option<Schema> {
         Some(self.table.schema(Layout::Counter))
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
         let place = self.table.partition("probe").into_owned();
         let values = [(":d", Number(1)), (":none", Number(0))];
-        let patient = Patient::new(client, COUNTER.name);
+        let patient = Patient::new(client, COUNTER.name());
         for via in [None, Some(BY_SET)] {
             let written = patient.ask(&self.addition(&place, via, &values)).await?;
             self.returns_images = written.attributes.is_some_and(|item| item.0.contains_key("n"));
@@ -94,7 +119,7 @@ impl Workload for Counters {
         Ok(())
     }
 
-    fn generator(&self) -> Box<dyn Generator> {
+    fn generator(&self, _deadline: Deadline) -> Box<dyn Generator> {
         Box::new(CounterGenerator::new(&self.shape))
     }
 
@@ -115,14 +140,6 @@ impl Workload for Counters {
             op.value.clone()
         });
         Completion { observed, ..answer.completion(op) }
-    }
-
-    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        COUNTER.checks(promise, &self.shape.terms)
-    }
-
-    fn functions(&self) -> Vec<&str> {
-        vec!["add", "read"]
     }
 
     fn may_repeat(&self, f: &str) -> bool {

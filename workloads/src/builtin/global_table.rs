@@ -7,34 +7,63 @@ mod generator;
 
 use async_trait::async_trait;
 use growler_checker::dynamodb::global_table::FINAL_READ;
-use growler_checker::verdict::Check;
 use serde_json::Value;
 
 use crate::builtin::register::Registers;
+use crate::descriptor::{
+    Audited, Binding, Cause, Cost, Descriptor, PrepareError, Scenario, TableKind, model_checks, promised,
+    spending,
+};
 use crate::dynamodb::{Answer, Client, Failure, Outcome};
 use crate::generator::{Regions, invocation};
 use crate::tables::Replicated;
-use crate::workload::{
-    Completion, Deadline, Description, Generator, Invocation, Options, SetUpError, Shape, Workload,
-};
+use crate::workload::{Completion, Deadline, Description, Generator, Invocation, Options, SetUpError, Shape};
 use generator::GlobalGenerator;
 
-pub(crate) static GLOBAL_TABLE: Description = Description {
-    name: "global-table",
-    about: "Short-lived registers in a global table: some written by one region, the others by all at once",
-    stores: &["leader"],
-    model: "global-table",
-    promises: &["dynamodb-global"],
-    needs: &[
-        "CreateTable",
-        "DescribeTable",
-        "UpdateTable",
-        "DeleteTable",
-        "GetItem",
-        "PutItem",
-        "DeleteItem",
+pub(crate) static GLOBAL_TABLE: Descriptor = Descriptor {
+    description: Description {
+        name: "global-table",
+        about: "Short-lived registers in a global table: some written by one region, the others by all at once",
+        stores: &["leader"],
+        model: "global-table",
+        promises: &["dynamodb-global"],
+        needs: &[
+            "CreateTable",
+            "DescribeTable",
+            "UpdateTable",
+            "DeleteTable",
+            "GetItem",
+            "PutItem",
+            "DeleteItem",
+        ],
+        lags: false,
+    },
+    // Its races are between regions, within the replication lag, and need not overlap in time.
+    scenario: Scenario { functions: &["read", "write", FINAL_READ], races: false, checks: model_checks },
+    promised: &[
+        promised::leader("dynamodb-global", "regions replicate asynchronously, and the last writer wins"),
+        promised::endpoint(
+            "dynamodb-global",
+            "the replicas of a DynamoDB global table converge, and the last writer wins",
+        ),
     ],
-    lags: false,
+    dynamodb: |shape, options| Box::new(GlobalTable::new(shape, options)),
+    tables: TableKind::Global,
+    actions: Replicated::ACTIONS,
+    cost: |load| {
+        Cost::new(
+            spending(1.0, 0.6 * load.regions, 0.0, 0.4),
+            load.pool(8.0),
+            spending(load.regions, 0.0, 0.0, load.regions),
+        )
+    },
+    audit: Some(Audited {
+        position: 18,
+        statement: "the regions of a global table converge, and lose a write only to a conflicting one",
+        source: Audited::GLOBAL_TABLES,
+        causes: &[Cause::Replication],
+    }),
+    external: None,
 };
 
 pub(crate) struct GlobalTable {
@@ -45,30 +74,22 @@ pub(crate) struct GlobalTable {
 
 impl GlobalTable {
     pub(crate) fn new(shape: &Shape, options: &Options) -> Self {
-        let registers = Registers::blind(&GLOBAL_TABLE, shape);
+        let registers = Registers::blind(GLOBAL_TABLE.name(), shape);
         Self { registers, shape: shape.clone(), regions: Regions::new(&options.regions) }
     }
 }
 
 #[async_trait]
-impl Workload for GlobalTable {
-    fn description(&self) -> &'static Description {
-        &GLOBAL_TABLE
-    }
-
-    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+impl Binding for GlobalTable {
+    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         if client.regions().len() < 2 {
             let why = "it needs at least two regions: give --endpoint REGION=URL for each";
-            return Err(SetUpError::untestable(client, GLOBAL_TABLE.name, why));
+            return Err(PrepareError::untestable(client, GLOBAL_TABLE.name(), why));
         }
         self.registers.table().create_global(client, Replicated::Eventually).await
     }
 
-    fn generator(&self) -> Box<dyn Generator> {
-        self.generator_until(Deadline::bound(self.shape.convergence))
-    }
-
-    fn generator_until(&self, deadline: Deadline) -> Box<dyn Generator> {
+    fn generator(&self, deadline: Deadline) -> Box<dyn Generator> {
         Box::new(GlobalGenerator::new(&self.shape, self.regions.clone(), deadline))
     }
 
@@ -86,19 +107,6 @@ impl Workload for GlobalTable {
         // A final read is strongly consistent even while it is marked as one that may be late.
         let read = Invocation { key: op.key.clone(), node: op.node, ..invocation("read", Value::Null) };
         self.registers.invoke(client, &read).await
-    }
-
-    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        GLOBAL_TABLE.checks(promise, &self.shape.terms)
-    }
-
-    fn functions(&self) -> Vec<&str> {
-        vec!["read", "write", FINAL_READ]
-    }
-
-    /// Its races are between regions, within the replication lag, and need not overlap in time.
-    fn races(&self) -> bool {
-        false
     }
 
     async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {

@@ -14,42 +14,56 @@ use growler_checker::dynamodb::item::{INDEX_KEY, INDEX_KEYS, Layout};
 use growler_checker::dynamodb::projection::index_entry;
 use growler_checker::finding::Note;
 use growler_checker::history::{INDEX_READ, INDEX_STATUS};
-use growler_checker::promise::Terms;
 use growler_checker::verdict::Check;
 use serde_json::{Value, json};
 
-use crate::builtin::items::{COLD_PREFIX, GET, Habits, Items, PUT, QUERY, UPDATE};
+use crate::builtin::items::{COLD, COLD_PREFIX, GET, Habits, Items, PUT, QUERY, UPDATE};
+use crate::descriptor::{
+    Audited, Binding, Cause, Cost, Descriptor, PrepareError, Scenario, TableKind, model_checks, promised,
+    spending, table_and,
+};
 use crate::dynamodb::request::{Query, Scan};
 use crate::dynamodb::{Answer, Client, Item, Outcome, Pairs, Text};
 use crate::pages::{self, Options, Pages};
 use crate::set_up::error::rejects_shape;
 use crate::set_up::features::{self, Feature};
 use crate::tables::IndexedBy;
-use crate::workload::{
-    Completion, Deadline, Description, Generator, Invocation, Journal, SetUpError, Shape, Workload,
-};
+use crate::workload::{Completion, Deadline, Description, Generator, Invocation, Journal, SetUpError, Shape};
 use generator::IndexGenerator;
 
-/// `growler list workloads`: secondary indexes.
-pub(crate) static INDEX: Habits = Habits {
+pub(crate) static INDEX: Descriptor = Descriptor {
     description: Description {
         name: "index",
         about: "Items that move within secondary indexes: a local index must be strongly consistent, and global ones must \
                 converge, also one that is added under load",
-        needs: &[
-            "CreateTable",
-            "DescribeTable",
-            "DeleteTable",
-            "PutItem",
-            "DeleteItem",
-            "UpdateItem",
-            "GetItem",
-            "Query",
-            "UpdateTable",
-        ],
+        stores: &["leader"],
+        model: "register",
+        promises: &["linearizable", "dynamodb-region"],
+        needs: table_and!["PutItem", "DeleteItem", "UpdateItem", "GetItem", "Query", "UpdateTable"],
         lags: true,
-        ..Habits::DEFAULT.description
     },
+    scenario: Scenario { functions: &["write", "read", INDEX_READ], races: true, checks },
+    promised: promised::ITEMS,
+    dynamodb: |shape, _| Box::new(Indexes(Items::new(&INDEX.description, &MIX, shape))),
+    tables: TableKind::Indexed,
+    actions: &["Scan"],
+    cost: |load| {
+        let items = 32.0 + (load.operations / 6.0).min(COLD as f64);
+        // The third index is added after three seconds, and a Scan of an index grows with the items.
+        let indexes = 2.0 + (1.0 - 3.5 / load.seconds).max(0.0);
+        let each = spending(1.7, 0.65 * (1.0 + indexes), 0.0, 1.0 + 0.0007 * items);
+        Cost::new(each, items, load.final_read(0.6, 0.7))
+    },
+    audit: Some(Audited {
+        position: 9,
+        statement: "local secondary indexes are strongly consistent, and global ones eventually consistent",
+        source: "Developer Guide, Improving data access with secondary indexes",
+        causes: &[Cause::Indexes],
+    }),
+    external: None,
+};
+
+pub(crate) static MIX: Habits = Habits {
     writes: &[(PUT, 6), (UPDATE, 4)],
     reads: &[(QUERY, 2), (GET, 3)],
     layout: Layout::Indexed,
@@ -57,6 +71,16 @@ pub(crate) static INDEX: Habits = Habits {
     cold_writes: 1.0 / 3.0,
     ..Habits::DEFAULT
 };
+
+fn checks(description: &Description, shape: &Shape, promise: &str) -> Vec<Box<dyn Check>> {
+    let mut checks = model_checks(description, shape, promise);
+    checks.push(Box::new(indexes::Indexes::new(false)));
+    // With a bound it is among the checks already.
+    if shape.terms.max_staleness.is_none() {
+        checks.push(Box::new(WithIndexEntries(Staleness::new(shape.terms.rules, None))));
+    }
+    checks
+}
 
 const LOCAL: IndexedBy = IndexedBy { name: LOCAL_INDEX, partition_key: "pk", sort_key: INDEX_KEY };
 const GLOBAL: IndexedBy = IndexedBy { name: "gsi", partition_key: INDEX_KEY, sort_key: "pk" };
@@ -79,10 +103,6 @@ enum Read<'a> {
 }
 
 impl Indexes {
-    pub(crate) fn new(shape: &Shape) -> Self {
-        Self(Items::new(&INDEX, shape))
-    }
-
     async fn send(&self, client: &Client, node: usize, read: Read<'_>, options: Options) -> Answer<Pages> {
         let (table_name, cold) = (self.0.table.name(), (":cold", Text(COLD_PREFIX)));
         match read {
@@ -165,36 +185,33 @@ impl Indexes {
 }
 
 #[async_trait]
-impl Workload for Indexes {
-    fn description(&self) -> &'static Description {
-        self.0.description()
-    }
-
+impl Binding for Indexes {
     fn schema(&self) -> Option<Schema> {
         self.0.schema()
     }
 
     /// Creates the table with both indexes, or else with the one that the server accepts.
-    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.0.table.set_indexes(&[LOCAL, GLOBAL]);
-        let both = self.0.set_up(client).await;
-        if let Err(SetUpError::Refused { reason, .. } | SetUpError::Unsupported { reason, .. }) = &both {
-            for (indexes, missing) in [(&[GLOBAL], Feature::LocalIndex), (&[LOCAL], Feature::GlobalIndex)] {
-                self.0.table.set_indexes(indexes);
-                if self.0.set_up(client).await.is_ok() {
-                    self.0.features.leave_out(missing, Some(reason.clone()));
-                    return Ok(());
-                }
+        let Err(error) = self.0.set_up(client).await else { return Ok(()) };
+        let reason = match &error {
+            PrepareError::Limited { limitation, reason, .. } => format!("{reason}{}", limitation.suffix()),
+            PrepareError::Other(
+                SetUpError::Refused { reason, .. } | SetUpError::Unsupported { reason, .. },
+            ) => reason.clone(),
+            PrepareError::Other(_) => return Err(error),
+        };
+        for (indexes, missing) in [(&[GLOBAL], Feature::LocalIndex), (&[LOCAL], Feature::GlobalIndex)] {
+            self.0.table.set_indexes(indexes);
+            if self.0.set_up(client).await.is_ok() {
+                self.0.features.leave_out(missing, Some(reason));
+                return Ok(());
             }
         }
-        both
+        Err(error)
     }
 
-    async fn probe_features(
-        &mut self,
-        client: &Client,
-        journal: &dyn Journal,
-    ) -> Result<Vec<Note>, SetUpError> {
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
         use Feature::{
             DescendingQuery, GlobalIndex, IndexRange, IndexScan, LocalIndex, ParallelScan, ScanFilter,
         };
@@ -210,7 +227,7 @@ impl Workload for Indexes {
             (ParallelScan, &[GlobalIndex, IndexScan], scan),
             (ScanFilter, &[GlobalIndex, IndexScan], scan),
         ];
-        let name = INDEX.description.name;
+        let name = INDEX.name();
         for (feature, needs, read) in probes {
             if needs.iter().all(|needed| self.0.features.has(*needed)) {
                 let send = || self.send(client, client.home(), read, Options::PLAIN.with(feature));
@@ -220,7 +237,7 @@ impl Workload for Indexes {
         }
         let notes = self.0.features.notes();
         if !self.0.features.has(LocalIndex) && !self.0.features.has(GlobalIndex) {
-            return Err(SetUpError::unsupported(
+            return Err(PrepareError::unsupported(
                 client,
                 name,
                 format!(
@@ -232,12 +249,8 @@ impl Workload for Indexes {
         Ok(notes)
     }
 
-    fn generator(&self) -> Box<dyn Generator> {
-        self.generator_until(Deadline::bound(self.0.shape.convergence))
-    }
-
-    fn generator_until(&self, deadline: Deadline) -> Box<dyn Generator> {
-        Box::new(IndexGenerator::new(self.0.generator(), &self.0.shape, &self.0.features, deadline))
+    fn generator(&self, deadline: Deadline) -> Box<dyn Generator> {
+        Box::new(IndexGenerator::new(self.0.generator(deadline), &self.0.shape, &self.0.features, deadline))
     }
 
     async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
@@ -247,24 +260,6 @@ impl Workload for Indexes {
             INDEX_STATUS => Answer::from(self.status(client, node).await).completion(op),
             _ => self.0.invoke(client, op).await,
         }
-    }
-
-    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        let mut checks = self.0.checks(promise);
-        if checks.is_empty() {
-            return checks;
-        }
-        checks.push(Box::new(indexes::Indexes::new(false)));
-        let Terms { rules, max_staleness, .. } = self.0.shape.terms;
-        // With a bound it is among the checks already.
-        if max_staleness.is_none() {
-            checks.push(Box::new(WithIndexEntries(Staleness::new(rules, None))));
-        }
-        checks
-    }
-
-    fn functions(&self) -> Vec<&str> {
-        vec!["write", "read", INDEX_READ]
     }
 
     async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {

@@ -25,9 +25,9 @@ use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::projection::register_value;
 use growler_checker::finding::Note;
-use growler_checker::verdict::Check;
 use serde_json::{Value, json};
 
+use crate::descriptor::{Binding, PrepareError};
 use crate::dynamodb::{Answer, Client, Failure, Item, Outcome};
 use crate::generator::invocation;
 use crate::operations::old_images::Replaced;
@@ -35,12 +35,15 @@ use crate::operations::request_tokens::RequestTokens;
 use crate::pages::Options;
 use crate::set_up::features::Features;
 use crate::tables::{ItemKey, Table};
-use crate::workload::{Completion, Description, Generator, Invocation, Journal, SetUpError, Shape, Workload};
+use crate::workload::{Completion, Deadline, Description, Generator, Invocation, Journal, SetUpError, Shape};
 use create::CreateGenerator;
-pub(crate) use item_generator::COLD_PREFIX;
 use item_generator::ItemsGenerator;
-pub(crate) use operation_mix::{BATCHES, CANCEL, Habits, ITEM, LONG_FORK, RW_REGISTER, UPSERT};
-pub(crate) use transactions::Transactions;
+pub(crate) use item_generator::{COLD, COLD_PREFIX};
+use long_fork::ForkGenerator;
+use operation_mix::Pattern;
+pub(crate) use operation_mix::{BATCHES, CANCEL, Habits, ITEM, UPSERT};
+pub(crate) use transactions::{LONG_FORK, RW_REGISTER};
+use versions::VersionsGenerator;
 
 // How an operation is asked, as the history has it in `via`.
 
@@ -75,6 +78,7 @@ const ONLY: &str = "-";
 
 /// Items under test.
 pub(crate) struct Items {
+    description: &'static Description,
     habits: &'static Habits,
     pub(crate) shape: Shape,
     pub(crate) table: Table,
@@ -109,12 +113,13 @@ impl Step<'_> {
 }
 
 impl Items {
-    pub(crate) fn new(habits: &'static Habits, shape: &Shape) -> Self {
-        let table = shape.tables.table(habits.description.name, true);
+    pub(crate) fn new(description: &'static Description, habits: &'static Habits, shape: &Shape) -> Self {
+        let table = shape.tables.table(description.name, true);
         let mut reads = habits.reads.to_vec();
         // A table of somebody else's may be of any size.
         reads.retain(|(way, _)| *way != SCAN || table.is_own());
         Self {
+            description,
             habits,
             shape: shape.clone(),
             tokens: RequestTokens::new(&table),
@@ -145,11 +150,6 @@ impl Items {
     /// Whether the load reads in this way.
     pub(crate) fn reads_by(&self, via: &str) -> bool {
         self.offered.reads.iter().any(|(offered, _)| *offered == via)
-    }
-
-    /// Whether this is the load of `upsert`.
-    fn races_to_create(&self) -> bool {
-        std::ptr::eq(self.habits, &UPSERT)
     }
 
     fn value_of(&self, item: &Item) -> Value {
@@ -191,46 +191,36 @@ fn key_of(item: &Item) -> Option<(String, String)> {
 }
 
 #[async_trait]
-impl Workload for Items {
-    fn description(&self) -> &'static Description {
-        &self.habits.description
-    }
-
+impl Binding for Items {
     fn schema(&self) -> Option<Schema> {
         Some(self.schema.clone())
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await
     }
 
-    async fn probe_features(
-        &mut self,
-        client: &Client,
-        journal: &dyn Journal,
-    ) -> Result<Vec<Note>, SetUpError> {
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
         self.probe_requests(client, journal).await?;
         let costs = if self.habits.removes { Vec::new() } else { self.odd_costs(client, journal).await };
         Ok(costs.into_iter().map(Note::remark).chain(self.features.notes()).collect())
     }
 
-    fn generator(&self) -> Box<dyn Generator> {
-        if self.races_to_create() {
-            return Box::new(CreateGenerator::new(&self.shape, &self.offered));
+    fn generator(&self, _deadline: Deadline) -> Box<dyn Generator> {
+        let Self { habits, shape, offered, .. } = self;
+        match habits.pattern {
+            Pattern::Mixed => Box::new(ItemsGenerator::new(habits, shape, offered)),
+            Pattern::Creation => Box::new(CreateGenerator::new(shape, offered)),
+            Pattern::Versions => {
+                let tells = self.replaced.is_returned_by_put();
+                Box::new(VersionsGenerator::new(habits.groups, habits.items, shape.seed, offered, tells))
+            }
+            Pattern::Forks => Box::new(ForkGenerator::new(shape.seed)),
         }
-        Box::new(ItemsGenerator::new(self.habits, &self.shape, &self.offered))
     }
 
     async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
         self.send(client, op, Options::vary(self.turn(), &self.features)).await
-    }
-
-    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        self.habits.description.checks(promise, &self.shape.terms)
-    }
-
-    fn functions(&self) -> Vec<&str> {
-        if self.races_to_create() { vec!["write", "read", "cas"] } else { vec!["write", "read"] }
     }
 
     async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {

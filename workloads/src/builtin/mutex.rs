@@ -10,26 +10,48 @@ mod leases;
 use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::item::Layout;
-use growler_checker::verdict::Check;
 use serde_json::Value;
 
+use crate::descriptor::{
+    Audited, Binding, Cause, Cost, Descriptor, PrepareError, Scenario, TableKind, model_checks, promised,
+    spending, table_and,
+};
 use crate::dynamodb::request::{Expressions, UpdateItem, WriteOutput};
 use crate::dynamodb::{Answer, Client, Number, Pairs};
 use crate::operations::expiry::{self, MONTH, in_seconds};
 use crate::set_up::retry::Patient;
 use crate::tables::{ItemKey, Table};
-use crate::workload::{Completion, Description, Generator, Invocation, Service, SetUpError, Shape, Workload};
+use crate::workload::{Completion, Deadline, Description, Generator, Invocation, Service, SetUpError, Shape};
 use leases::LeaseGenerator;
 
-/// `growler list workloads`: locks.
-pub(crate) static MUTEX: Description = Description {
-    name: "mutex",
-    about: "Locks built from conditional writes: one holder at a time, each with a greater fencing token",
-    stores: &["leader"],
-    model: "mutex",
-    promises: &["linearizable", "dynamodb-region"],
-    needs: &["CreateTable", "DescribeTable", "DeleteTable", "UpdateItem"],
-    lags: false,
+pub(crate) static MUTEX: Descriptor = Descriptor {
+    description: Description {
+        name: "mutex",
+        about: "Locks built from conditional writes: one holder at a time, each with a greater fencing token",
+        stores: &["leader"],
+        model: "mutex",
+        promises: &["linearizable", "dynamodb-region"],
+        needs: table_and!["UpdateItem"],
+        lags: false,
+    },
+    scenario: Scenario { functions: &["acquire", "release"], races: true, checks: model_checks },
+    promised: promised::ITEMS,
+    dynamodb: |shape, _| Box::new(Locks::new(shape)),
+    tables: TableKind::Plain { carries_keys: false },
+    actions: &[],
+    cost: |load| {
+        // All clients compete for four locks.
+        let served = 7.0 / (load.clients + 6.0);
+        let locks = 4.0 + load.operations / 300.0;
+        Cost::new(spending(1.0, served, 1.0 - served, 0.0), locks, spending(0.0, 0.0, 0.0, 0.0))
+    },
+    audit: Some(Audited {
+        position: 3,
+        statement: "a lock built on conditional writes has one holder at a time",
+        source: Audited::CONDITIONS,
+        causes: &[Cause::Conditions, Cause::Locks],
+    }),
+    external: None,
 };
 
 /// How a lock is taken by somebody who will not give it back.
@@ -47,7 +69,7 @@ pub(crate) struct Locks {
 
 impl Locks {
     pub(crate) fn new(shape: &Shape) -> Self {
-        Self { shape: shape.clone(), table: shape.tables.table(MUTEX.name, false) }
+        Self { shape: shape.clone(), table: shape.tables.table(MUTEX.name(), false) }
     }
 
     async fn acquire(&self, client: &Client, node: usize, partition: &str, holds: u64) -> Answer<Value> {
@@ -105,28 +127,24 @@ fn token(written: &WriteOutput) -> Value {
 }
 
 #[async_trait]
-impl Workload for Locks {
-    fn description(&self) -> &'static Description {
-        &MUTEX
-    }
-
+impl Binding for Locks {
     fn schema(&self) -> Option<Schema> {
         Some(self.table.schema(Layout::Lock))
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
         let place = self.table.partition("probe").into_owned();
         let values = acquisition(0);
-        let written = Patient::new(client, MUTEX.name).ask(&self.acquisition(&place, &values)).await?;
+        let written = Patient::new(client, MUTEX.name()).ask(&self.acquisition(&place, &values)).await?;
         if token(&written).is_i64() {
             return Ok(());
         }
         let why = "its UpdateItem does not return UPDATED_NEW, which holds the fencing token";
-        Err(SetUpError::cannot_run(client, MUTEX.name, why.to_owned()))
+        Err(PrepareError::cannot_run(client, MUTEX.name(), why.to_owned()))
     }
 
-    fn generator(&self) -> Box<dyn Generator> {
+    fn generator(&self, _deadline: Deadline) -> Box<dyn Generator> {
         Box::new(LeaseGenerator::new(&self.shape))
     }
 
@@ -142,14 +160,6 @@ impl Workload for Locks {
         let holds = if op.via.as_deref() == Some(FOR_A_SECOND) { 1 } else { MONTH };
         let acquired = self.acquire(client, node, &partition, holds).await;
         expiry::may_follow(op, acquired.completion(op))
-    }
-
-    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        MUTEX.checks(promise, &self.shape.terms)
-    }
-
-    fn functions(&self) -> Vec<&str> {
-        vec!["acquire", "release"]
     }
 
     fn services(&self) -> &'static [Service] {

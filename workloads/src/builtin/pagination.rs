@@ -7,29 +7,53 @@ use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::item::LARGE;
 use growler_checker::finding::Note;
-use growler_checker::verdict::Check;
 use serde_json::Value;
 
 use crate::builtin::items::{GET, Habits, Items, PUT, QUERY, SCAN, UPDATE, read, write};
+use crate::descriptor::{
+    Audited, Binding, Cause, Cost, Descriptor, PrepareError, Scenario, TableKind, model_checks, promised,
+    spending, table_and,
+};
 use crate::dynamodb::{Client, Failure};
 use crate::generator::together;
 use crate::pages::Options;
 use crate::set_up::error::concerns_access;
 use crate::set_up::features::Feature;
-use crate::workload::{Completion, Description, Generator, Invocation, Journal, SetUpError, Shape, Workload};
+use crate::workload::{Completion, Deadline, Description, Generator, Invocation, Journal, SetUpError};
 
-/// `growler list workloads`: pagination.
-pub(crate) static SCAN_PAGES: Habits = Habits {
+pub(crate) static SCAN_PAGES: Descriptor = Descriptor {
     description: Description {
         name: "scan",
         about: "Paginated Query and Scan beside puts and deletes: no item may be skipped, repeated or out of order",
-        needs: &["CreateTable", "DescribeTable", "DeleteTable", "PutItem", "DeleteItem", "GetItem", "Query"],
-        ..Habits::DEFAULT.description
+        stores: &["leader"],
+        model: "register",
+        promises: &["linearizable", "dynamodb-region"],
+        needs: table_and!["PutItem", "DeleteItem", "GetItem", "Query"],
+        lags: false,
     },
-    writes: &[(PUT, 8), (UPDATE, 2)],
-    reads: &[(QUERY, 4), (GET, 2), (SCAN, 1)],
-    ..Habits::DEFAULT
+    scenario: Scenario { functions: &["write", "read"], races: true, checks: model_checks },
+    promised: promised::ITEMS,
+    dynamodb: |shape, _| Box::new(Pagination(Items::new(&SCAN_PAGES.description, &MIX, shape))),
+    tables: TableKind::Plain { carries_keys: false },
+    actions: &["Scan", "UpdateItem"],
+    cost: |load| Cost {
+        per_operation: spending(2.0, 0.82, 0.0, 1.42),
+        items: 32.0,
+        per_item: load.final_read(2.0, 2.0),
+        // The items of 300 KB that it writes, reads and deletes before its load.
+        probes: spending(16.0, 2930.0, 0.0, 1100.0),
+    },
+    audit: Some(Audited {
+        position: 6,
+        statement: "a strongly consistent Query or Scan returns each matching item exactly once across its pages",
+        source: "API Reference, Scan: ConsistentRead",
+        causes: &[Cause::Pagination],
+    }),
+    external: None,
 };
+
+pub(crate) static MIX: Habits =
+    Habits { writes: &[(PUT, 8), (UPDATE, 2)], reads: &[(QUERY, 4), (GET, 2), (SCAN, 1)], ..Habits::DEFAULT };
 
 /// Large items: one more than fit on a page.
 const LARGE_ITEMS: i64 = 5;
@@ -37,16 +61,12 @@ const LARGE_ITEMS: i64 = 5;
 pub(crate) struct Pagination(Items);
 
 impl Pagination {
-    pub(crate) fn new(shape: &Shape) -> Self {
-        Self(Items::new(&SCAN_PAGES, shape))
-    }
-
     /// Writes large items, reads them in both directions and by Scan, and deletes them. Returns why that was not possible.
     async fn read_large_pages(
         &self,
         client: &Client,
         journal: &dyn Journal,
-    ) -> Result<Option<String>, SetUpError> {
+    ) -> Result<Option<String>, PrepareError> {
         let items = &self.0;
         if client.has_caps() || !items.table.is_own() {
             return Ok(Some(
@@ -77,7 +97,7 @@ impl Pagination {
         }
         match failure {
             Some(failure) if concerns_access(&failure) => {
-                Err(SetUpError::rejected(client, self.description().name, "large items", "", &failure))
+                Err(PrepareError::rejected(client, SCAN_PAGES.name(), "large items", "", &failure))
             }
             other => Ok(other.map(|failure| failure.to_string())),
         }
@@ -85,44 +105,28 @@ impl Pagination {
 }
 
 #[async_trait]
-impl Workload for Pagination {
-    fn description(&self) -> &'static Description {
-        self.0.description()
-    }
-
+impl Binding for Pagination {
     fn schema(&self) -> Option<Schema> {
         self.0.schema()
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.0.set_up(client).await
     }
 
-    async fn probe_features(
-        &mut self,
-        client: &Client,
-        journal: &dyn Journal,
-    ) -> Result<Vec<Note>, SetUpError> {
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
         self.0.probe_requests(client, journal).await?;
         let obstacle = self.read_large_pages(client, journal).await?;
         self.0.features.leave_out(Feature::LargePages, obstacle);
         Ok(self.0.features.notes())
     }
 
-    fn generator(&self) -> Box<dyn Generator> {
-        self.0.generator()
+    fn generator(&self, deadline: Deadline) -> Box<dyn Generator> {
+        self.0.generator(deadline)
     }
 
     async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
         self.0.invoke(client, op).await
-    }
-
-    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        self.0.checks(promise)
-    }
-
-    fn functions(&self) -> Vec<&str> {
-        self.0.functions()
     }
 
     async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {

@@ -19,10 +19,15 @@ use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::item::Layout;
 use growler_checker::finding::Note;
-use growler_checker::verdict::Check;
-use serde::Serialize;
 use serde_json::Value;
 
+use crate::descriptor::promised::{
+    CONVERGES, EVENTUAL_READS, LINEARIZABLE, NO_HINT, NO_REPAIR, ONE_REGION, Row, When,
+};
+use crate::descriptor::{
+    Audited, Binding, Cause, Cost, Descriptor, External, Load, Object, PrepareError, Scenario, TableKind,
+    model_checks, promised, spending, table_and,
+};
 use crate::dynamodb::request::{
     ALL_OLD, DeleteItem, Expressions, GetItem, GetOutput, PutItem, UpdateItem, WriteOutput,
 };
@@ -30,64 +35,182 @@ use crate::dynamodb::{Answer, Ask, Client, Failure, Item, Number, Outcome, Pairs
 use crate::generator::{REPLICA_READ, Through};
 use crate::operations::replicas::{self, Tokens};
 use crate::probe::Service;
-use crate::tables::{ItemKey, Table};
+use crate::tables::{Register, Table};
 use crate::workload::{
-    Completion, Description, Generator, Invocation, Journal, Mode, SetUpError, Shape, Workload,
+    Completion, Deadline, Description, Generator, Invocation, Journal, Mode, SetUpError, Shape,
 };
 use eventual::{EventualGenerator, Habits};
 use growler_checker::history::CONDITION_FAILED;
 use probes::{By, Old, OldImages};
 use register_generator::RegisterGenerator;
 
-/// `growler list workloads`: plain registers.
-pub(crate) static REGISTER: Description = Description {
-    name: "register",
-    about: "Independent registers: put, get and delete of single items, each written value unique",
-    stores: &["leader", "quorum"],
-    model: "register",
-    promises: &["linearizable", "dynamodb-region", "causal", "sessions", "eventual"],
-    needs: PLAIN,
-    lags: false,
+pub(crate) static REGISTER: Descriptor = Descriptor {
+    description: Description {
+        name: "register",
+        about: "Independent registers: put, get and delete of single items, each written value unique",
+        stores: &["leader", "quorum"],
+        model: "register",
+        promises: REGISTER_PROMISES,
+        needs: table_and!["GetItem", "PutItem", "DeleteItem"],
+        lags: false,
+    },
+    scenario: Scenario { functions: &["read", "write"], races: true, checks: model_checks },
+    promised: &[LINEARIZABLE, NO_REPAIR, NO_HINT, CAUSAL, CONVERGES, ONE_REGION],
+    dynamodb: |shape, _| Box::new(Registers::new(REGISTER.name(), Pattern::of_register(shape.mode), shape)),
+    tables: TableKind::Plain { carries_keys: true },
+    actions: &[],
+    cost: register_cost,
+    audit: Some(Audited {
+        position: 0,
+        statement: "a strongly consistent read reflects every acknowledged write, and a write returns the item it replaced",
+        source: Audited::READS,
+        causes: &[Cause::LostWrites, Cause::Reads, Cause::StaleImages, Cause::ReturnValues],
+    }),
+    external: Some(External {
+        position: 0,
+        object: Object::Register,
+        needs: &["read", "write"],
+        promises: REGISTER_PROMISES,
+        generator: |shape| Pattern::of_register(shape.mode).generator(shape, Through::Reads, true),
+    }),
 };
 
-/// `growler list workloads`: clients that move.
-pub(crate) static SESSION: Description = Description {
-    name: "session",
-    about: "Registers whose clients switch nodes: each rereads what it wrote or read before",
-    stores: &["leader", "quorum"],
-    model: "register",
-    promises: &["causal", "sessions", "eventual"],
-    needs: PLAIN,
-    lags: false,
+pub(crate) static CAS_REGISTER: Descriptor = Descriptor {
+    description: Description {
+        name: "cas-register",
+        about: "Registers with compare-and-set, put-if-absent and conditional delete beside plain writes",
+        stores: &["leader"],
+        model: "cas-register",
+        promises: &["linearizable", "dynamodb-region"],
+        needs: table_and!["GetItem", "PutItem", "DeleteItem", "UpdateItem"],
+        lags: false,
+    },
+    scenario: Scenario { functions: &["read", "write", "cas"], races: true, checks: model_checks },
+    promised: promised::ITEMS,
+    dynamodb: |shape, _| Box::new(Registers::new(CAS_REGISTER.name(), Pattern::Conditional, shape)),
+    tables: TableKind::Plain { carries_keys: true },
+    actions: &[],
+    cost: conditional_cost,
+    audit: Some(Audited {
+        position: 1,
+        statement: "a conditional write is applied if and only if its condition is true",
+        source: Audited::CONDITIONS,
+        causes: &[Cause::Conditions],
+    }),
+    external: Some(External {
+        position: 1,
+        object: Object::Register,
+        needs: &["read", "write", "cas"],
+        promises: &["linearizable", "dynamodb-region"],
+        generator: |shape| Pattern::Conditional.generator(shape, Through::Reads, true),
+    }),
 };
 
-/// `growler list workloads`: many writers at once.
-pub(crate) static LWW: Description = Description {
-    name: "lww",
-    about: "Short-lived registers under last-writer-wins: concurrent blind writes through all nodes",
-    stores: &["quorum"],
-    model: "register",
-    promises: &["causal", "sessions", "eventual"],
-    needs: PLAIN,
-    lags: false,
+pub(crate) static SESSION: Descriptor = Descriptor {
+    description: Description {
+        name: "session",
+        about: "Registers whose clients switch nodes: each rereads what it wrote or read before",
+        stores: &["leader", "quorum"],
+        model: "register",
+        promises: &["causal", "sessions", "eventual"],
+        needs: table_and!["GetItem", "PutItem", "DeleteItem"],
+        lags: false,
+    },
+    scenario: Scenario { functions: &["read", "write"], races: true, checks: model_checks },
+    promised: &[LAGGING_FOLLOWERS, NO_REPAIR, NO_HINT, CAUSAL, CONVERGES, EVENTUAL_READS],
+    dynamodb: |shape, _| {
+        Box::new(Registers::new(SESSION.name(), Pattern::Eventual(eventual::SESSION), shape))
+    },
+    tables: TableKind::Plain { carries_keys: false },
+    actions: &[],
+    cost: |load| Cost::new(spending(1.0, 0.5, 0.0, 0.28), load.pool(f64::MAX), load.final_read(1.0, 0.5)),
+    audit: None,
+    external: None,
 };
 
-const PLAIN: &[&str] = &["CreateTable", "DescribeTable", "DeleteTable", "GetItem", "PutItem", "DeleteItem"];
-
-/// `growler list workloads`: registers with conditional writes.
-pub(crate) static CAS_REGISTER: Description = Description {
-    name: "cas-register",
-    about: "Registers with compare-and-set, put-if-absent and conditional delete beside plain writes",
-    stores: &["leader"],
-    model: "cas-register",
-    promises: &["linearizable", "dynamodb-region"],
-    needs: &["CreateTable", "DescribeTable", "DeleteTable", "GetItem", "PutItem", "DeleteItem", "UpdateItem"],
-    lags: false,
+pub(crate) static LWW: Descriptor = Descriptor {
+    description: Description {
+        name: "lww",
+        about: "Short-lived registers under last-writer-wins: concurrent blind writes through all nodes",
+        stores: &["quorum"],
+        model: "register",
+        promises: &["causal", "sessions", "eventual"],
+        needs: table_and!["GetItem", "PutItem", "DeleteItem"],
+        lags: false,
+    },
+    scenario: Scenario { functions: &["read", "write"], races: true, checks: model_checks },
+    promised: &[NO_REPAIR, NO_HINT, CAUSAL, CONVERGES, EVENTUAL_READS],
+    dynamodb: |shape, _| Box::new(Registers::new(LWW.name(), Pattern::Eventual(eventual::LWW), shape)),
+    tables: TableKind::Plain { carries_keys: false },
+    actions: &[],
+    cost: |load| Cost::new(spending(1.0, 0.5, 0.0, 0.25), load.pool(40.0), load.final_read(1.0, 0.5)),
+    audit: None,
+    external: None,
 };
+
+const REGISTER_PROMISES: &[&str] = &["linearizable", "dynamodb-region", "causal", "sessions", "eventual"];
+
+const CAUSAL: Row = promised::quorum(
+    &[When::Set("quorum", "strict"), When::ReadsAll, When::Set("resolve", "lww"), When::No("clock")],
+    Some("causal"),
+    "every read consults all replicas, so it includes every write acknowledged or observed \
+     earlier, and synchronized clocks order writes correctly",
+);
+
+const LAGGING_FOLLOWERS: Row = promised::leader(
+    "eventual",
+    "eventual reads are served by lagging followers, so a client that switches nodes may miss its own write",
+);
+
+/// The fraction of operations that race to write a register: when it is new, and then once in a hundred operations.
+fn racing(&Load { clients, keys, operations, .. }: &Load) -> f64 {
+    (clients.min(16.0) * keys.max(keys / 2.0 + operations / 100.0) / operations).min(0.93)
+}
+
+fn register_cost(load: &Load) -> Cost {
+    if load.mode == Mode::Eventual {
+        return Cost::new(spending(1.0, 0.5, 0.0, 0.25), load.pool(120.0), load.final_read(1.0, 0.5));
+    }
+    let each = spending(1.0, 0.5 + 0.5 * racing(load), 0.0, 0.5 * (1.0 - racing(load)));
+    Cost::new(each, load.pool(f64::MAX), load.final_read(1.0, 1.0))
+}
+
+fn conditional_cost(load: &Load) -> Cost {
+    let (racing, calm) = (racing(load), 1.0 - racing(load));
+    let writes = load.regions * (0.27 * racing + 0.53 * calm);
+    let each = spending(1.0, writes, 0.73 * racing + 0.12 * calm, 0.35 * calm);
+    Cost::new(each, load.pool(f64::MAX), load.final_read(1.0, 1.0))
+}
+
+/// The operations of a register workload.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pattern {
+    /// Strong reads and plain writes.
+    Strong,
+    /// The same, and conditional writes.
+    Conditional,
+    Eventual(Habits),
+}
+
+impl Pattern {
+    fn of_register(mode: Mode) -> Self {
+        if mode == Mode::Eventual { Self::Eventual(eventual::REGISTER) } else { Self::Strong }
+    }
+
+    /// With `lacks_images`, more reads show what old images would.
+    fn generator(self, shape: &Shape, through: Through, lacks_images: bool) -> Box<dyn Generator> {
+        match self {
+            Self::Strong => Box::new(RegisterGenerator::new(shape, false, lacks_images)),
+            Self::Conditional => Box::new(RegisterGenerator::new(shape, true, lacks_images)),
+            Self::Eventual(habits) => Box::new(EventualGenerator::new(shape, habits, through)),
+        }
+    }
+}
 
 /// One of the register workloads.
 pub(crate) struct Registers {
-    description: &'static Description,
+    name: &'static str,
+    pattern: Pattern,
     shape: Shape,
     table: Table,
     images: OldImages,
@@ -97,20 +220,19 @@ pub(crate) struct Registers {
 
 impl Registers {
     /// Registers with plain reads and writes that never ask for old images, for a workload with its own generator.
-    pub(crate) fn blind(description: &'static Description, shape: &Shape) -> Self {
-        Self { images: OldImages::UNASKED, ..Self::new(description, shape) }
+    pub(crate) fn blind(name: &'static str, shape: &Shape) -> Self {
+        Self { images: OldImages::UNASKED, ..Self::new(name, Pattern::Strong, shape) }
     }
 
     pub(crate) fn table(&self) -> &Table {
         &self.table
     }
 
-    /// The workload that `description`, one of this module's, describes.
-    #[must_use]
-    pub(crate) fn new(description: &'static Description, shape: &Shape) -> Self {
+    fn new(name: &'static str, pattern: Pattern, shape: &Shape) -> Self {
         Self {
-            description,
-            table: shape.tables.table(description.name, false),
+            name,
+            pattern,
+            table: shape.tables.table(name, false),
             shape: shape.clone(),
             images: OldImages::default(),
             through: Through::Reads,
@@ -118,18 +240,8 @@ impl Registers {
         }
     }
 
-    /// What is done how often where the promise is not strong; none where it is.
-    fn habits(&self) -> Option<Habits> {
-        match self.description.name {
-            "session" => Some(eventual::SESSION),
-            "lww" => Some(eventual::LWW),
-            "register" if self.shape.mode == Mode::Eventual => Some(eventual::REGISTER),
-            _ => None,
-        }
-    }
-
-    fn conditional(&self) -> bool {
-        self.description.model == CAS_REGISTER.model
+    fn is_eventual(&self) -> bool {
+        matches!(self.pattern, Pattern::Eventual(_))
     }
 
     async fn read(&self, client: &Client, node: usize, key: &str, op: &Invocation) -> Completion {
@@ -212,14 +324,6 @@ struct Write<'a> {
     new: &'a Value,
 }
 
-/// A register as it is stored.
-#[derive(Serialize)]
-struct Register<'a> {
-    #[serde(flatten)]
-    key: ItemKey<'a>,
-    v: Number,
-}
-
 /// The completion of a write whose context nobody knows any more: it is not sent.
 fn forgotten(op: &Invocation) -> Completion {
     let failure = Failure::new("unsendable", "the token of its context was seen too long ago");
@@ -233,40 +337,27 @@ fn recorded(item: Option<&Item>) -> Value {
 }
 
 #[async_trait]
-impl Workload for Registers {
-    fn description(&self) -> &'static Description {
-        self.description
-    }
-
+impl Binding for Registers {
     fn schema(&self) -> Option<Schema> {
         Some(self.table.schema(Layout::Register))
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
-        if self.habits().is_some() {
-            self.through = replicas::probe(client, self.description.name, &self.table).await?;
+        if self.is_eventual() {
+            self.through = replicas::probe(client, self.name, &self.table).await?;
             self.images = OldImages::UNASKED;
         }
         Ok(())
     }
 
-    async fn probe_features(
-        &mut self,
-        client: &Client,
-        journal: &dyn Journal,
-    ) -> Result<Vec<Note>, SetUpError> {
-        if self.habits().is_some() { Ok(Vec::new()) } else { self.probe_writes(client, journal).await }
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+        if self.is_eventual() { Ok(Vec::new()) } else { self.probe_writes(client, journal).await }
     }
 
-    fn generator(&self) -> Box<dyn Generator> {
-        match self.habits() {
-            Some(habits) => Box::new(EventualGenerator::new(&self.shape, habits, self.through)),
-            None => {
-                let reads_more = self.shape.distrusts_images || self.images.are_missing();
-                Box::new(RegisterGenerator::new(&self.shape, self.conditional(), reads_more))
-            }
-        }
+    fn generator(&self, _deadline: Deadline) -> Box<dyn Generator> {
+        let lacks_images = self.shape.distrusts_images || self.images.are_missing();
+        self.pattern.generator(&self.shape, self.through, lacks_images)
     }
 
     async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
@@ -282,28 +373,20 @@ impl Workload for Registers {
         }
     }
 
-    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        self.description.checks(promise, &self.shape.terms)
-    }
-
-    fn functions(&self) -> Vec<&str> {
-        match (self.habits(), self.through) {
-            (Some(_), Through::Replicas) => vec!["read", "write", REPLICA_READ],
-            (None, _) if self.conditional() => vec!["read", "write", "cas"],
-            _ => vec!["read", "write"],
-        }
+    fn reads_replicas(&self) -> bool {
+        self.through == Through::Replicas
     }
 
     fn services(&self) -> &'static [Service] {
-        match self.habits() {
-            None => &[Service::Write, Service::StrongRead],
-            Some(Habits { strong: 0, .. }) => &[Service::Write, Service::EventualRead],
-            Some(_) => &[Service::Write, Service::StrongRead, Service::EventualRead],
+        match self.pattern {
+            Pattern::Strong | Pattern::Conditional => &[Service::Write, Service::StrongRead],
+            Pattern::Eventual(Habits { strong: 0, .. }) => &[Service::Write, Service::EventualRead],
+            Pattern::Eventual(_) => &[Service::Write, Service::StrongRead, Service::EventualRead],
         }
     }
 
     fn may_repeat(&self, f: &str) -> bool {
-        self.habits().is_none() && f != "read"
+        !self.is_eventual() && f != "read"
     }
 
     async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {

@@ -11,9 +11,12 @@ use async_trait::async_trait;
 use growler_checker::dynamodb::restore::{self as history, Request};
 use growler_checker::finding::Note;
 use growler_checker::history::{EventType, TRANSACTION};
-use growler_checker::verdict::Check;
 use serde_json::{Value, json};
 
+use crate::descriptor::{
+    Audited, Binding, Cause, Cost, Descriptor, PrepareError, Scenario, TableKind, model_checks, promised,
+    spending, table_and,
+};
 use crate::dynamodb::request::backup::{CreateBackup, RecoverySpecification, UpdateContinuousBackups};
 use crate::dynamodb::request::{DeleteItem, Expressions, PutItem, TransactWriteItems};
 use crate::dynamodb::{Answer, Client, Failure, Outcome};
@@ -24,32 +27,55 @@ use crate::set_up::features::{Feature, Features, rejection};
 use crate::set_up::retry::Patient;
 use crate::tables::{Copies, IndexedBy, Table};
 use crate::workload::{
-    Completion, Description, Generator, Invocation, Journal, Options, Service, SetUpError, Shape, Workload,
+    Completion, Deadline, Description, Generator, Invocation, Journal, Options, Service, SetUpError, Shape,
 };
 use generator::RestoreGenerator;
 use restoration::{Restoration, scan};
 
-pub(crate) static RESTORE: Description = Description {
-    name: "restore",
-    about: "Writes and transactions on an indexed table, restored from backups and to past times meanwhile",
-    stores: &["leader"],
-    model: "restore",
-    promises: &["dynamodb-region"],
-    needs: &[
-        "CreateTable",
-        "DescribeTable",
-        "DeleteTable",
-        "PutItem",
-        "DeleteItem",
-        "Scan",
-        "CreateBackup",
-        "DescribeBackup",
-        "DeleteBackup",
-        "RestoreTableFromBackup",
-        "UpdateContinuousBackups",
-        "RestoreTableToPointInTime",
+pub(crate) static RESTORE: Descriptor = Descriptor {
+    description: Description {
+        name: "restore",
+        about: "Writes and transactions on an indexed table, restored from backups and to past times meanwhile",
+        stores: &["leader"],
+        model: "restore",
+        promises: &["dynamodb-region"],
+        needs: table_and![
+            "PutItem",
+            "DeleteItem",
+            "Scan",
+            "CreateBackup",
+            "DescribeBackup",
+            "DeleteBackup",
+            "RestoreTableFromBackup",
+            "UpdateContinuousBackups",
+            "RestoreTableToPointInTime"
+        ],
+        lags: false,
+    },
+    scenario: Scenario {
+        functions: &["write", history::BACKUP, history::RESTORE],
+        races: false,
+        checks: model_checks,
+    },
+    promised: &[
+        promised::leader(
+            "dynamodb-region",
+            "a restore holds each item as it was at the requested time, within the tolerance",
+        ),
+        promised::ONE_REGION,
     ],
-    lags: false,
+    dynamodb: |shape, options| Box::new(Restores::new(shape, options)),
+    tables: TableKind::Restored,
+    // AWS fills a restored table with the caller's permissions, so some of these have no request.
+    actions: &["BatchWriteItem", "DescribeContinuousBackups", "ListBackups", "Query", "UpdateItem"],
+    cost: |load| Cost::new(spending(1.0, 4.5, 0.0, 0.0), load.pool(12.0), spending(0.0, 0.0, 0.0, 0.5)),
+    audit: Some(Audited {
+        position: 20,
+        statement: "a restored table and its indexes hold each item as it was around the requested time",
+        source: "API Reference, CreateBackup and RestoreTableToPointInTime",
+        causes: &[Cause::Restores],
+    }),
+    external: None,
 };
 
 /// Its partition key changes with the value, so most writes move the item's entry.
@@ -71,7 +97,7 @@ pub(crate) struct Restores {
 
 impl Restores {
     pub(crate) fn new(shape: &Shape, options: &Options) -> Self {
-        let mut table = shape.tables.table(RESTORE.name, false);
+        let mut table = shape.tables.table(RESTORE.name(), false);
         table.set_indexes(&[INDEX]);
         Self {
             shape: shape.clone(),
@@ -143,8 +169,8 @@ impl Restores {
         &self,
         client: &Client,
         journal: &dyn Journal,
-    ) -> Result<Option<String>, SetUpError> {
-        let (patient, mut value) = (Patient::new(client, RESTORE.name), 0);
+    ) -> Result<Option<String>, PrepareError> {
+        let (patient, mut value) = (Patient::new(client, RESTORE.name()), 0);
         loop {
             value += 1;
             let op = invocation(TRANSACTION, json!([["w", "probe-1", value], ["w", "probe-2", value]]));
@@ -170,32 +196,24 @@ fn item(key: &str, value: &Value) -> Option<Value> {
 }
 
 #[async_trait]
-impl Workload for Restores {
-    fn description(&self) -> &'static Description {
-        &RESTORE
-    }
-
-    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+impl Binding for Restores {
+    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
-        Patient::new(client, RESTORE.name).ask(&self.recovery(true)).await?;
+        Patient::new(client, RESTORE.name()).ask(&self.recovery(true)).await?;
         self.has_recovery.store(true, Ordering::Relaxed);
         let read = || scan(client, client.home(), self.table.name(), Some(INDEX.name));
-        let rejected = rejection(client, RESTORE.name, Feature::IndexScan, read).await?;
+        let rejected = rejection(client, RESTORE.name(), Feature::IndexScan, read).await?;
         self.features.leave_out(Feature::IndexScan, rejected);
         Ok(())
     }
 
-    async fn probe_features(
-        &mut self,
-        client: &Client,
-        journal: &dyn Journal,
-    ) -> Result<Vec<Note>, SetUpError> {
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
         let rejected = self.probe_transactions(client, journal).await?;
         self.features.leave_out(TRANSACTIONS, rejected);
         Ok(self.features.notes())
     }
 
-    fn generator(&self) -> Box<dyn Generator> {
+    fn generator(&self, _deadline: Deadline) -> Box<dyn Generator> {
         Box::new(RestoreGenerator::new(&self.shape, &self.options, self.features.has(TRANSACTIONS)))
     }
 
@@ -216,24 +234,12 @@ impl Workload for Restores {
         answer.map(|()| op.value.clone()).completion(op)
     }
 
-    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        RESTORE.checks(promise, &self.shape.terms)
-    }
-
-    fn functions(&self) -> Vec<&str> {
-        vec!["write", history::BACKUP, history::RESTORE]
-    }
-
     fn services(&self) -> &'static [Service] {
         &[Service::Write]
     }
 
-    fn races(&self) -> bool {
-        false
-    }
-
     async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
-        let copies = self.copies.delete(client, RESTORE.name, self.table.name()).await;
+        let copies = self.copies.delete(client, RESTORE.name(), self.table.name()).await;
         if self.has_recovery.swap(false, Ordering::Relaxed) {
             // Otherwise AWS keeps a backup of the deleted table for 35 days. It is free, so a failure here is harmless.
             client.send(client.home(), &self.recovery(false)).await;

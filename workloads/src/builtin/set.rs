@@ -12,10 +12,14 @@
 use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::item::Layout;
-use growler_checker::verdict::Check;
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::descriptor::promised::{CONVERGES, EVENTUAL_READS, NO_HINT, NO_REPAIR, Row};
+use crate::descriptor::{
+    Audited, Binding, Cause, Cost, Descriptor, External, Load, Object, PrepareError, Scenario, TableKind,
+    model_checks, promised, spending, table_and,
+};
 use crate::dynamodb::request::{Expressions, GetItem, PutItem, Query};
 use crate::dynamodb::{Answer, Client, Item, Number, Outcome, Pairs, Text};
 use crate::generator::{ElementsGenerator, REPLICA_READ, Share, Through};
@@ -23,18 +27,60 @@ use crate::operations::replicas;
 use crate::pages;
 use crate::probe::Service;
 use crate::tables::{ItemKey, Table};
-use crate::workload::{Completion, Description, Generator, Invocation, SetUpError, Shape, Workload};
+use crate::workload::{Completion, Deadline, Description, Generator, Invocation, SetUpError, Shape};
 
-/// `growler list workloads`: sets.
-pub(crate) static SET: Description = Description {
-    name: "set",
-    about: "Sets whose elements are items: puts of unique elements, and queries of whole sets",
-    stores: &["leader", "quorum"],
-    model: "set",
-    promises: &["eventual"],
-    needs: &["CreateTable", "DescribeTable", "DeleteTable", "GetItem", "PutItem", "Query"],
-    lags: false,
+pub(crate) static SET: Descriptor = Descriptor {
+    description: Description {
+        name: "set",
+        about: "Sets whose elements are items: puts of unique elements, and queries of whole sets",
+        stores: &["leader", "quorum"],
+        model: "set",
+        promises: &["eventual"],
+        needs: table_and!["GetItem", "PutItem", "Query"],
+        lags: false,
+    },
+    // Every element is an item of its own, and is added once.
+    scenario: Scenario { functions: &["add", "read"], races: false, checks: model_checks },
+    promised: &[PAGINATED, NO_REPAIR, NO_HINT, CONVERGES, EVENTUAL_READS],
+    dynamodb: |shape, _| Box::new(Sets::new(shape)),
+    tables: TableKind::Plain { carries_keys: false },
+    actions: &[],
+    cost,
+    audit: Some(Audited {
+        position: 7,
+        statement: "an eventually consistent Query eventually returns every item written",
+        source: Audited::READS,
+        causes: &[Cause::Convergence],
+    }),
+    external: Some(External {
+        position: 2,
+        object: Object::Set,
+        needs: &["add", "members"],
+        promises: &["eventual", "linearizable"],
+        generator: |shape| generator(shape, Through::Reads),
+    }),
 };
+
+const PAGINATED: Row = promised::leader(
+    "eventual",
+    "a paginated Query is not a snapshot, so every element need only become visible eventually and stay",
+);
+
+/// Each element is an item, and a Query reads a page of them.
+fn cost(load: &Load) -> Cost {
+    let elements = 0.6 * load.operations;
+    let pages = 1.0 + 0.7 * (load.operations / load.keys / 200.0).min(1.0);
+    let queries = pages * load.pool(200.0) / elements.max(1.0);
+    Cost::new(
+        spending(0.6 + 0.4 * pages, 0.6, 0.0, 0.2 * pages),
+        elements,
+        load.final_read(queries, 0.5 * queries),
+    )
+}
+
+fn generator(shape: &Shape, through: Through) -> Box<dyn Generator> {
+    Box::new(ElementsGenerator::new(shape, SHARE, LIFE, true, through))
+}
 
 /// Two of five operations read.
 const SHARE: Share = Share { reads: 40, removes: 0 };
@@ -61,7 +107,7 @@ struct Element<'a> {
 
 impl Sets {
     pub(crate) fn new(shape: &Shape) -> Self {
-        Self { shape: shape.clone(), table: shape.tables.table(SET.name, true), through: Through::Reads }
+        Self { shape: shape.clone(), table: shape.tables.table(SET.name(), true), through: Through::Reads }
     }
 
     async fn add(&self, client: &Client, node: usize, set: &str, op: &Invocation) -> Completion {
@@ -124,23 +170,19 @@ fn elements(items: &[Item]) -> Value {
 }
 
 #[async_trait]
-impl Workload for Sets {
-    fn description(&self) -> &'static Description {
-        &SET
-    }
-
+impl Binding for Sets {
     fn schema(&self) -> Option<Schema> {
         Some(self.table.schema(Layout::Element))
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
-        self.through = replicas::probe(client, SET.name, &self.table).await?;
+        self.through = replicas::probe(client, SET.name(), &self.table).await?;
         Ok(())
     }
 
-    fn generator(&self) -> Box<dyn Generator> {
-        Box::new(ElementsGenerator::new(&self.shape, SHARE, LIFE, true, self.through))
+    fn generator(&self, _deadline: Deadline) -> Box<dyn Generator> {
+        generator(&self.shape, self.through)
     }
 
     async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
@@ -153,24 +195,12 @@ impl Workload for Sets {
         }
     }
 
-    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        SET.checks(promise, &self.shape.terms)
-    }
-
-    fn functions(&self) -> Vec<&str> {
-        match self.through {
-            Through::Replicas => vec!["add", "read", REPLICA_READ],
-            Through::Reads => vec!["add", "read"],
-        }
+    fn reads_replicas(&self) -> bool {
+        self.through == Through::Replicas
     }
 
     fn services(&self) -> &'static [Service] {
         &[Service::Write, Service::EventualRead]
-    }
-
-    /// Every element is an item of its own, and is added once.
-    fn races(&self) -> bool {
-        false
     }
 
     async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {

@@ -13,40 +13,60 @@ use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::deadline;
 use growler_checker::dynamodb::item::Layout;
 use growler_checker::history::POLL;
-use growler_checker::verdict::Check;
-use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
+use crate::descriptor::{
+    Audited, Binding, Cause, Cost, Descriptor, PrepareError, Scenario, TableKind, model_checks, promised,
+    spending, table_and,
+};
 use crate::dynamodb::request::{DeleteItem, Expressions, PutItem, UpdateItem};
 use crate::dynamodb::{Answer, Client, Number, Outcome, Pairs};
 use crate::set_up::retry::Patient;
-use crate::tables::{ItemKey, Table};
-use crate::workload::{
-    Completion, Deadline, Description, Generator, Invocation, SetUpError, Shape, Workload,
-};
+use crate::tables::{Register, Table};
+use crate::workload::{Completion, Deadline, Description, Generator, Invocation, SetUpError, Shape};
 use consumer::Consumer;
 use generator::StreamGenerator;
 
-/// `growler list workloads`: streams.
-pub(crate) static STREAM: Description = Description {
-    name: "stream",
-    about: "Writers beside a consumer of the table's stream: every change is delivered once, in order per item",
-    stores: &["leader"],
-    model: "stream",
-    promises: &["dynamodb-region"],
-    needs: &[
-        "CreateTable",
-        "DescribeTable",
-        "DeleteTable",
-        "PutItem",
-        "UpdateItem",
-        "DeleteItem",
-        "DescribeStream",
-        "GetShardIterator",
-        "GetRecords",
+pub(crate) static STREAM: Descriptor = Descriptor {
+    description: Description {
+        name: "stream",
+        about: "Writers beside a consumer of the table's stream: every change is delivered once, in order per item",
+        stores: &["leader"],
+        model: "stream",
+        promises: &["dynamodb-region"],
+        needs: table_and![
+            "PutItem",
+            "UpdateItem",
+            "DeleteItem",
+            "DescribeStream",
+            "GetShardIterator",
+            "GetRecords"
+        ],
+        lags: false,
+    },
+    scenario: Scenario { functions: &["write", POLL], races: true, checks: model_checks },
+    promised: &[
+        promised::leader(
+            "dynamodb-region",
+            "a stream delivers each change to an item exactly once, in order",
+        ),
+        promised::ONE_REGION,
     ],
-    lags: false,
+    dynamodb: |shape, _| Box::new(Streamed::new(shape)),
+    tables: TableKind::Streamed,
+    actions: &[],
+    cost: |load| {
+        let items = load.keys / 2.0 + load.clients + load.operations / 60.0;
+        Cost::new(spending(0.98, 0.95, 0.03, 0.0), items, spending(1.0, 1.0, 0.0, 0.0))
+    },
+    audit: Some(Audited {
+        position: 16,
+        statement: "a stream delivers each change to an item exactly once, in order",
+        source: "Developer Guide, Change data capture for DynamoDB Streams",
+        causes: &[Cause::Streams],
+    }),
+    external: None,
 };
 
 /// A write of the whole item; the others are by UpdateItem.
@@ -59,16 +79,9 @@ pub(crate) struct Streamed {
     consumer: Mutex<Consumer>,
 }
 
-#[derive(Serialize)]
-struct Register<'a> {
-    #[serde(flatten)]
-    key: ItemKey<'a>,
-    v: Number,
-}
-
 impl Streamed {
     pub(crate) fn new(shape: &Shape) -> Self {
-        let table = shape.tables.table(STREAM.name, false).streamed();
+        let table = shape.tables.table(STREAM.name(), false).streamed();
         Self { shape: shape.clone(), table, consumer: Mutex::new(Consumer::default()) }
     }
 
@@ -111,18 +124,14 @@ impl Streamed {
 }
 
 #[async_trait]
-impl Workload for Streamed {
-    fn description(&self) -> &'static Description {
-        &STREAM
-    }
-
+impl Binding for Streamed {
     fn schema(&self) -> Option<Schema> {
         Some(self.table.schema(Layout::Register))
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
-        let patient = Patient::new(client, STREAM.name);
+        let patient = Patient::new(client, STREAM.name());
         loop {
             let found = match self.table.stream(client).await {
                 Ok(Some(stream)) => {
@@ -130,7 +139,11 @@ impl Workload for Streamed {
                     self.consumer.get_mut().probe(client).await
                 }
                 Ok(None) => {
-                    return Err(SetUpError::unsupported(client, STREAM.name, "its tables have no streams"));
+                    return Err(PrepareError::unsupported(
+                        client,
+                        STREAM.name(),
+                        "its tables have no streams",
+                    ));
                 }
                 Err(failure) => Err(failure),
             };
@@ -141,25 +154,13 @@ impl Workload for Streamed {
         }
     }
 
-    fn generator(&self) -> Box<dyn Generator> {
-        self.generator_until(Deadline::bound(self.shape.convergence))
-    }
-
-    fn generator_until(&self, deadline: Deadline) -> Box<dyn Generator> {
+    fn generator(&self, deadline: Deadline) -> Box<dyn Generator> {
         Box::new(StreamGenerator::new(&self.shape, deadline))
     }
 
     async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
         let node = op.node.unwrap_or(client.home());
         if op.f == POLL { self.poll(client, node, op).await } else { self.write(client, node, op).await }
-    }
-
-    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        STREAM.checks(promise, &self.shape.terms)
-    }
-
-    fn functions(&self) -> Vec<&str> {
-        vec!["write", POLL]
     }
 
     async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {

@@ -12,10 +12,13 @@ use std::time::Duration;
 use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::item::Layout;
-use growler_checker::verdict::Check;
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::descriptor::{
+    Audited, Binding, Cause, Cost, Descriptor, Load, PrepareError, Scenario, TableKind, model_checks,
+    promised, spending, table_and,
+};
 use crate::dynamodb::request::{
     ALL_OLD, Expressions, GetItem, PutItem, TimeToLive, UpdateItem, UpdateTimeToLive,
 };
@@ -24,27 +27,44 @@ use crate::operations::expiry::{self, MONTH, in_seconds};
 use crate::operations::old_images::{Replaced, Sent};
 use crate::set_up::retry::Patient;
 use crate::tables::{ItemKey, Table};
-use crate::workload::{Completion, Description, Generator, Invocation, SetUpError, Shape, Workload};
+use crate::workload::{Completion, Deadline, Description, Generator, Invocation, SetUpError, Shape};
 use renewals::RenewalGenerator;
 
-/// `growler list workloads`: items that expire.
-pub(crate) static TTL: Description = Description {
-    name: "ttl",
-    about: "Items with a TTL of seconds, most of them renewed just in time: none may expire early",
-    stores: &["leader"],
-    model: "cas-register",
-    promises: &["linearizable", "dynamodb-region"],
-    needs: &[
-        "CreateTable",
-        "DescribeTable",
-        "DeleteTable",
-        "UpdateTimeToLive",
-        "PutItem",
-        "UpdateItem",
-        "GetItem",
-    ],
-    lags: false,
+pub(crate) static TTL: Descriptor = Descriptor {
+    description: Description {
+        name: "ttl",
+        about: "Items with a TTL of seconds, most of them renewed just in time: none may expire early",
+        stores: &["leader"],
+        model: "cas-register",
+        promises: &["linearizable", "dynamodb-region"],
+        needs: table_and!["UpdateTimeToLive", "PutItem", "UpdateItem", "GetItem"],
+        lags: false,
+    },
+    // An item is renewed once.
+    scenario: Scenario { functions: &["write", "read"], races: false, checks: model_checks },
+    promised: promised::ITEMS,
+    dynamodb: |shape, _| Box::new(Expiring::new(shape)),
+    tables: TableKind::Expiring,
+    actions: &[],
+    cost,
+    audit: Some(Audited {
+        position: 17,
+        statement: "an item does not expire before its time to live, including an extended one",
+        source: "Developer Guide, Using time to live (TTL) in DynamoDB",
+        causes: &[Cause::Expiry],
+    }),
+    external: None,
 };
+
+/// It creates an item every 10 ms at most, follows each for some seconds, and fills the rest of the load with reads.
+fn cost(load: &Load) -> Cost {
+    let reached = |after: f64| (1.0 - after / load.seconds).max(0.0);
+    let writes = 1.5 + 0.8 * reached(2.3) + 3.2 * reached(6.0);
+    let reads = 2.0 * reached(0.8) + 1.8 * reached(6.7);
+    let items = 1.0 / ((writes + reads) / load.operations + 0.007 / load.seconds);
+    let writing = items * writes / load.operations.max(1.0);
+    Cost::new(spending(1.0, writing, 0.0, 1.0 - writing), items, load.final_read(1.0, 1.0))
+}
 
 /// A write of an item that soon expires.
 const SOON: &str = "expires-soon";
@@ -88,7 +108,7 @@ struct Register<'a> {
 
 impl Expiring {
     pub(crate) fn new(shape: &Shape) -> Self {
-        let table = shape.tables.table(TTL.name, false);
+        let table = shape.tables.table(TTL.name(), false);
         Self { shape: shape.clone(), table, replaced: Replaced::default() }
     }
 
@@ -108,25 +128,21 @@ impl Expiring {
 }
 
 #[async_trait]
-impl Workload for Expiring {
-    fn description(&self) -> &'static Description {
-        &TTL
-    }
-
+impl Binding for Expiring {
     fn schema(&self) -> Option<Schema> {
         Some(self.table.schema(Layout::Expiring))
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         if !self.table.is_own() {
             let why = format!(
                 "it enables TTL, and growler does not change the existing table {}",
                 self.table.name()
             );
-            return Err(SetUpError::untestable(client, TTL.name, &why));
+            return Err(PrepareError::untestable(client, TTL.name(), &why));
         }
         self.table.create(client).await?;
-        let patient = Patient::new(client, TTL.name);
+        let patient = Patient::new(client, TTL.name());
         let time_to_live_specification = TimeToLive { attribute_name: EXPIRES, enabled: true };
         patient.ask(&UpdateTimeToLive { table_name: self.table.name(), time_to_live_specification }).await?;
         patient.ask(&self.put("probe", 1, SOON)).await?;
@@ -137,14 +153,14 @@ impl Workload for Expiring {
                     "an expired item was still present {} s later, as DynamoDB allows",
                     LONGEST.as_secs()
                 );
-                return Err(SetUpError::untestable(client, TTL.name, &why));
+                return Err(PrepareError::untestable(client, TTL.name(), &why));
             }
             tokio::time::sleep(PAUSE).await;
         }
         Ok(())
     }
 
-    fn generator(&self) -> Box<dyn Generator> {
+    fn generator(&self, _deadline: Deadline) -> Box<dyn Generator> {
         Box::new(RenewalGenerator::new(&self.shape))
     }
 
@@ -180,19 +196,6 @@ impl Workload for Expiring {
             op.value.clone()
         });
         expiry::may_follow(op, Completion { observed, ..answer.completion(op) })
-    }
-
-    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        TTL.checks(promise, &self.shape.terms)
-    }
-
-    fn functions(&self) -> Vec<&str> {
-        vec!["write", "read"]
-    }
-
-    /// An item is renewed once.
-    fn races(&self) -> bool {
-        false
     }
 
     async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {

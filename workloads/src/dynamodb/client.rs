@@ -21,7 +21,6 @@ use super::error::ClientError;
 use super::exchange::{self, Exchange, RawResponse};
 use super::extension::header;
 use super::extension::{Ask, Versioning};
-use super::limitation::Limitations;
 use super::mishaps::{MADE, Mishap, Mishaps};
 use super::normalization::{OddShapes, ShapeCounts};
 use super::outcome::{Answer, Failure, Outcome, Seen};
@@ -89,7 +88,6 @@ struct Shared {
     timeout: Duration,
     caps: Arc<Caps>,
     shapes: OddShapes,
-    limitations: Limitations,
     mishaps: Mishaps,
 }
 
@@ -142,7 +140,6 @@ impl ClientFactory {
             timeout: config.timeout,
             caps: config.caps,
             shapes: OddShapes::default(),
-            limitations: Limitations::default(),
             mishaps: Mishaps::default(),
         };
         Ok(Self { shared: Arc::new(shared) })
@@ -194,10 +191,6 @@ impl ClientFactory {
 }
 
 impl Client {
-    pub(crate) fn limitations(&self) -> &Limitations {
-        &self.shared.limitations
-    }
-
     /// Number of nodes that can be asked.
     #[must_use]
     pub fn nodes(&self) -> usize {

@@ -75,7 +75,7 @@ pub use table::{
 };
 
 #[allow(deprecated)]
-pub use crate::deprecated::Kind;
+pub use crate::compat::Kind;
 
 /// Asks the server to return the item as it was.
 pub const ALL_OLD: &str = "ALL_OLD";

@@ -14,9 +14,10 @@ use serde_json::{Value, json};
 use crate::dynamodb::request::{GetItem, GetOutput, Request};
 use crate::dynamodb::{Answer, Ask, Client, Outcome, Versioning};
 use crate::generator::{NOT_A_REPLICA, Through};
+use crate::set_up::error::PrepareError;
 use crate::set_up::retry::Patient;
 use crate::tables::{ItemKey, Table};
-use crate::workload::{Completion, Invocation, SetUpError};
+use crate::workload::{Completion, Invocation};
 
 /// One node is asked for what it holds itself, all versions of it.
 pub(crate) const LOCAL: Ask<'static> = Ask { r: None, w: None, context: None, siblings: true, local: true };
@@ -32,7 +33,7 @@ pub(crate) async fn probe(
     client: &Client,
     workload: &'static str,
     table: &Table,
-) -> Result<Through, SetUpError> {
+) -> Result<Through, PrepareError> {
     type Get<'a> = GetItem<'a, ItemKey<'a>>;
     let partition = table.partition("replica-probe");
     let key = table.only(&partition);

@@ -98,7 +98,7 @@ fn without_repair_nothing_is_promised_once_something_breaks() {
 #[test]
 fn reading_all_owners_under_one_order_of_timestamps_is_causal() {
     let all = [("quorum", "strict"), ("r", "3"), ("w", "1"), ("resolve", "lww")];
-    for workload in REGISTERS {
+    for workload in ["register", "session", "lww"] {
         assert_eq!(quorum(workload, &all, &["partition", "kill", "pause"]), Some("causal"));
         assert_eq!(quorum(workload, &all, &["clock"]), Some("eventual"));
         assert_eq!(quorum(workload, &[&all[..], &[("n", "5")]].concat(), &[]), Some("eventual"));

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-pub use crate::dynamodb::limitation::Limitation;
 use crate::dynamodb::{Client, Failure};
 
 /// Why a workload could not be set up or torn down.
@@ -68,35 +67,74 @@ pub enum SetUpError {
     },
 }
 
-impl SetUpError {
-    /// The limitation behind an error of a set-up with this client, if there is one. Call it once for each set-up.
-    #[doc(hidden)]
+/// Why a workload cannot run although nothing is wrong with the server or the options.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Limitation {
+    /// The server states that it lacks the feature.
+    NotOffered,
+    /// The existing table does not suit this workload, or items expire too slowly for a run.
+    Untestable,
+}
+
+impl Limitation {
+    /// The limitation that this message names at its end, if any. Runs of earlier releases record it only there.
     #[must_use]
-    pub fn take_limitation(&self, client: &Client) -> Option<Limitation> {
-        let mut recorded = client.limitations().take();
-        match self {
-            Self::Unsupported { reason, .. } => recorded.remove(reason),
-            _ => None,
-        }
+    pub fn of(message: &str) -> Option<Self> {
+        [Self::NotOffered, Self::Untestable].into_iter().find(|kind| message.ends_with(kind.suffix()))
     }
 
+    pub(crate) fn suffix(self) -> &'static str {
+        match self {
+            Self::NotOffered => " (not offered)",
+            Self::Untestable => " (cannot be tested here)",
+        }
+    }
+}
+
+/// Why a set-up failed. It converts to the released [`SetUpError`], which has the message.
+#[derive(Debug)]
+pub enum PrepareError {
+    /// A limitation keeps the workload from running.
+    Limited {
+        /// Which.
+        limitation: Limitation,
+        /// The endpoint as the user named it.
+        endpoint: String,
+        /// The workload.
+        workload: &'static str,
+        /// What is missing.
+        reason: String,
+    },
+    /// Anything else.
+    Other(SetUpError),
+}
+
+impl From<SetUpError> for PrepareError {
+    fn from(error: SetUpError) -> Self {
+        Self::Other(error)
+    }
+}
+
+impl PrepareError {
     /// The server states that it lacks something that the workload needs.
     pub(crate) fn unsupported(client: &Client, workload: &'static str, reason: impl Into<String>) -> Self {
-        Self::cannot_run(
-            client,
-            workload,
-            client.limitations().record(Limitation::NotOffered, &reason.into()),
-        )
+        Self::limited(Limitation::NotOffered, client, workload, reason.into())
     }
 
     /// The server may have the feature, but this run cannot test it.
     pub(crate) fn untestable(client: &Client, workload: &'static str, reason: &str) -> Self {
-        Self::cannot_run(client, workload, client.limitations().record(Limitation::Untestable, reason))
+        Self::limited(Limitation::Untestable, client, workload, reason.to_owned())
+    }
+
+    fn limited(limitation: Limitation, client: &Client, workload: &'static str, reason: String) -> Self {
+        Self::Limited { limitation, endpoint: client.endpoint(client.home()).url.clone(), workload, reason }
     }
 
     /// The workload cannot run, and no [`Limitation`] accounts for that.
     pub(crate) fn cannot_run(client: &Client, workload: &'static str, reason: String) -> Self {
-        Self::Unsupported { endpoint: client.endpoint(client.home()).url.clone(), workload, reason }
+        let endpoint = client.endpoint(client.home()).url.clone();
+        SetUpError::Unsupported { endpoint, workload, reason }.into()
     }
 
     /// The server rejected a request that the workload needs. `context` says which, beyond its operation.
@@ -110,7 +148,7 @@ impl SetUpError {
         let reason = format!("it rejects {operation}{context}: {failure}");
         if concerns_access(failure) {
             let endpoint = client.endpoint(client.home()).url.clone();
-            Self::Refused { endpoint, operation, reason: failure.to_string() }
+            SetUpError::Refused { endpoint, operation, reason: failure.to_string() }.into()
         } else if is_unsupported(failure) {
             Self::unsupported(client, workload, reason)
         } else {
@@ -158,6 +196,21 @@ pub(crate) fn rejects_shape(failure: &Failure) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_released_error_names_the_limitation() {
+        for limitation in [Limitation::NotOffered, Limitation::Untestable] {
+            let error = PrepareError::Limited {
+                limitation,
+                endpoint: "e".into(),
+                workload: "w",
+                reason: "why".into(),
+            };
+            let message = error.released().to_string();
+            assert!(message.starts_with("e cannot run the w workload: why ("), "{message}");
+            assert_eq!(Limitation::of(&message), Some(limitation));
+        }
+    }
 
     #[test]
     fn only_the_servers_statement_means_that_a_feature_is_missing() {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use growler_checker::finding::{Note, NoteKind};
 
 use crate::dynamodb::{Answer, Client};
-use crate::set_up::error::{SetUpError, rejects_shape};
+use crate::set_up::error::{PrepareError, rejects_shape};
 use crate::set_up::retry::Patient;
 
 /// A request shape that a workload can do without.
@@ -76,7 +76,7 @@ pub(crate) async fn rejection<T, F: Future<Output = Answer<T>>>(
     workload: &'static str,
     feature: Feature,
     read: impl Fn() -> F,
-) -> Result<Option<String>, SetUpError> {
+) -> Result<Option<String>, PrepareError> {
     let patient = Patient::new(client, workload);
     loop {
         let Err(failure) = read().await.outcome.into_result() else { return Ok(None) };

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use crate::dynamodb::outcome::Seen;
 use crate::dynamodb::{Client, Failure, Outcome, Request};
-use crate::set_up::error::{SetUpError, is_unsupported};
+use crate::set_up::error::{PrepareError, SetUpError, is_unsupported};
 
 /// How long a system that answers may take to do what set-up and tear-down ask. A table that says it is busy gets longer.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -61,7 +61,7 @@ impl<'a> Patient<'a> {
     ///
     /// # Errors
     /// When it is refused for good, or nobody answers in time.
-    pub(crate) async fn ask<R: Request>(&self, request: &R) -> Result<R::Output, SetUpError> {
+    pub(crate) async fn ask<R: Request>(&self, request: &R) -> Result<R::Output, PrepareError> {
         let mut node = self.client.home();
         loop {
             match self.client.send(node, request).await.outcome {
@@ -83,7 +83,7 @@ impl<'a> Patient<'a> {
         node: usize,
         operation: &'static str,
         failure: Failure,
-    ) -> Result<(), SetUpError> {
+    ) -> Result<(), PrepareError> {
         let endpoint = self.client.endpoint(node).url.clone();
         let mut reason = failure.to_string();
         if failure.is_expired_token() {
@@ -96,7 +96,7 @@ impl<'a> Patient<'a> {
         }
         if is_unsupported(&failure) {
             let reason = format!("it does not support {operation} as requested: {reason}");
-            return Err(SetUpError::unsupported(self.client, self.workload, reason));
+            return Err(PrepareError::unsupported(self.client, self.workload, reason));
         }
         let obstacle = kind_of(&failure);
         let patience = match obstacle {
@@ -104,14 +104,14 @@ impl<'a> Patient<'a> {
             Obstacle::Nobody | Obstacle::Babble => UNREACHABLE_AFTER,
             Obstacle::Silence => SILENT_FOR,
             Obstacle::NotYet => PATIENCE,
-            Obstacle::Refusal => return Err(SetUpError::Refused { endpoint, operation, reason }),
+            Obstacle::Refusal => return Err(SetUpError::Refused { endpoint, operation, reason }.into()),
         };
         if self.renewed.lock().elapsed() >= patience {
-            return Err(match obstacle {
+            return Err(PrepareError::Other(match obstacle {
                 Obstacle::NotYet => SetUpError::NotReady { endpoint, operation, patience, reason },
                 Obstacle::Babble => SetUpError::NotUnderstood { endpoint, reason },
                 _ => SetUpError::Unreachable { endpoint, reason },
-            });
+            }));
         }
         tokio::time::sleep(PAUSE).await;
         Ok(())

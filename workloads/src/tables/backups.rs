@@ -10,7 +10,7 @@ use super::tracker;
 use crate::dynamodb::request::DeleteTable;
 use crate::dynamodb::request::backup::{DeleteBackup, ListBackups};
 use crate::dynamodb::{Client, Request};
-use crate::set_up::error::{SetUpError, concerns_access, rejects_shape};
+use crate::set_up::error::{PrepareError, SetUpError, concerns_access, rejects_shape};
 use crate::set_up::retry::Patient;
 
 const NOT_FOUND: &str = "BackupNotFoundException";
@@ -47,7 +47,10 @@ async fn list(client: &Client, prefix: &str) -> Result<Option<Vec<Backup>>, SetU
                 return Ok(None);
             }
             Err(failure) => {
-                patient.give_up_or_wait(client.home(), ListBackups::OPERATION, failure).await?;
+                patient
+                    .give_up_or_wait(client.home(), ListBackups::OPERATION, failure)
+                    .await
+                    .map_err(PrepareError::released)?;
                 continue;
             }
         };
@@ -77,7 +80,10 @@ pub async fn remove_backup(client: &Client, backup: &Backup) -> Result<(), SetUp
                 let why = format!("cannot delete backup {} yet: {failure}", backup.name);
                 tracker::wait(client, &patient, node, DeleteBackup::OPERATION, why).await?;
             }
-            _ => patient.give_up_or_wait(node, DeleteBackup::OPERATION, failure).await?,
+            _ => patient
+                .give_up_or_wait(node, DeleteBackup::OPERATION, failure)
+                .await
+                .map_err(PrepareError::released)?,
         }
         node += 1;
     }

@@ -12,7 +12,7 @@ use super::leftovers::{Left, remove_items, within};
 use super::{ONLY, PK, SK, describe};
 use crate::dynamodb::request::{DescribeTable, TableDescription};
 use crate::dynamodb::{Client, Request};
-use crate::set_up::error::SetUpError;
+use crate::set_up::error::{PrepareError, SetUpError};
 use crate::set_up::retry::Patient;
 
 /// A table of somebody else's.
@@ -58,7 +58,7 @@ impl Lent {
     ///
     /// # Errors
     /// When it is not, or nobody answers in time.
-    pub(super) async fn look_at(&self, client: &Client) -> Result<(), SetUpError> {
+    pub(super) async fn look_at(&self, client: &Client) -> Result<(), PrepareError> {
         if let Some(lacks) = self.lacks {
             return Err(self.lacking(client, lacks));
         }
@@ -76,7 +76,7 @@ impl Lent {
                 let why = format!("its table {} {why}", self.name);
                 // A table that lacks only the sort key still serves other workloads.
                 match sort_key(&table, false) {
-                    Ok(_) => SetUpError::untestable(client, self.owner, &why),
+                    Ok(_) => PrepareError::untestable(client, self.owner, &why),
                     Err(_) => self.unfit(client, node, why),
                 }
             })?;
@@ -86,14 +86,14 @@ impl Lent {
     }
 
     /// The workload needs something that only a table of its own can have.
-    pub(super) fn lacking(&self, client: &Client, what: &str) -> SetUpError {
+    pub(super) fn lacking(&self, client: &Client, what: &str) -> PrepareError {
         let why = format!("it needs {what}, so it must create its own table and cannot use {}", self.name);
-        SetUpError::untestable(client, self.owner, &why)
+        PrepareError::untestable(client, self.owner, &why)
     }
 
-    fn unfit(&self, client: &Client, node: usize, reason: String) -> SetUpError {
+    fn unfit(&self, client: &Client, node: usize, reason: String) -> PrepareError {
         let endpoint = client.endpoint(node).url.clone();
-        SetUpError::Unsupported { endpoint, workload: self.owner, reason }
+        SetUpError::Unsupported { endpoint, workload: self.owner, reason }.into()
     }
 
     /// Removes what the run has put there.

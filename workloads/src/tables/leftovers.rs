@@ -10,7 +10,7 @@ use super::{ItemKey, describe};
 use crate::dynamodb::request::{DeleteItem, Expressions, ListTables, Query, Scan};
 use crate::dynamodb::{Client, Failure, Item, Outcome, Pairs, Request, Text};
 use crate::pages;
-use crate::set_up::error::SetUpError;
+use crate::set_up::error::{PrepareError, SetUpError};
 use crate::set_up::retry::Patient;
 
 /// Who speaks, in messages about tables that no workload is at.
@@ -49,7 +49,10 @@ pub async fn list(client: &Client, prefix: &str) -> Result<Vec<String>, SetUpErr
     let (mut names, mut pages) = (BTreeSet::new(), BTreeSet::new());
     let mut from: Option<String> = None;
     loop {
-        let page = patient.ask(&ListTables { exclusive_start_table_name: from.as_deref() }).await?;
+        let page = patient
+            .ask(&ListTables { exclusive_start_table_name: from.as_deref() })
+            .await
+            .map_err(PrepareError::released)?;
         let is_ours = |name: &String| name.starts_with(prefix) && name.len() <= LONGEST_NAME;
         names.extend(page.table_names.into_iter().filter(is_ours));
         let Some(last) = page.last else { return Ok(names.into_iter().collect()) };
@@ -112,7 +115,7 @@ pub async fn items(client: &Client, table_name: &str, prefix: &str) -> Result<Ve
             ..Scan::default()
         };
         // Each page has its own patience: a great table takes its time.
-        let page = Patient::new(client, LISTER).ask(&scan).await?;
+        let page = Patient::new(client, LISTER).ask(&scan).await.map_err(PrepareError::released)?;
         found.extend(page.items.iter().filter_map(left).filter(|item| item.pk.starts_with(prefix)));
         let Some(last) = page.last_evaluated_key else { return Ok(found) };
         let key = serde_json::to_string(&last).unwrap_or_default();
@@ -144,7 +147,7 @@ pub async fn remove_items(client: &Client, table_name: &str, items: Vec<Left>) -
     let mut failures = results.into_iter().filter_map(Result::err);
     let Some(first) = failures.next() else { return Ok(()) };
     let (table, items) = (table_name.to_owned(), failures.count() + 1);
-    Err(SetUpError::ItemsLeft { table, items, reason: first.to_string() })
+    Err(SetUpError::ItemsLeft { table, items, reason: first.released().to_string() })
 }
 
 /// All items of these partitions, in a table that has a sort key.
@@ -170,7 +173,10 @@ pub(super) async fn within(
             match pages::whole(client, client.home(), query.clone()).await.outcome {
                 Outcome::Ok(items) => return Ok(items),
                 Outcome::Fail(failure) | Outcome::Info(failure) => {
-                    patient.give_up_or_wait(client.home(), "Query", failure).await?;
+                    patient
+                        .give_up_or_wait(client.home(), "Query", failure)
+                        .await
+                        .map_err(PrepareError::released)?;
                 }
             }
         }

@@ -14,7 +14,7 @@ use crate::dynamodb::request::{
     StreamSpecification, TableDescription, UpdateTable,
 };
 use crate::dynamodb::{Client, Failure, Outcome, Request};
-use crate::set_up::error::SetUpError;
+use crate::set_up::error::{PrepareError, SetUpError};
 use crate::set_up::retry::Patient;
 
 /// How long a creation that was not answered may take to have its effect.
@@ -96,7 +96,7 @@ impl Own {
     ///
     /// # Errors
     /// When it is refused, or nobody answers in time.
-    pub(super) async fn create(&self, client: &Client) -> Result<(), SetUpError> {
+    pub(super) async fn create(&self, client: &Client) -> Result<(), PrepareError> {
         let patient = Patient::new(client, self.owner);
         let mut node = client.home();
         while let Some(failure) = self.ask_for(client, node).await {
@@ -194,7 +194,7 @@ impl Own {
                 tracker::wait(client, &patient, node, DeleteTable::OPERATION, state).await?;
             } else if let Err(error) = patient.give_up_or_wait(node, DeleteTable::OPERATION, failure).await {
                 self.find_out(client, node).await;
-                return if self.trace(client) == Trace::Nothing { Ok(()) } else { Err(error) };
+                return if self.trace(client) == Trace::Nothing { Ok(()) } else { Err(error.released()) };
             }
             node += 1;
         }

@@ -7,7 +7,7 @@ use super::tracker;
 use crate::dynamodb::request::DescribeTable;
 use crate::dynamodb::request::replica::{ReplicaUpdate, Replication, STRONG, UpdateReplicas};
 use crate::dynamodb::{Client, Outcome, Request};
-use crate::set_up::error::{SetUpError, rejects_shape};
+use crate::set_up::error::{PrepareError, SetUpError, rejects_shape};
 use crate::set_up::retry::Patient;
 
 /// How long an active table may omit a replica whose creation was accepted. After that, the server has ignored the request.
@@ -20,12 +20,18 @@ pub(crate) enum Replicated {
     Strongly,
 }
 
-fn by_region(client: &Client, table: &Own) -> Result<Vec<Client>, SetUpError> {
-    client.by_region().map_err(|error| SetUpError::cannot_run(client, table.owner, error.to_string()))
+impl Replicated {
+    /// The further IAM actions of a global table. AWS fills a replica with the caller's permissions, so some have no request.
+    pub(crate) const ACTIONS: &[&str] =
+        &["BatchWriteItem", "CreateTableReplica", "DeleteTableReplica", "Query", "Scan", "UpdateItem"];
+}
+
+fn by_region(client: &Client, table: &Own) -> Result<Vec<Client>, PrepareError> {
+    client.by_region().map_err(|error| PrepareError::cannot_run(client, table.owner, error.to_string()))
 }
 
 /// Creates an independent table in each region.
-pub(super) async fn create_in_each(client: &Client, table: &Own) -> Result<(), SetUpError> {
+pub(super) async fn create_in_each(client: &Client, table: &Own) -> Result<(), PrepareError> {
     for region in by_region(client, table)? {
         table.create(&region).await?;
     }
@@ -33,7 +39,11 @@ pub(super) async fn create_in_each(client: &Client, table: &Own) -> Result<(), S
 }
 
 /// Creates the table in the first region and its replicas in the others, and waits until every node shows all as active.
-pub(super) async fn create_global(client: &Client, table: &Own, mode: Replicated) -> Result<(), SetUpError> {
+pub(super) async fn create_global(
+    client: &Client,
+    table: &Own,
+    mode: Replicated,
+) -> Result<(), PrepareError> {
     let regions = by_region(client, table)?;
     let Some((seed, others)) = regions.split_first() else { return Ok(()) };
     table.create(seed).await?;
@@ -52,7 +62,7 @@ pub(super) async fn create_global(client: &Client, table: &Own, mode: Replicated
 }
 
 /// Requests replicas in the regions of `added`.
-async fn add(seed: &Client, table: &Own, added: &[Client], mode: Replicated) -> Result<(), SetUpError> {
+async fn add(seed: &Client, table: &Own, added: &[Client], mode: Replicated) -> Result<(), PrepareError> {
     let creations =
         added.iter().filter_map(Client::region).map(|region_name| ReplicaUpdate::Create { region_name });
     let request = UpdateReplicas {
@@ -80,7 +90,7 @@ async fn add(seed: &Client, table: &Own, added: &[Client], mode: Replicated) -> 
             tracker::wait(seed, &patient, node, UpdateReplicas::OPERATION, why).await?;
         } else if rejects_shape(&failure) && !may_be_applied {
             note(Trace::Nothing);
-            return Err(SetUpError::unsupported(
+            return Err(PrepareError::unsupported(
                 seed,
                 table.owner,
                 format!("it rejects ReplicaUpdates: {failure}"),
@@ -104,7 +114,7 @@ async fn await_replicas(
     table: &Own,
     added: &[Client],
     mode: Replicated,
-) -> Result<(), SetUpError> {
+) -> Result<(), PrepareError> {
     let (patient, name) = (Patient::new(client, table.owner), &table.name);
     let mut busy_until = Duration::ZERO;
     loop {
@@ -128,7 +138,7 @@ async fn await_replicas(
                 pending
             }
             (None, Some(ignored)) if patient.waited() < busy_until + LISTED_WITHIN => ignored,
-            (None, Some(ignored)) => return Err(SetUpError::unsupported(client, table.owner, ignored)),
+            (None, Some(ignored)) => return Err(PrepareError::unsupported(client, table.owner, ignored)),
         };
         tracker::wait(client, &patient, node, UpdateReplicas::OPERATION, format!("table {name}: {why}"))
             .await?;
@@ -137,7 +147,7 @@ async fn await_replicas(
 
 /// Deletes the table in every region, even if that fails in one.
 pub(super) async fn delete(client: &Client, table: &Own) -> Result<(), SetUpError> {
-    let mut regions = by_region(client, table)?;
+    let mut regions = by_region(client, table).map_err(PrepareError::released)?;
     // AWS protects the table that seeded the others, so it goes last. A strong table is dissolved from there instead.
     let described = Replication::describe(&regions[0], regions[0].home(), &table.name).await;
     if !described.is_ok_and(|seed| seed.is_strong()) {

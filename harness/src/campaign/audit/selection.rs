@@ -10,6 +10,13 @@ use crate::spec::proposal;
 /// `--require` for every selected guarantee.
 const ALL: &str = "all";
 
+const UNLESS_NAMED: &str = "Unless they are named, they run only where they are free and fit the time, and they fail an audit only with a violation.";
+
+fn include_help() -> String {
+    let names: Vec<_> = GUARANTEES.iter().filter(|row| is_opt_in(row)).map(|row| row.workload).collect();
+    format!("Also test these guarantees, whatever they cost: {}", names.join(", "))
+}
+
 /// Guarantees by the names of their workloads.
 #[derive(Debug, Default, Args)]
 #[command(next_help_heading = "Guarantees (comma-separated workload names)")]
@@ -18,11 +25,8 @@ pub(crate) struct Selection {
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     pub(super) only: Vec<String>,
 
-    /// Also test these guarantees, whatever they cost: global-table, global-table-strong, restore
-    ///
-    /// Unless they are named, those three run only where they are free and fit the time, and they fail an audit only with
-    /// a violation.
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    #[arg(help = include_help(), long_help = format!("{}\n\n{UNLESS_NAMED}", include_help()))]
     pub(super) include: Vec<String>,
 
     /// Do not test these guarantees

@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::bail;
 use clap::Args;
 use growler_nemesis::internal::Property;
+use growler_workloads::internal::{TableKind, WORKLOADS, table_kind};
 use growler_workloads::workload::Mode;
 
 use super::alarm::AlarmOptions;
@@ -18,10 +19,6 @@ use crate::spec::{Seeds, TestOptions, TestSpec, duration};
 
 /// Operations per second against an endpoint.
 const CANARY_RATE: f64 = 10.0;
-/// Workloads that need a table of their own.
-const OWN_TABLE: [&str; 4] = ["index", "noisy-neighbour", "stream", "ttl"];
-/// Workloads whose histories can hold the carried registers.
-const CARRYING: [&str; 2] = ["register", "cas-register"];
 
 /// The options that `growler test` does not have.
 #[derive(Debug, Args)]
@@ -123,17 +120,17 @@ fn check(options: &WatchOptions, spec: &TestSpec) -> anyhow::Result<()> {
             "a watch cannot use an external client, whose protocol cannot delete old keys; use `growler test`"
         );
     }
-    if OWN_TABLE.contains(&workload) || spec.workload.is_opt_in() {
+    let Some(TableKind::Plain { carries_keys }) = table_kind(spec.workload) else {
         bail!(
             "the {workload} workload needs a table of its own, but a watch's windows share one; use `growler test`"
         );
-    }
-    if options.carried_keys > 0 && !(CARRYING.contains(&workload) && Mode::of(&spec.promise) == Mode::Strong)
-    {
+    };
+    if options.carried_keys > 0 && !(carries_keys && Mode::of(&spec.promise) == Mode::Strong) {
+        let carrying = WORKLOADS.iter().filter(|one| one.tables == TableKind::Plain { carries_keys: true });
         bail!(
             "keys can be carried across windows only by the {} workloads with strong reads, not by {workload} \
              under `{}`; add --carried-keys 0 to watch it without looking for late loss",
-            CARRYING.join(" and "),
+            carrying.map(|one| one.description.name).collect::<Vec<_>>().join(" and "),
             spec.promise
         );
     }

@@ -16,6 +16,7 @@ use growler_workloads::Observer;
 use growler_workloads::audit;
 use growler_workloads::dynamodb::{CapReached, Caps, Client, ClientFactory, CredentialCache, exchange};
 use growler_workloads::generator::final_reads;
+use growler_workloads::internal::{DynamoDbWorkload, PrepareError};
 use growler_workloads::probe::Canary;
 use growler_workloads::tables::{Tables, Tracker};
 use growler_workloads::workload::{Executor, Generator, Mode, Sender, Service, SetUpError, Workload};
@@ -46,7 +47,7 @@ const LONG_WAIT: Duration = Duration::from_secs(1);
 pub(crate) struct DynamoDb {
     spec: TestSpec,
     /// Not shared before the set-up has ended.
-    workload: Arc<dyn Workload>,
+    workload: Arc<DynamoDbWorkload>,
     clients: ClientFactory,
     /// Sets up and tears down.
     client: Arc<Client>,
@@ -90,11 +91,11 @@ impl DynamoDb {
             run.notes.warnings.push(note);
         }
         let options = options(&spec, run.clock, &plan);
-        let workload = growler_workloads::create_with(spec.workload.name, &shape(&spec, tables), &options)?;
-        run.exchanges.observer = Observer::new(&*workload, &clients);
+        let workload = DynamoDbWorkload::new(spec.workload.name, &shape(&spec, tables), &options)?;
+        run.exchanges.observer = Observer::new(&workload, &clients);
         let progress = run.progress.clone();
         Ok(Self {
-            workload: Arc::from(workload),
+            workload: Arc::new(workload),
             client: Arc::new(clients.client(0)?),
             clients,
             credentials: Arc::clone(&connector.credentials),
@@ -137,15 +138,17 @@ impl Criteria for DynamoDb {
     }
 }
 
-/// What an error of a set-up with this client means for the run.
-fn failure(error: &SetUpError, client: &Client) -> SetUpFailure {
-    let why = error.to_string();
-    match (error, error.take_limitation(client)) {
-        (_, Some(audit::Limitation::NotOffered)) => SetUpFailure::Limited(Limitation::NotOffered, why),
-        (_, Some(_)) => SetUpFailure::Limited(Limitation::Untestable, why),
-        (SetUpError::Unsupported { .. }, None) => SetUpFailure::Usage(why),
-        _ => SetUpFailure::Environment(why),
-    }
+/// What an error of the set-up means for the run.
+fn failure(error: PrepareError) -> SetUpFailure {
+    let failure: fn(String) -> SetUpFailure = match error {
+        PrepareError::Limited { limitation: audit::Limitation::NotOffered, .. } => {
+            |why| SetUpFailure::Limited(Limitation::NotOffered, why)
+        }
+        PrepareError::Limited { .. } => |why| SetUpFailure::Limited(Limitation::Untestable, why),
+        PrepareError::Other(SetUpError::Unsupported { .. }) => SetUpFailure::Usage,
+        PrepareError::Other(_) => SetUpFailure::Environment,
+    };
+    failure(error.released().to_string())
 }
 
 #[async_trait]
@@ -154,19 +157,19 @@ impl Driver for DynamoDb {
         let Self { workload, client, canary, tracker, marks, journal, exchanges, .. } = self;
         let workload = Arc::get_mut(workload).expect("no executor is opened before the set-up");
         let set_up = exchange::capturing(async {
-            workload.set_up(client).await?;
-            canary.set_up(client).await?;
+            workload.prepare(client).await?;
+            canary.create_table(client).await?;
             marks.get_mut().spawn(keep_marking(Arc::clone(canary), Arc::clone(client)));
-            let keys = canary.discover(client, client.nodes()).await?;
+            let keys = canary.find_keys(client, client.nodes()).await?;
             let notes = workload.probe_features(client, &*journal).await?;
             exchanges.record_set_up(exchange::take());
             Ok(Prepared { keys, services: workload.services(), before: journal.take_events(), notes })
         });
-        tracker.track(set_up).await.map_err(|error| failure(&error, client))
+        tracker.track(set_up).await.map_err(failure)
     }
 
     fn executor(&self, node: usize) -> anyhow::Result<Box<dyn Executor>> {
-        Ok(Box::new(Sender { workload: Arc::clone(&self.workload), client: self.clients.client(node)? }))
+        Ok(Box::new(Sender { workload: self.workload.clone(), client: self.clients.client(node)? }))
     }
 
     async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), String> {

@@ -11,7 +11,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use super::{ADDED, GLOBAL, INDEX, LOCAL, REJECTED};
+use super::{ADDED, GLOBAL, LOCAL, MIX, REJECTED};
 use crate::generator::{CatchUp, IDLE, Turn, invocation};
 use crate::set_up::features::{Feature, Features};
 use crate::workload::{Context, Deadline, Generator, Invocation, Next, Shape};
@@ -101,12 +101,12 @@ impl IndexGenerator {
         let partition = |group: usize| format!("g{group}");
         match self.rng.random_range(0..20) {
             0..4 if self.has_local => {
-                let group = if self.rng.random() { 0 } else { self.rng.random_range(0..INDEX.groups) };
+                let group = if self.rng.random() { 0 } else { self.rng.random_range(0..MIX.groups) };
                 Some(on_index(INDEX_READ, LOCAL.name, json!([partition(group)])))
             }
             4 if !self.globals.is_empty() => {
                 let index = self.globals[self.rng.random_range(0..self.globals.len())].0;
-                let groups = if self.rng.random_ratio(1, WHOLE) { 0 } else { INDEX.groups };
+                let groups = if self.rng.random_ratio(1, WHOLE) { 0 } else { MIX.groups };
                 Some(eventual(on_index(INDEX_READ, index, (0..groups).map(partition).collect())))
             }
             _ => None,

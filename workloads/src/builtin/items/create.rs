@@ -106,12 +106,12 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::builtin::items::UPSERT;
+    use crate::builtin::items::operation_mix::UPSERT_MIX;
     use crate::registry::tests::shape;
 
     #[test]
     fn several_clients_race_for_an_item_that_is_not_there() {
-        let offered = Offered { writes: UPSERT.writes.to_vec(), reads: UPSERT.reads.to_vec() };
+        let offered = Offered { writes: UPSERT_MIX.writes.to_vec(), reads: UPSERT_MIX.reads.to_vec() };
         let mut generator = CreateGenerator::new(&shape(), &offered);
         let context = Context { time: Duration::ZERO, client: 0, nodes: 2 };
         let mut next = || match generator.next(&context) {

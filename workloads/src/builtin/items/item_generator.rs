@@ -29,7 +29,7 @@ const MOST_TOGETHER: usize = 4;
 const REMOVAL: u32 = 8;
 
 /// Cold items, in groups of so many.
-const COLD: usize = 2048;
+pub(crate) const COLD: usize = 2048;
 /// See [`COLD`].
 const COLD_GROUP: usize = 64;
 
@@ -226,9 +226,8 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::builtin::indexes::INDEX;
-    use crate::builtin::items::{BATCHES, CANCEL, ITEM};
-    use crate::builtin::pagination::SCAN_PAGES;
+    use crate::builtin::items::operation_mix::{BATCH_MIX, CANCEL_MIX, ITEM_MIX};
+    use crate::builtin::{indexes, pagination};
     use crate::registry::tests::shape;
 
     fn operations(habits: &'static Habits, seed: u64) -> Vec<Invocation> {
@@ -241,7 +240,7 @@ mod tests {
 
     #[test]
     fn every_request_is_about_different_items_and_every_value_is_written_once() {
-        for habits in [&ITEM, &SCAN_PAGES, &BATCHES, &INDEX, &CANCEL] {
+        for habits in [&ITEM_MIX, &pagination::MIX, &BATCH_MIX, &indexes::MIX, &CANCEL_MIX] {
             let (mut values, mut ways) = (BTreeSet::new(), BTreeSet::new());
             for op in operations(habits, 1) {
                 let all: Vec<_> = std::iter::once(&op).chain(&op.with).collect();
@@ -255,6 +254,6 @@ mod tests {
             }
             assert!(ways.len() >= habits.writes.len() + habits.reads.len(), "{ways:?}");
         }
-        assert_eq!(operations(&SCAN_PAGES, 3), operations(&SCAN_PAGES, 3));
+        assert_eq!(operations(&pagination::MIX, 3), operations(&pagination::MIX, 3));
     }
 }

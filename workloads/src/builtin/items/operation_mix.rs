@@ -1,14 +1,30 @@
-//! What each workload of items does, how often, and to how many.
+//! The workloads of single items, and the mix of operations that describes each load on items.
 
 use growler_checker::dynamodb::item::Layout;
 use growler_checker::history::Key;
 
-use super::{BATCH, GET, NESTED, PUT, QUERY, SCAN, TXN, UPDATE};
+use super::{BATCH, COLD, GET, Items, NESTED, PUT, QUERY, SCAN, TXN, UPDATE};
+use crate::descriptor::{
+    Audited, Cause, Cost, Descriptor, Scenario, TableKind, model_checks, promised, spending, table_and,
+};
 use crate::workload::Description;
 
-/// One of the workloads.
+/// Which generator makes a load.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Pattern {
+    /// Reads and writes of a fixed set of items.
+    Mixed,
+    /// Races to create an item.
+    Creation,
+    /// Transactions whose writes say what they replace.
+    Versions,
+    /// Transactional reads of items that are written once.
+    Forks,
+}
+
+/// The mix of operations of one workload.
 pub(crate) struct Habits {
-    pub(crate) description: Description,
+    pub(crate) pattern: Pattern,
     /// Groups of items, and the items of each.
     pub(crate) groups: usize,
     pub(crate) items: usize,
@@ -23,24 +39,32 @@ pub(crate) struct Habits {
     pub(crate) cold_writes: f64,
 }
 
-const DESCRIPTION: Description = Description {
-    name: "",
-    about: "",
-    stores: &["leader"],
-    model: "register",
-    promises: &["linearizable", "dynamodb-region"],
-    needs: &[],
-    lags: false,
-};
-
-/// `growler list workloads`: items of several attributes.
-pub(crate) static ITEM: Habits = Habits {
+pub(crate) static ITEM: Descriptor = Descriptor {
     description: Description {
         name: "item",
         about: "Updates of several attributes, read by every API call: no read may see half an update",
-        needs: &["CreateTable", "DescribeTable", "DeleteTable", "PutItem", "UpdateItem", "GetItem"],
-        ..DESCRIPTION
+        stores: &["leader"],
+        model: "register",
+        promises: &["linearizable", "dynamodb-region"],
+        needs: table_and!["PutItem", "UpdateItem", "GetItem"],
+        lags: false,
     },
+    scenario: Scenario { functions: &["write", "read"], races: true, checks: model_checks },
+    promised: promised::ITEMS,
+    dynamodb: |shape, _| Box::new(Items::new(&ITEM.description, &ITEM_MIX, shape)),
+    tables: TableKind::Plain { carries_keys: false },
+    actions: &["BatchGetItem", "Query", "Scan"],
+    cost: |_| Cost::new(spending(1.45, 0.58, 0.0, 1.5), 16.0, spending(4.0, 1.5, 0.0, 3.0)),
+    audit: Some(Audited {
+        position: 5,
+        statement: "an update of several attributes is atomic",
+        source: Audited::TRANSACTIONS,
+        causes: &[Cause::TornItems],
+    }),
+    external: None,
+};
+
+pub(super) static ITEM_MIX: Habits = Habits {
     groups: 4,
     items: 4,
     writes: &[(NESTED, 4), (UPDATE, 2)],
@@ -49,22 +73,35 @@ pub(crate) static ITEM: Habits = Habits {
     ..Habits::DEFAULT
 };
 
-/// `growler list workloads`: batches.
-pub(crate) static BATCHES: Habits = Habits {
+pub(crate) static BATCHES: Descriptor = Descriptor {
     description: Description {
         name: "batch",
         about: "BatchWriteItem and BatchGetItem of many items: exactly what is not listed as unprocessed is applied",
-        needs: &[
-            "CreateTable",
-            "DescribeTable",
-            "DeleteTable",
-            "PutItem",
-            "GetItem",
-            "BatchWriteItem",
-            "BatchGetItem",
-        ],
-        ..DESCRIPTION
+        stores: &["leader"],
+        model: "register",
+        promises: &["linearizable", "dynamodb-region"],
+        needs: table_and!["PutItem", "GetItem", "BatchWriteItem", "BatchGetItem"],
+        lags: false,
     },
+    scenario: Scenario { functions: &["write", "read"], races: true, checks: model_checks },
+    promised: promised::ITEMS,
+    dynamodb: |shape, _| Box::new(Items::new(&BATCHES.description, &BATCH_MIX, shape)),
+    tables: TableKind::Plain { carries_keys: false },
+    actions: &["DeleteItem"],
+    cost: |load| {
+        let items = 100.0 + (0.58 * load.operations).min(COLD as f64);
+        Cost::new(spending(1.0, 2.1, 0.0, 4.2), items, load.final_read(0.1, 1.0))
+    },
+    audit: Some(Audited {
+        position: 8,
+        statement: "a batch processes exactly the items that it does not list as unprocessed",
+        source: "API Reference, BatchWriteItem",
+        causes: &[Cause::BatchWrites, Cause::BatchReads],
+    }),
+    external: None,
+};
+
+pub(super) static BATCH_MIX: Habits = Habits {
     groups: 4,
     items: 25,
     writes: &[(BATCH, 2), (PUT, 5)],
@@ -72,23 +109,32 @@ pub(crate) static BATCHES: Habits = Habits {
     ..Habits::DEFAULT
 };
 
-/// `growler list workloads`: transactions without effect.
-pub(crate) static CANCEL: Habits = Habits {
+pub(crate) static CANCEL: Descriptor = Descriptor {
     description: Description {
         name: "cancel",
         about: "Transactions that always fail a condition, beside plain writers: they must have no effect",
+        stores: &["leader"],
         model: "cas-register",
-        needs: &[
-            "CreateTable",
-            "DescribeTable",
-            "DeleteTable",
-            "PutItem",
-            "DeleteItem",
-            "GetItem",
-            "TransactWriteItems",
-        ],
-        ..DESCRIPTION
+        promises: &["linearizable", "dynamodb-region"],
+        needs: table_and!["PutItem", "DeleteItem", "GetItem", "TransactWriteItems"],
+        lags: false,
     },
+    scenario: Scenario { functions: &["write", "read"], races: true, checks: model_checks },
+    promised: promised::ITEMS,
+    dynamodb: |shape, _| Box::new(Items::new(&CANCEL.description, &CANCEL_MIX, shape)),
+    tables: TableKind::Plain { carries_keys: false },
+    actions: &["Query"],
+    cost: |load| Cost::new(spending(1.33, 0.4, 0.68, 0.9), 32.0, load.final_read(1.4, 1.4)),
+    audit: Some(Audited {
+        position: 15,
+        statement: "a cancelled transaction has no effect, and undoes no other write",
+        source: Audited::TRANSACTIONS,
+        causes: &[Cause::Cancellation],
+    }),
+    external: None,
+};
+
+pub(super) static CANCEL_MIX: Habits = Habits {
     groups: 4,
     items: 8,
     writes: &[(PUT, 2), (TXN, 1)],
@@ -96,69 +142,33 @@ pub(crate) static CANCEL: Habits = Habits {
     ..Habits::DEFAULT
 };
 
-/// `growler list workloads`: transactions over registers.
-pub(crate) static RW_REGISTER: Habits = Habits {
-    description: Description {
-        name: "rw-register",
-        about: "Transactions of conditional puts and ConditionChecks, beside every kind of read",
-        model: "rw-register",
-        promises: &[
-            "dynamodb-region",
-            "read-committed",
-            "snapshot-isolation",
-            "serializable",
-            "strict-serializable",
-        ],
-        needs: &[
-            "CreateTable",
-            "DescribeTable",
-            "DeleteTable",
-            "PutItem",
-            "GetItem",
-            "TransactWriteItems",
-            "TransactGetItems",
-        ],
-        ..DESCRIPTION
-    },
-    groups: 8,
-    items: 6,
-    writes: &[(PUT, 1), (TXN, 4)],
-    reads: &[(GET, 1), (TXN, 3), (QUERY, 1), (BATCH, 1)],
-    ..Habits::DEFAULT
-};
-
-/// `growler list workloads`: writes that all see in one order.
-pub(crate) static LONG_FORK: Habits = Habits {
-    description: Description {
-        name: "long-fork",
-        about: "Transactional reads of items that are written once: all must see the writes in the same order",
-        needs: &["CreateTable", "DescribeTable", "DeleteTable", "PutItem", "TransactGetItems"],
-        ..RW_REGISTER.description
-    },
-    groups: 0,
-    items: 0,
-    writes: &[(PUT, 1)],
-    reads: &[(TXN, 1)],
-    ..Habits::DEFAULT
-};
-
-/// `growler list workloads`: creation, if there is nothing.
-pub(crate) static UPSERT: Habits = Habits {
+pub(crate) static UPSERT: Descriptor = Descriptor {
     description: Description {
         name: "upsert",
         about: "Clients that race to create the same item, which is then deleted: exactly one succeeds",
+        stores: &["leader"],
         model: "cas-register",
-        needs: &[
-            "CreateTable",
-            "DescribeTable",
-            "DeleteTable",
-            "PutItem",
-            "UpdateItem",
-            "DeleteItem",
-            "GetItem",
-        ],
-        ..DESCRIPTION
+        promises: &["linearizable", "dynamodb-region"],
+        needs: table_and!["PutItem", "UpdateItem", "DeleteItem", "GetItem"],
+        lags: false,
     },
+    scenario: Scenario { functions: &["write", "read", "cas"], races: true, checks: model_checks },
+    promised: promised::ITEMS,
+    dynamodb: |shape, _| Box::new(Items::new(&UPSERT.description, &UPSERT_MIX, shape)),
+    tables: TableKind::Plain { carries_keys: false },
+    actions: &["BatchWriteItem"],
+    cost: |load| Cost::new(spending(1.0, 0.45, 0.95, 0.13), load.pool(f64::MAX), load.final_read(1.0, 1.0)),
+    audit: Some(Audited {
+        position: 2,
+        statement: "when clients race to create an item with attribute_not_exists, exactly one succeeds",
+        source: Audited::CONDITIONS,
+        causes: &[Cause::Conditions],
+    }),
+    external: None,
+};
+
+pub(super) static UPSERT_MIX: Habits = Habits {
+    pattern: Pattern::Creation,
     groups: 0,
     items: 0,
     writes: &[(PUT, 3), (UPDATE, 2), (TXN, 1), (BATCH, 1)],
@@ -168,7 +178,7 @@ pub(crate) static UPSERT: Habits = Habits {
 
 impl Habits {
     pub(crate) const DEFAULT: Self = Self {
-        description: DESCRIPTION,
+        pattern: Pattern::Mixed,
         groups: 4,
         items: 8,
         writes: &[],

@@ -4,16 +4,16 @@ use growler_checker::history::Key;
 use serde_json::{Value, json};
 
 use super::{
-    BATCH, GET, Items, NESTED, NEVER_WRITTEN, Offered, PUT, QUERY, SCAN, TXN, UNPROCESSED, UPDATE, read,
-    write,
+    BATCH, GET, Items, NESTED, NEVER_WRITTEN, Offered, PUT, Pattern, QUERY, SCAN, TXN, UNPROCESSED, UPDATE,
+    read, write,
 };
 use crate::dynamodb::{Client, Failure};
 use crate::generator::invocation;
 use crate::pages::Options;
-use crate::set_up::error::{is_unsupported, rejects_shape};
+use crate::set_up::error::{PrepareError, is_unsupported, rejects_shape};
 use crate::set_up::features::{self, Feature};
 use crate::set_up::retry::Patient;
-use crate::workload::{Invocation, Journal, SetUpError};
+use crate::workload::{Invocation, Journal};
 
 /// The item of the probes, in a partition that the load does not read.
 pub(super) const PROBE: &str = "probe/00";
@@ -43,7 +43,7 @@ impl Items {
         &mut self,
         client: &Client,
         journal: &dyn Journal,
-    ) -> Result<(), SetUpError> {
+    ) -> Result<(), PrepareError> {
         let habits = self.habits;
         let mut key = Key::from(PROBE);
         // Updates need an item to change.
@@ -58,7 +58,7 @@ impl Items {
             let op = if via == TXN { cas.clone() } else { write(via, 0.into()) };
             if !self.accepts(client, journal, &key, op, is_needed).await? {
                 self.offered.writes.retain(|(offered, _)| *offered != via);
-            } else if self.races_to_create() && matches!(via, PUT | UPDATE) {
+            } else if habits.pattern == Pattern::Creation && matches!(via, PUT | UPDATE) {
                 self.accepts(client, journal, &key, Invocation { value: json!([null, 0]), ..cas }, true)
                     .await?;
             }
@@ -70,15 +70,15 @@ impl Items {
         }
         self.probe_page_options(client).await?;
         // Scans and global indexes would return it, and no operation of the load covers it.
-        if habits.description.needs.contains(&"DeleteItem") {
+        if self.description.needs.contains(&"DeleteItem") {
             self.accepts(client, journal, &key, write(PUT, Value::Null), true).await?;
         }
         Ok(())
     }
 
-    async fn probe_page_options(&mut self, client: &Client) -> Result<(), SetUpError> {
+    async fn probe_page_options(&mut self, client: &Client) -> Result<(), PrepareError> {
         use Feature::{DescendingQuery, ParallelScan, Projection, ScanFilter};
-        let (name, node) = (self.habits.description.name, client.home());
+        let (name, node) = (self.description.name, client.home());
         for (via, feature) in [
             (QUERY, DescendingQuery),
             (QUERY, Projection),
@@ -111,7 +111,7 @@ impl Items {
         key: &Key,
         op: Invocation,
         is_needed: bool,
-    ) -> Result<bool, SetUpError> {
+    ) -> Result<bool, PrepareError> {
         let op = Invocation { key: Some(key.clone()), ..op };
         let Some(failure) = self.rejection(client, journal, &op).await? else { return Ok(true) };
         let before = self.features.clone();
@@ -127,7 +127,7 @@ impl Items {
             }
         }
         if is_needed || !rejects_shape(&failure) {
-            return Err(SetUpError::rejected(client, self.habits.description.name, api(&op), "", &failure));
+            return Err(PrepareError::rejected(client, self.description.name, api(&op), "", &failure));
         }
         self.features = before;
         self.features.leave_out(Feature::Call(api(&op)), Some(failure.to_string()));
@@ -140,8 +140,8 @@ impl Items {
         client: &Client,
         journal: &dyn Journal,
         op: &Invocation,
-    ) -> Result<Option<Failure>, SetUpError> {
-        let (patient, mut op) = (Patient::new(client, self.habits.description.name), op.clone());
+    ) -> Result<Option<Failure>, PrepareError> {
+        let (patient, mut op) = (Patient::new(client, self.description.name), op.clone());
         loop {
             let written = if op.f == "cas" { &mut op.value[1] } else { &mut op.value };
             if written.is_number() {

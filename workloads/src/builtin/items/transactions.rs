@@ -11,25 +11,95 @@ use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::finding::Note;
 use growler_checker::history::EventType;
-use growler_checker::verdict::Check;
 use serde_json::{Value, json};
 
-use super::long_fork::ForkGenerator;
 use super::probes::PROBE;
-use super::versions::VersionsGenerator;
-use super::{CHECK, Habits, Items, PUT, TXN, write};
+use super::{BATCH, CHECK, GET, Habits, Items, PUT, Pattern, QUERY, TXN, write};
+use crate::descriptor::{
+    Audited, Binding, Cause, Cost, Descriptor, External, Object, PrepareError, Scenario, TableKind,
+    Unrecorded, model_checks, promised, spending, table_and,
+};
 use crate::dynamodb::Client;
-use crate::generator::{invocation, together};
-use crate::workload::{Completion, Description, Generator, Invocation, Journal, SetUpError, Shape, Workload};
+use crate::generator::{TransactionGenerator, invocation, together};
+use crate::workload::{Completion, Deadline, Description, Generator, Invocation, Journal, SetUpError};
+
+pub(crate) static RW_REGISTER: Descriptor = Descriptor {
+    description: Description {
+        name: "rw-register",
+        about: "Transactions of conditional puts and ConditionChecks, beside every kind of read",
+        stores: &["leader"],
+        model: "rw-register",
+        promises: promised::ISOLATION,
+        needs: table_and!["PutItem", "GetItem", "TransactWriteItems", "TransactGetItems"],
+        lags: false,
+    },
+    scenario: Scenario { functions: &["txn"], races: true, checks: model_checks },
+    promised: promised::TRANSACTIONS,
+    dynamodb: |shape, _| Box::new(Transactions(Items::new(&RW_REGISTER.description, &RW_MIX, shape))),
+    tables: TableKind::Plain { carries_keys: false },
+    actions: &["BatchGetItem", "ConditionCheckItem", "Query"],
+    cost: |load| Cost::new(spending(1.17, 2.0, 0.5, 1.8), 48.0, load.final_read(0.17, 2.0)),
+    audit: Some(Audited {
+        position: 14,
+        statement: "a transaction's conditions are true when it commits",
+        source: Audited::TRANSACTIONS,
+        causes: &[Cause::TransactionConditions],
+    }),
+    external: Some(External {
+        position: 6,
+        object: Object::Transactions { lists: false },
+        needs: &["txn"],
+        promises: External::ISOLATION,
+        generator: |shape| Box::new(TransactionGenerator::new(shape, false)),
+    }),
+};
+
+pub(super) static RW_MIX: Habits = Habits {
+    pattern: Pattern::Versions,
+    groups: 8,
+    items: 6,
+    writes: &[(PUT, 1), (TXN, 4)],
+    reads: &[(GET, 1), (TXN, 3), (QUERY, 1), (BATCH, 1)],
+    ..Habits::DEFAULT
+};
+
+pub(crate) static LONG_FORK: Descriptor = Descriptor {
+    description: Description {
+        name: "long-fork",
+        about: "Transactional reads of items that are written once: all must see the writes in the same order",
+        stores: &["leader"],
+        model: "rw-register",
+        promises: promised::ISOLATION,
+        needs: table_and!["PutItem", "TransactGetItems"],
+        lags: false,
+    },
+    // Each item of a fork is written once.
+    scenario: Scenario { functions: &["txn"], races: false, checks: model_checks },
+    promised: promised::TRANSACTIONS,
+    dynamodb: |shape, _| Box::new(Transactions(Items::new(&LONG_FORK.description, &FORK_MIX, shape))),
+    tables: TableKind::Plain { carries_keys: false },
+    actions: &[],
+    cost: |load| Cost::new(spending(1.0, 0.63, 0.0, 9.0), load.operations / 2.0, load.final_read(0.04, 2.0)),
+    audit: Some(Audited {
+        position: 13,
+        statement: "all transactional reads see writes in the same order",
+        source: Audited::TRANSACTIONS,
+        causes: &[Cause::Isolation],
+    }),
+    external: None,
+};
+
+static FORK_MIX: Habits = Habits {
+    pattern: Pattern::Forks,
+    groups: 0,
+    items: 0,
+    writes: &[(PUT, 1)],
+    reads: &[(TXN, 1)],
+    ..Habits::DEFAULT
+};
 
 /// Transactions over items.
-pub(crate) struct Transactions(Items);
-
-impl Transactions {
-    pub(crate) fn new(habits: &'static Habits, shape: &Shape) -> Self {
-        Self(Items::new(habits, shape))
-    }
-}
+struct Transactions(Items);
 
 /// A step of a transaction.
 fn parts(step: &Value) -> (&str, &str, &Value) {
@@ -82,39 +152,26 @@ fn completed(op: &Invocation, mut first: Completion) -> Completion {
 }
 
 #[async_trait]
-impl Workload for Transactions {
-    fn description(&self) -> &'static Description {
-        self.0.description()
-    }
-
+impl Binding for Transactions {
     fn schema(&self) -> Option<Schema> {
         self.0.schema()
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.0.set_up(client).await
     }
 
-    async fn probe_features(
-        &mut self,
-        client: &Client,
-        _journal: &dyn Journal,
-    ) -> Result<Vec<Note>, SetUpError> {
-        // What is tried there are single items, and no transactions.
-        let missing = self.0.probe_features(client, &Unrecorded).await?;
+    async fn probe(&mut self, client: &Client, _journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+        // These probes are no operations of the history: they are about single items that no transaction touches.
+        let missing = self.0.probe(client, &Unrecorded).await?;
         // Now there is something that can be replaced.
         let put = Invocation { key: Some(PROBE.into()), ..write(PUT, 0.into()) };
         self.0.rejection(client, &Unrecorded, &put).await?;
         Ok(missing)
     }
 
-    fn generator(&self) -> Box<dyn Generator> {
-        let Habits { groups, items, .. } = *self.0.habits;
-        if groups == 0 {
-            return Box::new(ForkGenerator::new(self.0.shape.seed));
-        }
-        let tells = self.0.replaced.is_returned_by_put();
-        Box::new(VersionsGenerator::new(groups, items, self.0.shape.seed, &self.0.offered, tells))
+    fn generator(&self, deadline: Deadline) -> Box<dyn Generator> {
+        self.0.generator(deadline)
     }
 
     async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
@@ -129,31 +186,9 @@ impl Workload for Transactions {
         Completion { with: others, ..completed(op, Completion { with: Vec::new(), ..first }) }
     }
 
-    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        self.0.checks(promise)
-    }
-
-    fn functions(&self) -> Vec<&str> {
-        vec!["txn"]
-    }
-
-    fn races(&self) -> bool {
-        // Each item of a fork is written once.
-        self.0.habits.groups > 0
-    }
-
     async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
         self.0.tear_down(client).await
     }
-}
-
-/// For what is no operation of the history: it is about items that no transaction touches.
-struct Unrecorded;
-
-impl Journal for Unrecorded {
-    fn begin(&self, _: &Invocation) {}
-
-    fn end(&self, _: &Completion) {}
 }
 
 #[cfg(test)]

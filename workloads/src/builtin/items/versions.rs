@@ -180,11 +180,11 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::builtin::items::RW_REGISTER;
+    use crate::builtin::items::transactions::RW_MIX;
 
     #[test]
     fn every_write_has_a_value_of_its_own_and_says_what_it_replaces() {
-        let offered = Offered { writes: RW_REGISTER.writes.to_vec(), reads: RW_REGISTER.reads.to_vec() };
+        let offered = Offered { writes: RW_MIX.writes.to_vec(), reads: RW_MIX.reads.to_vec() };
         let mut generator = VersionsGenerator::new(2, 4, 1, &offered, true);
         let context = Context { time: Duration::ZERO, client: 0, nodes: 1 };
         let mut written = BTreeSet::new();

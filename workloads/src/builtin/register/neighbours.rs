@@ -7,17 +7,19 @@ use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::finding::Note;
 use growler_checker::history::{Event, Key};
-use growler_checker::verdict::Check;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::Value;
 
-use super::{PLAIN, Registers};
+use super::{Pattern, Registers, register_cost};
+use crate::descriptor::{
+    Binding, Descriptor, PrepareError, Scenario, TableKind, model_checks, promised, table_and,
+};
 use crate::dynamodb::Client;
 use crate::generator::{FinalReads, KeyPool, invocation};
 use crate::workload::{
-    Completion, Context, Description, Generator, Invocation, Journal, Next, Popularity, SetUpError, Shape,
-    Workload,
+    Completion, Context, Deadline, Description, Generator, Invocation, Journal, Next, Popularity, SetUpError,
+    Shape,
 };
 
 /// The workload's name.
@@ -41,14 +43,24 @@ const NOISY_KEYS: usize = 8;
 /// Above every value that is written to the quiet table.
 const FIRST_VALUE: i64 = 1_000_000_000;
 
-pub(crate) static NOISY_NEIGHBOUR: Description = Description {
-    name: NAME,
-    about: "Registers in a quiet table, beside a table that gets ten times its provisioned capacity",
-    stores: &["leader"],
-    model: "register",
-    promises: &["linearizable", "dynamodb-region"],
-    needs: PLAIN,
-    lags: false,
+pub(crate) static NOISY_NEIGHBOUR: Descriptor = Descriptor {
+    description: Description {
+        name: NAME,
+        about: "Registers in a quiet table, beside a table that gets ten times its provisioned capacity",
+        stores: &["leader"],
+        model: "register",
+        promises: &["linearizable", "dynamodb-region"],
+        needs: table_and!["GetItem", "PutItem", "DeleteItem"],
+        lags: false,
+    },
+    scenario: Scenario { functions: &["read", "write"], races: true, checks: model_checks },
+    promised: promised::ITEMS,
+    dynamodb: |shape, _| Box::new(Neighbours::new(shape)),
+    tables: TableKind::Neighbours,
+    actions: &[],
+    cost: register_cost,
+    audit: None,
+    external: None,
 };
 
 /// Whether this key is one of the noisy table.
@@ -65,7 +77,7 @@ pub(crate) struct Neighbours {
 
 impl Neighbours {
     pub(crate) fn new(shape: &Shape) -> Self {
-        let registers = |table| Registers { table, ..Registers::new(&NOISY_NEIGHBOUR, shape) };
+        let registers = |table| Registers { table, ..Registers::new(NAME, Pattern::Strong, shape) };
         Self {
             quiet: registers(shape.tables.table(QUIET, false)),
             noisy: registers(shape.tables.table(NOISY, false).provisioned(UNITS)),
@@ -74,37 +86,33 @@ impl Neighbours {
 }
 
 #[async_trait]
-impl Workload for Neighbours {
-    fn description(&self) -> &'static Description {
-        &NOISY_NEIGHBOUR
-    }
-
+impl Binding for Neighbours {
     fn schema(&self) -> Option<Schema> {
         self.quiet.schema()
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         if !self.quiet.table.is_own() {
-            return Err(SetUpError::untestable(client, NAME, "it needs two tables of its own, not --table"));
+            return Err(PrepareError::untestable(
+                client,
+                NAME,
+                "it needs two tables of its own, not --table",
+            ));
         }
         self.quiet.set_up(client).await?;
         self.noisy.set_up(client).await
     }
 
-    async fn probe_features(
-        &mut self,
-        client: &Client,
-        journal: &dyn Journal,
-    ) -> Result<Vec<Note>, SetUpError> {
-        let notes = self.quiet.probe_features(client, journal).await?;
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+        let notes = self.quiet.probe(client, journal).await?;
         self.noisy.images = self.quiet.images;
         Ok(notes)
     }
 
-    fn generator(&self) -> Box<dyn Generator> {
+    fn generator(&self, deadline: Deadline) -> Box<dyn Generator> {
         let shape = Shape { keys: NOISY_KEYS, popularity: Popularity::Uniform, ..self.quiet.shape.clone() };
         Box::new(NeighbourGenerator {
-            quiet: self.quiet.generator(),
+            quiet: self.quiet.generator(deadline),
             rng: ChaCha8Rng::seed_from_u64(!shape.seed),
             keys: KeyPool::named(NOISY, &shape),
             written: FIRST_VALUE,
@@ -115,14 +123,6 @@ impl Workload for Neighbours {
 
     async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
         if is_noisy(op.key.as_ref()) { &self.noisy } else { &self.quiet }.invoke(client, op).await
-    }
-
-    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        self.quiet.checks(promise)
-    }
-
-    fn functions(&self) -> Vec<&str> {
-        self.quiet.functions()
     }
 
     fn may_repeat(&self, f: &str) -> bool {

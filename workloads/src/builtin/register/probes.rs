@@ -18,12 +18,13 @@ use growler_checker::finding::{Note, NoteKind};
 use growler_checker::history::{EventType, Key};
 use serde_json::{Value, json};
 
-use super::{Registers, recorded};
+use super::{Pattern, Registers, recorded};
+use crate::descriptor::{Binding, PrepareError};
 use crate::dynamodb::{Client, Failure, Item};
 use crate::generator::invocation;
 use crate::set_up::error::rejects_shape;
 use crate::set_up::retry::Patient;
-use crate::workload::{Invocation, Journal, SetUpError, Workload};
+use crate::workload::{Invocation, Journal};
 
 /// The operation that a write is sent by.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -208,13 +209,13 @@ impl Registers {
         &mut self,
         client: &Client,
         journal: &dyn Journal,
-    ) -> Result<Vec<Note>, SetUpError> {
+    ) -> Result<Vec<Note>, PrepareError> {
         for by in By::ALL {
             // Patience counts from the first failure on: a slow server may take its time for a script.
             let (mut patient, mut attempt) = (None, 1);
             while let Err(stumble) = self.perform(client, journal, by, attempt).await {
                 let Stumble { op, failure, .. } = &stumble;
-                let patient = patient.get_or_insert_with(|| Patient::new(client, self.description.name));
+                let patient = patient.get_or_insert_with(|| Patient::new(client, self.name));
                 let is_shape = rejects_shape(failure);
                 if patient.is_settling(failure) || !(is_shape || failure.is_refusal()) {
                     patient.give_up_or_wait(client.home(), operation(op), stumble.failure).await?;
@@ -238,7 +239,7 @@ impl Registers {
     ) -> Result<(), Stumble> {
         let key = Key::from(format!("probe-{}-{attempt}", by.operation()));
         let mut was_there = false;
-        for op in script(by, self.conditional()) {
+        for op in script(by, self.pattern == Pattern::Conditional) {
             let op = Invocation { key: Some(key.clone()), ..op };
             journal.begin(&op);
             let completion = self.invoke(client, &op).await;
@@ -258,7 +259,7 @@ impl Registers {
     }
 
     /// That this workload cannot be run here, and what was refused.
-    fn refused(&self, client: &Client, stumble: &Stumble) -> SetUpError {
+    fn refused(&self, client: &Client, stumble: &Stumble) -> PrepareError {
         let Stumble { op, was_there, failure } = stumble;
         let condition = match op.value.get(0) {
             None => String::new(),
@@ -267,7 +268,7 @@ impl Registers {
         };
         let place = if *was_there { "an item" } else { "no item" };
         let context = format!("{condition}, where there is {place}");
-        SetUpError::rejected(client, self.description.name, operation(op), &context, failure)
+        PrepareError::rejected(client, self.name, operation(op), &context, failure)
     }
 }
 

@@ -4,34 +4,60 @@ use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::finding::Note;
 use growler_checker::history::Event;
-use growler_checker::verdict::Check;
 
-use super::{CAS_REGISTER, Registers};
+use super::{Pattern, Registers, conditional_cost};
+use crate::descriptor::{
+    Audited, Binding, Cause, Descriptor, PrepareError, Scenario, TableKind, model_checks, promised,
+};
 use crate::dynamodb::Client;
 use crate::generator::Regions;
 use crate::tables::Replicated;
 use crate::workload::{
-    Completion, Context, Description, Generator, Invocation, Journal, Next, Options, SetUpError, Shape,
-    Workload,
+    Completion, Context, Deadline, Description, Generator, Invocation, Journal, Next, Options, SetUpError,
+    Shape,
 };
 
-pub(crate) static GLOBAL_TABLE_STRONG: Description = Description {
-    name: "global-table-strong",
-    about: "Registers with compare-and-set in a strongly consistent global table over three regions",
-    stores: &["leader"],
-    model: CAS_REGISTER.model,
-    promises: &["linearizable"],
-    needs: &[
-        "CreateTable",
-        "DescribeTable",
-        "UpdateTable",
-        "DeleteTable",
-        "GetItem",
-        "PutItem",
-        "DeleteItem",
-        "UpdateItem",
+pub(crate) static GLOBAL_TABLE_STRONG: Descriptor = Descriptor {
+    description: Description {
+        name: "global-table-strong",
+        about: "Registers with compare-and-set in a strongly consistent global table over three regions",
+        stores: &["leader"],
+        model: "cas-register",
+        promises: &["linearizable"],
+        needs: &[
+            "CreateTable",
+            "DescribeTable",
+            "UpdateTable",
+            "DeleteTable",
+            "GetItem",
+            "PutItem",
+            "DeleteItem",
+            "UpdateItem",
+        ],
+        lags: false,
+    },
+    scenario: Scenario { functions: &["read", "write", "cas"], races: true, checks: model_checks },
+    promised: &[
+        promised::leader(
+            "linearizable",
+            "a majority of the regions orders every write and strong read of an item",
+        ),
+        promised::endpoint(
+            "linearizable",
+            "with multi-region strong consistency, strong reads and conditions see the latest write anywhere",
+        ),
     ],
-    lags: false,
+    dynamodb: |shape, options| Box::new(StrongRegisters::new(shape, options)),
+    tables: TableKind::StrongGlobal,
+    actions: Replicated::ACTIONS,
+    cost: conditional_cost,
+    audit: Some(Audited {
+        position: 19,
+        statement: "with multi-region strong consistency, an item is linearizable across regions",
+        source: Audited::GLOBAL_TABLES,
+        causes: &[Cause::StrongReplication],
+    }),
+    external: None,
 };
 
 pub(crate) struct StrongRegisters {
@@ -42,52 +68,36 @@ pub(crate) struct StrongRegisters {
 impl StrongRegisters {
     pub(crate) fn new(shape: &Shape, options: &Options) -> Self {
         Self {
-            registers: Registers::new(&GLOBAL_TABLE_STRONG, shape),
+            registers: Registers::new(GLOBAL_TABLE_STRONG.name(), Pattern::Conditional, shape),
             regions: Regions::new(&options.regions),
         }
     }
 }
 
 #[async_trait]
-impl Workload for StrongRegisters {
-    fn description(&self) -> &'static Description {
-        &GLOBAL_TABLE_STRONG
-    }
-
+impl Binding for StrongRegisters {
     fn schema(&self) -> Option<Schema> {
         self.registers.schema()
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         if client.regions().len() != 3 {
             let why = "it needs three regions: give --endpoint REGION=URL for each";
-            return Err(SetUpError::untestable(client, GLOBAL_TABLE_STRONG.name, why));
+            return Err(PrepareError::untestable(client, GLOBAL_TABLE_STRONG.name(), why));
         }
         self.registers.table.create_global(client, Replicated::Strongly).await
     }
 
-    async fn probe_features(
-        &mut self,
-        client: &Client,
-        journal: &dyn Journal,
-    ) -> Result<Vec<Note>, SetUpError> {
-        self.registers.probe_features(client, journal).await
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+        self.registers.probe(client, journal).await
     }
 
-    fn generator(&self) -> Box<dyn Generator> {
-        Box::new(Spread { inner: self.registers.generator(), regions: self.regions.clone() })
+    fn generator(&self, deadline: Deadline) -> Box<dyn Generator> {
+        Box::new(Spread { inner: self.registers.generator(deadline), regions: self.regions.clone() })
     }
 
     async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
         self.registers.invoke(client, op).await
-    }
-
-    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        self.registers.checks(promise)
-    }
-
-    fn functions(&self) -> Vec<&str> {
-        self.registers.functions()
     }
 
     fn may_repeat(&self, f: &str) -> bool {

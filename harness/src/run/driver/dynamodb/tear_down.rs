@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use growler_workloads::workload::Workload;
+
 use super::DynamoDb;
 use crate::clean;
 use crate::run::NOTABLE_WAIT;

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use growler_workloads::SharedTable;
 use growler_workloads::dynamodb::{Caps, Client};
+use growler_workloads::internal::PrepareError;
 use growler_workloads::probe::Canary;
 use growler_workloads::tables::{Tables, Tracker};
 use growler_workloads::workload::{SetUpError, Workload};
@@ -82,12 +83,12 @@ impl Tenancy {
         &self,
         client: &Client,
         patience: Duration,
-    ) -> Result<Vec<(String, String)>, SetUpError> {
+    ) -> Result<Vec<(String, String)>, PrepareError> {
         let (began, keys) = (Instant::now(), self.probe_keys.lock().clone());
         let Some((key, _)) = keys.first() else {
             self.create(client).await?;
             self.marks.lock().spawn(keep_marking(Arc::clone(&self.canary), Arc::clone(&self.client)));
-            let keys = self.canary.discover(client, client.nodes()).await?;
+            let keys = self.canary.find_keys(client, client.nodes()).await?;
             self.probe_keys.lock().clone_from(&keys);
             return Ok(keys);
         };
@@ -137,9 +138,9 @@ impl Tenancy {
         }
     }
 
-    async fn create(&self, client: &Client) -> Result<(), SetUpError> {
+    async fn create(&self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
-        self.canary.set_up(client).await?;
+        self.canary.create_table(client).await?;
         self.has_tables.store(true, Ordering::Relaxed);
         Ok(())
     }

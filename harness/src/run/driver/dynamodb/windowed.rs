@@ -10,8 +10,9 @@ use growler_checker::verdict::Check;
 use growler_nemesis::cluster::Cluster;
 use growler_results::test_file::Recovery;
 use growler_workloads::dynamodb::{Answer, CapReached, Outcome, exchange};
+use growler_workloads::internal::PrepareError;
 use growler_workloads::workload::{
-    Completion, Executor, Generator, Invocation, Journal, Sender, Service, SetUpError,
+    Completion, Executor, Generator, Invocation, Journal, Sender, Service, SetUpError, Workload,
 };
 use serde_json::Value;
 
@@ -46,7 +47,7 @@ impl Windowed {
         Ok(Self { inner, tenancy, number })
     }
 
-    async fn prepare(&mut self) -> Result<Prepared, SetUpError> {
+    async fn prepare(&mut self) -> Result<Prepared, PrepareError> {
         let DynamoDb { spec, workload, client, tracker, journal, exchanges, .. } = &mut self.inner;
         let workload = Arc::get_mut(workload).expect("no executor is opened before the set-up");
         for write in self.tenancy.carried.lock().begin(self.number) {
@@ -57,7 +58,7 @@ impl Windowed {
         let client = &*client;
         let set_up = exchange::capturing(async {
             let keys = self.tenancy.reach(client, spec.load.time).await?;
-            workload.set_up(client).await?;
+            workload.prepare(client).await?;
             let notes = workload.probe_features(client, &*journal).await?;
             exchanges.record_set_up(exchange::take());
             Ok(Prepared { keys, services: workload.services(), before: journal.take_events(), notes })
@@ -89,7 +90,7 @@ impl Driver for Windowed {
                 self.tenancy.health.served();
                 return Ok(prepared);
             }
-            Err(error) => error,
+            Err(error) => error.released(),
         };
         self.tenancy.has_tables.store(false, Ordering::Relaxed);
         if self.number == 1 && matches!(error, SetUpError::Unsupported { .. }) {
@@ -104,7 +105,7 @@ impl Driver for Windowed {
     fn executor(&self, node: usize) -> anyhow::Result<Box<dyn Executor>> {
         let DynamoDb { workload, clients, spec, .. } = &self.inner;
         Ok(Box::new(Metered {
-            sender: Sender { workload: Arc::clone(workload), client: clients.client(node)? },
+            sender: Sender { workload: workload.clone(), client: clients.client(node)? },
             tenancy: Arc::clone(&self.tenancy),
             has_faults: !spec.faults.kinds.is_empty(),
         }))
@@ -125,7 +126,7 @@ impl Driver for Windowed {
         let DynamoDb { clients, client, workload, interrupt, .. } = &self.inner;
         clients.caps().begin_clean_up();
         let mut notes = self.tenancy.carried.lock().end();
-        notes.extend(self.tenancy.retire(Arc::clone(workload)));
+        notes.extend(self.tenancy.retire(workload.clone()));
         if !self.tenancy.health.is_failing() {
             let why = tokio::select! {
                 biased;

@@ -8,7 +8,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::generator::{FinalReads, Recent, Sampler, invocation};
+use super::{FinalReads, Recent, Sampler, invocation};
 use crate::workload::{Context, Generator, Invocation, Next, Shape};
 
 /// The most keys of one transaction.
@@ -21,7 +21,7 @@ const LIFE: u64 = 32;
 const PAGE: usize = 10;
 
 /// The generator of `list-append` and `rw-register` for external clients.
-pub(super) struct TransactionGenerator {
+pub(crate) struct TransactionGenerator {
     rng: ChaCha8Rng,
     sampler: Sampler,
     lists: bool,
@@ -36,7 +36,7 @@ pub(super) struct TransactionGenerator {
 }
 
 impl TransactionGenerator {
-    pub(super) fn new(shape: &Shape, lists: bool) -> Self {
+    pub(crate) fn new(shape: &Shape, lists: bool) -> Self {
         let keys = shape.keys.max(1);
         Self {
             rng: ChaCha8Rng::seed_from_u64(shape.seed),

@@ -1,0 +1,93 @@
+//! The requests and capacity units that a workload is expected to spend.
+//!
+//! The figures in the descriptors are averages of each workload's mix of operations, on a healthy server.
+//! `tools/aws/spending.py` compares them with metered runs: repeat it when a mix changes.
+
+use crate::generator::final_reads;
+use crate::workload::Mode;
+
+/// Requests to tables, and their capacity units.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Spending {
+    /// Requests.
+    pub requests: f64,
+    /// Write units.
+    pub writes: f64,
+    /// Write units of failed conditions, which AWS bills and no response reports.
+    pub failed: f64,
+    /// Read units.
+    pub reads: f64,
+}
+
+/// A [`Spending`], in the order of its fields.
+#[must_use]
+pub const fn spending(requests: f64, writes: f64, failed: f64, reads: f64) -> Spending {
+    Spending { requests, writes, failed, reads }
+}
+
+impl Spending {
+    /// This, and `count` times `each`.
+    #[must_use]
+    pub fn plus(self, count: f64, each: Self) -> Self {
+        spending(
+            self.requests + count * each.requests,
+            self.writes + count * each.writes,
+            self.failed + count * each.failed,
+            self.reads + count * each.reads,
+        )
+    }
+}
+
+/// What a workload spends.
+#[derive(Debug, Default)]
+pub struct Cost {
+    /// In the load.
+    pub per_operation: Spending,
+    /// The items that it touches.
+    pub items: f64,
+    /// In set-up and in the final phase.
+    pub per_item: Spending,
+    /// On expensive probes, which a run skips if it has an existing table or a cap on units.
+    pub probes: Spending,
+}
+
+impl Cost {
+    /// The cost of a workload without expensive probes.
+    pub(crate) fn new(per_operation: Spending, items: f64, per_item: Spending) -> Self {
+        Self { per_operation, items, per_item, probes: Spending::default() }
+    }
+}
+
+/// The size of a run.
+#[derive(Debug)]
+pub struct Load {
+    /// How it reads.
+    pub mode: Mode,
+    /// Operations in all.
+    pub operations: f64,
+    /// Its duration.
+    pub seconds: f64,
+    /// Keys in use at a time.
+    pub keys: f64,
+    /// Operations on one key before it retires.
+    pub ops_per_key: f64,
+    /// Workers.
+    pub clients: f64,
+    /// Nodes that can be asked.
+    pub nodes: u64,
+    /// At least one.
+    pub regions: f64,
+}
+
+impl Load {
+    /// The keys of a pool in which they retire after `life` operations, or after `--ops-per-key`.
+    pub(crate) fn pool(&self, life: f64) -> f64 {
+        self.keys + self.operations / life.min(self.ops_per_key)
+    }
+
+    /// A read of the final phase, which repeats each on several nodes.
+    pub(crate) fn final_read(&self, requests: f64, units: f64) -> Spending {
+        let repeats = final_reads(self.mode, self.nodes) as f64;
+        spending(repeats * requests, 0.0, 0.0, repeats * units)
+    }
+}
