@@ -21,6 +21,7 @@ pub mod member;
 pub mod membership;
 #[doc(hidden)]
 pub mod merkle;
+pub(crate) mod node;
 pub mod options;
 mod peers;
 pub(crate) mod placement;

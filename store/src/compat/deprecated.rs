@@ -264,31 +264,31 @@ impl QuorumStore {
     /// The tables that this node knows.
     #[deprecated(note = "use `Member::status`")]
     pub fn known_tables(&self) -> Vec<String> {
-        self.tables.names()
+        self.node.table_names()
     }
 
     /// The partitions that this node replicates.
     #[deprecated(note = "use `Member::status`")]
     pub fn owned(&self) -> Vec<String> {
-        self.cluster.owned()
+        self.node.cluster.owned()
     }
 
     /// This node's view of its peers.
     #[deprecated(note = "use `QuorumMember::membership`")]
     pub fn membership(&self) -> &Membership {
-        self.cluster.membership()
+        &self.node.cluster.membership
     }
 
     /// The preference list of a key.
     #[deprecated(note = "use `QuorumMember::owners_of`")]
     pub fn owners_of(&self, key: &PrimaryKey) -> &[String] {
-        self.lent.lend(&self.cluster.owners_of(key.partition_hash()))
+        self.lent.lend(&self.node.cluster.owners_of(key.partition_hash()))
     }
 
     /// This node's replica.
     #[deprecated(note = "use `QuorumMember::replica`")]
     pub fn replica(&self) -> &Replica {
-        &self.tables.replica
+        &self.node.replica
     }
 
     /// This node's rows of a table; none if they cannot be read.

@@ -107,6 +107,10 @@ impl Catalogue {
         self.by_name.values()
     }
 
+    pub(crate) fn all_live(&self) -> impl Iterator<Item = &TableEntry> {
+        self.entries().filter(|entry| !entry.deleted)
+    }
+
     /// A number for the whole catalogue, to be compared with that of another node.
     #[must_use]
     pub fn digest(&self) -> u64 {

@@ -15,15 +15,16 @@ use super::ring::{Ring, partition_name};
 /// The ring, what this node believes of those on it, and links to them.
 pub(crate) struct Cluster {
     me: String,
-    ring: Arc<Ring>,
+    /// The founders' ring, which fixes the partitions' ranges. Their owners are in the [`View`].
+    pub(crate) ring: Arc<Ring>,
     view: RwLock<Arc<View>>,
     /// Earlier views, which requests may still use.
     retired: Mutex<Vec<Weak<View>>>,
     /// Whether this node has been removed. The others' failure detectors ignore it then.
     is_removed: AtomicBool,
     quorum: Quorum,
-    membership: Membership,
-    peers: Arc<Peers>,
+    pub(crate) membership: Membership,
+    pub(crate) peers: Arc<Peers>,
 }
 
 impl Cluster {
@@ -42,21 +43,6 @@ impl Cluster {
     /// This node's id.
     pub(crate) fn me(&self) -> &str {
         &self.me
-    }
-
-    /// The founders' ring, which fixes the partitions' ranges. Their owners are in the [`View`].
-    pub(crate) fn ring(&self) -> &Ring {
-        &self.ring
-    }
-
-    /// Who is up, as this node believes.
-    pub(crate) fn membership(&self) -> &Membership {
-        &self.membership
-    }
-
-    /// The other nodes, to be asked.
-    pub(crate) fn peers(&self) -> &Peers {
-        &self.peers
     }
 
     /// The current view. Hold it while acting on it: a move waits until older views are dropped.

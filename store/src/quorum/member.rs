@@ -12,24 +12,17 @@ use serde_json::{Map, Value};
 
 use super::cluster::Cluster;
 use super::membership::{Membership, Pace, Send};
+use super::node::QuorumNode;
 use super::options::Options;
 use super::peers::Peers;
 use super::placement::roster::name_of;
 use super::placement::view::View;
 use super::rebalance::reconciler::Reconciler;
 use super::rebalance::topology::{Stored, Topology};
-use super::rebalance::transfer::Transfer;
-use super::repair::anti_entropy::AntiEntropy;
-use super::repair::handoff::HintedHandoff;
-use super::repair::tombstones::TombstoneCollector;
 use super::replica::Replica;
-use super::requests::coordinator::Coordinator;
-use super::requests::pager::Pager;
-use super::requests::reader::Reader;
 use super::ring::Ring;
 use super::service::PeerService;
 use super::store::QuorumStore;
-use super::tables::Tables;
 use super::version::Rules;
 use super::wire::Request;
 use crate::admin::Administered;
@@ -51,61 +44,46 @@ const HEALTH: Duration = Duration::from_millis(200);
 /// A running member of a quorum store.
 pub struct QuorumMember {
     pub(crate) store: Arc<QuorumStore>,
-    cluster: Arc<Cluster>,
-    tables: Arc<Tables>,
-    replica: Replica,
+    node: Arc<QuorumNode>,
     foundation: Foundation,
-    world: World,
 }
 
 impl QuorumMember {
     /// This node's rows.
     #[must_use]
     pub fn replica(&self) -> &Replica {
-        &self.replica
+        &self.node.replica
     }
 
     /// What this node believes of the others.
     #[must_use]
     pub fn membership(&self) -> &Membership {
-        self.cluster.membership()
+        &self.node.cluster.membership
     }
 
     /// The owners of a key.
     #[must_use]
     pub fn owners_of(&self, key: &PrimaryKey) -> &[String] {
-        self.store.lent.lend(&self.cluster.owners_of(key.partition_hash()))
-    }
-
-    /// Starts following and changing the roster.
-    fn reconcile(&self, options: Options, deployment: &Deployment, topology: Arc<Topology>) {
-        let (cluster, replica) = (self.cluster.clone(), self.replica.clone());
-        let transfer = Transfer { cluster: cluster.clone(), replica: replica.clone() };
-        let replace_after = deployment.placement.replace_after;
-        let clock = self.world.clock.clone();
-        self.foundation.background(topology.clone().gossip());
-        let reconciler = Reconciler { clock, options, replace_after, topology, cluster, replica, transfer };
-        self.foundation.background(reconciler.run());
+        self.store.lent.lend(&self.node.cluster.owners_of(key.partition_hash()))
     }
 
     /// Starts the work in the background.
-    fn work(&self, options: &Options, tombstones: Arc<TombstoneCollector>) {
-        let (cluster, replica, tables) = (&self.cluster, &self.replica, self.tables.clone());
-        let (rows, knocking) = (replica.clone(), cluster.clone());
-        self.foundation.background(async move { rows.keep_tables().await });
-        self.foundation.background(async move { knocking.membership().knock().await });
-        self.foundation.background(async move { tables.spread().await });
-        self.foundation.background(async move { tombstones.run().await });
-        if options.hints {
-            let clock = self.world.clock.clone();
-            let handoff = HintedHandoff::new(clock, cluster.clone(), replica.clone(), options.hint_expiry);
-            self.foundation.background(handoff.run());
+    fn start_background(&self, reconciler: Reconciler) {
+        let Self { node, foundation, .. } = self;
+        let [applying, probing, gossiping, collecting, handing, comparing] =
+            std::array::from_fn(|_| node.clone());
+        foundation.background(async move { applying.replica.keep_tables().await });
+        foundation.background(async move { probing.cluster.membership.knock().await });
+        foundation.background(async move { gossiping.gossip_tables().await });
+        foundation.background(async move { collecting.collect_tombstones().await });
+        if node.options.hints {
+            foundation.background(async move { handing.run_handoff().await });
         }
-        if options.anti_entropy {
-            let (world, every) = (self.world.clone(), options.anti_entropy_every);
-            let comparing = AntiEntropy::new(world, cluster.clone(), replica.clone(), every);
-            self.foundation.background(comparing.run());
+        if node.options.anti_entropy {
+            foundation.background(async move { comparing.run_anti_entropy().await });
         }
+        foundation.background(reconciler.topology.clone().gossip());
+        foundation.background(reconciler.run());
     }
 }
 
@@ -140,39 +118,24 @@ impl Member for QuorumMember {
         let membership = watch(&options, &world, &stored, &peers, &foundation);
 
         let view = View::new(ring.clone(), &stored.roster, stored.pledged.as_ref(), &options);
-        let cluster = Arc::new(Cluster::new(me, ring, view, options.quorum, membership, peers));
-        let topology =
-            Arc::new(Topology::new(&foundation, options, stored, cluster.clone(), replica.clone()));
-
-        let patience = options.request_timeout;
-        let tables = Arc::new(Tables::new(world.clone(), cluster.clone(), replica.clone(), patience));
-        let reader = Arc::new(Reader::new(world.clone(), options, cluster.clone(), replica.clone()));
-        let coordinator =
-            Coordinator::new(world.clone(), options, cluster.clone(), replica.clone(), reader.clone());
-        let coordinator = Arc::new(coordinator);
-        let tombstones =
-            TombstoneCollector::new(world.clock.clone(), options, cluster.clone(), replica.clone());
-        let tombstones = Arc::new(tombstones);
-        let service = PeerService::new(
-            cluster.clone(),
-            replica.clone(),
-            tables.clone(),
-            coordinator.clone(),
-            tombstones.clone(),
-            topology.clone(),
-        );
+        let cluster = Cluster::new(me, ring, view, options.quorum, membership, peers);
+        let node = Arc::new(QuorumNode { world, options, cluster, replica });
+        let topology = Arc::new(Topology::new(&foundation, stored, node.clone()));
+        let service = PeerService { node: node.clone(), topology: topology.clone() };
         let service = Administered { service: Arc::new(service), administration: topology.clone() };
         foundation.answer(&plan.peer_listen, Arc::new(service)).await?;
         if foundation.nonce.is_some() {
             // Clients must find the tables here from the first request on.
-            join(topology.announce(), tables.exchange_with_all()).await;
+            join(topology.announce(), node.exchange_tables_with_all()).await;
         }
 
-        let pager = Pager::new(cluster.clone(), replica.clone(), patience);
-        let store = QuorumStore::new(options, cluster.clone(), tables.clone(), reader, coordinator, pager);
-        let member = Self { store: Arc::new(store), cluster, tables, replica, foundation, world };
-        member.work(&options, tombstones);
-        member.reconcile(options, &deployment, topology);
+        let store = Arc::new(QuorumStore { node: node.clone(), lent: Default::default() });
+        let member = Self { store, node: node.clone(), foundation };
+        member.start_background(Reconciler {
+            node,
+            topology,
+            replace_after: deployment.placement.replace_after,
+        });
         Ok(member)
     }
 
@@ -184,37 +147,37 @@ impl Member for QuorumMember {
     fn status(&self) -> Map<String, Value> {
         // To be believed in is not enough: at a start nobody has been spoken to yet.
         let is_up = |(node, is_up): (String, bool)| {
-            let reached = self.cluster.peers().is_reached(&node);
+            let reached = self.node.cluster.peers.is_reached(&node);
             (name_of(&node).to_owned(), is_up && reached)
         };
         let mut members: BTreeMap<String, bool> =
-            self.cluster.membership().view().into_iter().map(is_up).collect();
-        members.insert(self.replica.node().to_owned(), true);
+            self.node.cluster.membership.view().into_iter().map(is_up).collect();
+        members.insert(self.node.replica.node().to_owned(), true);
         let said = |(node, is_up)| (node, Value::from(if is_up { "up" } else { "down" }));
         let members: Map<String, Value> = members.into_iter().map(said).collect();
         let fields = [
             ("style", Value::from("quorum")),
             ("members", members.into()),
-            ("owned", self.cluster.owned().into()),
-            ("keys", self.replica.keys().into()),
-            ("hints", self.replica.hint_counts().values().sum::<usize>().into()),
-            ("tables", self.tables.names().into()),
+            ("owned", self.node.cluster.owned().into()),
+            ("keys", self.node.replica.keys().into()),
+            ("hints", self.node.replica.hint_counts().values().sum::<usize>().into()),
+            ("tables", self.node.table_names().into()),
         ];
         fields.map(|(name, value)| (name.to_owned(), value)).into_iter().collect()
     }
 
     async fn failed(&self) -> MemberError {
         loop {
-            if let Some(reason) = self.replica.failure() {
+            if let Some(reason) = self.node.replica.failure() {
                 return MemberError::Io(io::Error::other(reason));
             }
-            self.world.clock.sleep(HEALTH).await;
+            self.node.world.clock.sleep(HEALTH).await;
         }
     }
 
     async fn stop(self) {
         self.foundation.shutdown.cancel();
-        if let Err(error) = self.replica.apply_ready().await {
+        if let Err(error) = self.node.replica.apply_ready().await {
             tracing::warn!(%error, "the next start replays the log");
         }
         self.foundation.close().await;

@@ -55,9 +55,6 @@ impl Identity for Name {
     }
 }
 
-/// Something that the detector is to do.
-type Act = dyn FnOnce(&mut Detector, &mut AccumulatingRuntime<Name>) -> Result<(), foca::Error>;
-
 type Detector = Foca<Name, PostcardCodec, ChaCha8Rng, NoCustomBroadcast>;
 
 /// Brings a message to another node, or not; never waits.
@@ -203,8 +200,7 @@ impl Membership {
 
     /// A timer of the detector has expired.
     fn wake(&self, timer: Timer<Name>) {
-        let act: Box<Act> = Box::new(|detector, runtime| detector.handle_timer(timer, runtime));
-        self.act(act);
+        self.act(|detector, runtime| detector.handle_timer(timer, runtime));
     }
 
     fn believe(&self, node: &str, is_up: bool) {

@@ -90,11 +90,8 @@ impl Peers {
     }
 
     pub(crate) fn link(&self, node: &str, lane: fn(&Links) -> &Link) -> Result<Link, AskError> {
-        self.links
-            .read()
-            .get(node)
-            .map(|links| lane(links).clone())
-            .ok_or_else(|| AskError::Refused(format!("{node} is not among this node's peers")))
+        let link = self.links.read().get(node).map(|links| lane(links).clone());
+        link.ok_or_else(|| AskError::Refused(format!("{node} is not among this node's peers")))
     }
 }
 

@@ -134,3 +134,8 @@ impl Ring {
 pub fn partition_name(partition: PartitionId) -> String {
     format!("r{partition}")
 }
+
+/// The hash with which a storage key begins.
+pub(crate) fn hash_of(key: &[u8]) -> u64 {
+    key.first_chunk().map_or(0, |hash| u64::from_be_bytes(*hash))
+}

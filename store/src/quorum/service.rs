@@ -10,31 +10,19 @@ use async_trait::async_trait;
 use bytes::Bytes;
 
 use super::catalogue::TableId;
-use super::cluster::Cluster;
 use super::hints::Key;
+use super::node::QuorumNode;
 use super::rebalance::topology::{MARKER, Topology};
-use super::repair::tombstones::TombstoneCollector;
-use super::replica::{Limits, Replica};
-use super::requests::coordinator::Coordinator;
+use super::replica::Limits;
 use super::ring::PartitionId;
-use super::tables::Tables;
 use super::version::State;
 use super::wire::{Answer, Keyed, Request, encode};
 use crate::peer::Service;
 
-/// What a node's disk says, and what it means for who asked.
-fn failed(error: impl std::fmt::Display) -> Answer {
-    Answer::Failed(error.to_string())
-}
-
-/// Answers for this node.
+/// Serves this node's peers.
 pub(crate) struct PeerService {
-    cluster: Arc<Cluster>,
-    replica: Replica,
-    tables: Arc<Tables>,
-    coordinator: Arc<Coordinator>,
-    tombstones: Arc<TombstoneCollector>,
-    topology: Arc<Topology>,
+    pub(crate) node: Arc<QuorumNode>,
+    pub(crate) topology: Arc<Topology>,
 }
 
 #[async_trait]
@@ -44,51 +32,36 @@ impl Service for PeerService {
             return self.topology.answer(body).await;
         }
         let answer = match postcard::from_bytes(&request) {
-            Ok(request) => self.answer_request(from, request).await.unwrap_or_else(failed),
+            Ok(request) => self
+                .node
+                .answer_request(from, request)
+                .await
+                .unwrap_or_else(|error| Answer::Failed(error.to_string())),
             Err(error) => Answer::Refused(format!("a request that cannot be read: {error}")),
         };
-        match encode(&answer) {
-            Ok(answer) => Some(answer),
-            Err(error) => {
-                tracing::error!(%error, "an answer that cannot be written");
-                None
-            }
-        }
+        encode(&answer).inspect_err(|error| tracing::error!(%error, "an answer that cannot be written")).ok()
     }
 }
 
-impl PeerService {
-    pub(crate) fn new(
-        cluster: Arc<Cluster>,
-        replica: Replica,
-        tables: Arc<Tables>,
-        coordinator: Arc<Coordinator>,
-        tombstones: Arc<TombstoneCollector>,
-        topology: Arc<Topology>,
-    ) -> Self {
-        Self { cluster, replica, tables, coordinator, tombstones, topology }
-    }
-
-    async fn answer_request(&self, from: &str, request: Request) -> io::Result<Answer> {
-        let replica = &self.replica;
+impl QuorumNode {
+    async fn answer_request(self: &Arc<Self>, from: &str, request: Request) -> io::Result<Answer> {
+        let Self { cluster, replica, .. } = &**self;
         Ok(match request {
             Request::Gossip(message) => {
                 // A removed node gets no responses, and so would report everyone as down.
-                if self.cluster.peers().contains(from) {
-                    self.cluster.membership().hear(&message);
+                if cluster.peers.contains(from) {
+                    cluster.membership.hear(&message);
                 }
                 Answer::Done
             }
             // Its rows may be older than tombstones that have been collected since.
             Request::Keep { .. } | Request::Exchange { .. } | Request::Repair { .. }
-                if self.cluster.view().gone.contains(from) =>
+                if cluster.view().gone.contains(from) =>
             {
                 Answer::Refused(format!("{from} has been removed from the cluster"))
             }
             Request::Coordinate { ref mutation, .. }
-                if !self
-                    .cluster
-                    .may_coordinate(self.cluster.view().placement(mutation.key.partition_hash())) =>
+                if !cluster.may_coordinate(cluster.view().placement(mutation.key.partition_hash())) =>
             {
                 Answer::Refused(format!("{} is no owner of the item", replica.node()))
             }
@@ -100,10 +73,10 @@ impl PeerService {
             Request::Coordinate { within_ms, entry, mutation, ask } => {
                 let within = Duration::from_millis(u64::from(within_ms));
                 replica.merge_table(entry.clone())?;
-                let coordinated = self.coordinator.coordinate(&entry, *mutation, &ask, within).await;
+                let coordinated = self.coordinate(&entry, *mutation, &ask, within).await;
                 Answer::Coordinated(Box::new(coordinated))
             }
-            Request::Tables(entries) => Answer::Tables(self.tables.hear(entries).await?),
+            Request::Tables(entries) => Answer::Tables(self.merge_tables(entries).await?),
             Request::Page { table, range, forward, rows, bytes } => {
                 let (rows, more) = replica.page(table, &range, Limits { forward, rows, bytes })?;
                 Answer::Rows(rows, more)
@@ -118,10 +91,10 @@ impl PeerService {
                 Answer::Digests(replica.digests(table, partition, &leaves)?.into_iter().collect())
             }
             Request::Exchange { table, rows } => Answer::Rows(self.exchange_rows(table, rows).await?, false),
-            Request::Confirm(graves) => Answer::Confirmed(self.tombstones.confirm(&graves)?),
+            Request::Confirm(graves) => Answer::Confirmed(self.confirm_graves(&graves)?),
             Request::Bury(graves) => {
                 tracing::debug!(from, keys = graves.len(), "tombstones go");
-                self.tombstones.bury(&graves)?;
+                self.bury(&graves)?;
                 Answer::Done
             }
             Request::Repair { table, key, state } => {

@@ -10,14 +10,9 @@ use std::sync::Arc;
 use async_trait::async_trait;
 
 use super::catalogue::TableEntry;
-use super::cluster::Cluster;
-use super::options::Options;
-use super::requests::coordinator::Coordinator;
+use super::node::QuorumNode;
 use super::requests::extension::extension;
-use super::requests::pager::Pager;
-use super::requests::reader::Reader;
 use super::ring::partition_name;
-use super::tables::Tables;
 use crate::api::backend::{Ask, Got, Page, QueryRange, ScanRange, TableDescription, TableStatus, Written};
 use crate::api::{Backend, BackendError, Consistency};
 use crate::compat::LentOwners;
@@ -27,26 +22,8 @@ use crate::mutation::Mutation;
 
 /// One node of the quorum style, as its clients see it.
 pub struct QuorumStore {
-    options: Options,
-    pub(crate) cluster: Arc<Cluster>,
-    pub(crate) tables: Arc<Tables>,
-    reader: Arc<Reader>,
-    coordinator: Arc<Coordinator>,
-    pager: Pager,
+    pub(crate) node: Arc<QuorumNode>,
     pub(crate) lent: LentOwners,
-}
-
-impl QuorumStore {
-    pub(crate) fn new(
-        options: Options,
-        cluster: Arc<Cluster>,
-        tables: Arc<Tables>,
-        reader: Arc<Reader>,
-        coordinator: Arc<Coordinator>,
-        pager: Pager,
-    ) -> Self {
-        Self { options, cluster, tables, reader, coordinator, pager, lent: LentOwners::default() }
-    }
 }
 
 fn describe(entry: &TableEntry, status: TableStatus) -> TableDescription {
@@ -82,11 +59,11 @@ fn refuse_extras(extras: &Extras) -> Result<(), BackendError> {
 impl Backend for QuorumStore {
     async fn create_table(&self, schema: TableSchema) -> Result<TableDescription, BackendError> {
         refuse_extras(&TableDefinition::of(&schema)?.schema.extras)?;
-        Ok(describe(&self.tables.create(schema).await?, TableStatus::Active))
+        Ok(describe(&self.node.create_table(schema).await?, TableStatus::Active))
     }
 
     async fn describe_table(&self, table: &str) -> Result<TableDescription, BackendError> {
-        Ok(describe(&self.tables.entry(table)?, TableStatus::Active))
+        Ok(describe(&self.node.table(table)?, TableStatus::Active))
     }
 
     async fn list_tables(
@@ -94,7 +71,7 @@ impl Backend for QuorumStore {
         start: Option<&str>,
         limit: usize,
     ) -> Result<(Vec<String>, bool), BackendError> {
-        let mut names = self.tables.names();
+        let mut names = self.node.table_names();
         names.retain(|name| start.is_none_or(|start| name.as_str() > start));
         let more = names.len() > limit;
         names.truncate(limit);
@@ -102,16 +79,16 @@ impl Backend for QuorumStore {
     }
 
     async fn delete_table(&self, table: &str) -> Result<TableDescription, BackendError> {
-        Ok(describe(&self.tables.delete(table).await?, TableStatus::Deleting))
+        Ok(describe(&self.node.delete_table(table).await?, TableStatus::Deleting))
     }
 
     fn partition_of(&self, _table: &str, key: &PrimaryKey) -> Option<String> {
-        Some(partition_name(self.cluster.ring().partition_of(key.partition_hash())))
+        Some(partition_name(self.node.cluster.ring.partition_of(key.partition_hash())))
     }
 
     async fn write(&self, mutation: Mutation, ask: &Ask) -> Result<Written, BackendError> {
-        let entry = self.tables.entry(&mutation.table)?;
-        self.coordinator.route(&entry, mutation, ask).await
+        let entry = self.node.table(&mutation.table)?;
+        self.node.route_write(&entry, mutation, ask).await
     }
 
     async fn get(
@@ -121,13 +98,13 @@ impl Backend for QuorumStore {
         consistency: Consistency,
         ask: &Ask,
     ) -> Result<Got, BackendError> {
-        let entry = self.tables.entry(table)?;
-        let partition = self.cluster.ring().partition_of(key.partition_hash());
+        let entry = self.node.table(table)?;
+        let partition = self.node.cluster.ring.partition_of(key.partition_hash());
         let state = if ask.local {
-            self.reader.own(entry.id, &key.storage_key())?
+            self.node.read_local(entry.id, &key.storage_key())?
         } else {
-            let r = self.options.readers(consistency, ask)?;
-            self.reader.read(entry.id, &key.storage_key(), r).await?
+            let r = self.node.options.readers(consistency, ask)?;
+            self.node.read(entry.id, &key.storage_key(), r).await?
         };
         let shown = state.shown();
         let timestamp = shown.map(|version| version.timestamp.clone());
@@ -137,12 +114,12 @@ impl Backend for QuorumStore {
     }
 
     async fn query(&self, range: QueryRange, consistency: Consistency) -> Result<Page, BackendError> {
-        let r = self.options.readers(consistency, &Ask::default())?;
-        self.pager.query(self.tables.entry(&range.table)?.id, &range, r).await
+        let r = self.node.options.readers(consistency, &Ask::default())?;
+        self.node.query(self.node.table(&range.table)?.id, &range, r).await
     }
 
     async fn scan(&self, range: ScanRange, consistency: Consistency) -> Result<Page, BackendError> {
-        let r = self.options.readers(consistency, &Ask::default())?;
-        self.pager.scan(self.tables.entry(&range.table)?.id, &range, r).await
+        let r = self.node.options.readers(consistency, &Ask::default())?;
+        self.node.scan(self.node.table(&range.table)?.id, &range, r).await
     }
 }

@@ -4,50 +4,32 @@
 //! one of them now and then, so that it comes to whoever was away.
 
 use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use rand::RngExt;
 
 use super::catalogue::TableEntry;
-use super::cluster::Cluster;
-use super::replica::Replica;
+use super::node::QuorumNode;
 use super::wire::{Answer, Request};
 use crate::api::BackendError;
 use crate::item::TableSchema;
-use crate::world::World;
 
 /// How often a node tells another one which tables there are.
 const EVERY: Duration = Duration::from_millis(500);
 
-/// The tables, as this node knows them and tells the others.
-pub(crate) struct Tables {
-    world: World,
-    cluster: Arc<Cluster>,
-    pub(crate) replica: Replica,
-    /// How long another node may take to answer.
-    patience: Duration,
-}
-
-impl Tables {
-    pub(crate) fn new(world: World, cluster: Arc<Cluster>, replica: Replica, patience: Duration) -> Self {
-        Self { world, cluster, replica, patience }
-    }
-
+impl QuorumNode {
     /// The names of the tables that there are, in order.
-    pub(crate) fn names(&self) -> Vec<String> {
-        self.replica.tables(|tables| {
-            tables.entries().filter(|entry| !entry.deleted).map(|entry| entry.schema.name.clone()).collect()
-        })
+    pub(crate) fn table_names(&self) -> Vec<String> {
+        self.replica.tables(|tables| tables.all_live().map(|entry| entry.schema.name.clone()).collect())
     }
 
-    pub(crate) fn entry(&self, name: &str) -> Result<TableEntry, BackendError> {
+    pub(crate) fn table(&self, name: &str) -> Result<TableEntry, BackendError> {
         let found = self.replica.tables(|tables| tables.live(name).cloned());
         found.ok_or_else(|| BackendError::TableNotFound(name.to_owned()))
     }
 
-    pub(crate) async fn create(&self, schema: TableSchema) -> Result<TableEntry, BackendError> {
+    pub(crate) async fn create_table(&self, schema: TableSchema) -> Result<TableEntry, BackendError> {
         let known = self.replica.tables(|tables| tables.entry(&schema.name).cloned());
         if known.as_ref().is_some_and(|known| !known.deleted) {
             return Err(BackendError::TableInUse(schema.name));
@@ -55,36 +37,38 @@ impl Tables {
         let after = known.map_or(i64::MIN, |known| known.created_ns.saturating_add(1));
         let created_ns = self.world.clock.wall().max(after);
         let entry = TableEntry::new(schema, created_ns, self.cluster.me());
-        self.announce(&entry).await?;
+        self.announce_table(&entry).await?;
         Ok(entry)
     }
 
     /// Deletes a table, and returns what it was.
-    pub(crate) async fn delete(&self, name: &str) -> Result<TableEntry, BackendError> {
-        let entry = self.entry(name)?;
-        self.announce(&TableEntry { deleted: true, ..entry.clone() }).await?;
+    pub(crate) async fn delete_table(&self, name: &str) -> Result<TableEntry, BackendError> {
+        let entry = self.table(name)?;
+        self.announce_table(&TableEntry { deleted: true, ..entry.clone() }).await?;
         Ok(entry)
     }
 
     /// Writes an entry down here and tells all others that are up.
-    async fn announce(&self, entry: &TableEntry) -> Result<(), BackendError> {
+    async fn announce_table(&self, entry: &TableEntry) -> Result<(), BackendError> {
         let unknown = |error: io::Error| BackendError::Unknown(error.to_string());
         let (_, durable) = self.replica.merge_table(entry.clone()).map_err(unknown)?;
         durable.wait().await.map_err(unknown)?;
-        self.exchange_with_all().await;
+        self.exchange_tables_with_all().await;
         Ok(())
     }
 
     /// Exchanges catalogues with all nodes that are up.
-    pub(crate) async fn exchange_with_all(&self) {
-        let all = self.cluster.peers().names();
-        join_all(all.iter().filter(|node| self.cluster.is_up(node)).map(|node| self.tell(node))).await;
+    pub(crate) async fn exchange_tables_with_all(&self) {
+        let all = self.cluster.peers.names();
+        join_all(all.iter().filter(|node| self.cluster.is_up(node)).map(|node| self.exchange_tables(node)))
+            .await;
     }
 
     /// Tells a node all that is known of tables, and hears what it knows.
-    async fn tell(&self, node: &str) {
+    async fn exchange_tables(&self, node: &str) {
         let entries = self.replica.tables(|tables| tables.entries().cloned().collect());
-        let answer = self.cluster.peers().ask(node, &Request::Tables(entries), self.patience).await;
+        let answer =
+            self.cluster.peers.ask(node, &Request::Tables(entries), self.options.request_timeout).await;
         let Ok(Answer::Tables(theirs)) = answer else { return };
         for entry in theirs {
             if let Err(error) = self.replica.merge_table(entry) {
@@ -94,7 +78,7 @@ impl Tables {
     }
 
     /// Takes over what another node knows, and returns what is known here then.
-    pub(crate) async fn hear(&self, theirs: Vec<TableEntry>) -> io::Result<Vec<TableEntry>> {
+    pub(crate) async fn merge_tables(&self, theirs: Vec<TableEntry>) -> io::Result<Vec<TableEntry>> {
         let merged: io::Result<Vec<_>> =
             theirs.into_iter().map(|entry| Ok(self.replica.merge_table(entry)?.1)).collect();
         for durable in merged? {
@@ -104,14 +88,14 @@ impl Tables {
     }
 
     /// Tells others of tables, all at first and then one after the other, for as long as it is polled.
-    pub(crate) async fn spread(&self) {
-        self.exchange_with_all().await;
+    pub(crate) async fn gossip_tables(&self) {
+        self.exchange_tables_with_all().await;
         let mut rng = self.world.rng.stream("tables");
         loop {
             self.world.clock.sleep(EVERY).await;
-            let all = self.cluster.peers().names();
+            let all = self.cluster.peers.names();
             if !all.is_empty() {
-                self.tell(&all[rng.random_range(0..all.len())]).await;
+                self.exchange_tables(&all[rng.random_range(0..all.len())]).await;
             }
         }
     }

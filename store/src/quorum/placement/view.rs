@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::roster::{Assignment, NodeState, Roster};
 use crate::quorum::options::{Options, Quorum};
-use crate::quorum::ring::{PartitionId, Ring};
+use crate::quorum::ring::{PartitionId, Ring, hash_of};
 
 /// The nodes that answer for the keys of a partition.
 #[derive(Debug)]
@@ -82,7 +82,7 @@ impl View {
 
     /// The placement of a storage key, which begins with its hash.
     pub(crate) fn placement_of_key(&self, key: &[u8]) -> &Placement {
-        self.placement(key.first_chunk().map_or(0, |hash| u64::from_be_bytes(*hash)))
+        self.placement(hash_of(key))
     }
 
     pub(crate) fn placement_of(&self, partition: PartitionId) -> &Placement {

@@ -6,26 +6,19 @@ use std::time::Duration;
 
 use futures_util::future::join3;
 
-use super::topology::Topology;
-use super::transfer::{Outcome, Transfer};
+use super::topology::{Stored, Topology};
 use crate::bugs::Bug;
-use crate::quorum::cluster::Cluster;
-use crate::quorum::options::Options;
+use crate::quorum::node::{Outcome, QuorumNode};
 use crate::quorum::placement::roster::{NodeState, Roster};
-use crate::quorum::replica::Replica;
-use crate::world::{Clock, Mono};
+use crate::world::Mono;
 
 /// How long the others wait for a leaving node that is down.
 const LEAVING_GRACE: Duration = Duration::from_secs(10);
 
 pub(crate) struct Reconciler {
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) options: Options,
-    pub(crate) replace_after: Duration,
+    pub(crate) node: Arc<QuorumNode>,
     pub(crate) topology: Arc<Topology>,
-    pub(crate) cluster: Arc<Cluster>,
-    pub(crate) replica: Replica,
-    pub(crate) transfer: Transfer,
+    pub(crate) replace_after: Duration,
 }
 
 impl Reconciler {
@@ -39,7 +32,7 @@ impl Reconciler {
         let cleaning = async {
             loop {
                 self.pause(self.clean().await).await;
-                self.clock.sleep(self.options.gossip_every).await;
+                self.node.world.clock.sleep(self.node.options.gossip_every).await;
             }
         };
         let watching = async {
@@ -55,43 +48,43 @@ impl Reconciler {
         if let Err(error) = outcome {
             tracing::debug!(%error, "a ring change will be retried");
         }
-        self.clock.sleep(self.options.gossip_every).await;
+        self.node.world.clock.sleep(self.node.options.gossip_every).await;
     }
 
     async fn step(&self) -> Outcome {
-        let (stored, me, bugs) = (self.topology.stored(), self.cluster.me(), self.replica.rules().bugs);
+        let (stored, me, bugs) =
+            (self.topology.stored(), self.node.cluster.me(), self.node.replica.rules().bugs);
         let (roster, shape) = (&stored.roster, stored.roster.shape());
         if bugs.has(Bug::RangeDroppedEarly) {
-            self.transfer.drop_outgoing()?;
+            self.node.drop_outgoing()?;
         }
         if bugs.has(Bug::LeavesBeforeHandoff) && roster.state(me) == NodeState::Leaving {
             return self.depart().await;
         }
         if stored.progress.seen != shape {
-            if self.cluster.is_drained() {
+            if self.node.cluster.is_drained() {
                 self.topology.change(|stored| stored.progress.seen = shape).await?;
             }
             return Ok(());
         }
-        let is_moving = self.cluster.view().target.is_some();
+        let is_moving = self.node.cluster.view().target.is_some();
         let is_departing = matches!(roster.state(me), NodeState::Leaving | NodeState::Lost);
         if !(is_moving || is_departing) || !roster.all_report(|progress| progress.seen) {
             return Ok(());
         }
         if is_moving && stored.progress.filled != shape {
-            self.transfer.fill(shape).await?;
-            self.topology
-                .change(|stored| {
-                    if stored.roster.shape() == shape {
-                        stored.pledged = stored.roster.target(self.options.n as usize);
-                        stored.progress.filled = shape;
-                    }
-                })
-                .await?;
+            self.node.fill_partitions(shape).await?;
+            let pledge = |stored: &mut Stored| {
+                if stored.roster.shape() == shape {
+                    stored.pledged = stored.roster.target(self.node.options.n as usize);
+                    stored.progress.filled = shape;
+                }
+            };
+            self.topology.change(pledge).await?;
         } else if !is_moving
             && !roster.stable.members.contains(me)
-            && self.replica.keys() == 0
-            && self.replica.hint_counts().is_empty()
+            && self.node.replica.keys() == 0
+            && self.node.replica.hint_counts().is_empty()
         {
             // All nodes have stopped writing here, and everything is handed over.
             return self.depart().await;
@@ -100,24 +93,24 @@ impl Reconciler {
     }
 
     async fn depart(&self) -> Outcome {
-        self.topology.change(|stored| stored.roster.advance(self.cluster.me(), NodeState::Gone)).await?;
+        self.topology.change(|stored| stored.roster.advance(self.node.cluster.me(), NodeState::Gone)).await?;
         Ok(())
     }
 
     /// Hands over the rows of ranges that have moved away, also those that a stale coordinator sends later.
     async fn clean(&self) -> Outcome {
         let stored = self.topology.stored();
-        if stored.roster.stable.epoch == 0 || stored.roster.state(self.cluster.me()) == NodeState::Gone {
+        if stored.roster.stable.epoch == 0 || stored.roster.state(self.node.cluster.me()) == NodeState::Gone {
             return Ok(());
         }
-        self.transfer.send_strays_home().await
+        self.node.send_strays_home().await
     }
 
     async fn remove_lost(&self, down_since: &mut BTreeMap<String, Mono>) -> Outcome {
-        let (stored, now) = (self.topology.stored(), self.clock.now());
+        let (stored, now) = (self.topology.stored(), self.node.world.clock.now());
         let roster = &stored.roster;
         let down: Vec<&String> =
-            roster.live().map(|(id, _)| id).filter(|id| !self.cluster.is_up(id)).collect();
+            roster.live().map(|(id, _)| id).filter(|id| !self.node.cluster.is_up(id)).collect();
         // A minority must not remove the majority, nor count the time for which it is cut off.
         let has_majority = down.len() * 2 < roster.live().count();
         down_since.retain(|id, _| has_majority && down.contains(&id));
@@ -125,13 +118,12 @@ impl Reconciler {
             let grace = if roster.state(id) == NodeState::Leaving { LEAVING_GRACE } else { Duration::MAX };
             let since = *down_since.entry(id.clone()).or_insert(now);
             if now.saturating_since(since) >= self.replace_after.min(grace) {
-                self.topology
-                    .change(|stored| {
-                        if self.can_spare(&stored.roster, id) {
-                            stored.roster.advance(id, NodeState::Lost);
-                        }
-                    })
-                    .await?;
+                let remove = |stored: &mut Stored| {
+                    if self.can_spare(&stored.roster, id) {
+                        stored.roster.advance(id, NodeState::Lost);
+                    }
+                };
+                self.topology.change(remove).await?;
             }
         }
         Ok(())
@@ -140,9 +132,9 @@ impl Reconciler {
     /// Whether enough nodes remain without this one, and each of its partitions has a replica that is up.
     fn can_spare(&self, roster: &Roster, id: &String) -> bool {
         let is_source =
-            |other: &String| roster.state(other) <= NodeState::Leaving && self.cluster.is_up(other);
+            |other: &String| roster.state(other) <= NodeState::Leaving && self.node.cluster.is_up(other);
         let mut held = roster.stable.owners.iter().filter(|owners| owners.contains(id));
-        roster.active_without(id) >= self.options.n as usize
+        roster.active_without(id) >= self.node.options.n as usize
             && held.all(|owners| owners.iter().any(is_source))
     }
 }

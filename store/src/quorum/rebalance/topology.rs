@@ -21,11 +21,9 @@ use crate::deployment::Deployment;
 use crate::engine::{Engine, GroupRows};
 use crate::member::{Foundation, JOIN_WITHIN, NotAdmitted, OWN_GROUP};
 use crate::peer::Link;
-use crate::quorum::cluster::Cluster;
-use crate::quorum::options::Options;
+use crate::quorum::node::QuorumNode;
 use crate::quorum::placement::roster::{Assignment, NodeRecord, NodeState, Progress, Roster, name_of};
 use crate::quorum::placement::view::{Placement, View};
-use crate::quorum::replica::Replica;
 use crate::quorum::ring::{Ring, partition_name};
 use crate::world::World;
 
@@ -170,15 +168,11 @@ async fn join(
 }
 
 pub(crate) struct Topology {
-    world: World,
-    options: Options,
+    node: Arc<QuorumNode>,
     /// The cluster's identity.
     founders: String,
     engine: Engine,
     shutdown: CancellationToken,
-    ring: Arc<Ring>,
-    cluster: Arc<Cluster>,
-    replica: Replica,
     stored: Mutex<Arc<Stored>>,
     /// Serializes changes.
     changing: tokio::sync::Mutex<()>,
@@ -187,22 +181,13 @@ pub(crate) struct Topology {
 }
 
 impl Topology {
-    pub(crate) fn new(
-        foundation: &Foundation,
-        options: Options,
-        stored: Stored,
-        cluster: Arc<Cluster>,
-        replica: Replica,
-    ) -> Self {
+    pub(crate) fn new(foundation: &Foundation, stored: Stored, node: Arc<QuorumNode>) -> Self {
         let topology = Self {
-            world: foundation.connector.world.clone(),
-            options,
+            node,
             founders: foundation.members.join(","),
             engine: foundation.engine.clone(),
             shutdown: foundation.shutdown.clone(),
-            ring: Arc::new(cluster.ring().clone()),
-            cluster,
-            replica,
+
             stored: Mutex::new(Arc::new(stored)),
             changing: tokio::sync::Mutex::new(()),
             has_news: true.into(),
@@ -221,7 +206,7 @@ impl Topology {
         let before = self.stored();
         let mut after = Stored::clone(&before);
         change(&mut after);
-        after.conclude(self.cluster.me(), self.options.n as usize);
+        after.conclude(self.node.cluster.me(), self.node.options.n as usize);
         if after == *before {
             return Ok(before);
         }
@@ -231,12 +216,8 @@ impl Topology {
         self.follow(&after);
         let is_reshaped = after.roster.shape() != before.roster.shape();
         if is_reshaped || after.pledged != before.pledged {
-            self.cluster.install(View::new(
-                self.ring.clone(),
-                &after.roster,
-                after.pledged.as_ref(),
-                &self.options,
-            ));
+            let QuorumNode { cluster, options, .. } = &*self.node;
+            cluster.install(View::new(cluster.ring.clone(), &after.roster, after.pledged.as_ref(), options));
         }
         if is_reshaped {
             let nodes: Vec<_> =
@@ -252,20 +233,20 @@ impl Topology {
 
     /// Makes the links, the failure detector and the version names follow the roster.
     fn follow(&self, stored: &Stored) {
-        let me = self.cluster.me();
-        self.cluster.peers().follow(&stored.roster);
-        self.cluster.membership().follow(&self.cluster.peers().names());
-        self.cluster.set_removed(stored.roster.state(me) > NodeState::Leaving);
+        let cluster = &self.node.cluster;
+        let me = cluster.me();
+        cluster.peers.follow(&stored.roster);
+        cluster.membership.follow(&cluster.peers.names());
+        cluster.set_removed(stored.roster.state(me) > NodeState::Leaving);
         let has_lost_disk = stored.roster.nodes.get(me).is_some_and(|record| record.disks.len() > 1);
         let has_joined = name_of(me) != me;
-        self.replica.avoid_earlier_epochs(
-            (has_joined || has_lost_disk || !stored.is_confirmed).then_some(stored.disk),
-        );
+        let may_have_minted = has_joined || has_lost_disk || !stored.is_confirmed;
+        self.node.replica.avoid_earlier_epochs(may_have_minted.then_some(stored.disk));
     }
 
     async fn merge(&self, theirs: Roster) -> io::Result<Arc<Stored>> {
         self.change(|stored| {
-            let record = theirs.nodes.get(self.cluster.me());
+            let record = theirs.nodes.get(self.node.cluster.me());
             stored.is_confirmed |= record.is_some_and(|record| record.disks.contains(&stored.disk));
             stored.roster.merge(theirs);
         })
@@ -282,14 +263,14 @@ impl Topology {
                 encode(self.merge(theirs).await.map(|stored| stored.roster.clone()))
             }
             Ok(Message::Join(id, record)) => encode(self.admit(id, record).await),
-            Ok(Message::Roots) => encode(Ok(self.replica.roots())),
+            Ok(Message::Roots) => encode(Ok(self.node.replica.roots())),
             Err(error) => encode::<()>(Err(io::Error::other(error))),
         }
     }
 
     async fn admit(&self, id: String, record: NodeRecord) -> io::Result<(Roster, Option<Assignment>)> {
-        if self.stored().roster.state(self.cluster.me()) > NodeState::Leaving {
-            return Err(io::Error::other(format!("{} has been removed", name_of(self.cluster.me()))));
+        if self.stored().roster.state(self.node.cluster.me()) > NodeState::Leaving {
+            return Err(io::Error::other(format!("{} has been removed", name_of(self.node.cluster.me()))));
         }
         let add = |stored: &mut Stored| {
             stored.roster.supersede(&id);
@@ -300,7 +281,7 @@ impl Topology {
     }
 
     async fn exchange(&self, node: &str) {
-        let Ok(link) = self.cluster.peers().link(node, |links| &links.main) else { return };
+        let Ok(link) = self.node.cluster.peers.link(node, |links| &links.main) else { return };
         let Ok(theirs) = send(&link, &Message::Gossip(self.stored().roster.clone())).await else { return };
         if let Err(error) = self.merge(theirs).await {
             tracing::warn!(%error, "cannot store the ring");
@@ -309,15 +290,16 @@ impl Topology {
 
     /// Exchanges rosters with all peers that are up.
     pub(crate) async fn announce(&self) {
-        let peers = self.cluster.peers().names();
-        join_all(peers.iter().filter(|node| self.cluster.is_up(node)).map(|node| self.exchange(node))).await;
+        let peers = self.node.cluster.peers.names();
+        join_all(peers.iter().filter(|node| self.node.cluster.is_up(node)).map(|node| self.exchange(node)))
+            .await;
     }
 
     /// Gossips for as long as it is polled: news to all peers, otherwise to a random one.
     pub(crate) async fn gossip(self: Arc<Self>) {
-        let mut rng = self.world.rng.stream("roster");
+        let mut rng = self.node.world.rng.stream("roster");
         for round in 0_u64.. {
-            let mut peers = self.cluster.peers().names();
+            let mut peers = self.node.cluster.peers.names();
             if !self.has_news.swap(false, Ordering::AcqRel) && !peers.is_empty() {
                 let is_due = round % IDLE_ROUNDS == 0 || !self.is_settled(&self.stored().roster);
                 peers =
@@ -325,16 +307,16 @@ impl Topology {
             }
             for node in peers {
                 let topology = self.clone();
-                self.world.spawn.task(Box::pin(async move {
+                self.node.world.spawn.task(Box::pin(async move {
                     topology.shutdown.run_until_cancelled(topology.exchange(&node)).await;
                 }));
             }
-            self.world.clock.sleep(self.options.gossip_every).await;
+            self.node.world.clock.sleep(self.node.options.gossip_every).await;
         }
     }
 
     fn is_settled(&self, roster: &Roster) -> bool {
-        let view = self.cluster.view();
+        let view = self.node.cluster.view();
         view.shape == roster.shape()
             && view.target.is_none()
             && roster.live().all(|(_, node)| node.state == NodeState::Active)
@@ -342,7 +324,7 @@ impl Topology {
     }
 
     async fn remove(&self, name: &str) -> Result<(), String> {
-        let (copies, mut outcome) = (self.options.n as usize, Ok(()));
+        let (copies, mut outcome) = (self.node.options.n as usize, Ok(()));
         let remove = |stored: &mut Stored| {
             let roster = &mut stored.roster;
             let named = roster.nodes.iter().filter(|(id, _)| name_of(id) == name);
@@ -362,7 +344,7 @@ impl Topology {
     }
 
     fn describe(&self) -> ClusterView {
-        let (stored, view) = (self.stored(), self.cluster.view());
+        let (stored, view) = (self.stored(), self.node.cluster.view());
         let roster = &stored.roster;
         let node = |(id, record): (&String, &NodeRecord)| NodeView {
             name: name_of(id).to_owned(),
@@ -375,7 +357,7 @@ impl Topology {
             has_started: !record.disks.is_empty() || name_of(id) != id,
         };
         let partition = |place: &Placement| {
-            let (first, end) = self.ring.hashes(place.partition);
+            let (first, end) = self.node.cluster.ring.hashes(place.partition);
             PartitionView {
                 name: partition_name(place.partition),
                 range: (first, end.map_or(u64::MAX, |end| end - 1)),
@@ -387,7 +369,7 @@ impl Topology {
         ClusterView {
             cluster: self.founders.clone(),
             version: roster.version(),
-            replication_factor: self.options.n,
+            replication_factor: self.node.options.n,
             is_settled: self.is_settled(roster),
             nodes: roster.live().map(node).collect(),
             partitions: view.placements().iter().map(partition).collect(),

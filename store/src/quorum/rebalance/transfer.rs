@@ -2,29 +2,21 @@
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
-use std::sync::Arc;
 
 use super::topology::{Message, send};
 use crate::quorum::catalogue::TableId;
-use crate::quorum::cluster::Cluster;
+use crate::quorum::node::{Outcome, QuorumNode};
 use crate::quorum::peers::odd;
-use crate::quorum::replica::{Limits, Replica};
+use crate::quorum::replica::Limits;
 use crate::quorum::ring::PartitionId;
 use crate::quorum::wire::{Answer, Request};
 
 const PAGE: Limits = Limits { forward: true, rows: 256, bytes: 1 << 20 };
 
-pub(crate) type Outcome = Result<(), Box<dyn std::error::Error + Send + Sync>>;
-
-pub(crate) struct Transfer {
-    pub(crate) cluster: Arc<Cluster>,
-    pub(crate) replica: Replica,
-}
-
-impl Transfer {
+impl QuorumNode {
     /// Copies the partitions that this node gains from all their replicas, since each may lack some writes.
     /// Ranges with equal Merkle roots are skipped, so an interrupted transfer resumes.
-    pub(crate) async fn fill(&self, shape: u64) -> Outcome {
+    pub(crate) async fn fill_partitions(&self, shape: u64) -> Outcome {
         let mut sources: BTreeMap<String, Vec<PartitionId>> = BTreeMap::new();
         for place in self.cluster.view().placements() {
             if self.cluster.owns(place) && !place.replicas.iter().any(|id| id == self.cluster.me()) {
@@ -34,7 +26,7 @@ impl Transfer {
             }
         }
         for (source, partitions) in sources {
-            let link = self.cluster.peers().link(&source, |links| &links.bulk)?;
+            let link = self.cluster.peers.link(&source, |links| &links.bulk)?;
             let roots: BTreeMap<(TableId, PartitionId), u64> = send(&link, &Message::Roots).await?;
             for ((table, partition), root) in roots {
                 if partitions.contains(&partition)
@@ -53,7 +45,7 @@ impl Transfer {
         while self.cluster.view().shape == shape {
             let Limits { forward, rows, bytes } = PAGE;
             let request = Request::Page { table, range: range.clone(), forward, rows, bytes };
-            let (rows, more) = match self.cluster.peers().ask_in_background(source, &request).await? {
+            let (rows, more) = match self.cluster.peers.ask_in_background(source, &request).await? {
                 Answer::Rows(rows, more) => (rows, more),
                 other => return Err(odd(&other).into()),
             };
@@ -90,7 +82,7 @@ impl Transfer {
                 let digests: Vec<_> = rows.iter().map(|(key, state)| (key.clone(), state.digest())).collect();
                 let request = Request::Exchange { table, rows };
                 for owner in &place.owners {
-                    self.cluster.peers().ask_in_background(owner, &request).await?;
+                    self.cluster.peers.ask_in_background(owner, &request).await?;
                 }
                 for (key, digest) in digests {
                     self.replica.remove(table, &key, digest, false)?;

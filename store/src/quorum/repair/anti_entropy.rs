@@ -8,22 +8,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::Arc;
-use std::time::Duration;
 
 use rand::RngExt;
 
 use crate::bugs::Bug;
 use crate::quorum::catalogue::TableId;
-use crate::quorum::cluster::Cluster;
 use crate::quorum::hints::Key;
 use crate::quorum::merkle::FAN_OUT;
+use crate::quorum::node::QuorumNode;
 use crate::quorum::peers::{AskError, odd};
-use crate::quorum::rebalance::transfer::Transfer;
-use crate::quorum::replica::Replica;
 use crate::quorum::ring::PartitionId;
 use crate::quorum::wire::{Answer, Keyed, Request};
-use crate::world::World;
 
 /// How many states go at once.
 const BATCH: usize = 256;
@@ -35,27 +30,14 @@ fn unreadable(error: io::Error) -> AskError {
     AskError::Refused(error.to_string())
 }
 
-/// Compares this node's rows with those of others.
-pub(crate) struct AntiEntropy {
-    world: World,
-    cluster: Arc<Cluster>,
-    replica: Replica,
-    /// How often it compares.
-    every: Duration,
-}
-
-impl AntiEntropy {
-    pub(crate) fn new(world: World, cluster: Arc<Cluster>, replica: Replica, every: Duration) -> Self {
-        Self { world, cluster, replica, every }
-    }
-
+impl QuorumNode {
     /// Compares this node with others, for as long as it is polled.
-    pub(crate) async fn run(self) {
+    pub(crate) async fn run_anti_entropy(&self) {
         let mut rng = self.world.rng.stream("anti-entropy");
-        let transfer = Transfer { cluster: self.cluster.clone(), replica: self.replica.clone() };
+
         loop {
-            self.world.clock.sleep(self.every).await;
-            let mut up = self.cluster.peers().names();
+            self.world.clock.sleep(self.options.anti_entropy_every).await;
+            let mut up = self.cluster.peers.names();
             up.retain(|node| self.cluster.is_up(node));
             if up.is_empty() {
                 continue;
@@ -64,7 +46,7 @@ impl AntiEntropy {
             if let Err(error) = self.compare_with(peer).await {
                 tracing::debug!(peer, %error, "a comparison did not come to its end");
             }
-            if let Err(error) = transfer.send_strays_home().await {
+            if let Err(error) = self.send_strays_home().await {
                 tracing::debug!(%error, "strays wait");
             }
         }
@@ -78,19 +60,17 @@ impl AntiEntropy {
             [self.cluster.me(), peer].iter().all(|node| replicas.iter().any(|id| id == node))
         };
         let own = self.replica.roots();
-        let known: Vec<TableId> = self
-            .replica
-            .tables(|tables| tables.entries().filter(|entry| !entry.deleted).map(|entry| entry.id).collect());
+        let known: Vec<TableId> =
+            self.replica.tables(|tables| tables.all_live().map(|entry| entry.id).collect());
         let tables: BTreeSet<TableId> = own.keys().map(|(table, _)| *table).chain(known).collect();
         let roots = tables.into_iter().flat_map(|table| {
             let own = &own;
-            let partitions =
-                (0..self.cluster.ring().partitions()).filter(move |partition| shared(*partition));
+            let partitions = (0..self.cluster.ring.partitions()).filter(move |partition| shared(*partition));
             partitions
                 .map(move |partition| (table, partition, own.get(&(table, partition)).copied().unwrap_or(0)))
         });
         let differing =
-            match self.cluster.peers().ask_in_background(peer, &Request::Roots(roots.collect())).await? {
+            match self.cluster.peers.ask_in_background(peer, &Request::Roots(roots.collect())).await? {
                 Answer::Differing(differing) => differing,
                 answer => return Err(odd(&answer)),
             };
@@ -104,7 +84,7 @@ impl AntiEntropy {
                 branches.retain(|branch| *branch < FAN_OUT * 3 / 4);
             }
             let leaves = self.differing_leaves(peer, table, partition, branches).await?;
-            self.settle(peer, table, partition, leaves).await?;
+            self.sync_leaves(peer, table, partition, leaves).await?;
         }
         Ok(())
     }
@@ -119,12 +99,8 @@ impl AntiEntropy {
         if branches.is_empty() {
             return Ok(Vec::new());
         }
-        let theirs = match self
-            .cluster
-            .peers()
-            .ask_in_background(peer, &Request::Leaves { table, partition, branches })
-            .await?
-        {
+        let request = Request::Leaves { table, partition, branches };
+        let theirs = match self.cluster.peers.ask_in_background(peer, &request).await? {
             Answer::Leaves(theirs) => theirs,
             answer => return Err(odd(&answer)),
         };
@@ -134,7 +110,7 @@ impl AntiEntropy {
     }
 
     /// Exchanges the states of the keys in some leaves that differ.
-    async fn settle(
+    async fn sync_leaves(
         &self,
         peer: &str,
         table: TableId,
@@ -145,12 +121,8 @@ impl AntiEntropy {
             return Ok(());
         }
         let ours = self.replica.digests(table, partition, &leaves).map_err(unreadable)?;
-        let theirs: BTreeMap<Key, u64> = match self
-            .cluster
-            .peers()
-            .ask_in_background(peer, &Request::Digests { table, partition, leaves })
-            .await?
-        {
+        let request = Request::Digests { table, partition, leaves };
+        let theirs: BTreeMap<Key, u64> = match self.cluster.peers.ask_in_background(peer, &request).await? {
             Answer::Digests(theirs) => theirs.into_iter().collect(),
             answer => return Err(odd(&answer)),
         };
@@ -170,7 +142,7 @@ impl AntiEntropy {
 
     /// Has a node merge states; returns what it has then, where that is something else.
     async fn exchange(&self, peer: &str, table: TableId, rows: Vec<Keyed>) -> Result<Vec<Keyed>> {
-        match self.cluster.peers().ask_in_background(peer, &Request::Exchange { table, rows }).await? {
+        match self.cluster.peers.ask_in_background(peer, &Request::Exchange { table, rows }).await? {
             Answer::Rows(rows, _) => Ok(rows),
             answer => Err(odd(&answer)),
         }

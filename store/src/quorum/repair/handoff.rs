@@ -5,18 +5,16 @@
 //! longer owns the key goes to all of the key's owners instead.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use crate::bugs::Bug;
 use crate::quorum::catalogue::TableId;
-use crate::quorum::cluster::Cluster;
 use crate::quorum::hints::HintKey;
+use crate::quorum::node::{Outcome, QuorumNode};
 use crate::quorum::peers::odd;
-use crate::quorum::replica::Replica;
 use crate::quorum::version::State;
 use crate::quorum::wire::{Answer, Request};
-use crate::world::{Clock, Seldom};
+use crate::world::Seldom;
 
 /// How often hints are looked at.
 const EVERY: Duration = Duration::from_millis(200);
@@ -24,34 +22,16 @@ const EVERY: Duration = Duration::from_millis(200);
 /// How many hints go at once.
 const BATCH: usize = 128;
 
-/// Gives hints to their owners.
-pub(crate) struct HintedHandoff {
-    clock: Arc<dyn Clock>,
-    cluster: Arc<Cluster>,
-    replica: Replica,
-    /// How long a hint is kept for a node that does not come back.
-    expiry: Duration,
-}
-
-impl HintedHandoff {
-    pub(crate) fn new(
-        clock: Arc<dyn Clock>,
-        cluster: Arc<Cluster>,
-        replica: Replica,
-        expiry: Duration,
-    ) -> Self {
-        Self { clock, cluster, replica, expiry }
-    }
-
+impl QuorumNode {
     /// Hands hints over, for as long as it is polled.
-    pub(crate) async fn run(self) {
+    pub(crate) async fn run_handoff(&self) {
         // Hints handed off since the last summary, by their owner.
         let (mut handed, summaries) = (BTreeMap::new(), Seldom::default());
         loop {
-            self.clock.sleep(EVERY).await;
+            self.world.clock.sleep(EVERY).await;
             for node in self.replica.hint_counts().into_keys() {
-                if let Err(reason) = self.hand_over_to(&node, &mut handed).await {
-                    tracing::debug!(node, reason, "hints wait");
+                if let Err(error) = self.hand_over_to(&node, &mut handed).await {
+                    tracing::debug!(node, reason = error.to_string(), "hints wait");
                 }
             }
             if !handed.is_empty() && summaries.is_due() {
@@ -59,20 +39,20 @@ impl HintedHandoff {
                     tracing::info!("handed off hints for {node}: {count}");
                 }
             }
-            if let Err(error) = self.expire() {
+            if let Err(error) = self.expire_hints() {
                 tracing::warn!(%error, "old hints stay");
             }
         }
     }
 
-    async fn hand_over_to(&self, node: &str, handed: &mut BTreeMap<String, usize>) -> Result<(), String> {
+    async fn hand_over_to(&self, node: &str, handed: &mut BTreeMap<String, usize>) -> Outcome {
         let bugs = self.replica.rules().bugs;
         if bugs.has(Bug::NeverHandsBack) {
             return Ok(());
         }
         let wrong = bugs.has(Bug::HintToWrongNode).then(|| self.anybody_but(node));
         while self.cluster.is_up(node) {
-            let hints = self.replica.hints_for(node, BATCH).map_err(|error| error.to_string())?;
+            let hints = self.replica.hints_for(node, BATCH)?;
             if hints.is_empty() {
                 return Ok(());
             }
@@ -86,11 +66,11 @@ impl HintedHandoff {
             }
             for ((table, receivers), hints) in batches {
                 for receiver in receivers {
-                    self.deliver(receiver, table, &hints).await?;
+                    self.deliver_hints(receiver, table, &hints).await?;
                 }
                 let delivered: Vec<_> =
                     hints.into_iter().map(|(hint, state)| (hint, state.digest())).collect();
-                self.replica.drop_hints(&delivered).map_err(|error| error.to_string())?;
+                self.replica.drop_hints(&delivered)?;
                 *handed.entry(node.to_owned()).or_default() += delivered.len();
             }
         }
@@ -98,30 +78,24 @@ impl HintedHandoff {
     }
 
     /// Returns when the receiver has the hints' states on disk.
-    async fn deliver(
-        &self,
-        receiver: &str,
-        table: TableId,
-        hints: &[(HintKey, State)],
-    ) -> Result<(), String> {
+    async fn deliver_hints(&self, receiver: &str, table: TableId, hints: &[(HintKey, State)]) -> Outcome {
         if receiver == self.cluster.me() {
             let merged = hints.iter().map(|(hint, state)| self.replica.merge(table, &hint.key, state));
-            for (_, durable) in merged.collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())? {
-                durable.wait().await.map_err(|error| error.to_string())?;
+            for (_, durable) in merged.collect::<Result<Vec<_>, _>>()? {
+                durable.wait().await?;
             }
             return Ok(());
         }
         let rows = hints.iter().map(|(hint, state)| (hint.key.clone(), state.clone())).collect();
-        match self.cluster.peers().ask_in_background(receiver, &Request::Exchange { table, rows }).await {
-            Ok(Answer::Rows(..)) => Ok(()),
-            Ok(other) => Err(odd(&other).to_string()),
-            Err(error) => Err(error.to_string()),
+        match self.cluster.peers.ask_in_background(receiver, &Request::Exchange { table, rows }).await? {
+            Answer::Rows(..) => Ok(()),
+            other => Err(odd(&other).into()),
         }
     }
 
     /// The planted bug `hint-to-wrong-node`: the next node by name, if there is one.
     fn anybody_but(&self, node: &str) -> String {
-        let mut others = self.cluster.peers().names();
+        let mut others = self.cluster.peers.names();
         others.retain(|other| other != node);
         others
             .iter()
@@ -131,8 +105,8 @@ impl HintedHandoff {
             .to_owned()
     }
 
-    fn expire(&self) -> std::io::Result<()> {
-        let expired = self.replica.expired_hints(self.expiry)?;
+    fn expire_hints(&self) -> std::io::Result<()> {
+        let expired = self.replica.expired_hints(self.options.hint_expiry)?;
         if !expired.is_empty() {
             tracing::warn!(hints = expired.len(), "hints were given up: their owners stayed away too long");
             self.replica.drop_hints(&expired)?;

@@ -9,16 +9,12 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 
 use crate::bugs::Bug;
-use crate::quorum::cluster::Cluster;
-use crate::quorum::options::Options;
+use crate::quorum::node::{Outcome, QuorumNode};
 use crate::quorum::placement::view::View;
-use crate::quorum::replica::Replica;
 use crate::quorum::wire::{Answer, Grave, Request};
-use crate::world::Clock;
 
 /// How many keys are asked about at once.
 const BATCH: usize = 512;
@@ -26,31 +22,14 @@ const BATCH: usize = 512;
 /// For how many request timeouts a buried key is remembered.
 const MEMORY: u32 = 60;
 
-/// Buries tombstones, and says to others whether they may.
-pub(crate) struct TombstoneCollector {
-    clock: Arc<dyn Clock>,
-    options: Options,
-    cluster: Arc<Cluster>,
-    replica: Replica,
-}
-
-impl TombstoneCollector {
-    pub(crate) fn new(
-        clock: Arc<dyn Clock>,
-        options: Options,
-        cluster: Arc<Cluster>,
-        replica: Replica,
-    ) -> Self {
-        Self { clock, options, cluster, replica }
-    }
-
+impl QuorumNode {
     /// Buries what can be buried, for as long as it is polled.
-    pub(crate) async fn run(&self) {
+    pub(crate) async fn collect_tombstones(&self) {
         loop {
-            self.clock.sleep(self.options.tombstones_every).await;
+            self.world.clock.sleep(self.options.tombstones_every).await;
             self.replica.forget_buried(self.options.request_timeout * MEMORY);
-            if let Err(reason) = self.collect_once().await {
-                tracing::debug!(reason, "tombstones stay");
+            if let Err(error) = self.collect_once().await {
+                tracing::debug!(reason = error.to_string(), "tombstones stay");
             }
         }
     }
@@ -60,25 +39,24 @@ impl TombstoneCollector {
         self.options.request_timeout * 2
     }
 
-    async fn collect_once(&self) -> Result<(), String> {
+    async fn collect_once(&self) -> Outcome {
         // Held to the end, so that no move starts between the question and the burial.
         let view = self.cluster.view();
         if view.keeps_tombstones {
             return Ok(());
         }
-        let graves = self.own_graves(&view).map_err(|error| error.to_string())?;
+        let graves = self.own_graves(&view)?;
         for part in graves.chunks(BATCH).take_while(|_| self.cluster.view().shape == view.shape) {
-            let mut agreed = self.confirm(part).map_err(|error| error.to_string())?;
-            for node in &self.cluster.peers().names() {
+            let mut agreed = self.confirm_graves(part)?;
+            for node in &self.cluster.peers.names() {
                 if self.replica.rules().bugs.has(Bug::TombstoneCollectedEarly) && !self.cluster.is_up(node) {
                     continue;
                 }
-                match self.cluster.peers().ask_in_background(node, &Request::Confirm(part.to_vec())).await {
-                    Ok(Answer::Confirmed(theirs)) if theirs.len() == part.len() => {
+                match self.cluster.peers.ask_in_background(node, &Request::Confirm(part.to_vec())).await? {
+                    Answer::Confirmed(theirs) if theirs.len() == part.len() => {
                         agreed.iter_mut().zip(theirs).for_each(|(agreed, theirs)| *agreed &= theirs);
                     }
-                    Ok(_) => return Err(format!("{node} gave an odd answer")),
-                    Err(error) => return Err(error.to_string()),
+                    _ => return Err(format!("{node} gave an odd answer").into()),
                 }
             }
             let settled =
@@ -102,7 +80,7 @@ impl TombstoneCollector {
     }
 
     /// Tells the owners to bury keys; who does not hear it keeps a tombstone and spreads it again.
-    async fn bury_everywhere(&self, view: &View, graves: Vec<Grave>) -> Result<(), String> {
+    async fn bury_everywhere(&self, view: &View, graves: Vec<Grave>) -> Outcome {
         let mut by_node: BTreeMap<&str, Vec<Grave>> = BTreeMap::new();
         for grave in &graves {
             for owner in &view.placement_of_key(&grave.1).owners {
@@ -111,9 +89,9 @@ impl TombstoneCollector {
         }
         for (node, graves) in by_node {
             if node == self.cluster.me() {
-                self.bury(&graves).map_err(|error| error.to_string())?;
+                self.bury(&graves)?;
             } else if let Err(error) =
-                self.cluster.peers().ask_in_background(node, &Request::Bury(graves)).await
+                self.cluster.peers.ask_in_background(node, &Request::Bury(graves)).await
             {
                 tracing::debug!(node, %error, "a node may not have heard of a burial");
             }
@@ -123,7 +101,7 @@ impl TombstoneCollector {
 
     /// Whether keys may be buried as far as this node is concerned: an owner must have exactly that
     /// state, anybody else nothing at all.
-    pub(crate) fn confirm(&self, graves: &[Grave]) -> io::Result<Vec<bool>> {
+    pub(crate) fn confirm_graves(&self, graves: &[Grave]) -> io::Result<Vec<bool>> {
         let view = self.cluster.view();
         let confirmed = graves.iter().map(|(table, key, digest)| {
             if view.keeps_tombstones {

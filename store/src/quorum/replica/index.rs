@@ -12,7 +12,7 @@ use super::Row;
 use crate::quorum::catalogue::TableId;
 use crate::quorum::hints::{HINTS, HintKey, HintList, Key};
 use crate::quorum::merkle::Tree;
-use crate::quorum::ring::{PartitionId, Ring};
+use crate::quorum::ring::{PartitionId, Ring, hash_of};
 use crate::quorum::version::{Resolve, Rules, State};
 use crate::world::Mono;
 
@@ -22,15 +22,11 @@ pub(super) struct Index {
     pub(super) hints: HintList,
     /// How many rows there are.
     pub(super) keys: BTreeMap<TableId, u64>,
-    trees: BTreeMap<(TableId, PartitionId), Tree>,
+    /// One for each partition that has ever had a row.
+    pub(super) trees: BTreeMap<(TableId, PartitionId), Tree>,
     /// The rows that are nothing but tombstones, and when they last changed.
     graves: BTreeMap<(TableId, Key), Mono>,
     buried: BTreeMap<(TableId, Key), (State, Mono)>,
-}
-
-/// The place of a storage key in the hash space.
-pub(crate) fn hash_of(key: &[u8]) -> u64 {
-    key.first_chunk().map_or(0, |hash| u64::from_be_bytes(*hash))
 }
 
 impl Index {
@@ -74,16 +70,6 @@ impl Index {
         self.trees.retain(|(at, _), _| *at != table);
         self.graves.retain(|(at, _), _| *at != table);
         self.buried.retain(|(at, _), _| *at != table);
-    }
-
-    /// The tree of a partition, if there was ever anything in it.
-    pub(super) fn tree(&self, table: TableId, partition: PartitionId) -> Option<&Tree> {
-        self.trees.get(&(table, partition))
-    }
-
-    /// The partitions that have trees.
-    pub(super) fn trees(&self) -> impl Iterator<Item = (TableId, PartitionId, &Tree)> {
-        self.trees.iter().map(|((table, partition), tree)| (*table, *partition, tree))
     }
 
     /// For how long a key has been nothing but tombstones, if it is.

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::ops::{Bound, ControlFlow};
+use std::ops::{Bound, ControlFlow, RangeBounds};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::engine::{Direction, GroupRead, GroupRows, KeyRange as Rows};
 use crate::item::key::{KeyRange, is_void};
 use crate::item::size::item_size;
 use crate::quorum::catalogue::TableId;
-use crate::quorum::hints::{HintKey, Key};
+use crate::quorum::hints::{HINTS, HintKey, Key};
 use crate::quorum::merkle::{Tree, leaf_of};
 use crate::quorum::ring::PartitionId;
 use crate::quorum::version::State;
@@ -80,22 +80,19 @@ impl Replica {
         let durable = self.inner.durable.load(Ordering::Acquire);
         let (mut above, hinted, rows) = {
             let live = self.inner.live.lock();
-            let bound = |bound: &Bound<Key>| bound.as_ref().map(|key| (table, key.clone()));
-            let low = if range.0 == Bound::Unbounded {
-                Bound::Included((table, Key::new()))
-            } else {
-                bound(&range.0)
+            let low = match &range.0 {
+                Bound::Unbounded => Bound::Included((table, Key::new())),
+                low => low.as_ref().map(|key| (table, key.clone())),
             };
-            let high = bound(&range.1);
             let recent = live.recent.range((low, Bound::Unbounded));
-            let recent = recent.take_while(|(at, _)| at.0 == table && is_below(&at.1, &high));
+            let recent = recent.take_while(|(at, _)| at.0 == table && range.contains(&at.1));
             let above: BTreeMap<Key, State> = recent
                 .filter_map(|((_, key), recent)| {
                     let (_, row) = recent.iter().rev().find(|(at, _)| *at < durable)?;
                     Some((key.clone(), row.as_ref().map(|row| row.state.clone()).unwrap_or_default()))
                 })
                 .collect();
-            let hinted = live.index.hints.keys_of(table).filter(|key| with_hints && contains(range, key));
+            let hinted = live.index.hints.keys_of(table).filter(|key| with_hints && range.contains(*key));
             let hinted: Vec<Key> = hinted.cloned().collect();
             (above, hinted, self.inner.engine.read(GROUP))
         };
@@ -160,14 +157,13 @@ impl Replica {
     #[must_use]
     pub fn roots(&self) -> BTreeMap<(TableId, PartitionId), u64> {
         let live = self.inner.live.lock();
-        let trees = live.index.trees().filter(|(_, _, tree)| tree.root() != 0);
-        trees.map(|(table, partition, tree)| ((table, partition), tree.root())).collect()
+        live.index.trees.iter().map(|(at, tree)| (*at, tree.root())).filter(|(_, root)| *root != 0).collect()
     }
 
     /// Looks at the tree of a partition.
     pub fn tree<T>(&self, table: TableId, partition: PartitionId, look: impl FnOnce(&Tree) -> T) -> T {
         let live = self.inner.live.lock();
-        match live.index.tree(table, partition) {
+        match live.index.trees.get(&(table, partition)) {
             Some(tree) => look(tree),
             None => look(&Tree::default()),
         }
@@ -232,13 +228,9 @@ impl Replica {
     /// The tables cannot be read.
     pub fn expired_hints(&self, age: Duration) -> io::Result<Vec<(HintKey, u64)>> {
         let expired = self.inner.live.lock().index.hints.expired(self.inner.world.clock.now(), age);
-        expired
-            .into_iter()
-            .map(|hint| {
-                let digest = self.row(crate::quorum::hints::HINTS, &hint.to_bytes())?.digest();
-                Ok((hint, digest))
-            })
-            .collect()
+        let with_digest =
+            |hint: HintKey| self.row(HINTS, &hint.to_bytes()).map(|state| (hint, state.digest()));
+        expired.into_iter().map(with_digest).collect()
     }
 }
 
@@ -294,16 +286,4 @@ impl Page {
 
 fn slices(range: &KeyRange) -> Rows<'_> {
     Rows { start: range.0.as_ref().map(Vec::as_slice), end: range.1.as_ref().map(Vec::as_slice) }
-}
-
-fn is_below(key: &Key, high: &Bound<(TableId, Key)>) -> bool {
-    match high {
-        Bound::Included((_, high)) => key <= high,
-        Bound::Excluded((_, high)) => key < high,
-        Bound::Unbounded => true,
-    }
-}
-
-fn contains(range: &KeyRange, key: &Key) -> bool {
-    std::ops::RangeBounds::contains(range, key)
 }

@@ -22,50 +22,29 @@ use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
 use super::extension::extension;
-use super::reader::Reader;
 use crate::api::backend::{Ask, BackendError, Written};
 use crate::bugs::Bug;
 use crate::item::Item;
 use crate::mutation::{Action, Change, Mutation, MutationRefused, MutationReply, apply};
 use crate::quorum::catalogue::{TableEntry, TableId};
-use crate::quorum::cluster::Cluster;
 use crate::quorum::hints::Key;
-use crate::quorum::options::Options;
+use crate::quorum::node::QuorumNode;
 use crate::quorum::peers::{AskError, encoded, odd};
 use crate::quorum::placement::view::View;
-use crate::quorum::replica::{Decision, Durable, Replica, Updated};
+use crate::quorum::replica::{Decision, Durable, Updated};
 use crate::quorum::ring::{PartitionId, partition_name};
 use crate::quorum::version::{Context, State};
 use crate::quorum::wire::{Answer, Request};
-use crate::world::{Mono, World};
+use crate::world::Mono;
 
 type Reply = Result<MutationReply, MutationRefused>;
 
 /// Planted bug `acknowledged-before-w`: how much later a write goes to the other owners.
 const WRITE_BEHIND: Duration = Duration::from_millis(50);
 
-/// Writes keys for clients, here or through another node.
-pub(crate) struct Coordinator {
-    world: World,
-    options: Options,
-    cluster: Arc<Cluster>,
-    replica: Replica,
-    reader: Arc<Reader>,
-}
-
-impl Coordinator {
-    pub(crate) fn new(
-        world: World,
-        options: Options,
-        cluster: Arc<Cluster>,
-        replica: Replica,
-        reader: Arc<Reader>,
-    ) -> Self {
-        Self { world, options, cluster, replica, reader }
-    }
-
+impl QuorumNode {
     /// Has a write coordinated by whoever may: this node, or the first one that can be reached.
-    pub(crate) async fn route(
+    pub(crate) async fn route_write(
         self: &Arc<Self>,
         entry: &TableEntry,
         mutation: Mutation,
@@ -93,7 +72,7 @@ impl Coordinator {
                 mutation: Box::new(mutation.clone()),
                 ask: ask.clone(),
             };
-            match self.cluster.peers().ask(node, &request, left).await {
+            match self.cluster.peers.ask(node, &request, left).await {
                 Ok(Answer::Coordinated(outcome)) => return *outcome,
                 Ok(other) => return Err(BackendError::Unknown(odd(&other).to_string())),
                 Err(AskError::Refused(reason)) => why = reason,
@@ -121,9 +100,9 @@ impl Coordinator {
         let key = mutation.key.storage_key();
         let view = self.cluster.view();
         let place = view.placement(mutation.key.partition_hash());
-        let plan = self.plan(&view, place.partition, w)?;
+        let plan = self.plan_write(&view, place.partition, w)?;
         let seen = if needs_to_read(&mutation, ask) {
-            self.reader.gather(&view, entry.id, &key, self.options.strong(), deadline).await?
+            self.gather(&view, entry.id, &key, self.options.strong(), deadline).await?
         } else {
             State::default()
         };
@@ -136,14 +115,14 @@ impl Coordinator {
             let extension = extension(&state, String::new(), None, ask.siblings);
             return Ok(Written { reply: told, partition, extension: Some(extension) });
         };
-        let durable = if early { durable } else { self.kept_here(durable, deadline).await? };
+        let durable = if early { durable } else { self.await_durable(durable, deadline).await? };
         let extension = extension(&state, minted.dot.to_string(), Some(minted.timestamp), ask.siblings);
-        self.spread(entry.id, key, state, durable, plan, w, deadline).await?;
+        self.replicate(entry.id, key, state, durable, plan, w, deadline).await?;
         Ok(Written { reply: told, partition, extension: Some(extension) })
     }
 
     /// Waits until this node has a write on disk.
-    async fn kept_here(&self, durable: Durable, deadline: Mono) -> Result<Durable, BackendError> {
+    async fn await_durable(&self, durable: Durable, deadline: Mono) -> Result<Durable, BackendError> {
         let kept = tokio::select! {
             biased;
             kept = durable.wait() => kept.map_err(|error| error.to_string()),
@@ -153,7 +132,7 @@ impl Coordinator {
     }
 
     /// Who is to get a write. Fails when too few nodes are believed to be up: nothing was stored then.
-    fn plan(&self, view: &Arc<View>, partition: PartitionId, w: usize) -> Result<Plan, BackendError> {
+    fn plan_write(&self, view: &Arc<View>, partition: PartitionId, w: usize) -> Result<Plan, BackendError> {
         let place = view.placement_of(partition);
         let me = self.cluster.me();
         let owns = self.cluster.owns(place);
@@ -197,7 +176,7 @@ impl Coordinator {
     /// Sends a state to the other owners, and returns when W nodes have it, of which this is one as soon as it
     /// is `durable`.
     #[allow(clippy::too_many_arguments, reason = "a write, where it goes, and how many must have it by when")]
-    async fn spread(
+    async fn replicate(
         self: &Arc<Self>,
         table: TableId,
         key: Key,
@@ -257,7 +236,7 @@ struct Plan {
 
 /// A state on its way to the owners of its key.
 struct Delivery {
-    coordinator: Arc<Coordinator>,
+    coordinator: Arc<QuorumNode>,
     table: TableId,
     key: Key,
     state: State,
@@ -284,14 +263,14 @@ impl Delivery {
 
     /// Sees to it that an owner gets the state, now or by a hint.
     async fn to_owner(&self, owner: &str) {
-        let Coordinator { world, options, cluster, replica, .. } = &*self.coordinator;
+        let QuorumNode { world, options, cluster, replica, .. } = &*self.coordinator;
         if replica.rules().bugs.has(Bug::AcknowledgedBeforeW) {
             world.clock.sleep(WRITE_BEHIND).await;
         }
         if !cluster.is_up(owner) {
             return self.stand_in(owner).await;
         }
-        let call = cluster.peers().ask_encoded(owner, self.request.clone(), options.request_timeout);
+        let call = cluster.peers.ask_encoded(owner, self.request.clone(), options.request_timeout);
         tokio::pin!(call);
         let in_time = tokio::select! {
             biased;
@@ -314,13 +293,13 @@ impl Delivery {
 
     /// Has somebody else keep the state for an owner.
     async fn stand_in(&self, owner: &str) {
-        let Coordinator { options, cluster, replica, .. } = &*self.coordinator;
+        let QuorumNode { options, cluster, replica, .. } = &*self.coordinator;
         loop {
             let Some(node) = self.spares.lock().pop_front() else { break };
             let hint_for = options.hints.then(|| owner.to_owned());
             let (key, state) = (self.key.clone(), self.state.clone());
             let request = Request::Keep { table: self.table, key, state, hint_for };
-            if let Ok(Answer::Done) = cluster.peers().ask(&node, &request, options.impatience()).await {
+            if let Ok(Answer::Done) = cluster.peers.ask(&node, &request, options.impatience()).await {
                 return self.kept_by(&node);
             }
         }

@@ -6,8 +6,6 @@
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
-use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -17,9 +15,9 @@ use crate::item::Item;
 use crate::item::key::{KeyRange, hashes, is_void};
 use crate::item::size::item_size;
 use crate::quorum::catalogue::TableId;
-use crate::quorum::cluster::Cluster;
 use crate::quorum::hints::Key;
-use crate::quorum::replica::{Limits, Replica, States};
+use crate::quorum::node::QuorumNode;
+use crate::quorum::replica::{Limits, States};
 use crate::quorum::ring::{PartitionId, partition_name};
 use crate::quorum::version::State;
 use crate::quorum::wire::{Answer, Request};
@@ -29,17 +27,9 @@ const FEWEST: usize = 64;
 /// The most rows that are asked for at once.
 const MOST: usize = 4096;
 
-/// Reads pages for clients.
-pub(crate) struct Pager {
-    cluster: Arc<Cluster>,
-    replica: Replica,
-    /// How long another node may take to answer.
-    patience: Duration,
-}
-
 /// What to read, and how much of it.
 #[derive(Clone, Debug)]
-struct Wanted {
+struct PageRequest {
     table: TableId,
     forward: bool,
     max_items: usize,
@@ -48,11 +38,7 @@ struct Wanted {
     r: usize,
 }
 
-impl Pager {
-    pub(crate) fn new(cluster: Arc<Cluster>, replica: Replica, patience: Duration) -> Self {
-        Self { cluster, replica, patience }
-    }
-
+impl QuorumNode {
     /// The next items of a hash key, as `r` nodes know them.
     pub(crate) async fn query(
         &self,
@@ -60,10 +46,10 @@ impl Pager {
         range: &QueryRange,
         r: usize,
     ) -> Result<Page, BackendError> {
-        let partition = self.cluster.ring().partition_of(range.hash.partition_hash());
+        let partition = self.cluster.ring.partition_of(range.hash.partition_hash());
         let QueryRange { forward, max_items, max_bytes, .. } = *range;
-        let wanted = Wanted { table, forward, max_items, max_bytes, r };
-        let (items, more) = self.range(partition, range.storage_range(), &wanted).await?;
+        let wanted = PageRequest { table, forward, max_items, max_bytes, r };
+        let (items, more) = self.read_range(partition, range.storage_range(), &wanted).await?;
         Ok(Page { items, more, partition: partition_name(partition) })
     }
 
@@ -76,11 +62,11 @@ impl Pager {
     ) -> Result<Page, BackendError> {
         let keys = range.storage_range();
         let ScanRange { max_items, max_bytes, .. } = *range;
-        let mut wanted = Wanted { table, forward: true, max_items, max_bytes, r };
+        let mut wanted = PageRequest { table, forward: true, max_items, max_bytes, r };
         let mut whole = Page::default();
         let mut names = Vec::new();
         let (first, last) = hashes(&keys);
-        let (first, last) = (self.cluster.ring().partition_of(first), self.cluster.ring().partition_of(last));
+        let (first, last) = (self.cluster.ring.partition_of(first), self.cluster.ring.partition_of(last));
         for partition in first..=last {
             if whole.more {
                 break;
@@ -88,7 +74,7 @@ impl Pager {
             let own = self.replica.range_of(partition);
             let low = if partition == first { keys.0.clone() } else { own.0 };
             let high = if partition == last { keys.1.clone() } else { own.1 };
-            let (items, more) = self.range(partition, (low, high), &wanted).await?;
+            let (items, more) = self.read_range(partition, (low, high), &wanted).await?;
             wanted.max_items -= items.len().min(wanted.max_items);
             let bytes: usize = items.iter().map(item_size).sum();
             wanted.max_bytes = wanted.max_bytes.saturating_sub(bytes);
@@ -106,19 +92,20 @@ impl Pager {
     }
 
     /// The next items of a range that lies in one partition, and whether the page is full.
-    async fn range(
+    async fn read_range(
         &self,
         partition: PartitionId,
         mut range: KeyRange,
-        wanted: &Wanted,
+        wanted: &PageRequest,
     ) -> Result<(Vec<Item>, bool), BackendError> {
         let (mut items, mut bytes) = (Vec::new(), 0);
         while !is_void(&range) {
             if items.len() >= wanted.max_items {
                 return Ok((items, true));
             }
-            let answers = self.pages(partition, &range, wanted, wanted.max_items - items.len()).await?;
-            let (merged, horizon) = self.merge(answers, wanted.forward);
+            let answers =
+                self.quorum_pages(partition, &range, wanted, wanted.max_items - items.len()).await?;
+            let (merged, horizon) = self.merge_pages(answers, wanted.forward);
             for (_, state) in merged {
                 let Some(item) = state.shown().and_then(|version| version.value.clone()) else { continue };
                 bytes += item_size(&item);
@@ -138,11 +125,11 @@ impl Pager {
     }
 
     /// Pages of the same range from R different nodes.
-    async fn pages(
+    async fn quorum_pages(
         &self,
         partition: PartitionId,
         range: &KeyRange,
-        wanted: &Wanted,
+        wanted: &PageRequest,
         items: usize,
     ) -> Result<Vec<(States, bool)>, BackendError> {
         let view = self.cluster.view();
@@ -185,14 +172,14 @@ impl Pager {
         }
         let Limits { forward, rows, bytes } = limits;
         let request = Request::Page { table, range: range.clone(), forward, rows, bytes };
-        match self.cluster.peers().ask(&node, &request, self.patience).await {
+        match self.cluster.peers.ask(&node, &request, self.options.request_timeout).await {
             Ok(Answer::Rows(rows, more)) => Some((node, (rows, more))),
             _ => None,
         }
     }
 
     /// The merged rows in their order, as far as all pages go, and where that is if it is not the end.
-    fn merge(&self, pages: Vec<(States, bool)>, forward: bool) -> (Vec<(Key, State)>, Option<Key>) {
+    fn merge_pages(&self, pages: Vec<(States, bool)>, forward: bool) -> (Vec<(Key, State)>, Option<Key>) {
         let ends = pages.iter().filter(|(_, more)| *more).filter_map(|(rows, _)| rows.last());
         let ends = ends.map(|(key, _)| key.clone());
         let horizon = if forward { ends.min() } else { ends.max() };

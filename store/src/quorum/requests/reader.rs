@@ -13,33 +13,19 @@ use tokio::sync::oneshot;
 
 use crate::api::backend::BackendError;
 use crate::quorum::catalogue::TableId;
-use crate::quorum::cluster::Cluster;
 use crate::quorum::hints::Key;
-use crate::quorum::options::Options;
+use crate::quorum::node::QuorumNode;
 use crate::quorum::placement::roster::name_of;
 use crate::quorum::placement::view::View;
-use crate::quorum::replica::Replica;
 use crate::quorum::version::State;
 use crate::quorum::wire::{Answer, Request};
-use crate::world::{Mono, World};
+use crate::world::Mono;
 
 type Outcome = Result<State, BackendError>;
 
-/// Reads keys, for clients and for writes that have to know what there is.
-pub(crate) struct Reader {
-    world: World,
-    options: Options,
-    cluster: Arc<Cluster>,
-    replica: Replica,
-}
-
-impl Reader {
-    pub(crate) fn new(world: World, options: Options, cluster: Arc<Cluster>, replica: Replica) -> Self {
-        Self { world, options, cluster, replica }
-    }
-
+impl QuorumNode {
     /// What this node itself has of a key: its own row.
-    pub(crate) fn own(&self, table: TableId, key: &[u8]) -> Outcome {
+    pub(crate) fn read_local(&self, table: TableId, key: &[u8]) -> Outcome {
         let view = self.cluster.view();
         let replicas = &view.placement_of_key(key).replicas;
         if !replicas.iter().any(|id| id == self.cluster.me()) {
@@ -75,7 +61,7 @@ impl Reader {
         }
         let (answer, answered) = oneshot::channel();
         let reading = Reading {
-            reader: self.clone(),
+            local: self.clone(),
             table,
             key: key.to_vec(),
             view: view.clone(),
@@ -96,26 +82,26 @@ impl Reader {
             return (node, state.ok());
         }
         let request = Request::Fetch { table, key };
-        match self.cluster.peers().ask(&node, &request, self.options.request_timeout).await {
+        match self.cluster.peers.ask(&node, &request, self.options.request_timeout).await {
             Ok(Answer::State(state)) => (node, Some(state)),
             _ => (node, None),
         }
     }
 
     /// Has a node merge a state into its row.
-    async fn give(&self, node: &str, table: TableId, key: &[u8], state: &State) -> Result<(), String> {
+    async fn send_repair(&self, node: &str, table: TableId, key: &[u8], state: &State) -> Result<(), String> {
         if node == self.cluster.me() {
             return self.replica.repair(table, key, state).map(drop).map_err(|error| error.to_string());
         }
         let request = Request::Repair { table, key: key.to_vec(), state: state.clone() };
-        let answer = self.cluster.peers().ask(node, &request, self.options.request_timeout).await;
+        let answer = self.cluster.peers.ask(node, &request, self.options.request_timeout).await;
         answer.map(drop).map_err(|error| error.to_string())
     }
 }
 
 /// A read on its way.
 struct Reading {
-    reader: Arc<Reader>,
+    local: Arc<QuorumNode>,
     table: TableId,
     key: Key,
     view: Arc<View>,
@@ -126,12 +112,12 @@ struct Reading {
 
 impl Reading {
     async fn run(mut self, readers: Vec<String>, spares: Vec<String>, deadline: Mono) {
-        let (reader, table, key) = (self.reader.clone(), self.table, self.key.clone());
-        let ask = |node| reader.clone().fetch(node, table, key.clone());
+        let (local, table, key) = (self.local.clone(), self.table, self.key.clone());
+        let ask = |node| local.clone().fetch(node, table, key.clone());
         let mut spares = spares.into_iter();
         let mut asked: FuturesUnordered<_> = readers.into_iter().map(ask).collect();
-        let patience = reader.world.clock.sleep(reader.options.impatience());
-        let end = reader.world.clock.sleep_until(deadline);
+        let patience = local.world.clock.sleep(local.options.impatience());
+        let end = local.world.clock.sleep_until(deadline);
         tokio::pin!(patience, end);
         let mut impatient = false;
         loop {
@@ -166,7 +152,7 @@ impl Reading {
         self.answers.insert(node, state);
         let place = self.view.placement_of_key(&self.key);
         if self.answers.len() >= self.r
-            && self.reader.cluster.has_groups(place, self.r, |node| self.answers.contains_key(node))
+            && self.local.cluster.has_groups(place, self.r, |node| self.answers.contains_key(node))
             && let Some(answer) = self.answer.take()
         {
             // The client may be gone.
@@ -175,7 +161,7 @@ impl Reading {
     }
 
     fn merged(&self) -> State {
-        let rules = self.reader.replica.rules();
+        let rules = self.local.replica.rules();
         self.answers.values().fold(State::default(), |merged, state| rules.sync(&merged, state))
     }
 
@@ -189,7 +175,7 @@ impl Reading {
             };
             let _ = answer.send(Err(BackendError::Unavailable(reason)));
         }
-        if self.reader.options.read_repair {
+        if self.local.options.read_repair {
             self.repair().await;
         }
     }
@@ -202,7 +188,7 @@ impl Reading {
         let behind =
             self.answers.iter().filter(|(node, state)| owners.contains(node) && state.digest() != digest);
         for (node, _) in behind {
-            if let Err(reason) = self.reader.give(node, self.table, &self.key, &merged).await {
+            if let Err(reason) = self.local.send_repair(node, self.table, &self.key, &merged).await {
                 tracing::debug!(node, reason, "a read repair did not succeed");
             }
         }
