@@ -31,27 +31,24 @@ use super::state_machine::catalogue::by_name;
 use super::tables::Tables;
 use crate::api::backend::{Limit, StoreError, Together, Transaction};
 use crate::api::{BackendError, Consistency};
-use crate::bugs::{Bug, Bugs};
+use crate::bugs::Bug;
 use crate::deployment::{CapacityOptions, Scaling};
 use crate::item::definition::TableDefinition;
 use crate::item::size::{item_size, read_units};
 use crate::item::{Billing, PrimaryKey};
 use crate::mutation::Throttled;
-use crate::world::Clock;
 
 /// How often a node reports its use.
 const ROUND: Duration = Duration::from_millis(250);
 
 /// A node's admission control.
 pub(crate) struct Capacity {
-    clock: Arc<dyn Clock>,
     router: Arc<Router>,
     tables: Arc<Tables>,
     options: CapacityOptions,
     queue: Queue,
     buckets: Mutex<Buckets>,
     allocator: Mutex<Allocator>,
-    bugs: Bugs,
 }
 
 /// An admitted request. It has paid the least that it can cost, and holds a slot until it is dropped.
@@ -64,22 +61,14 @@ pub(crate) struct Ticket<'a> {
 }
 
 impl Capacity {
-    pub(crate) fn new(
-        clock: Arc<dyn Clock>,
-        router: Arc<Router>,
-        tables: Arc<Tables>,
-        options: &CapacityOptions,
-        bugs: Bugs,
-    ) -> Self {
+    pub(crate) fn new(router: Arc<Router>, tables: Arc<Tables>, options: &CapacityOptions) -> Self {
         Self {
-            queue: Queue::new(clock.clone(), options.max_requests, options.queue_timeout),
+            queue: Queue::new(router.clock.clone(), options.max_requests, options.queue_timeout),
             buckets: Mutex::default(),
             allocator: Mutex::new(Allocator::new(options.burst)),
             options: options.clone(),
-            clock,
             router,
             tables,
-            bugs,
         }
     }
 
@@ -123,10 +112,8 @@ impl Capacity {
                 let Some(entry) = by_name(&tables, &mutation.table) else { continue };
                 let group = self.router.group_of(mutation.key.partition_hash());
                 for (resource, units) in write_costs(&tables, entry.id, None, put(mutation)) {
-                    prepaid.push((
-                        (resource, group),
-                        if resource.index.is_none() { 2.0 * units } else { units },
-                    ));
+                    let price = if resource.index.is_none() { 2.0 } else { 1.0 };
+                    prepaid.push(((resource, group), price * units));
                 }
             }
         }
@@ -167,15 +154,17 @@ impl Capacity {
 
     /// Pays into all accounts, or into none if one of them is empty.
     fn prepay(&self, costs: &[(Account, f64)]) -> Result<(), StoreError> {
-        let (tables, map, now) = (self.tables.copy(), self.router.map(), self.clock.now());
+        let (tables, map, now) = (self.tables.copy(), self.router.map(), self.router.clock.now());
         let mut buckets = self.buckets.lock();
         for &(account @ (resource, group), units) in costs {
             let Some(entry) = tables.get(&resource.table) else { continue };
             let index = entry.schema.extras.global.iter().find(|index| Some(index.id) == resource.index);
             let rate = entry.limit(index, resource.reads).map(|limit| limit as f64 * share(&map, group));
             let is_empty = rate.is_some_and(|rate| !buckets.has_units(now, account, rate, map.nodes.len()));
-            if is_empty || self.bugs.has(Bug::ThrottlesAllTables) && buckets.is_partition_throttled(account) {
-                if self.bugs.has(Bug::RejectionsCharged) {
+            if is_empty
+                || self.router.bugs.has(Bug::ThrottlesAllTables) && buckets.is_partition_throttled(account)
+            {
+                if self.router.bugs.has(Bug::RejectionsCharged) {
                     buckets.pay(account, units);
                 }
                 let on_demand = entry.schema.billing == Billing::PayPerRequest;
@@ -205,7 +194,7 @@ impl Capacity {
                 limits.extend(entry.limit(index, reads).map(|limit| (resource, limit)));
             }
         }
-        Ok(self.allocator.lock().allocate(self.clock.now(), report, &limits, &self.router.map()))
+        Ok(self.allocator.lock().allocate(self.router.clock.now(), report, &limits, &self.router.map()))
     }
 
     /// Reports use and scales tables, as far as the settings ask for it, for as long as it is polled.
@@ -218,32 +207,32 @@ impl Capacity {
     }
 
     async fn report(&self) {
-        let (node, mut last) = (self.router.me(), self.clock.now());
+        let (node, mut last) = (self.router.me, self.router.clock.now());
         loop {
-            self.clock.sleep(ROUND).await;
+            self.router.clock.sleep(ROUND).await;
             let leader = self.router.member(CATALOGUE).and_then(|catalogue| catalogue.status().leader);
             let Some(leader) = leader else { continue };
-            let now = self.clock.now();
+            let now = self.router.clock.now();
             let report = Report { node, usage: self.buckets.lock().report((now - last).max(ROUND)) };
             last = now;
             let grants = if leader == node {
                 self.allocate(report).ok()
             } else {
-                self.router.peers().send(leader, &Message::Usage(report), 4 * ROUND).await.ok()
+                self.router.peers.send(leader, &Message::Usage(report), 4 * ROUND).await.ok()
             };
             if let Some(grants) = grants {
-                self.buckets.lock().grant(self.clock.now(), grants);
+                self.buckets.lock().grant(self.router.clock.now(), grants);
             }
         }
     }
 
     async fn scale(&self, bounds: &Scaling) {
         loop {
-            self.clock.sleep(ROUND).await;
+            self.router.clock.sleep(ROUND).await;
             if !self.router.leads(CATALOGUE) {
                 continue;
             }
-            let used = self.allocator.lock().utilization(self.clock.now(), bounds.window);
+            let used = self.allocator.lock().utilization(self.router.clock.now(), bounds.window);
             let mut changes = BTreeMap::<TableId, Vec<_>>::new();
             for (resource, from, utilization) in used {
                 let to = scaling::scaled(from, utilization, bounds);

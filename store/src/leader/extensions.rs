@@ -42,31 +42,21 @@ impl Extensions {
         (router, tables, splitter): (&Arc<Router>, &Arc<Tables>, &Arc<Splitter>),
     ) -> Self {
         let (world, mut all) = (&connector.world, Self::default());
-        let clock = || world.clock.clone();
+
         if let Some(regions) = Regions::new(name, &deployment.regions, connector).map(Arc::new) {
             let service = Arc::new(ReplicaService { router: router.clone(), tables: tables.clone() });
             all.region = Some(regions.own.as_str().into());
             all.strong = Some(StrongTables::new(world, regions.clone(), service.clone()));
-            all.global_tables = Some(Arc::new(GlobalTables::new(clock(), regions.clone(), service)));
-            all.replicator = Some(Replicator { clock: clock(), router: router.clone(), regions });
+            all.global_tables = Some(Arc::new(GlobalTables::new(regions.clone(), service)));
+            all.replicator = Some(Replicator { router: router.clone(), regions });
         }
         if let Some(disk) = &deployment.archive {
-            let (archive, interval) =
-                (Archive::new(world.clone(), disk.clone()), deployment.archive_interval);
-            all.archiver = Some(Arc::new(Archiver::new(
-                world,
-                router.clone(),
-                tables.clone(),
-                archive.clone(),
-                interval,
-            )));
-            all.restorer = Some(Restorer {
-                clock: clock(),
-                router: router.clone(),
-                tables: tables.clone(),
-                splitter: splitter.clone(),
-                archive,
-            });
+            let (router, tables, splitter) = (router.clone(), tables.clone(), splitter.clone());
+            let archive = Archive::new(world.clone(), disk.clone());
+            let interval = deployment.archive_interval;
+            let archiver = Archiver::new(world, router.clone(), tables.clone(), archive.clone(), interval);
+            all.archiver = Some(Arc::new(archiver));
+            all.restorer = Some(Restorer { router, tables, splitter, archive });
         }
         all
     }

@@ -35,32 +35,20 @@ use crate::mutation::Mutation;
 
 /// Serves requests on items.
 pub(super) struct LeaderItems {
-    router: Arc<Router>,
-    tables: Arc<Tables>,
-    coordinator: Arc<Coordinator>,
-    capacity: Arc<Capacity>,
-    reader: Reader,
-    extensions: Arc<Extensions>,
+    pub(super) router: Arc<Router>,
+    pub(super) tables: Arc<Tables>,
+    pub(super) coordinator: Arc<Coordinator>,
+    pub(super) capacity: Arc<Capacity>,
+    pub(super) extensions: Arc<Extensions>,
     /// Planted bug `page-skips-one`: how many pages went on after another one.
-    pages: AtomicU64,
+    pub(super) pages: AtomicU64,
 }
 
 impl LeaderItems {
-    pub(super) fn new(
-        router: Arc<Router>,
-        tables: Arc<Tables>,
-        coordinator: Arc<Coordinator>,
-        capacity: Arc<Capacity>,
-        extensions: Arc<Extensions>,
-    ) -> Self {
-        let reader = Reader::new(router.clone(), tables.clone(), router.bugs());
-        Self { router, tables, coordinator, capacity, reader, extensions, pages: AtomicU64::default() }
-    }
-
     /// Planted bug `page-skips-one`: leaves an item out of every fourth page that goes on after a key.
-    fn skip_one(&self, goes_on: bool, mut page: Page) -> Page {
-        if self.router.bugs().has(Bug::PageSkipsOne)
-            && goes_on
+    fn skip_one(&self, has_start_key: bool, mut page: Page) -> Page {
+        if self.router.bugs.has(Bug::PageSkipsOne)
+            && has_start_key
             && page.items.len() > 1
             && self.pages.fetch_add(1, Ordering::Relaxed) % 4 == 3
         {
@@ -241,7 +229,7 @@ struct Served {
 }
 
 /// What a page shows, its direction and its limits.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 struct PageShape {
     index: Option<IndexId>,
     whole: bool,
@@ -286,7 +274,8 @@ impl ItemStore for LeaderItems {
     async fn get_together(&self, keys: &[(String, PrimaryKey)]) -> Result<Together, StoreError> {
         self.reject_strong(keys.iter().map(|(table, _)| table.as_str()).collect()).await?;
         let ticket = self.capacity.admit_reads(keys).await?;
-        Ok(self.reader.read(keys).await.inspect(|read| ticket.settle_reads(read))?)
+        let reader = Reader { router: &self.router, tables: &self.tables };
+        Ok(reader.read(keys).await.inspect(|read| ticket.settle_reads(read))?)
     }
 
     async fn get(
@@ -313,32 +302,17 @@ impl ItemStore for LeaderItems {
     }
 
     async fn query(&self, range: QueryRange, consistency: Consistency) -> Result<Page, StoreError> {
-        let (max_items, max_bytes) = (range.max_items, range.max_bytes);
-        let page = PageShape {
-            index: None,
-            whole: false,
-            is_synchronized: false,
-            forward: range.forward,
-            max_items,
-            max_bytes,
-        };
-        let goes_on = range.start.is_some();
-        let page = self.items(&range.table, &range.storage_range(), page, consistency).await;
-        page.map(|page| self.skip_one(goes_on, page))
+        let QueryRange { forward, max_items, max_bytes, .. } = range;
+        let shape = PageShape { forward, max_items, max_bytes, ..PageShape::default() };
+        let page = self.items(&range.table, &range.storage_range(), shape, consistency).await?;
+        Ok(self.skip_one(range.start.is_some(), page))
     }
 
     async fn scan(&self, range: ScanRange, consistency: Consistency) -> Result<Page, StoreError> {
-        let (max_items, max_bytes) = (range.max_items, range.max_bytes);
-        let page = PageShape {
-            index: None,
-            whole: false,
-            is_synchronized: false,
-            forward: true,
-            max_items,
-            max_bytes,
-        };
-        let page = self.items(&range.table, &range.storage_range(), page, consistency).await;
-        page.map(|page| self.skip_one(range.start.is_some(), page))
+        let ScanRange { max_items, max_bytes, .. } = range;
+        let shape = PageShape { forward: true, max_items, max_bytes, ..PageShape::default() };
+        let page = self.items(&range.table, &range.storage_range(), shape, consistency).await?;
+        Ok(self.skip_one(range.start.is_some(), page))
     }
 
     async fn index(&self, range: IndexRange, consistency: Consistency) -> Result<Page, StoreError> {

@@ -47,13 +47,10 @@ const HEALTH: Duration = Duration::from_millis(200);
 pub struct LeaderMember {
     pub(crate) store: Arc<LeaderStore>,
     router: Arc<Router>,
-    tables: Arc<Tables>,
     feeder: Arc<Feeder>,
-    extensions: Arc<Extensions>,
     /// Why the node cannot host replicas.
     hosting_failure: Arc<Mutex<Option<std::io::Error>>>,
     foundation: Foundation,
-    world: World,
 }
 
 #[async_trait]
@@ -77,24 +74,17 @@ impl Member for LeaderMember {
         }
         let connector = foundation.connector.clone();
         let router = Arc::new(Router::new(record.me, record.map.clone(), connector, &options, &deployment));
-        let tables = Arc::new(Tables::new(world.clock.clone(), router.clone()));
-        let capacity =
-            Capacity::new(world.clock.clone(), router.clone(), tables.clone(), &deployment.capacity, bugs);
-        let capacity = Arc::new(capacity);
-        let feeder = Arc::new(Feeder::new(world.clock.clone(), router.clone(), tables.clone(), bugs));
-        let expiry = Arc::new(Expiry::new(world.clock.clone(), router.clone(), options.ages(), bugs));
-        let coordinator = Arc::new(Coordinator::new(&world, router.clone(), tables.clone(), &options, bugs));
-        let splitter = Arc::new(Splitter::new(&world, router.clone(), &deployment.splits));
+        let tables = Arc::new(Tables { router: router.clone() });
+        let capacity = Arc::new(Capacity::new(router.clone(), tables.clone(), &deployment.capacity));
+        let feeder = Arc::new(Feeder::new(router.clone(), tables.clone()));
+        let expiry = Arc::new(Expiry { router: router.clone(), ages: options.ages() });
+        let coordinator = Arc::new(Coordinator::new(&world, router.clone(), tables.clone(), &options));
+        let splitter = Arc::new(Splitter::new(&world, router.clone(), tables.clone(), &deployment.splits));
+        let replace_after = deployment.placement.replace_after;
         let reconciler =
-            Reconciler::new(&world, router.clone(), splitter.clone(), &deployment.placement, bugs);
-        let reconciler = Arc::new(reconciler);
-
-        let extensions = Arc::new(Extensions::new(
-            &plan.name,
-            &deployment,
-            &foundation.connector,
-            (&router, &tables, &splitter),
-        ));
+            Arc::new(Reconciler { router: router.clone(), splitter: splitter.clone(), replace_after });
+        let parts = (&router, &tables, &splitter);
+        let extensions = Arc::new(Extensions::new(&plan.name, &deployment, &foundation.connector, parts));
         let duties =
             duties(router.clone(), feeder.clone(), expiry, coordinator.clone(), splitter, extensions.clone());
         let node = (world.clone(), foundation.engine.clone(), foundation.shutdown.clone());
@@ -103,13 +93,13 @@ impl Member for LeaderMember {
         let transfers = Arc::new(Transfers::new(foundation.engine.clone(), world.clock.clone()));
         foundation.background(transfers.clone().sweep());
         let confirmation = Arc::new(Confirmation::load(&foundation, &world)?);
-        let service = Arc::new(PeerService::new(
-            router.clone(),
-            capacity.clone(),
+        let service = Arc::new(PeerService {
+            router: router.clone(),
+            capacity: capacity.clone(),
             transfers,
-            confirmation.clone(),
-            extensions.clone(),
-        ));
+            confirmation: confirmation.clone(),
+            extensions: extensions.clone(),
+        });
         let service = Administered { service, administration: reconciler.clone() };
         foundation.answer(&plan.peer_listen, Arc::new(service)).await?;
 
@@ -125,30 +115,25 @@ impl Member for LeaderMember {
         let (repairing, opening, forgetting) = (tables.clone(), feeder.clone(), coordinator.clone());
         foundation.background(async move { repairing.repair().await });
         foundation.background(async move { opening.open_filled().await });
-        foundation.background(async move { forgetting.let_forget().await });
+        foundation.background(async move { forgetting.forget_settled().await });
         foundation.background(async move {
             // Or it would record its own start, and take that for an earlier one.
             confirmation.given().await;
             reconciler.run().await;
         });
-        let items = LeaderItems::new(
-            router.clone(),
-            tables.clone(),
-            coordinator,
-            capacity.clone(),
-            extensions.clone(),
-        );
-        let store = Arc::new(LeaderStore {
-            groups: router.groups(),
+        let (extending, admitting) = (extensions.clone(), capacity.clone());
+        foundation.background(async move { extending.run().await });
+        foundation.background(async move { admitting.run().await });
+        let items = LeaderItems {
             router: router.clone(),
             tables: tables.clone(),
-            items,
-            extensions: extensions.clone(),
-        });
-        let extending = extensions.clone();
-        foundation.background(async move { extending.run().await });
-        foundation.background(async move { capacity.run().await });
-        Ok(Self { store, router, tables, feeder, extensions, hosting_failure, foundation, world })
+            coordinator,
+            capacity,
+            extensions,
+            pages: 0.into(),
+        };
+        let store = Arc::new(LeaderStore { groups: router.groups(), router: router.clone(), tables, items });
+        Ok(Self { store, router, feeder, hosting_failure, foundation })
     }
 
     fn backend(&self) -> Arc<dyn Backend> {
@@ -156,7 +141,7 @@ impl Member for LeaderMember {
     }
 
     fn features(&self) -> Features {
-        self.extensions.features()
+        self.store.items.extensions.features()
     }
 
     /// Where each replica stands, the catalogue's apart.
@@ -166,7 +151,7 @@ impl Member for LeaderMember {
             ("style", Value::from("leader")),
             ("catalogue", replicas.next().unwrap_or_default()),
             ("partitions", replicas.collect()),
-            ("tables", self.tables.known_names().into()),
+            ("tables", self.store.tables.known_names().into()),
             ("indexes", self.feeder.status()),
         ];
         fields.map(|(name, value)| (name.to_owned(), value)).into_iter().collect()
@@ -185,7 +170,7 @@ impl Member for LeaderMember {
                     return MemberError::Group { group: group.id(), reason };
                 }
             }
-            self.world.clock.sleep(HEALTH).await;
+            self.router.clock.sleep(HEALTH).await;
         }
     }
 
@@ -245,9 +230,9 @@ impl LeaderMember {
         let next = voters.range(me + 1..).chain(voters.range(..me)).next();
         let Some(&next) = next.filter(|_| group.status().role == Role::Leader) else { return };
         group.transfer(next).await;
-        let deadline = self.world.clock.now() + HAND_OVER;
-        while group.status().role == Role::Leader && self.world.clock.now() < deadline {
-            self.world.clock.sleep(HAND_OVER / 20).await;
+        let deadline = self.router.clock.now() + HAND_OVER;
+        while group.status().role == Role::Leader && self.router.clock.now() < deadline {
+            self.router.clock.sleep(HAND_OVER / 20).await;
         }
     }
 }
@@ -271,13 +256,8 @@ fn duties(
             }
             let (feeding, expiring) = (feeder.feed(&replica), expiry.watch(&replica));
             let replicating = OptionFuture::from(extensions.replicator.as_ref().map(|all| all.run(&replica)));
-            join4(
-                elections,
-                replicating,
-                replica.compact_imports(),
-                join4(feeding, expiring, coordinator.finish(&replica), splitter.watch(&replica)),
-            )
-            .await;
+            let serving = join4(feeding, expiring, coordinator.finish(&replica), splitter.watch(&replica));
+            join4(elections, replicating, replica.compact_imports(), serving).await;
         })
     })
 }

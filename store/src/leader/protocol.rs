@@ -1,6 +1,7 @@
 //! The data that nodes log, store and exchange: commands, messages, the partition map and row formats.
 
 pub(crate) mod cluster_message;
+#[doc(hidden)]
 pub mod command;
 pub(crate) mod control;
 pub mod derived;
@@ -14,4 +15,5 @@ pub(crate) mod table;
 pub mod transaction;
 pub mod types;
 pub(crate) mod usage;
+#[doc(hidden)]
 pub mod wire;

@@ -25,7 +25,7 @@ use super::admission::{Admission, Bill, refusal};
 use super::options::Options;
 use super::protocol::cluster_message::Message;
 use super::protocol::command::Command;
-use super::protocol::group::{ProposeError, Role};
+use super::protocol::group::{NotLeader, ProposeError, Role};
 use super::protocol::map::PartitionMap;
 use super::protocol::operation::{Operation, Outcome};
 use super::protocol::types::NodeId;
@@ -52,8 +52,8 @@ pub(crate) type Split<T> = BTreeMap<GroupId, (Vec<usize>, Vec<T>)>;
 
 /// The way to the leader of each group, and this node's own member of it.
 pub struct Router {
-    me: NodeId,
-    clock: Arc<dyn Clock>,
+    pub(crate) me: NodeId,
+    pub(crate) clock: Arc<dyn Clock>,
     map: watch::Sender<Arc<PartitionMap>>,
     /// The newest version of the map whose replicas this node has started and removed.
     hosted: AtomicU64,
@@ -62,11 +62,11 @@ pub struct Router {
     leaders: Mutex<BTreeMap<GroupId, NodeId>>,
     /// When a peer may next be asked for its map, and how often one was.
     refresh: Mutex<(Mono, usize)>,
-    peers: Arc<Peers>,
+    pub(crate) peers: Arc<Peers>,
     connector: Connector,
     /// None where tables have no limits.
     admission: Option<Admission>,
-    bugs: Bugs,
+    pub(crate) bugs: Bugs,
 }
 
 impl Router {
@@ -98,16 +98,8 @@ impl Router {
         }
     }
 
-    pub(crate) fn me(&self) -> NodeId {
-        self.me
-    }
-
     pub(crate) fn cluster(&self) -> &str {
         &self.connector.identity.cluster
-    }
-
-    pub(crate) fn peers(&self) -> &Arc<Peers> {
-        &self.peers
     }
 
     /// The newest map that this node knows.
@@ -117,10 +109,6 @@ impl Router {
 
     pub(crate) fn watch_map(&self) -> watch::Receiver<Arc<PartitionMap>> {
         self.map.subscribe()
-    }
-
-    pub(crate) fn bugs(&self) -> Bugs {
-        self.bugs
     }
 
     /// The result of some work, unless it takes too long.
@@ -352,7 +340,7 @@ impl Router {
 
     fn read_replica(&self, member: &RaftGroup, read: &Operation) -> Result<Outcome, BackendError> {
         let group = member.id();
-        let found = || read_from(member, read).map_err(|error| unreadable(&error));
+        let found = || read_from(member, read).map_err(unreadable);
         let (Some(admission), Some(bill)) = (&self.admission, Bill::of(read)) else { return found() };
         let tables = member.state().entries();
         if let Some(throttled) = admission.lacks(group, &tables, &bill) {
@@ -382,9 +370,7 @@ impl Router {
         };
         match committed {
             Some(Ok(outcome)) => Ok(outcome),
-            Some(Err(ProposeError::NotLeader(not_leader))) => {
-                Err(Refusal::NotLeader { hint: not_leader.hint })
-            }
+            Some(Err(ProposeError::NotLeader(NotLeader { hint }))) => Err(Refusal::NotLeader { hint }),
             Some(Err(ProposeError::Unknown(reason))) => Err(Refusal::Unknown(reason)),
             None => Err(Refusal::Unknown(String::from("it was not committed in time"))),
         }
@@ -393,11 +379,8 @@ impl Router {
 
 /// Reads between a barrier and its confirmation.
 async fn read_strongly(member: &RaftGroup, read: &Operation) -> Result<Outcome, Refusal> {
-    if let Err(not_leader) = member.read_barrier().await {
-        return Err(Refusal::NotLeader { hint: not_leader.hint });
-    }
-    let found = read_from(member, read);
-    let found = found.map_err(|error| Refusal::Unavailable(error.to_string()))?;
+    member.read_barrier().await.map_err(|NotLeader { hint }| Refusal::NotLeader { hint })?;
+    let found = read_from(member, read).map_err(|error| Refusal::Unavailable(error.to_string()))?;
     if query::bypasses_consensus(member.state(), read) {
         return Err(Refusal::Unavailable(String::from("the table has become a global table")));
     }
@@ -406,27 +389,21 @@ async fn read_strongly(member: &RaftGroup, read: &Operation) -> Result<Outcome, 
 
 /// Reads from a member's state as it is.
 fn read_from(member: &RaftGroup, read: &Operation) -> io::Result<Outcome> {
+    let state = member.state();
     let outcome = match read {
-        Operation::Query(query) => return query::respond(member.state(), query),
-        Operation::Get { table, key } => {
-            member.item(*table, key).map(|found| found.map_or_else(no_such_table, Outcome::Item))
-        }
+        Operation::Query(query) => return query::respond(state, query),
+        Operation::Get { table, key } => outcome_of(member.item(*table, key), Outcome::Item),
         Operation::Range { read, .. } => {
-            let found = member.state().page(read);
-            found.map(|found| found.map_or_else(no_such_table, |(items, more)| Outcome::Page(items, more)))
+            outcome_of(state.page(read), |(items, more)| Outcome::Page(items, more))
         }
-        Operation::Tables => Ok(Outcome::Tables(member.state().entries())),
-        Operation::Shard(table, read) => {
-            member.state().shard(*table, read).map(|found| found.map_or_else(no_such_table, Outcome::Shard))
-        }
-        Operation::Look(look) => {
-            member.state().look(look).map(|found| found.map_or_else(no_such_table, Outcome::Seen))
-        }
+        Operation::Tables => Ok(Outcome::Tables(state.entries())),
+        Operation::Shard(table, read) => outcome_of(state.shard(*table, read), Outcome::Shard),
+        Operation::Look(look) => outcome_of(state.look(look), Outcome::Seen),
         Operation::Propose(_) | Operation::Control(_) => Err(io::Error::other("a command is not a read")),
     };
     // After the read, so that it cannot have seen rows that a sealed partition has released.
     let is_of_items = !matches!(read, Operation::Tables | Operation::Shard(..));
-    if is_of_items && member.state().is_sealed()? { Ok(Outcome::Sealed) } else { outcome }
+    if is_of_items && state.is_sealed()? { Ok(Outcome::Sealed) } else { outcome }
 }
 
 /// The error for an outcome that does not belong to its operation, or is a refusal. A write may have happened.
@@ -446,10 +423,11 @@ pub(crate) fn unavailable(why: &str) -> BackendError {
 }
 
 /// The error for a read that this node's own state refused.
-pub(crate) fn unreadable(error: &io::Error) -> BackendError {
+#[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
+pub(crate) fn unreadable(error: io::Error) -> BackendError {
     BackendError::Unavailable(error.to_string())
 }
 
-fn no_such_table(_: NoSuchTable) -> Outcome {
-    Outcome::NoSuchTable
+fn outcome_of<T>(read: io::Result<Result<T, NoSuchTable>>, found: fn(T) -> Outcome) -> io::Result<Outcome> {
+    Ok(read?.map_or(Outcome::NoSuchTable, found))
 }

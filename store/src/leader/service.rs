@@ -26,11 +26,11 @@ use crate::peer::Service;
 
 /// Answers for this node.
 pub(crate) struct PeerService {
-    router: Arc<Router>,
-    capacity: Arc<Capacity>,
-    transfers: Arc<Transfers>,
-    confirmation: Arc<Confirmation>,
-    extensions: Arc<Extensions>,
+    pub(crate) router: Arc<Router>,
+    pub(crate) capacity: Arc<Capacity>,
+    pub(crate) transfers: Arc<Transfers>,
+    pub(crate) confirmation: Arc<Confirmation>,
+    pub(crate) extensions: Arc<Extensions>,
 }
 
 #[async_trait]
@@ -54,27 +54,11 @@ impl Service for PeerService {
             Ok(request) => self.answer_request(from, request).await.unwrap_or_else(Answer::Refused),
             Err(error) => Answer::Refused(format!("a request that cannot be read: {error}")),
         };
-        match encode(&answer) {
-            Ok(answer) => Some(answer),
-            Err(error) => {
-                tracing::error!(%error, "an answer that cannot be written");
-                None
-            }
-        }
+        encode(&answer).inspect_err(|error| tracing::error!(%error, "an answer that cannot be written")).ok()
     }
 }
 
 impl PeerService {
-    pub(crate) fn new(
-        router: Arc<Router>,
-        capacity: Arc<Capacity>,
-        transfers: Arc<Transfers>,
-        confirmation: Arc<Confirmation>,
-        extensions: Arc<Extensions>,
-    ) -> Self {
-        Self { router, capacity, transfers, confirmation, extensions }
-    }
-
     async fn serve(&self, group: GroupId, within_ms: u32, operation: Operation) -> Result<Outcome, Refusal> {
         self.router.serve(group, operation, Duration::from_millis(within_ms.into())).await
     }
@@ -118,7 +102,8 @@ impl PeerService {
             Request::Transfer(group, rpc) => self.member(group)?.transferred(rpc).await.map(Answer::Transfer),
             Request::SnapshotPiece { group, transfer, piece, bytes } => {
                 self.member(group)?;
-                Ok(self.transfers.take_piece((from.to_owned(), group), transfer, piece, bytes).await)
+                self.transfers.take_piece((from.to_owned(), group), transfer, piece, bytes).await?;
+                Ok(Answer::PieceTaken)
             }
             Request::SnapshotEnd { group, transfer, pieces, vote, meta } => {
                 let member = self.member(group)?;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use futures_util::future::join_all;
 
-use super::extensions::{Extensions, status_of};
+use super::extensions::status_of;
 use super::item_store::LeaderItems;
 use super::protocol::map::PartitionState;
 use super::protocol::operation::{Operation, Outcome};
@@ -36,7 +36,6 @@ pub struct LeaderStore {
     pub(crate) groups: Vec<Arc<RaftGroup>>,
     pub(crate) tables: Arc<Tables>,
     pub(super) items: LeaderItems,
-    pub(super) extensions: Arc<Extensions>,
 }
 
 impl LeaderStore {
@@ -98,12 +97,9 @@ impl Backend for LeaderStore {
         start: Option<&str>,
         limit: usize,
     ) -> Result<(Vec<String>, bool), BackendError> {
-        let tables = self.tables.all().await?;
-        let mut names: Vec<String> = tables
-            .values()
-            .map(|entry| entry.schema.name.clone())
-            .filter(|name| start.is_none_or(|start| name.as_str() > start))
-            .collect();
+        let mut names: Vec<_> =
+            self.tables.all().await?.values().map(|entry| entry.schema.name.clone()).collect();
+        names.retain(|name| start.is_none_or(|start| name.as_str() > start));
         names.sort();
         let more = names.len() > limit;
         names.truncate(limit);
@@ -111,7 +107,8 @@ impl Backend for LeaderStore {
     }
 
     async fn delete_table(&self, table: &str) -> Result<TableDescription, BackendError> {
-        if let Some(replica) = self.extensions.before_deletion(self.tables.looked_up(table).await?).await? {
+        let current = self.tables.looked_up(table).await?;
+        if let Some(replica) = self.items.extensions.before_deletion(current).await? {
             return Ok(self.describe(&replica).await);
         }
         let entry = self.tables.delete(table).await?;
@@ -203,9 +200,7 @@ impl Backend for LeaderStore {
         let map = self.router.map();
         let is_closed = map.partitions.get(&group).is_none_or(|part| part.state == PartitionState::Closed);
         match outcome {
-            Ok(Outcome::Shard(Some(part)))
-                if is_closed && self.router.bugs().has(Bug::SplitTruncatesShard) =>
-            {
+            Ok(Outcome::Shard(Some(part))) if is_closed && self.router.bugs.has(Bug::SplitTruncatesShard) => {
                 Ok(Some(ShardPart { records: Vec::new(), ..part }))
             }
             Ok(Outcome::Shard(part)) => Ok(part),

@@ -16,29 +16,23 @@ use super::route::{Router, odd};
 use super::state_machine::catalogue::by_name;
 use crate::api::BackendError;
 use crate::item::definition::TableDefinition;
-use crate::world::Clock;
 
 /// How often unfinished tables are looked for, and so how long one may stay unfinished before
 /// somebody else than its creator takes over.
 const REPAIR: Duration = Duration::from_secs(3);
 
 /// How long to wait until news of the catalogue have come to this node.
-const HEARSAY: Duration = Duration::from_millis(500);
+const PROPAGATION: Duration = Duration::from_millis(500);
 
 /// A change of a table, or its rejection.
 type Change<'a, E> = dyn Fn(&mut TableDefinition) -> Result<(), E> + Send + Sync + 'a;
 
-/// The catalogue of tables, for those who need one.
+/// Reads and changes the catalogue.
 pub(crate) struct Tables {
-    clock: Arc<dyn Clock>,
-    router: Arc<Router>,
+    pub(crate) router: Arc<Router>,
 }
 
 impl Tables {
-    pub(crate) fn new(clock: Arc<dyn Clock>, router: Arc<Router>) -> Self {
-        Self { clock, router }
-    }
-
     /// The tables as this node's copy of the catalogue has them.
     pub(crate) fn copy(&self) -> Arc<Entries> {
         self.router.member(CATALOGUE).map(|catalogue| catalogue.state().entries()).unwrap_or_default()
@@ -90,7 +84,8 @@ impl Tables {
     pub(crate) async fn create(&self, mut table: TableDefinition) -> Result<Table, BackendError> {
         table.schema.extras.date(self.router.wall_ms());
         let name = table.schema.name.clone();
-        let command = Command::CreateTable { schema: table.into_stored(), created_ns: self.clock.wall() };
+        let created_ns = self.router.clock.wall();
+        let command = Command::CreateTable { schema: table.into_stored(), created_ns };
         let entry = table_of(self.router.propose(CATALOGUE, command).await?, &name)?;
         match self.open_everywhere(&entry).await {
             // Somebody else finished it, and it was deleted since: that it was created is true all the same.
@@ -170,17 +165,17 @@ impl Tables {
         if let Err(error) = self.open_everywhere(&altered).await {
             tracing::debug!(table = name, %error, "not every partition knows yet what the table has become");
         }
-        self.heard_of(&altered).await;
+        self.await_local_copy(&altered).await;
         Ok(altered)
     }
 
     /// Waits a little until this node's copy of the catalogue has this version of a table, so that who changed it here sees
     /// that here.
-    async fn heard_of(&self, altered: &Table) {
-        let deadline = self.clock.now() + HEARSAY;
+    async fn await_local_copy(&self, altered: &Table) {
+        let deadline = self.router.clock.now() + PROPAGATION;
         let is_old = || self.copy().get(&altered.id).is_some_and(|entry| entry.version < altered.version);
-        while is_old() && self.clock.now() < deadline {
-            self.clock.sleep(HEARSAY / 100).await;
+        while is_old() && self.router.clock.now() < deadline {
+            self.router.clock.sleep(PROPAGATION / 100).await;
         }
     }
 
@@ -202,7 +197,7 @@ impl Tables {
     pub(crate) async fn repair(&self) {
         let mut seen: Vec<(TableId, TableState)> = Vec::new();
         loop {
-            self.clock.sleep(REPAIR).await;
+            self.router.clock.sleep(REPAIR).await;
             if !self.router.leads(CATALOGUE) {
                 seen.clear();
                 continue;

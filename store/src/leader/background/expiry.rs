@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::api::BackendError;
-use crate::bugs::{Bug, Bugs};
+use crate::bugs::Bug;
 use crate::expression::{Condition, Operand, Path};
 use crate::item::{AttributeValue, Item, Number};
 use crate::leader::protocol::command::Command;
@@ -21,10 +21,10 @@ use crate::leader::protocol::wire::GroupId;
 use crate::leader::raft::raft_group::RaftGroup;
 use crate::leader::route::{Router, unreadable};
 use crate::mutation::{Action, Mutation};
-use crate::world::{Clock, Mono};
+use crate::world::Mono;
 
 /// How often a leader looks for items whose time is over.
-const LOOKS: Duration = Duration::from_secs(1);
+const POLL: Duration = Duration::from_secs(1);
 /// How long it rests between two pages of a table.
 const REST: Duration = Duration::from_millis(20);
 /// Of items whose time was over longer ago than this, five years, it is believed to be a mistake.
@@ -32,30 +32,24 @@ const LONG_AGO: u64 = 5 * 365 * 24 * 3600;
 
 /// Removes what is too old from the partitions that this node leads.
 pub(crate) struct Expiry {
-    clock: Arc<dyn Clock>,
-    router: Arc<Router>,
+    pub(crate) router: Arc<Router>,
     /// How often it tells the log how much time has passed.
-    ages: Duration,
-    bugs: Bugs,
+    pub(crate) ages: Duration,
 }
 
 impl Expiry {
-    pub(crate) fn new(clock: Arc<dyn Clock>, router: Arc<Router>, ages: Duration, bugs: Bugs) -> Self {
-        Self { clock, router, ages, bugs }
-    }
-
     /// Looks after one partition whenever this node leads it, for as long as it is polled.
     pub(crate) async fn watch(&self, member: &RaftGroup) {
         let group = member.id();
         let mut since: Option<(u64, Mono)> = None;
         loop {
-            self.clock.sleep(LOOKS).await;
+            self.router.clock.sleep(POLL).await;
             let status = member.status();
             if status.role != Role::Leader {
                 since = None;
                 continue;
             }
-            let now = self.clock.now();
+            let now = self.router.clock.now();
             let begin = since.filter(|(term, _)| *term == status.term).map_or(now, |(_, begin)| begin);
             since = Some((status.term, begin));
             let tables = member.state().entries();
@@ -70,7 +64,7 @@ impl Expiry {
             }
             for entry in tables.values() {
                 if let Some(attribute) = &entry.schema.extras.expiry
-                    && let Err(error) = self.look_through(member, entry, attribute).await
+                    && let Err(error) = self.expire_items(member, entry, attribute).await
                 {
                     tracing::debug!(group, %error, "items whose time is over stay for now");
                 }
@@ -87,7 +81,7 @@ impl Expiry {
     }
 
     /// Removes the items of a table whose time is over.
-    async fn look_through(
+    async fn expire_items(
         &self,
         member: &RaftGroup,
         entry: &Table,
@@ -96,7 +90,7 @@ impl Expiry {
         let mut behind = None;
         loop {
             let page = member.state().items_behind(entry.id, behind);
-            let (items, has_more) = page.map_err(|error| unreadable(&error))?;
+            let (items, has_more) = page.map_err(unreadable)?;
             let is_over = is_over(attribute, self.router.wall_ms() / 1000);
             for item in items.iter().filter(|item| is_over.holds(item)) {
                 self.remove(member.id(), entry, item, &is_over).await?;
@@ -104,7 +98,7 @@ impl Expiry {
             let last = items.last().and_then(|item| entry.schema.key_of_item(item).ok());
             let (Some(last), true) = (last, has_more) else { return Ok(()) };
             behind = Some(last.storage_key());
-            self.clock.sleep(REST).await;
+            self.router.clock.sleep(REST).await;
         }
     }
 
@@ -116,9 +110,9 @@ impl Expiry {
         is_over: &Condition,
     ) -> Result<(), BackendError> {
         let Ok(key) = entry.schema.key_of_item(item) else { return Ok(()) };
-        let condition = if self.bugs.has(Bug::ExpiresRenewed) {
+        let condition = if self.router.bugs.has(Bug::ExpiresRenewed) {
             // As if there were a queue of what was found.
-            self.clock.sleep(LOOKS).await;
+            self.router.clock.sleep(POLL).await;
             None
         } else {
             Some(is_over.clone())

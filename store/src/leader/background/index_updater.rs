@@ -21,7 +21,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::api::BackendError;
-use crate::bugs::{Bug, Bugs};
+use crate::bugs::Bug;
 use crate::item::definition::TableDefinition;
 use crate::item::index::{Index, IndexId};
 use crate::item::{EntryChange, Item};
@@ -39,7 +39,7 @@ use crate::leader::route::{Router, odd, unavailable, unreadable};
 use crate::leader::state_machine::state::GroupState;
 use crate::leader::tables::Tables;
 use crate::record::Record;
-use crate::world::{Clock, Mono};
+use crate::world::Mono;
 
 /// How long a leader that hears of no changes waits until it looks whether there are any.
 const IDLE: Duration = Duration::from_millis(500);
@@ -48,16 +48,14 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// How often it notes how far an index is. The changes since are sent again after it.
 const NOTES: Duration = Duration::from_secs(1);
 /// How often somebody looks whether new indexes have all that they need.
-const LOOKS: Duration = Duration::from_millis(200);
+const POLL: Duration = Duration::from_millis(200);
 /// How late a message comes with the planted bug `index-overtaken`.
 const LATE: Duration = Duration::from_secs(1);
 
 /// Feeds the global indexes from the partitions that this node leads.
 pub(crate) struct Feeder {
-    clock: Arc<dyn Clock>,
     router: Arc<Router>,
     tables: Arc<Tables>,
-    bugs: Bugs,
     lags: Mutex<BTreeMap<(GroupId, IndexId), Lag>>,
 }
 
@@ -79,12 +77,12 @@ struct Cursor {
     /// Whether the partition's parent may still have something to send.
     awaits_parent: bool,
     /// Planted bug `index-overtaken`: what is sent again, and when.
-    stray: Option<(Mono, Vec<(u64, EntryChange)>)>,
+    stray: Option<(Mono, Changes)>,
 }
 
 impl Feeder {
-    pub(crate) fn new(clock: Arc<dyn Clock>, router: Arc<Router>, tables: Arc<Tables>, bugs: Bugs) -> Self {
-        Self { clock, router, tables, bugs, lags: Mutex::default() }
+    pub(crate) fn new(router: Arc<Router>, tables: Arc<Tables>) -> Self {
+        Self { router, tables, lags: Mutex::default() }
     }
 
     /// Feeds all indexes from one partition whenever this node leads it, for as long as it is polled.
@@ -112,7 +110,7 @@ impl Feeder {
             tokio::select! {
                 biased;
                 () = member.state().remembered(), if wait == IDLE => {}
-                () = self.clock.sleep(wait) => {}
+                () = self.router.clock.sleep(wait) => {}
             }
         }
     }
@@ -139,7 +137,7 @@ impl Feeder {
         }
         let steps = cursors.iter_mut().map(|(id, cursor)| {
             let (entry, index, _) = wanted[id];
-            self.step(group, entry, index, cursor)
+            IndexFeed { feeder: self, router: &self.router, group, entry, index, cursor }.step()
         });
         let mut has_more = false;
         for step in join_all(steps).await {
@@ -155,204 +153,24 @@ impl Feeder {
 
     /// Where a leader begins with an index that is new, or that it takes over.
     fn begin(&self, group: GroupId, mut feed: Feed, takes_over: bool) -> Cursor {
-        if takes_over && self.bugs.has(Bug::IndexForgetsOnFailover) {
+        if takes_over && self.router.bugs.has(Bug::IndexForgetsOnFailover) {
             let last = self.router.member(group).and_then(|member| member.status().last_log);
             feed.through = feed.through.max(place(last.unwrap_or(0), 0));
         }
-        Cursor { feed, filled: None, noted: (feed, self.clock.now()), awaits_parent: true, stray: None }
-    }
-
-    async fn step(
-        &self,
-        group: GroupId,
-        entry: &Table,
-        index: &Index,
-        cursor: &mut Cursor,
-    ) -> Result<bool, BackendError> {
-        if cursor.feed.through == FINISHED {
-            return Ok(false);
+        Cursor {
+            feed,
+            filled: None,
+            noted: (feed, self.router.clock.now()),
+            awaits_parent: true,
+            stray: None,
         }
-        if cursor.awaits_parent {
-            self.check_parent(group, entry, index).await?;
-            cursor.awaits_parent = false;
-        }
-        if cursor.feed.is_filled {
-            self.send_changes(group, entry, index, cursor).await
-        } else {
-            self.fill(group, entry, index, cursor).await
-        }
-    }
-
-    /// Fails while the partition's parent has something to send. That one has waited for its own parent.
-    async fn check_parent(&self, group: GroupId, entry: &Table, index: &Index) -> Result<(), BackendError> {
-        let map = self.router.map();
-        let waits = || Err(unavailable("the parent partition has not finished"));
-        let Some(partition) = map.partitions.get(&group) else { return waits() };
-        let Some(parent) = partition.parent else { return Ok(()) };
-        let tables = match self.router.route(parent, Operation::Tables).await? {
-            Outcome::Tables(tables) => tables,
-            // It has left the map.
-            Outcome::Sealed => return Ok(()),
-            other => return Err(odd(&other)),
-        };
-        let feed = tables.get(&entry.id).and_then(|part| part.derived.feeds.get(&index.id));
-        if feed.is_some_and(|feed| feed.through != FINISHED) { waits() } else { Ok(()) }
-    }
-
-    /// Tells every partition to take nothing more from a sealed one, and then lets its children go ahead.
-    async fn finish(
-        &self,
-        group: GroupId,
-        entry: &Table,
-        index: &Index,
-        cursor: &mut Cursor,
-    ) -> Result<(), BackendError> {
-        let parts = self.router.partitions().into_iter().map(|target| (target, Vec::new())).collect();
-        self.deliver(group, entry, index, parts).await?;
-        let feed = Feed { through: FINISHED, is_filled: true };
-        self.note(group, entry, index, feed, cursor).await?;
-        cursor.feed = feed;
-        Ok(())
-    }
-
-    /// Sends a page of the items that are there.
-    async fn fill(
-        &self,
-        group: GroupId,
-        entry: &Table,
-        index: &Index,
-        cursor: &mut Cursor,
-    ) -> Result<bool, BackendError> {
-        let page = self.state(group)?.items_behind(entry.id, cursor.filled.clone());
-        let (items, has_more) = page.map_err(|error| unreadable(&error))?;
-        let found = |item: &Item| entry.schema.entry(index, item);
-        let found = items.iter().filter_map(found);
-        let changes = found.map(|(key, item)| (0, EntryChange { key, item: Some(item) })).collect();
-        self.send(group, entry, index, changes).await?;
-        if let Some(last) = items.last().and_then(|item| entry.schema.key_of_item(item).ok()) {
-            cursor.filled = Some(last.storage_key());
-        }
-        if !has_more {
-            let feed = Feed { is_filled: true, ..cursor.feed };
-            self.note(group, entry, index, feed, cursor).await?;
-            cursor.feed = feed;
-        }
-        Ok(true)
-    }
-
-    /// Sends the next changes that the partition remembers.
-    async fn send_changes(
-        &self,
-        group: GroupId,
-        entry: &Table,
-        index: &Index,
-        cursor: &mut Cursor,
-    ) -> Result<bool, BackendError> {
-        if let Some((_, stray)) = cursor.stray.take_if(|(at, _)| *at <= self.clock.now()) {
-            self.send(group, entry, index, stray).await?;
-        }
-        let state = self.state(group)?;
-        // Before the records are read, so that none can follow them.
-        let phase = state.position().phase;
-        let (is_sealed, drops) = (phase.is_sealed(), self.bugs.has(Bug::SplitDropsIndexUpdates));
-        if drops && phase == Phase::Draining {
-            return Ok(false);
-        }
-        let records = state.behind(entry.id, cursor.feed.through).map_err(|error| unreadable(&error))?;
-        if is_sealed && (records.is_empty() || drops) {
-            return self.finish(group, entry, index, cursor).await.map(|()| false);
-        }
-        let Some((last, newest)) = records.last() else {
-            let (noted, at) = cursor.noted;
-            if noted != cursor.feed && self.clock.now() - at >= NOTES {
-                self.note(group, entry, index, cursor.feed, cursor).await?;
-            }
-            return Ok(false);
-        };
-        self.lags.lock().entry((group, index.id)).or_default().oldest =
-            records.first().map(|(_, record)| record.at_ms);
-        let changes = records.iter().flat_map(|(at, record)| self.changes(entry, index, *at, record));
-        let changes: Vec<_> = changes.collect();
-        if self.bugs.has(Bug::IndexOvertaken) && cursor.stray.is_none() {
-            cursor.stray = Some((self.clock.now() + LATE, changes.clone()));
-        }
-        self.send(group, entry, index, changes).await?;
-        cursor.feed.through = *last;
-        let took = self.router.wall_ms().saturating_sub(newest.at_ms);
-        self.lags.lock().insert((group, index.id), Lag { oldest: None, last: took });
-        if self.clock.now() - cursor.noted.1 >= NOTES {
-            self.note(group, entry, index, cursor.feed, cursor).await?;
-        }
-        Ok(true)
-    }
-
-    /// What one change of an item changes in an index.
-    fn changes(&self, entry: &Table, index: &Index, at: u64, record: &Record) -> Vec<(u64, EntryChange)> {
-        let changes = entry.schema.entry_changes(index, record.old.as_ref(), record.new.as_ref());
-        let stays = |change: &EntryChange| {
-            self.bugs.has(Bug::IndexEntryStays) && change.item.is_none() && entry_at(at) % 4 == 1
-        };
-        changes.into_iter().filter(|change| !stays(change)).map(|change| (at, change)).collect()
-    }
-
-    /// Sends changes to the partitions that hold the entries, and waits until all have them.
-    async fn send(
-        &self,
-        source: GroupId,
-        entry: &Table,
-        index: &Index,
-        changes: Vec<(u64, EntryChange)>,
-    ) -> Result<(), BackendError> {
-        let mut parts: BTreeMap<GroupId, Vec<(u64, EntryChange)>> = BTreeMap::new();
-        // By one map: a child that got only the later changes would reject the earlier ones when they are sent again.
-        let map = self.router.map();
-        for (at, change) in changes {
-            parts.entry(map.locate(hash_of(&change.key)).0).or_default().push((at, change));
-        }
-        self.deliver(source, entry, index, parts).await
-    }
-
-    async fn deliver(
-        &self,
-        source: GroupId,
-        entry: &Table,
-        index: &Index,
-        parts: BTreeMap<GroupId, Vec<(u64, EntryChange)>>,
-    ) -> Result<(), BackendError> {
-        let sent = parts.into_iter().map(|(group, changes)| async move {
-            let update = IndexUpdate { table: entry.id, index: index.id, source, changes };
-            let command = Command::UpdateIndex(Box::new(update));
-            match self.router.propose(group, command).await? {
-                Outcome::Applied(Reply::Done) => Ok(()),
-                // The partition will hear of the index, or this one will hear that it is gone.
-                Outcome::Applied(Reply::NoSuchTable) => {
-                    Err(BackendError::Unavailable(format!("a partition does not know index {}", index.name)))
-                }
-                other => Err(odd(&other)),
-            }
-        });
-        try_join_all(sent).await.map(drop)
-    }
-
-    /// Notes in the partition's log how far an index is.
-    async fn note(
-        &self,
-        group: GroupId,
-        entry: &Table,
-        index: &Index,
-        feed: Feed,
-        cursor: &mut Cursor,
-    ) -> Result<(), BackendError> {
-        partitions::note(&self.router, group, entry.id, index.id, feed).await?;
-        cursor.noted = (feed, self.clock.now());
-        Ok(())
     }
 
     /// Lets indexes be read that have all that they need, for as long as it is polled. The node that leads the catalogue
     /// does it.
     pub(crate) async fn open_filled(&self) {
         loop {
-            self.clock.sleep(LOOKS).await;
+            self.router.clock.sleep(POLL).await;
             if !self.router.leads(CATALOGUE) {
                 continue;
             }
@@ -381,15 +199,12 @@ impl Feeder {
 
     /// Whether all partitions have sent what they had before an index, as far as this node knows.
     async fn is_filled(&self, entry: &Table, index: &Index) -> bool {
-        let is_filled = async |group| {
+        for group in self.router.partitions() {
             let Ok(Outcome::Tables(tables)) = self.router.read_any(group, &Operation::Tables).await else {
                 return false;
             };
             let feed = tables.get(&entry.id).and_then(|part| part.derived.feeds.get(&index.id));
-            feed.is_some_and(|feed| feed.is_filled)
-        };
-        for group in self.router.partitions() {
-            if !is_filled(group).await {
+            if feed.is_none_or(|feed| !feed.is_filled) {
                 return false;
             }
         }
@@ -416,5 +231,157 @@ impl Feeder {
             })
         });
         shown.collect()
+    }
+}
+
+/// Changes of index entries, each with the place of its cause.
+type Changes = Vec<(u64, EntryChange)>;
+
+/// One partition's feed of one index, during a step.
+struct IndexFeed<'a> {
+    feeder: &'a Feeder,
+    router: &'a Router,
+    group: GroupId,
+    entry: &'a Table,
+    index: &'a Index,
+    cursor: &'a mut Cursor,
+}
+
+impl IndexFeed<'_> {
+    /// Returns whether there is more to send at once.
+    async fn step(mut self) -> Result<bool, BackendError> {
+        if self.cursor.feed.through == FINISHED {
+            return Ok(false);
+        }
+        if self.cursor.awaits_parent {
+            self.check_parent().await?;
+            self.cursor.awaits_parent = false;
+        }
+        if self.cursor.feed.is_filled { self.send_changes().await } else { self.fill().await }
+    }
+
+    /// Fails while the partition's parent has something to send. That one has waited for its own parent.
+    async fn check_parent(&self) -> Result<(), BackendError> {
+        let map = self.router.map();
+        let waits = || Err(unavailable("the parent partition has not finished"));
+        let Some(partition) = map.partitions.get(&self.group) else { return waits() };
+        let Some(parent) = partition.parent else { return Ok(()) };
+        let tables = match self.router.route(parent, Operation::Tables).await? {
+            Outcome::Tables(tables) => tables,
+            // It has left the map.
+            Outcome::Sealed => return Ok(()),
+            other => return Err(odd(&other)),
+        };
+        let feed = tables.get(&self.entry.id).and_then(|part| part.derived.feeds.get(&self.index.id));
+        if feed.is_some_and(|feed| feed.through != FINISHED) { waits() } else { Ok(()) }
+    }
+
+    /// Tells every partition to take nothing more from a sealed one, and then lets its children go ahead.
+    async fn finish(&mut self) -> Result<(), BackendError> {
+        let parts = self.router.partitions().into_iter().map(|target| (target, Vec::new())).collect();
+        self.deliver(parts).await?;
+        self.note(Feed { through: FINISHED, is_filled: true }).await
+    }
+
+    /// Sends a page of the items that are there.
+    async fn fill(&mut self) -> Result<bool, BackendError> {
+        let page = self.feeder.state(self.group)?.items_behind(self.entry.id, self.cursor.filled.clone());
+        let (items, has_more) = page.map_err(unreadable)?;
+        let found = |item: &Item| self.entry.schema.entry(self.index, item);
+        let found = items.iter().filter_map(found);
+        let changes = found.map(|(key, item)| (0, EntryChange { key, item: Some(item) })).collect();
+        self.send(changes).await?;
+        if let Some(last) = items.last().and_then(|item| self.entry.schema.key_of_item(item).ok()) {
+            self.cursor.filled = Some(last.storage_key());
+        }
+        if !has_more {
+            self.note(Feed { is_filled: true, ..self.cursor.feed }).await?;
+        }
+        Ok(true)
+    }
+
+    /// Sends the next changes that the partition remembers.
+    async fn send_changes(&mut self) -> Result<bool, BackendError> {
+        if let Some((_, stray)) = self.cursor.stray.take_if(|(at, _)| *at <= self.router.clock.now()) {
+            self.send(stray).await?;
+        }
+        let state = self.feeder.state(self.group)?;
+        // Before the records are read, so that none can follow them.
+        let phase = state.position().phase;
+        let (is_sealed, drops) = (phase.is_sealed(), self.router.bugs.has(Bug::SplitDropsIndexUpdates));
+        if drops && phase == Phase::Draining {
+            return Ok(false);
+        }
+        let records = state.behind(self.entry.id, self.cursor.feed.through).map_err(unreadable)?;
+        if is_sealed && (records.is_empty() || drops) {
+            return self.finish().await.map(|()| false);
+        }
+        let Some((last, newest)) = records.last() else {
+            let (noted, at) = self.cursor.noted;
+            if noted != self.cursor.feed && self.router.clock.now() - at >= NOTES {
+                self.note(self.cursor.feed).await?;
+            }
+            return Ok(false);
+        };
+        self.feeder.lags.lock().entry((self.group, self.index.id)).or_default().oldest =
+            records.first().map(|(_, record)| record.at_ms);
+        let changes = records.iter().flat_map(|(at, record)| self.changes(*at, record));
+        let changes: Vec<_> = changes.collect();
+        if self.router.bugs.has(Bug::IndexOvertaken) && self.cursor.stray.is_none() {
+            self.cursor.stray = Some((self.router.clock.now() + LATE, changes.clone()));
+        }
+        self.send(changes).await?;
+        self.cursor.feed.through = *last;
+        let took = self.router.wall_ms().saturating_sub(newest.at_ms);
+        self.feeder.lags.lock().insert((self.group, self.index.id), Lag { oldest: None, last: took });
+        if self.router.clock.now() - self.cursor.noted.1 >= NOTES {
+            self.note(self.cursor.feed).await?;
+        }
+        Ok(true)
+    }
+
+    /// What one change of an item changes in an index.
+    fn changes(&self, at: u64, record: &Record) -> Changes {
+        let changes = self.entry.schema.entry_changes(self.index, record.old.as_ref(), record.new.as_ref());
+        let stays = |change: &EntryChange| {
+            self.router.bugs.has(Bug::IndexEntryStays) && change.item.is_none() && entry_at(at) % 4 == 1
+        };
+        changes.into_iter().filter(|change| !stays(change)).map(|change| (at, change)).collect()
+    }
+
+    /// Sends changes to the partitions that hold the entries, and waits until all have them.
+    async fn send(&self, changes: Changes) -> Result<(), BackendError> {
+        let mut parts: BTreeMap<GroupId, Changes> = BTreeMap::new();
+        // By one map: a child that got only the later changes would reject the earlier ones when they are sent again.
+        let map = self.router.map();
+        for (at, change) in changes {
+            parts.entry(map.locate(hash_of(&change.key)).0).or_default().push((at, change));
+        }
+        self.deliver(parts).await
+    }
+
+    async fn deliver(&self, parts: BTreeMap<GroupId, Changes>) -> Result<(), BackendError> {
+        let sent = parts.into_iter().map(|(group, changes)| async move {
+            let update =
+                IndexUpdate { table: self.entry.id, index: self.index.id, source: self.group, changes };
+            let command = Command::UpdateIndex(Box::new(update));
+            match self.router.propose(group, command).await? {
+                Outcome::Applied(Reply::Done) => Ok(()),
+                // The partition will hear of the index, or this one will hear that it is gone.
+                Outcome::Applied(Reply::NoSuchTable) => {
+                    Err(unavailable(&format!("a partition does not know index {}", self.index.name)))
+                }
+                other => Err(odd(&other)),
+            }
+        });
+        try_join_all(sent).await.map(drop)
+    }
+
+    /// Notes in the partition's log how far an index is.
+    async fn note(&mut self, feed: Feed) -> Result<(), BackendError> {
+        partitions::note(self.router, self.group, self.entry.id, self.index.id, feed).await?;
+        self.cursor.feed = feed;
+        self.cursor.noted = (feed, self.router.clock.now());
+        Ok(())
     }
 }

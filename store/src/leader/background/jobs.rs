@@ -10,25 +10,21 @@ use futures_util::stream::FuturesUnordered;
 use crate::api::BackendError;
 use crate::leader::protocol::wire::CATALOGUE;
 use crate::leader::route::Router;
-use crate::world::{Clock, Seldom};
+use crate::world::Seldom;
 
 /// How often the catalogue is checked for work, and how soon a job that failed runs again.
 pub(crate) const POLL: Duration = Duration::from_millis(100);
 
 /// Keeps a job running for each key that `find` returns, while this node leads the catalogue. A job may be dropped at any
 /// point, and may briefly run on a deposed leader too.
-pub(crate) async fn supervise<K, F>(
-    router: &Router,
-    clock: &dyn Clock,
-    find: impl Fn() -> Vec<K>,
-    job: impl Fn(K) -> F,
-) where
+pub(crate) async fn supervise<K, F>(router: &Router, find: impl Fn() -> Vec<K>, job: impl Fn(K) -> F)
+where
     K: Ord + Clone + Debug,
     F: Future<Output = Result<(), BackendError>>,
 {
     let (mut keys, mut running, trouble) = (BTreeSet::new(), FuturesUnordered::new(), Seldom::default());
     loop {
-        let mut pause = clock.sleep(POLL);
+        let mut pause = router.clock.sleep(POLL);
         loop {
             tokio::select! {
                 biased;

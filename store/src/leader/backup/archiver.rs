@@ -30,7 +30,7 @@ use crate::leader::protocol::wire::CATALOGUE;
 use crate::leader::route::partitions::rows;
 use crate::leader::route::{Router, unavailable, unreadable};
 use crate::leader::tables::Tables;
-use crate::world::{Clock, World};
+use crate::world::World;
 
 /// How often the log is archived, unless `archive-interval` says otherwise.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -61,7 +61,6 @@ impl From<ArchiveError> for BackendError {
 
 /// One node's writer of the archive.
 pub(crate) struct Archiver {
-    pub(crate) clock: Arc<dyn Clock>,
     pub(crate) router: Arc<Router>,
     pub(crate) tables: Arc<Tables>,
     pub(crate) archive: Archive,
@@ -78,12 +77,12 @@ impl Archiver {
         interval: Option<Duration>,
     ) -> Self {
         let (interval, rng) = (interval.unwrap_or(INTERVAL), Mutex::new(world.rng.stream("archive")));
-        Self { clock: world.clock.clone(), router, tables, archive, interval, rng }
+        Self { router, tables, archive, interval, rng }
     }
 
     /// With the time, since a seed may repeat itself.
     fn random(&self) -> u64 {
-        self.rng.lock().next_u64() ^ self.clock.wall().cast_unsigned()
+        self.rng.lock().next_u64() ^ self.router.clock.wall().cast_unsigned()
     }
 
     /// Stores the manifest of a new series. Its table must name it next.
@@ -158,7 +157,7 @@ impl Archiver {
     ) -> Result<Option<Manifest>, BackendError> {
         self.tables.spread(entry).await?;
         let cursor = cursor::of_series(&manifest.series);
-        let cutter = Cutter { router: &self.router, clock: &*self.clock, table: entry.id, cursor };
+        let cutter = Cutter { router: &self.router, table: entry.id, cursor };
         let covers_ms = self.router.wall_ms();
         let increment = cutter.advance((manifest.next > 0).then_some(&manifest.cut)).await?;
         let header = Header { covers_ms, ends_ms: self.router.wall_ms(), is_gap: increment.is_gap };
@@ -198,7 +197,7 @@ impl Archiver {
         };
         let sweep = async {
             loop {
-                self.clock.sleep(SWEEP).await;
+                self.router.clock.sleep(SWEEP).await;
                 if self.router.leads(CATALOGUE)
                     && let Err(error) = self.sweep().await
                 {
@@ -206,8 +205,7 @@ impl Archiver {
                 }
             }
         };
-        join(supervise(&self.router, &*self.clock, find, |(table, series)| self.step(table, series)), sweep)
-            .await;
+        join(supervise(&self.router, find, |(table, series)| self.step(table, series)), sweep).await;
     }
 
     async fn step(&self, table: TableId, series: String) -> Result<(), BackendError> {
@@ -244,7 +242,7 @@ impl Archiver {
             return self.snapshot(&entry, &manifest).await;
         }
         self.trim(manifest).await?;
-        self.clock.sleep(self.interval.saturating_sub(POLL)).await;
+        self.router.clock.sleep(self.interval.saturating_sub(POLL)).await;
         Ok(())
     }
 
@@ -280,13 +278,13 @@ impl Archiver {
 
     async fn scan(&self, entry: &Table, series: &str, snapshot: &mut Snapshot) -> Result<(), BackendError> {
         let (mut next, mut part, mut written, mut last_cut) =
-            (Some(Vec::new()), Items::new(), 0, self.clock.now());
+            (Some(Vec::new()), Items::new(), 0, self.router.clock.now());
         while let Some(from) = next {
             let found;
             (found, next) =
                 rows(&self.router, (entry.id, entry.id), &(Bound::Included(from), Bound::Unbounded)).await?;
             for (key, row) in found {
-                let (_, item): Row = decode(&row).map_err(|error| unreadable(&error))?;
+                let (_, item): Row = decode(&row).map_err(unreadable)?;
                 (snapshot.items, snapshot.bytes) =
                     (snapshot.items + 1, snapshot.bytes + item_size(&item) as u64);
                 part.push((key, item));
@@ -298,9 +296,9 @@ impl Archiver {
                 (snapshot.files, written) = (snapshot.files + 1, snapshot.bytes);
             }
             // A long scan must not hold up the log.
-            if self.clock.now() - last_cut >= self.interval {
+            if self.router.clock.now() - last_cut >= self.interval {
                 self.cut(entry, series, |_| false).await?;
-                last_cut = self.clock.now();
+                last_cut = self.router.clock.now();
             }
         }
         Ok(())

@@ -21,7 +21,6 @@ use crate::leader::protocol::transaction::AttemptId;
 use crate::leader::protocol::wire::GroupId;
 use crate::leader::route::partitions::{in_all, note, unexpected};
 use crate::leader::route::{Router, unavailable};
-use crate::world::Clock;
 
 /// The most bytes of items that are held in memory for one cut.
 const MAX_BYTES: u64 = 256 << 20;
@@ -35,7 +34,7 @@ const STALLED: Duration = Duration::from_secs(5);
 /// Reads one table's change logs through one cursor.
 pub(crate) struct Cutter<'a> {
     pub(crate) router: &'a Router,
-    pub(crate) clock: &'a dyn Clock,
+
     pub(crate) table: TableId,
     pub(crate) cursor: u64,
 }
@@ -199,12 +198,12 @@ impl Cutter<'_> {
 
     /// Waits until the transactions that hold items now have ended in all partitions.
     async fn await_held(&self) -> Result<(), BackendError> {
-        let (mut waiting, deadline) = (self.held().await?, self.clock.now() + STALLED);
+        let (mut waiting, deadline) = (self.held().await?, self.router.clock.now() + STALLED);
         while !waiting.is_empty() {
-            if self.clock.now() >= deadline {
+            if self.router.clock.now() >= deadline {
                 return Err(unavailable("a transaction has not ended"));
             }
-            self.clock.sleep(POLL).await;
+            self.router.clock.sleep(POLL).await;
             let still = self.held().await?;
             waiting.retain(|attempt| still.contains(attempt));
         }

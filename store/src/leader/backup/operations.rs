@@ -31,10 +31,14 @@ fn backup_of(manifest: &Manifest) -> Option<Backup> {
     })
 }
 
+fn not_found(table: &str) -> StoreError {
+    Exception::TableNotFound.error(format!("Table not found: {table}"))
+}
+
 impl Archiver {
     async fn source(&self, table: &str) -> Result<Table, StoreError> {
         match self.tables.find(table).await? {
-            None => Err(Exception::TableNotFound.error(format!("Table not found: {table}"))),
+            None => Err(not_found(table)),
             Some(entry) if entry.serves() && !entry.is_restoring() => Ok(entry),
             Some(_) => Err(Exception::TableInUse.error(format!("Table {table} is being created or deleted"))),
         }
@@ -78,7 +82,7 @@ impl Archiver {
             return match (errors.pop(), all.into_iter().rfind(is_it)) {
                 (Some(error), _) => Err(error.into()),
                 (None, Some(manifest)) => Ok(manifest),
-                (None, None) => Err(Exception::TableNotFound.error(format!("Table not found: {table}"))),
+                (None, None) => Err(not_found(table)),
             };
         };
         let Some((series, _)) = entry.settings().archiving.continuous.clone() else {
@@ -110,10 +114,8 @@ impl Backups for Archiver {
     async fn create(&self, table: &str, name: String) -> Result<Backup, StoreError> {
         let add = |archiving: &mut Archiving, series| {
             if archiving.backups.len() >= MAX_PENDING {
-                return Err(BackendError::LimitExceeded(format!(
-                    "{MAX_PENDING} backups of this table are being created"
-                ))
-                .into());
+                let why = format!("{MAX_PENDING} backups of this table are being created");
+                return Err(BackendError::LimitExceeded(why).into());
             }
             archiving.backups.insert(series);
             Ok(())
@@ -175,9 +177,7 @@ impl Backups for Archiver {
     }
 
     async fn recovery(&self, table: &str) -> Result<Option<Recovery>, StoreError> {
-        let entry = self.tables.find(table).await?;
-        let entry =
-            entry.ok_or_else(|| Exception::TableNotFound.error(format!("Table not found: {table}")))?;
+        let entry = self.tables.find(table).await?.ok_or_else(|| not_found(table))?;
         let Some((series, days)) = entry.settings().archiving.continuous.clone() else { return Ok(None) };
         let now = self.router.wall_ms();
         let earliest_ms =

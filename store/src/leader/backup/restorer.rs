@@ -23,7 +23,6 @@ use crate::leader::route::partitions::{import_all, is_drained};
 use crate::leader::route::{Router, unavailable};
 use crate::leader::tables::Tables;
 use crate::leader::topology::splitter::Splitter;
-use crate::world::Clock;
 
 /// Writes by storage key; none deletes.
 type Writes = Vec<(Vec<u8>, Option<Item>)>;
@@ -33,7 +32,6 @@ const PARTS_AT_ONCE: usize = 3;
 
 /// Restores tables while this node leads the catalogue.
 pub(crate) struct Restorer {
-    pub(crate) clock: Arc<dyn Clock>,
     pub(crate) router: Arc<Router>,
     pub(crate) tables: Arc<Tables>,
     pub(crate) splitter: Arc<Splitter>,
@@ -47,7 +45,7 @@ impl Restorer {
             let is_due = |entry: &&Table| entry.serves() && entry.is_restoring();
             self.tables.copy().values().filter(is_due).map(|entry| entry.id).collect()
         };
-        supervise(&self.router, &*self.clock, find, |table| self.restore(table)).await;
+        supervise(&self.router, find, |table| self.restore(table)).await;
     }
 
     async fn restore(&self, table: TableId) -> Result<(), BackendError> {
@@ -63,7 +61,7 @@ impl Restorer {
                 }
                 Err(error) => tracing::debug!(table, %error, "a restore begins another attempt"),
             }
-            self.clock.sleep(POLL).await;
+            self.router.clock.sleep(POLL).await;
         }
     }
 
@@ -74,11 +72,8 @@ impl Restorer {
         change: impl Fn(Restoring) -> Option<Option<Restoring>> + Send + Sync,
     ) -> Result<Table, BackendError> {
         let altered = |table: &mut TableDefinition| {
-            let restoring = table
-                .settings
-                .restoring
-                .take()
-                .ok_or_else(|| BackendError::TableNotFound(table.schema.name.clone()))?;
+            let has_ended = || BackendError::TableNotFound(table.schema.name.clone());
+            let restoring = table.settings.restoring.take().ok_or_else(has_ended)?;
             table.settings.restoring =
                 change(restoring).ok_or_else(|| unavailable("another node has begun an attempt"))?;
             Ok(())
@@ -115,14 +110,14 @@ impl Restorer {
             load(segment.changes.into_iter().map(|change| (change.key, change.new)).collect()).await?;
             *loaded += 1;
         }
-        let mut rest = Window::new(at_ms, self.router.bugs());
+        let mut rest = Window::new(at_ms, self.router.bugs);
         for number in window..end {
             let segment: Segment = self.archive.read(segment_name(&series, number)).await?;
             load(rest.writes(segment.changes)).await?;
         }
         let indexes: Vec<_> = entry.schema.extras.global.iter().map(|index| index.id).collect();
         while !is_drained(&self.router, &entry, &indexes).await? {
-            self.clock.sleep(POLL / 2).await;
+            self.router.clock.sleep(POLL / 2).await;
         }
         self.change(&entry, |restoring| (restoring.attempt == attempt).then_some(None)).await?;
         tracing::info!("restored table {} from {series}", entry.schema.name);

@@ -21,7 +21,7 @@ use crate::api::backend::StoreError;
 use crate::api::exception::Exception;
 use crate::api::features::{self, Conflict};
 use crate::item::cursor;
-use crate::item::definition::TableDefinition;
+use crate::item::definition::{Settings, TableDefinition};
 use crate::item::global::{GlobalTable, Mode, ReplicaState};
 use crate::item::replicas::{ReplicaChange, merge, replica_of};
 use crate::leader::background::jobs::supervise;
@@ -33,11 +33,9 @@ use crate::leader::protocol::wire::encode;
 use crate::leader::route::partitions::{is_drained, rows};
 use crate::leader::route::{Router, unavailable, unreadable};
 use crate::leader::tables::Tables;
-use crate::world::Clock;
 
 /// This region's side of all global tables.
 pub(crate) struct GlobalTables {
-    clock: Arc<dyn Clock>,
     router: Arc<Router>,
     tables: Arc<Tables>,
     regions: Arc<Regions>,
@@ -47,9 +45,9 @@ pub(crate) struct GlobalTables {
 }
 
 impl GlobalTables {
-    pub(crate) fn new(clock: Arc<dyn Clock>, regions: Arc<Regions>, service: Arc<ReplicaService>) -> Self {
+    pub(crate) fn new(regions: Arc<Regions>, service: Arc<ReplicaService>) -> Self {
         let (router, tables) = (service.router.clone(), service.tables.clone());
-        Self { clock, router, tables, regions, service, announced: Mutex::default() }
+        Self { router, tables, regions, service, announced: Mutex::default() }
     }
 
     /// Responds to another region.
@@ -172,7 +170,7 @@ impl GlobalTables {
             };
             tables.values().filter(is_due).map(|entry| entry.schema.name.clone()).collect()
         };
-        supervise(&self.router, &*self.clock, find, |name| self.reconcile(name)).await;
+        supervise(&self.router, find, |name| self.reconcile(name)).await;
     }
 
     async fn reconcile(&self, name: String) -> Result<(), BackendError> {
@@ -249,12 +247,10 @@ impl GlobalTables {
 #[async_trait]
 impl features::GlobalTables for GlobalTables {
     async fn update_replicas(&self, table: &str, change: &ReplicaChange) -> Result<(), StoreError> {
-        let (entry, id) = (self.tables.looked_up(table).await?, self.clock.wall().cast_unsigned());
+        let (entry, id) = (self.tables.looked_up(table).await?, self.router.clock.wall().cast_unsigned());
         let changed = |definition: &mut TableDefinition| {
-            let settings = &definition.settings;
-            if settings.restoring.is_some()
-                || settings.global.as_ref().is_some_and(|global| !global.is_settled())
-            {
+            let Settings { restoring, global, .. } = &definition.settings;
+            if restoring.is_some() || global.as_ref().is_some_and(|global| !global.is_settled()) {
                 return Err(Exception::ResourceInUse
                     .error(format!("Table {table} or one of its replicas is not ACTIVE")));
             }
@@ -278,7 +274,7 @@ impl features::GlobalTables for GlobalTables {
                 rows(&self.router, (table, conflicts_of(table)), &(Bound::Included(from), Bound::Unbounded))
                     .await?;
             for (_, row) in found {
-                conflicts.extend(decode::<Vec<Conflict>>(&row).map_err(|error| unreadable(&error))?);
+                conflicts.extend(decode::<Vec<Conflict>>(&row).map_err(unreadable)?);
             }
         }
         Ok((conflicts, next))

@@ -21,7 +21,6 @@ use crate::item::global::GlobalTable;
 use crate::leader::protocol::global_items::register::{Decision, Register, Step};
 use crate::leader::route::unavailable;
 use crate::mutation::{Applied, Change, MutationRefused, MutationReply};
-use crate::world::Clock;
 
 /// How many regions form a quorum.
 const QUORUM: usize = 2;
@@ -36,7 +35,6 @@ type Outcome = Result<MutationReply, MutationRefused>;
 
 /// One request on one item.
 pub(crate) struct Proposer<'a> {
-    pub(crate) clock: &'a dyn Clock,
     pub(crate) regions: &'a Regions,
     pub(crate) local: &'a ReplicaService,
     pub(crate) table: &'a str,
@@ -121,7 +119,7 @@ impl Proposer<'_> {
 
     async fn back_off(&mut self, failures: u32) {
         let pause = BACKOFF.mul_f64(self.rng.random_range(0.2..1.0) * f64::from(1 << failures.min(4)));
-        self.clock.sleep(pause).await;
+        self.local.router.clock.sleep(pause).await;
     }
 
     /// The version that was current at some moment of the call.
@@ -137,7 +135,7 @@ impl Proposer<'_> {
                     return self.progress.base.clone();
                 }
             }
-            self.clock.sleep(BACKOFF).await;
+            self.local.router.clock.sleep(BACKOFF).await;
         }
         let keep = |_: Option<&Item>| Applied { change: Change::Keep, reply: Ok(MutationReply::default()) };
         drop(self.write(&keep).await);

@@ -60,7 +60,7 @@ impl ReplicaService {
         let table = self.number(target).await?;
         let (found, next) = rows(&self.router, (table, versions_of(table)), range).await?;
         let head = |(key, row): (Vec<u8>, Vec<u8>)| {
-            let register: Register = decode(&row).map_err(|error| unreadable(&error))?;
+            let register: Register = decode(&row).map_err(unreadable)?;
             Ok((key, (register.decided.number, register.accepted.is_some())))
         };
         Ok((found.into_iter().map(head).collect::<Result<_, BackendError>>()?, next))

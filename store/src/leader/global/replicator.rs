@@ -31,7 +31,7 @@ use crate::leader::route::partitions::note;
 use crate::leader::route::{Router, unavailable, unreadable};
 use crate::leader::state_machine::changelog;
 use crate::leader::state_machine::query::page;
-use crate::world::{Clock, Mono};
+use crate::world::Mono;
 
 /// How long a leader waits without news before it checks for new cursors.
 const IDLE: Duration = Duration::from_millis(100);
@@ -41,7 +41,6 @@ const NOTES: Duration = Duration::from_millis(500);
 
 /// Replicates the partitions that this node leads.
 pub(crate) struct Replicator {
-    pub(crate) clock: Arc<dyn Clock>,
     pub(crate) router: Arc<Router>,
     pub(crate) regions: Arc<Regions>,
 }
@@ -80,18 +79,18 @@ impl Replicator {
             if status.role != Role::Leader {
                 takes_over = !wanted.is_empty();
                 cursors.clear();
-                self.clock.sleep(IDLE).await;
+                self.router.clock.sleep(IDLE).await;
                 continue;
             }
             cursors.retain(|id, _| wanted.contains_key(id));
-            let skips =
-                std::mem::take(&mut takes_over) && self.router.bugs().has(Bug::ReplicationCursorSkips);
+            let skips = std::mem::take(&mut takes_over) && self.router.bugs.has(Bug::ReplicationCursorSkips);
             let (mut has_more, mut has_failed) = (false, false);
             for (id, (entry, global, mut feed)) in wanted {
                 if skips {
                     feed.through = place(status.last_log.unwrap_or(0) + 1, 0);
                 }
-                let begin = Progress { feed, backfill: (false, None), noted: (feed, self.clock.now()) };
+                let begin =
+                    Progress { feed, backfill: (false, None), noted: (feed, self.router.clock.now()) };
                 let progress = cursors.entry(id).or_insert(begin);
                 match self.step(member, entry, (global, region, id.1), progress).await {
                     Ok(is_busy) => has_more |= is_busy,
@@ -102,7 +101,7 @@ impl Replicator {
                 }
             }
             if has_failed {
-                self.clock.sleep(IDLE / 2).await;
+                self.router.clock.sleep(IDLE / 2).await;
             } else if !has_more {
                 self.router.within(IDLE, log.changed()).await;
             }
@@ -122,7 +121,7 @@ impl Replicator {
         let (mut feed, mut backfill, mut has_more) = (progress.feed, progress.backfill.clone(), true);
         let updates = if feed.is_filled {
             let records = changelog::exported(&member.state().rows(), entry.id, feed.through);
-            let records = records.map_err(|error| unreadable(&error))?;
+            let records = records.map_err(unreadable)?;
             has_more = !records.is_empty();
             feed.through =
                 records.last().map_or(if is_sealed { FINISHED } else { feed.through }, |(at, _)| *at);
@@ -136,7 +135,7 @@ impl Replicator {
         } else {
             let rows = member.state().rows();
             let page = next_backfill(&rows, entry.id, &global.mode, &mut backfill);
-            let (updates, is_last) = page.map_err(|error| unreadable(&error))?;
+            let (updates, is_last) = page.map_err(unreadable)?;
             feed.is_filled = is_last;
             updates
         };
@@ -148,9 +147,9 @@ impl Replicator {
         }
         (progress.feed, progress.backfill) = (feed, backfill);
         let (noted, at) = progress.noted;
-        if noted != feed && (noted.is_filled != feed.is_filled || self.clock.now() - at >= NOTES) {
+        if noted != feed && (noted.is_filled != feed.is_filled || self.router.clock.now() - at >= NOTES) {
             note(&self.router, member.id(), entry.id, cursor, feed).await?;
-            progress.noted = (feed, self.clock.now());
+            progress.noted = (feed, self.router.clock.now());
         }
         Ok(has_more)
     }

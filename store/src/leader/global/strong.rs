@@ -23,7 +23,7 @@ use crate::leader::protocol::global_items::register::Step;
 use crate::leader::protocol::table::Table;
 use crate::leader::route::unavailable;
 use crate::mutation::{Mutation, MutationRefused, MutationReply, apply};
-use crate::world::{Clock, World};
+use crate::world::World;
 
 /// How long a request on one item may take. Clients wait a little longer.
 const PATIENCE: Duration = Duration::from_millis(1500);
@@ -33,7 +33,6 @@ const CATCH_UP: Duration = Duration::from_millis(20);
 
 /// What requests to such tables need.
 pub(crate) struct StrongTables {
-    clock: Arc<dyn Clock>,
     regions: Arc<Regions>,
     local: Arc<ReplicaService>,
     seeds: Mutex<ChaCha8Rng>,
@@ -48,7 +47,7 @@ pub(crate) struct StrongTable<'a> {
 
 impl StrongTables {
     pub(crate) fn new(world: &World, regions: Arc<Regions>, local: Arc<ReplicaService>) -> Self {
-        Self { clock: world.clock.clone(), regions, local, seeds: Mutex::new(world.rng.stream("paxos")) }
+        Self { regions, local, seeds: Mutex::new(world.rng.stream("paxos")) }
     }
 
     /// None for any other kind of table.
@@ -64,11 +63,12 @@ impl StrongTables {
 
 impl StrongTable<'_> {
     fn proposer(&self, key: Vec<u8>) -> Proposer<'_> {
-        let StrongTables { clock, regions, local, seeds } = self.all;
+        let StrongTables { regions, local, seeds } = self.all;
         // With the time, since a seed may repeat itself.
-        let rng = ChaCha8Rng::seed_from_u64(seeds.lock().next_u64() ^ clock.wall().cast_unsigned());
+        let rng =
+            ChaCha8Rng::seed_from_u64(seeds.lock().next_u64() ^ local.router.clock.wall().cast_unsigned());
         let (table, global) = (self.entry.schema.name.as_str(), &self.global);
-        Proposer { clock: &**clock, regions, local, table, global, key, rng, progress: Progress::default() }
+        Proposer { regions, local, table, global, key, rng, progress: Progress::default() }
     }
 
     pub(crate) async fn write(
@@ -83,7 +83,7 @@ impl StrongTable<'_> {
 
     pub(crate) async fn get(&self, key: &PrimaryKey) -> Result<Option<Item>, BackendError> {
         let (router, mut proposer) = (&self.all.local.router, self.proposer(key.storage_key()));
-        if router.bugs().has(Bug::StrongReadStaysLocal) {
+        if router.bugs.has(Bug::StrongReadStaysLocal) {
             return Ok(proposer.ask(&self.global.region, None).await?.decided.item);
         }
         let decided = router.within(PATIENCE, proposer.read()).await;
@@ -103,11 +103,8 @@ impl StrongTable<'_> {
         let mut current: Option<Vec<u8>> = None;
         loop {
             let page = read().await?;
-            let last = page
-                .items
-                .last()
-                .filter(|_| page.more)
-                .and_then(|item| self.entry.schema.key_of_item(item).ok());
+            let last = page.items.last().filter(|_| page.more);
+            let last = last.and_then(|item| self.entry.schema.key_of_item(item).ok());
             let Some(last) = last.map(|key| key.storage_key()) else {
                 self.synchronize(range).await?;
                 return read().await;
@@ -140,12 +137,9 @@ impl StrongTable<'_> {
                 self.all.regions.call(region, &RegionRequest::Heads(target(region), part)).await?;
             let next = next.or(our_next);
             let mut stale: Vec<_> = ours.iter().filter(|(_, head)| head.1).map(|(key, _)| key).collect();
-            stale.extend(
-                theirs
-                    .iter()
-                    .filter(|(key, head)| **head > ours.get(*key).copied().unwrap_or_default())
-                    .map(|(key, _)| key),
-            );
+            let newer =
+                theirs.iter().filter(|(key, head)| **head > ours.get(*key).copied().unwrap_or_default());
+            stale.extend(newer.map(|(key, _)| key));
             for key in stale {
                 let caught_up = self.all.local.router.within(PATIENCE, self.catch_up(key.clone())).await;
                 caught_up.unwrap_or_else(|| Err(unavailable("this region has not caught up")))?;
@@ -161,7 +155,7 @@ impl StrongTable<'_> {
         while proposer.ask(&self.global.region, Some(Step::Learn(decided.clone()))).await?.decided.number
             < decided.number
         {
-            self.all.clock.sleep(CATCH_UP).await;
+            self.all.local.router.clock.sleep(CATCH_UP).await;
         }
         Ok(())
     }

@@ -32,7 +32,7 @@ use crate::world::{Clock, Mono, WallNanos};
 const PATIENCE: Duration = Duration::from_millis(800);
 
 /// How often such a leader looks whether they are.
-const LOOKS: Duration = Duration::from_millis(50);
+const POLL: Duration = Duration::from_millis(50);
 
 /// Of so many conditional writes, `decided-early` decides one too early.
 const EARLY: u64 = 50;
@@ -55,9 +55,17 @@ pub(crate) struct Planted {
 }
 
 /// What the bugs ask of a leader.
-struct Leading {
+struct LeaderState {
     quorum_acked: Option<Mono>,
     caught_up: bool,
+}
+
+/// A client's write.
+#[derive(Clone, Copy)]
+struct Write<'a> {
+    table: TableId,
+    mutation: &'a Mutation,
+    at_ms: u64,
 }
 
 impl Planted {
@@ -91,60 +99,46 @@ impl Planted {
 
     /// Proposes a command, the wrong way.
     pub(crate) async fn propose(&self, command: Command) -> Result<Reply, ProposeError> {
-        match (self.bug, &command) {
-            (Bug::AckBeforeQuorum, Command::Write { table, mutation, .. }) => {
-                let (table, mutation) = (*table, mutation.clone());
-                self.propose_impatiently(command, table, &mutation).await
-            }
-            (Bug::SplitBrain, Command::Write { table, mutation, .. }) if self.cut_off() => {
-                self.write_alone(*table, mutation)
-            }
-            (Bug::DecidedEarly, Command::Write { table, mutation, at_ms }) if self.is_due(mutation) => {
-                self.decide_early(*table, mutation, *at_ms).await
-            }
-            (Bug::AddNotAtomic, Command::Write { table, mutation, at_ms }) if is_plain_update(mutation) => {
-                self.read_and_put(*table, mutation, *at_ms).await
-            }
-            (Bug::UpdateInHalves, Command::Write { table, mutation, at_ms }) if is_plain_update(mutation) => {
-                self.update_in_halves(*table, mutation, *at_ms).await
-            }
+        let Command::Write { table, ref mutation, at_ms } = command else {
+            return propose(&self.raft, &self.context, command).await;
+        };
+        let write = Write { table, mutation, at_ms };
+        match self.bug {
+            Bug::AckBeforeQuorum => self.propose_impatiently(write).await,
+            Bug::SplitBrain if self.cut_off() => self.write_alone(write),
+            Bug::DecidedEarly if self.is_due(mutation) => self.decide_early(write).await,
+            Bug::AddNotAtomic if is_plain_update(mutation) => self.read_and_put(write).await,
+            Bug::UpdateInHalves if is_plain_update(mutation) => self.update_in_halves(write).await,
             _ => propose(&self.raft, &self.context, command).await,
         }
     }
 
+    /// Logs `mutation` in place of a client's write.
+    async fn log(&self, write: Write<'_>, mutation: Mutation) -> Result<Reply, ProposeError> {
+        let command = Command::Write { table: write.table, mutation: Box::new(mutation), at_ms: write.at_ms };
+        propose(&self.raft, &self.context, command).await
+    }
+
     /// `add-not-atomic`: an update is worked out from the item as it is now, and what comes of it is put in its place.
-    async fn read_and_put(
-        &self,
-        table: TableId,
-        mutation: &Mutation,
-        at_ms: u64,
-    ) -> Result<Reply, ProposeError> {
-        let old = self.stored(table, &mutation.key)?;
-        let (reply, change) = self.decide(table, mutation, old.as_ref())?;
+    async fn read_and_put(&self, write: Write<'_>) -> Result<Reply, ProposeError> {
+        let (reply, change) = self.decide(write, self.stored(write)?.as_ref());
         let Change::Put(item) = change else { return Ok(reply) };
-        let put = Box::new(Mutation { action: Action::Put(item), ..mutation.clone() });
-        match propose(&self.raft, &self.context, Command::Write { table, mutation: put, at_ms }).await? {
+        match self.log(write, Mutation { action: Action::Put(item), ..write.mutation.clone() }).await? {
             Reply::Written(Ok(_)) => Ok(reply),
             other => Ok(other),
         }
     }
 
     /// `update-in-halves`: of what an update sets, the one half comes after the other.
-    async fn update_in_halves(
-        &self,
-        table: TableId,
-        mutation: &Mutation,
-        at_ms: u64,
-    ) -> Result<Reply, ProposeError> {
-        let mut first = mutation.clone();
-        let mut second = mutation.clone();
+    async fn update_in_halves(&self, write: Write<'_>) -> Result<Reply, ProposeError> {
+        let mut first = write.mutation.clone();
+        let mut second = write.mutation.clone();
         if let (Action::Update(first), Action::Update(second)) = (&mut first.action, &mut second.action) {
             let rest = first.set.split_off(first.set.len() / 2);
             *second = Update { set: rest, ..Update::default() };
         }
-        let write = |mutation| Command::Write { table, mutation: Box::new(mutation), at_ms };
-        let one = propose(&self.raft, &self.context, write(first)).await?;
-        let other = propose(&self.raft, &self.context, write(second)).await?;
+        let one = self.log(write, first).await?;
+        let other = self.log(write, second).await?;
         Ok(match (one, other) {
             (Reply::Written(Ok(one)), Reply::Written(Ok(other))) => {
                 Reply::Written(Ok(MutationReply { old: one.old, new: other.new }))
@@ -161,20 +155,12 @@ impl Planted {
     }
 
     /// `decided-early`: condition and answer are those of the item as it is now; what is proposed has none.
-    async fn decide_early(
-        &self,
-        table: TableId,
-        mutation: &Mutation,
-        at_ms: u64,
-    ) -> Result<Reply, ProposeError> {
-        let old = self.stored(table, &mutation.key)?;
-        let (reply, _) = self.decide(table, mutation, old.as_ref())?;
+    async fn decide_early(&self, write: Write<'_>) -> Result<Reply, ProposeError> {
+        let (reply, _) = self.decide(write, self.stored(write)?.as_ref());
         if !matches!(reply, Reply::Written(Ok(_))) {
             return Ok(reply);
         }
-        let unchecked = Box::new(Mutation { condition: None, ..mutation.clone() });
-        match propose(&self.raft, &self.context, Command::Write { table, mutation: unchecked, at_ms }).await?
-        {
+        match self.log(write, Mutation { condition: None, ..write.mutation.clone() }).await? {
             Reply::Written(Ok(_)) => Ok(reply),
             other => Ok(other),
         }
@@ -203,10 +189,10 @@ impl Planted {
         self.alone.lock().get(&(table, key.clone())).cloned()
     }
 
-    fn leading(&self) -> Option<Leading> {
+    fn leading(&self) -> Option<LeaderState> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
-        (metrics.state == ServerState::Leader && metrics.running_state.is_ok()).then(|| Leading {
+        (metrics.state == ServerState::Leader && metrics.running_state.is_ok()).then(|| LeaderState {
             quorum_acked: metrics.last_quorum_acked.map(|at| *at),
             caught_up: metrics.last_applied.is_some_and(|at| at.leader_id.term == metrics.current_term),
         })
@@ -216,7 +202,7 @@ impl Planted {
     /// it is cut off, not because a busy machine or disk makes everybody slow.
     fn unheard(&self, silence: Duration) -> bool {
         let age = |acked: Mono| self.clock.now() - acked;
-        let old = |leading: Leading| leading.quorum_acked.is_some_and(|acked| age(acked) > silence);
+        let old = |leading: LeaderState| leading.quorum_acked.is_some_and(|acked| age(acked) > silence);
         self.network.silent_for(silence * 2 / 3) && self.leading().is_some_and(old)
     }
 
@@ -228,13 +214,8 @@ impl Planted {
         cut_off
     }
 
-    async fn propose_impatiently(
-        &self,
-        command: Command,
-        table: TableId,
-        mutation: &Mutation,
-    ) -> Result<Reply, ProposeError> {
-        let proposed = propose(&self.raft, &self.context, command);
+    async fn propose_impatiently(&self, write: Write<'_>) -> Result<Reply, ProposeError> {
+        let proposed = self.log(write, write.mutation.clone());
         tokio::pin!(proposed);
         loop {
             tokio::select! {
@@ -242,27 +223,27 @@ impl Planted {
                 reply = &mut proposed => {
                     // Without followers the group takes no more writes.
                     if reply.is_err() && self.unheard(PATIENCE) {
-                        return self.write_alone(table, mutation);
+                        return self.write_alone(write);
                     }
                     self.alone.lock().clear();
                     return reply;
                 }
-                () = self.clock.sleep(LOOKS) => {}
+                () = self.clock.sleep(POLL) => {}
             }
             if self.unheard(PATIENCE) {
-                return self.write_alone(table, mutation);
+                return self.write_alone(write);
             }
         }
     }
 
-    fn write_alone(&self, table: TableId, mutation: &Mutation) -> Result<Reply, ProposeError> {
-        let place = (table, mutation.key.clone());
+    fn write_alone(&self, write: Write<'_>) -> Result<Reply, ProposeError> {
+        let place = (write.table, write.mutation.key.clone());
         let mut alone = self.alone.lock();
         let old = match alone.get(&place) {
             Some(item) => item.clone(),
-            None => self.stored(table, &mutation.key)?,
+            None => self.stored(write)?,
         };
-        let (reply, change) = self.decide(table, mutation, old.as_ref())?;
+        let (reply, change) = self.decide(write, old.as_ref());
         match change {
             Change::Keep => {}
             Change::Put(item) => drop(alone.insert(place, Some(item))),
@@ -271,24 +252,17 @@ impl Planted {
         Ok(reply)
     }
 
-    fn stored(&self, table: TableId, key: &PrimaryKey) -> Result<Option<Item>, ProposeError> {
+    fn stored(&self, write: Write<'_>) -> Result<Option<Item>, ProposeError> {
         let unknown = |error: io::Error| ProposeError::Unknown(error.to_string());
-        let found = self.state.item(table, key).map_err(unknown)?;
+        let found = self.state.item(write.table, &write.mutation.key).map_err(unknown)?;
         found.map_err(|NoSuchTable| ProposeError::Unknown(String::from("the table is gone")))
     }
 
-    fn decide(
-        &self,
-        table: TableId,
-        mutation: &Mutation,
-        old: Option<&Item>,
-    ) -> Result<(Reply, Change), ProposeError> {
+    fn decide(&self, write: Write<'_>, old: Option<&Item>) -> (Reply, Change) {
         let tables = self.state.entries();
-        let Some(entry) = tables.get(&table) else {
-            return Ok((Reply::NoSuchTable, Change::Keep));
-        };
-        let applied = apply(mutation, &entry.schema, old);
-        Ok((Reply::Written(applied.reply), applied.change))
+        let Some(entry) = tables.get(&write.table) else { return (Reply::NoSuchTable, Change::Keep) };
+        let applied = apply(write.mutation, &entry.schema, old);
+        (Reply::Written(applied.reply), applied.change)
     }
 }
 

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use crate::engine::{Engine, Spool};
-use crate::leader::protocol::wire::{Answer, GroupId};
+use crate::leader::protocol::wire::GroupId;
 use crate::world::{Clock, Mono};
 
 /// How long one piece may take.
@@ -49,7 +49,13 @@ impl Transfers {
     }
 
     /// Stores the next piece. A first piece replaces an earlier transfer from the same source.
-    pub(crate) async fn take_piece(&self, source: Source, transfer: u64, piece: u32, bytes: Bytes) -> Answer {
+    pub(crate) async fn take_piece(
+        &self,
+        source: Source,
+        transfer: u64,
+        piece: u32,
+        bytes: Bytes,
+    ) -> Result<(), String> {
         let heard = self.clock.now();
         // The transfer is out of the map during the write, so an error or a cancelled request deletes it.
         let incoming = match piece {
@@ -59,13 +65,11 @@ impl Transfers {
             }
             _ => self.remove(&source, transfer, piece),
         };
-        let Some(incoming) = incoming else { return Answer::Refused(MISSING.to_owned()) };
-        if let Err(error) = incoming.spool.append(bytes).await {
-            return Answer::Refused(format!("cannot store the snapshot: {error}"));
-        }
+        let incoming = incoming.ok_or(MISSING)?;
+        incoming.spool.append(bytes).await.map_err(|error| format!("cannot store the snapshot: {error}"))?;
         // A transfer that began meanwhile is the newer one.
         self.incoming.lock().entry(source).or_insert(Incoming { pieces: piece + 1, heard, ..incoming });
-        Answer::PieceTaken
+        Ok(())
     }
 
     /// Ends a transfer.

@@ -11,9 +11,9 @@ use crate::bugs::{Bug, Bugs};
 use crate::engine::{GroupRows, GroupWrite, TableId as EngineTable};
 use crate::item::global::Mode;
 use crate::item::index::IndexId;
-use crate::item::size::item_size;
 use crate::item::{EntryChange, Item};
 use crate::leader::protocol::command::{Reply, TableId};
+use crate::leader::protocol::derived::Tally;
 use crate::leader::protocol::global_items::update::{Trailer, Update};
 use crate::leader::protocol::global_items::versions::Versions;
 use crate::leader::protocol::operation::Outcome;
@@ -154,7 +154,9 @@ impl Items {
             rows.delete(entry.id, key)?;
             entry.last_deletion = cause.place();
         }
-        count(entry, old, new);
+        let mut tally = Tally { items: entry.items, bytes: entry.bytes };
+        tally.change(old, new);
+        (entry.items, entry.bytes) = (tally.items, tally.bytes);
         let is_followed = !entry.schema.extras.local.is_empty() || entry.logs_changes();
         if is_followed && (old != new || update.is_some()) {
             let trailer = entry.exports_changes().then(|| Trailer {
@@ -249,11 +251,4 @@ pub(crate) fn decide(
         applied.change = Change::Delete;
     }
     applied
-}
-
-/// Keeps the table's number and size of items.
-fn count(entry: &mut Table, old: Option<&Item>, new: Option<&Item>) {
-    let size = |item: Option<&Item>| item.map_or(0, |item| item_size(item) as u64);
-    entry.items = (entry.items + u64::from(new.is_some())).saturating_sub(u64::from(old.is_some()));
-    entry.bytes = (entry.bytes + size(new)).saturating_sub(size(old));
 }

@@ -23,7 +23,7 @@ use super::definition;
 use super::imports::Importer;
 use super::index_entries;
 use super::items::{Cause, Items};
-use super::participant;
+use super::participant::{self, Participant};
 use super::seal;
 use super::state::{GroupState, Position};
 use crate::bugs::{Bug, Bugs};
@@ -85,7 +85,7 @@ impl Machine {
             self.state.checkpoint().await?;
         }
         if std::mem::take(&mut items.has_news) {
-            self.state.ring();
+            self.state.notify_logged();
         }
         for (responder, reply) in replies {
             responder.send(reply);
@@ -138,25 +138,15 @@ fn apply_command(
     let tables = Arc::make_mut(&mut position.tables);
     let reply = match command {
         Command::Write { table, mutation, at_ms } | Command::Expire { table, mutation, at_ms } => {
-            match tables.get_mut(&table) {
-                Some(entry) => {
-                    return items.write(
-                        rows,
-                        entry,
-                        &Cause { at_ms, has_expired, ..cause },
-                        mutation,
-                        semantics,
-                    );
-                }
-                None => Ok(Reply::NoSuchTable),
-            }
+            let Some(entry) = tables.get_mut(&table) else { return Ok(Outcome::Applied(Reply::NoSuchTable)) };
+            return items.write(rows, entry, &Cause { at_ms, has_expired, ..cause }, mutation, semantics);
         }
-        Command::Prepare(part) => participant::prepare(items, rows, tables, &cause, *part),
+        Command::Prepare(part) => Participant { items, rows, tables, cause: &cause }.prepare(*part),
         Command::Decide { attempt, commits } => {
-            participant::decide(items, rows, tables, &cause, attempt, commits).map(Reply::Decided)
+            Participant { items, rows, tables, cause: &cause }.decide(attempt, commits).map(Reply::Decided)
         }
         Command::Settle { attempt, commits } => {
-            participant::settle(items, rows, tables, &cause, attempt, commits).map(|()| Reply::Done)
+            Participant { items, rows, tables, cause: &cause }.settle(attempt, commits).map(|()| Reply::Done)
         }
         Command::Forget(attempts) => participant::forget(rows, &attempts).map(|()| Reply::Done),
         Command::Claim(token) => participant::claim(rows, &cause, &token, items.bugs).map(Reply::Claimed),

@@ -35,7 +35,7 @@ const LATE: u64 = 200;
 
 /// A partition's part in an attempt that has not ended there.
 #[derive(Serialize, Deserialize)]
-struct Held {
+struct HeldPart {
     /// The partition that decides; none: this one.
     home: Option<GroupId>,
     guests: Vec<GroupId>,
@@ -54,9 +54,9 @@ struct HeldChange {
 
 /// What is known of a token.
 #[derive(Serialize, Deserialize)]
-struct Known {
+struct TokenRecord {
     fingerprint: u128,
-    stand: Stand,
+    state: TokenState,
     /// The age of the group at which it is forgotten.
     until_ms: u64,
     /// The entry of the log that says so, and its term.
@@ -66,7 +66,7 @@ struct Known {
 
 /// Where the request of a token stands.
 #[derive(Clone, Copy, Serialize, Deserialize)]
-enum Stand {
+enum TokenState {
     /// It may be carried out: another partition knows more, or what was tried did not take place.
     Open,
     /// It is being carried out.
@@ -90,137 +90,123 @@ impl Unfinished {
     }
 }
 
-/// Prepares for an attempt, or says what there is against it.
-pub(crate) fn prepare(
-    items: &mut Items,
-    rows: &mut GroupWrite<'_>,
-    tables: &mut Entries,
-    cause: &Cause,
-    part: Part,
-) -> io::Result<Reply> {
-    if let Some(token) = &part.token
-        && let Some(known) = known(rows, token, cause, items.bugs)?
-    {
-        match known.stand {
-            _ if known.fingerprint != token.fingerprint => return Ok(Reply::Prepared(Prepared::Mismatch)),
-            Stand::Running => return Ok(Reply::Prepared(Prepared::InProgress)),
-            Stand::Done(attempt) => {
-                let guests = rows.get(COMMITTED, &attempt.to_be_bytes())?;
-                let guests = guests.as_deref().map_or_else(|| Ok(Vec::new()), decode)?;
-                return Ok(Reply::Prepared(Prepared::Repeated(attempt, guests)));
+/// A partition, while it applies one log entry.
+pub(crate) struct Participant<'a, 'rows> {
+    pub(crate) items: &'a mut Items,
+    pub(crate) rows: &'a mut GroupWrite<'rows>,
+    pub(crate) tables: &'a mut Entries,
+    pub(crate) cause: &'a Cause,
+}
+
+impl Participant<'_, '_> {
+    /// Prepares for an attempt, or says what there is against it.
+    pub(crate) fn prepare(&mut self, part: Part) -> io::Result<Reply> {
+        if let Some(token) = &part.token
+            && let Some(known) = known(self.rows, token, self.cause, self.items.bugs)?
+        {
+            match known.state {
+                _ if known.fingerprint != token.fingerprint => {
+                    return Ok(Reply::Prepared(Prepared::Mismatch));
+                }
+                TokenState::Running => return Ok(Reply::Prepared(Prepared::InProgress)),
+                TokenState::Done(attempt) => {
+                    let guests = self.rows.get(COMMITTED, &attempt.to_be_bytes())?;
+                    let guests = guests.as_deref().map_or_else(|| Ok(Vec::new()), decode)?;
+                    return Ok(Reply::Prepared(Prepared::Repeated(attempt, guests)));
+                }
+                TokenState::Open => {}
             }
-            Stand::Open => {}
         }
+        let (mut changes, mut images, mut refusals) = (Vec::new(), Vec::new(), Vec::new());
+        for Step { table, mutation } in &part.steps {
+            let Some(entry) = self.tables.get(table).filter(|entry| items::rejection(entry).is_none()) else {
+                return Ok(Reply::NoSuchTable);
+            };
+            let key = mutation.key.storage_key();
+            self.items.heat.note(&key);
+            let Applied { change, reply } = if is_held(self.rows, entry, &key)? {
+                Applied { change: Change::Keep, reply: Err(MutationRefused::Conflict) }
+            } else {
+                items::decide(Semantics::Current, mutation, entry, item(self.rows, *table, &key)?.as_ref())
+            };
+            refusals.push(reply.as_ref().err().cloned());
+            images.extend(reply.ok().filter(|_| part.with_images));
+            changes.push(HeldChange { table: *table, key, change });
+        }
+        if part.is_question || refusals.iter().any(Option::is_some) {
+            return Ok(Reply::Prepared(Prepared::Refused(refusals)));
+        }
+        let Part { attempt, home, guests, token, steps, at_ms, .. } = part;
+        let held = HeldPart { home, guests, token, at_ms, changes };
+        if home.is_none() && held.guests.is_empty() {
+            record_outcome(self.rows, &held, attempt, true, self.cause)?;
+            self.end(attempt, &held, true)?;
+            return Ok(Reply::Prepared(Prepared::Done(images)));
+        }
+        for (Step { table, mutation }, HeldChange { key, .. }) in steps.iter().zip(&held.changes) {
+            if mutation.action == Action::Check && self.items.bugs.has(Bug::CheckNotHeld) {
+                continue;
+            }
+            self.rows.put(holds_of(*table), key, &attempt.to_be_bytes())?;
+            if let Some(entry) = self.tables.get_mut(table) {
+                entry.held += 1;
+            }
+        }
+        self.rows.put(PARTS, &attempt.to_be_bytes(), &encode(&held)?)?;
+        if let Some(token) = &held.token {
+            remember(self.rows, token, TokenState::Running, self.cause)?;
+        }
+        Ok(Reply::Prepared(Prepared::Held(images)))
     }
-    let (mut changes, mut images, mut refusals) = (Vec::new(), Vec::new(), Vec::new());
-    for Step { table, mutation } in &part.steps {
-        let Some(entry) = tables.get(table).filter(|entry| items::rejection(entry).is_none()) else {
-            return Ok(Reply::NoSuchTable);
+
+    /// Decides about an attempt in its home, unless that is done. Says whether it took place.
+    pub(crate) fn decide(&mut self, attempt: AttemptId, commits: bool) -> io::Result<bool> {
+        let Some(held) = take(self.rows, attempt)? else {
+            return Ok(self.rows.get(COMMITTED, &attempt.to_be_bytes())?.is_some());
         };
-        let key = mutation.key.storage_key();
-        items.heat.note(&key);
-        let Applied { change, reply } = if is_held(rows, entry, &key)? {
-            Applied { change: Change::Keep, reply: Err(MutationRefused::Conflict) }
-        } else {
-            items::decide(Semantics::Current, mutation, entry, item(rows, *table, &key)?.as_ref())
-        };
-        refusals.push(reply.as_ref().err().cloned());
-        images.extend(reply.ok().filter(|_| part.with_images));
-        changes.push(HeldChange { table: *table, key, change });
-    }
-    if part.is_question || refusals.iter().any(Option::is_some) {
-        return Ok(Reply::Prepared(Prepared::Refused(refusals)));
-    }
-    let Part { attempt, home, guests, token, steps, at_ms, .. } = part;
-    let held = Held { home, guests, token, at_ms, changes };
-    if home.is_none() && held.guests.is_empty() {
-        remember_fate(rows, &held, attempt, true, cause)?;
-        end(items, rows, tables, cause, attempt, &held, true)?;
-        return Ok(Reply::Prepared(Prepared::Done(images)));
-    }
-    for (Step { table, mutation }, HeldChange { key, .. }) in steps.iter().zip(&held.changes) {
-        if mutation.action == Action::Check && items.bugs.has(Bug::CheckNotHeld) {
-            continue;
+        if commits {
+            self.rows.put(COMMITTED, &attempt.to_be_bytes(), &encode(&held.guests)?)?;
         }
-        rows.put(holds_of(*table), key, &attempt.to_be_bytes())?;
-        if let Some(entry) = tables.get_mut(table) {
-            entry.held += 1;
-        }
+        record_outcome(self.rows, &held, attempt, commits, self.cause)?;
+        self.end(attempt, &held, commits)?;
+        Ok(commits)
     }
-    rows.put(PARTS, &attempt.to_be_bytes(), &encode(&held)?)?;
-    if let Some(token) = &held.token {
-        remember(rows, token, Stand::Running, cause)?;
-    }
-    Ok(Reply::Prepared(Prepared::Held(images)))
-}
 
-/// Decides about an attempt in its home, unless that is done. Says whether it took place.
-pub(crate) fn decide(
-    items: &mut Items,
-    rows: &mut GroupWrite<'_>,
-    tables: &mut Entries,
-    cause: &Cause,
-    attempt: AttemptId,
-    commits: bool,
-) -> io::Result<bool> {
-    let Some(held) = take(rows, attempt)? else {
-        return Ok(rows.get(COMMITTED, &attempt.to_be_bytes())?.is_some());
-    };
-    if commits {
-        rows.put(COMMITTED, &attempt.to_be_bytes(), &encode(&held.guests)?)?;
-    }
-    remember_fate(rows, &held, attempt, commits, cause)?;
-    end(items, rows, tables, cause, attempt, &held, commits)?;
-    Ok(commits)
-}
-
-/// Ends an attempt as its home decided. Whoever has no part in it, or no longer, does nothing.
-pub(crate) fn settle(
-    items: &mut Items,
-    rows: &mut GroupWrite<'_>,
-    tables: &mut Entries,
-    cause: &Cause,
-    attempt: AttemptId,
-    commits: bool,
-) -> io::Result<()> {
-    let Some(held) = take(rows, attempt)? else { return Ok(()) };
-    if commits && items.bugs.has(Bug::TransactionRepeated) {
-        rows.put(PARTS, &attempt.to_be_bytes(), &encode(&held)?)?;
-    }
-    end(items, rows, tables, cause, attempt, &held, commits)
-}
-
-/// Lets go of the items of an attempt, changed if it took place.
-fn end(
-    items: &mut Items,
-    rows: &mut GroupWrite<'_>,
-    tables: &mut Entries,
-    cause: &Cause,
-    attempt: AttemptId,
-    held: &Held,
-    commits: bool,
-) -> io::Result<()> {
-    let is_torn =
-        commits && held.home.is_some() && items.bugs.has(Bug::TornTransaction) && cause.entry / 2 % 4 == 1;
-    let leaks = !commits && items.bugs.has(Bug::CancelledLeaves) && cause.entry / 2 % 4 == 1;
-    for (number, HeldChange { table, key, change }) in held.changes.iter().enumerate() {
-        // Without its table an item is gone, and so are its holds.
-        let Some(entry) = tables.get_mut(table) else { continue };
-        if rows.get(holds_of(*table), key)?.is_some_and(|holder| holder == attempt.to_be_bytes()) {
-            rows.delete(holds_of(*table), key)?;
-            entry.held -= 1;
+    /// Ends an attempt as its home decided. Whoever has no part in it, or no longer, does nothing.
+    pub(crate) fn settle(&mut self, attempt: AttemptId, commits: bool) -> io::Result<()> {
+        let Some(held) = take(self.rows, attempt)? else { return Ok(()) };
+        if commits && self.items.bugs.has(Bug::TransactionRepeated) {
+            self.rows.put(PARTS, &attempt.to_be_bytes(), &encode(&held)?)?;
         }
-        if (commits && !is_torn) || leaks {
-            let old = item(rows, *table, key)?;
-            let cause = Cause { number, at_ms: held.at_ms, attempt: Some(attempt), ..*cause };
-            items.change(rows, entry, &cause, key, old.as_ref(), change)?;
-        }
+        self.end(attempt, &held, commits)
     }
-    Ok(())
+
+    /// Lets go of the items of an attempt, changed if it took place.
+    fn end(&mut self, attempt: AttemptId, held: &HeldPart, commits: bool) -> io::Result<()> {
+        let is_torn = commits
+            && held.home.is_some()
+            && self.items.bugs.has(Bug::TornTransaction)
+            && self.cause.entry / 2 % 4 == 1;
+        let leaks = !commits && self.items.bugs.has(Bug::CancelledLeaves) && self.cause.entry / 2 % 4 == 1;
+        for (number, HeldChange { table, key, change }) in held.changes.iter().enumerate() {
+            // Without its table an item is gone, and so are its holds.
+            let Some(entry) = self.tables.get_mut(table) else { continue };
+            if self.rows.get(holds_of(*table), key)?.is_some_and(|holder| holder == attempt.to_be_bytes()) {
+                self.rows.delete(holds_of(*table), key)?;
+                entry.held -= 1;
+            }
+            if (commits && !is_torn) || leaks {
+                let old = item(self.rows, *table, key)?;
+                let cause = Cause { number, at_ms: held.at_ms, attempt: Some(attempt), ..*self.cause };
+                self.items.change(self.rows, entry, &cause, key, old.as_ref(), change)?;
+            }
+        }
+        Ok(())
+    }
 }
 
 /// The part that a partition has in an attempt, which it has no longer.
-fn take(rows: &mut GroupWrite<'_>, attempt: AttemptId) -> io::Result<Option<Held>> {
+fn take(rows: &mut GroupWrite<'_>, attempt: AttemptId) -> io::Result<Option<HeldPart>> {
     let Some(held) = rows.get(PARTS, &attempt.to_be_bytes())? else { return Ok(None) };
     rows.delete(PARTS, &attempt.to_be_bytes())?;
     decode(&held).map(Some)
@@ -237,7 +223,7 @@ pub(crate) fn forget(rows: &mut GroupWrite<'_>, attempts: &[AttemptId]) -> io::R
 /// What there is to do yet.
 pub(crate) fn unfinished(rows: &impl GroupRows) -> io::Result<Unfinished> {
     let mut found = Unfinished::default();
-    for_each(rows, PARTS, |attempt, held: Held| found.held.push((attempt, held.home)))?;
+    for_each(rows, PARTS, |attempt, held: HeldPart| found.held.push((attempt, held.home)))?;
     for_each(rows, COMMITTED, |attempt, guests| found.committed.push((attempt, guests)))?;
     Ok(found)
 }
@@ -267,41 +253,42 @@ fn for_each<T: for<'a> Deserialize<'a>>(
 pub(crate) fn claim(rows: &mut GroupWrite<'_>, cause: &Cause, token: &Token, bugs: Bugs) -> io::Result<bool> {
     match known(rows, token, cause, bugs)? {
         Some(known) if known.fingerprint != token.fingerprint => Ok(false),
-        Some(Known { stand: Stand::Running | Stand::Done(_), .. }) => Ok(true),
-        _ => remember(rows, token, Stand::Open, cause).map(|()| true),
+        Some(TokenRecord { state: TokenState::Running | TokenState::Done(_), .. }) => Ok(true),
+        _ => remember(rows, token, TokenState::Open, cause).map(|()| true),
     }
 }
 
 /// What is known of a token, if it is not forgotten.
-fn known(rows: &impl GroupRows, token: &Token, cause: &Cause, bugs: Bugs) -> io::Result<Option<Known>> {
-    let known: Option<Known> = rows.get(TOKENS, token.text.as_bytes())?.as_deref().map(decode).transpose()?;
-    let is_lost = |known: &Known| {
+fn known(rows: &impl GroupRows, token: &Token, cause: &Cause, bugs: Bugs) -> io::Result<Option<TokenRecord>> {
+    let known: Option<TokenRecord> =
+        rows.get(TOKENS, token.text.as_bytes())?.as_deref().map(decode).transpose()?;
+    let is_lost = |known: &TokenRecord| {
         (bugs.has(Bug::TokenLostOnFailover) && known.term != cause.term)
             || (bugs.has(Bug::TokenSeenLate) && known.entry + LATE > cause.entry)
     };
     Ok(known.filter(|known| known.until_ms > cause.age_ms && !is_lost(known)))
 }
 
-fn remember_fate(
+fn record_outcome(
     rows: &mut GroupWrite<'_>,
-    held: &Held,
+    held: &HeldPart,
     attempt: AttemptId,
     commits: bool,
     cause: &Cause,
 ) -> io::Result<()> {
-    let stand = if commits { Stand::Done(attempt) } else { Stand::Open };
-    held.token.as_ref().map_or(Ok(()), |token| remember(rows, token, stand, cause))
+    let state = if commits { TokenState::Done(attempt) } else { TokenState::Open };
+    held.token.as_ref().map_or(Ok(()), |token| remember(rows, token, state, cause))
 }
 
-fn remember(rows: &mut GroupWrite<'_>, token: &Token, stand: Stand, cause: &Cause) -> io::Result<()> {
+fn remember(rows: &mut GroupWrite<'_>, token: &Token, state: TokenState, cause: &Cause) -> io::Result<()> {
     let text = token.text.as_bytes();
     let by_end = |until_ms: u64| [&until_ms.to_be_bytes(), text].concat();
     if let Some(before) = rows.get(TOKENS, text)? {
-        rows.delete(TOKENS_BY_END, &by_end(decode::<Known>(&before)?.until_ms))?;
+        rows.delete(TOKENS_BY_END, &by_end(decode::<TokenRecord>(&before)?.until_ms))?;
     }
-    let until_ms = if matches!(stand, Stand::Running) { u64::MAX } else { cause.age_ms + token.keep_ms };
+    let until_ms = if matches!(state, TokenState::Running) { u64::MAX } else { cause.age_ms + token.keep_ms };
     let Cause { entry, term, .. } = *cause;
-    let known = Known { fingerprint: token.fingerprint, stand, until_ms, entry, term };
+    let known = TokenRecord { fingerprint: token.fingerprint, state, until_ms, entry, term };
     rows.put(TOKENS, text, &encode(&known)?)?;
     Ok(rows.put(TOKENS_BY_END, &by_end(until_ms), &[])?)
 }

@@ -116,8 +116,8 @@ impl Seeder for Inheritance {
                 feeds: entry.cursors().iter().map(|cursor| (cursor.id, fed)).collect(),
                 shards: extras
                     .stream()
+                    .iter()
                     .map(|stream| (stream.id, Shard { first, last: None }))
-                    .into_iter()
                     .collect(),
                 trimmed: 0,
             });
@@ -148,12 +148,4 @@ pub(crate) fn median_of_bytes(
     }
     slices.retain(|(_, size)| *size > 0);
     Ok(median(slices))
-}
-
-/// Runs a long read off the threads that serve requests.
-pub(crate) async fn blocking<T: Send + 'static>(
-    world: &World,
-    job: impl FnOnce() -> io::Result<T> + Send + 'static,
-) -> io::Result<T> {
-    world.blocking(job).await.unwrap_or_else(|| Err(io::Error::other("the node is shutting down")))
 }

@@ -112,7 +112,7 @@ impl GroupState {
 
     /// The catalogue's map, once it has changed.
     pub(crate) fn map(&self) -> io::Result<Option<PartitionMap>> {
-        self.engine.read(self.group).meta(MAP)?.as_deref().map(decode).transpose()
+        self.rows().meta(MAP)?.as_deref().map(decode).transpose()
     }
 
     /// Reads one item.
@@ -125,7 +125,7 @@ impl GroupState {
         }
         let key = key.storage_key();
         self.heat.note(&key);
-        item(&self.engine.read(self.group), table, &key).map(Ok)
+        item(&self.rows(), table, &key).map(Ok)
     }
 
     /// Looks at several items as of one moment.
@@ -133,7 +133,7 @@ impl GroupState {
     /// # Errors
     /// The state cannot be read.
     pub fn look(&self, look: &Look) -> io::Result<Result<Vec<Seen>, NoSuchTable>> {
-        let rows = self.engine.read(self.group);
+        let rows = self.rows();
         let (mut seen, mut tables) = (Vec::with_capacity(look.keys.len()), None);
         for (table, key) in &look.keys {
             if !self.has(*table) {
@@ -166,13 +166,13 @@ impl GroupState {
 
     /// What there is to do yet for transactions.
     pub(crate) fn unfinished(&self) -> io::Result<Unfinished> {
-        participant::unfinished(&self.engine.read(self.group))
+        participant::unfinished(&self.rows())
     }
 
     /// Whether the time that passes matters to anything here.
     pub(crate) fn grows_old(&self) -> io::Result<bool> {
         let has_streams = self.position.read().tables.values().any(|entry| !entry.derived.shards.is_empty());
-        Ok(has_streams || participant::has_tokens(&self.engine.read(self.group))?)
+        Ok(has_streams || participant::has_tokens(&self.rows())?)
     }
 
     /// Reads a page of items, or of what an index shows of them, and whether it is full.
@@ -196,7 +196,7 @@ impl GroupState {
         {
             self.heat.note(low);
         }
-        let rows = self.engine.read(self.group);
+        let rows = self.rows();
         let (mut items, mut bytes, mut full, mut outcome) = (Vec::new(), 0, false, Ok(()));
         let mut visit = |_: &[u8], value: &[u8]| match shown(&rows, &schema, read, value) {
             Err(error) => {
@@ -247,7 +247,7 @@ impl GroupState {
         table: TableId,
         read: &ShardRead,
     ) -> io::Result<Result<Option<ShardPart>, NoSuchTable>> {
-        let rows = self.engine.read(self.group);
+        let rows = self.rows();
         // As of the rows: a shard that ended a moment later may have had records more.
         let position = position_in(&rows)?;
         let Some(entry) = position.tables.get(&table) else { return Ok(Err(NoSuchTable)) };
@@ -257,7 +257,7 @@ impl GroupState {
 
     /// The changes of a table behind a position of the log.
     pub(crate) fn behind(&self, table: TableId, position: u64) -> io::Result<Vec<(u64, Record)>> {
-        changelog::behind(&self.engine.read(self.group), table, position)
+        changelog::behind(&self.rows(), table, position)
     }
 
     /// Waits until changes are remembered that were not when this was called.
@@ -269,7 +269,7 @@ impl GroupState {
         self.logged.subscribe()
     }
 
-    pub(crate) fn ring(&self) {
+    pub(crate) fn notify_logged(&self) {
         self.remembered.notify_one();
         let _ = self.logged.send(());
     }
@@ -318,7 +318,7 @@ impl GroupState {
     /// Replaces everything by another replica's snapshot, and returns the position that it has.
     pub(crate) async fn replace(&self, chunks: Chunks) -> io::Result<Position> {
         self.engine.install_from(self.group, chunks).await?;
-        let position = position_in(&self.engine.read(self.group))?;
+        let position = position_in(&self.rows())?;
         *self.position.write() = position.clone();
         Ok(position)
     }

@@ -166,7 +166,7 @@ impl Hosting {
         let state = Arc::new(GroupState::open(engine.clone(), group)?);
         log_recovery(engine, &state);
         let log = LogStore::new(engine.clone(), group);
-        let network = GroupNetwork::over(group, self.router.peers().clone(), self.transfers.clone());
+        let network = GroupNetwork::over(group, self.router.peers.clone(), self.transfers.clone());
         let floor = self.record.tombstones.get(&group).copied();
         let parts = (log, state, network);
         let replica = RaftGroup::start_above(floor, group, me, parts, self.context.clone(), self.options);

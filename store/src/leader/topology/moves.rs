@@ -56,8 +56,8 @@ pub(crate) async fn take_step(router: &Router, group: GroupId, since: Option<Log
 
 /// Planted bug `catch-up-skipped`: a new replica assumes that its copy has the writes that it is sent during the move.
 pub(crate) fn skip_catch_up(router: &Router, group: GroupId, rpc: &mut AppendEntriesRequest<TypeConfig>) {
-    if router.bugs().has(Bug::CatchUpSkipped)
-        && router.map().replicas(group).is_some_and(|replicas| !replicas.voters.contains(&router.me()))
+    if router.bugs.has(Bug::CatchUpSkipped)
+        && router.map().replicas(group).is_some_and(|replicas| !replicas.voters.contains(&router.me))
     {
         for entry in &mut rpc.entries {
             if let EntryPayload::Normal(command) = &entry.payload

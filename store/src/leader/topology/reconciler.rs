@@ -20,8 +20,6 @@ use super::placement::{self, Move, Reason};
 use super::splitter::Splitter;
 use crate::admin::{AdminRequest, Administration, ClusterView};
 use crate::api::BackendError;
-use crate::bugs::Bugs;
-use crate::deployment::PlacementOptions;
 use crate::leader::protocol::cluster_message::Message;
 use crate::leader::protocol::control::Control;
 use crate::leader::protocol::map::{NodeState, PartitionMap};
@@ -29,7 +27,7 @@ use crate::leader::protocol::reconfiguration::{GroupReport, Progress, Step, is_m
 use crate::leader::protocol::types::{LogId, NodeId};
 use crate::leader::protocol::wire::{CATALOGUE, GroupId, group_name};
 use crate::leader::route::Router;
-use crate::world::{Clock, Mono, World};
+use crate::world::Mono;
 
 /// The time between rounds while there is progress, and otherwise.
 const BUSY: Duration = Duration::from_millis(40);
@@ -43,11 +41,9 @@ const MAX_MOVES: usize = 3;
 
 /// Acts while this node leads the catalogue.
 pub(crate) struct Reconciler {
-    clock: Arc<dyn Clock>,
-    router: Arc<Router>,
-    splitter: Arc<Splitter>,
-    replace_after: Duration,
-    bugs: Bugs,
+    pub(crate) router: Arc<Router>,
+    pub(crate) splitter: Arc<Splitter>,
+    pub(crate) replace_after: Duration,
 }
 
 /// What one round found.
@@ -62,16 +58,6 @@ struct Survey {
 }
 
 impl Reconciler {
-    pub(crate) fn new(
-        world: &World,
-        router: Arc<Router>,
-        splitter: Arc<Splitter>,
-        options: &PlacementOptions,
-        bugs: Bugs,
-    ) -> Self {
-        Self { clock: world.clock.clone(), router, splitter, replace_after: options.replace_after, bugs }
-    }
-
     /// Runs for as long as it is polled.
     pub(crate) async fn run(&self) {
         let (mut silent_since, mut maps) = (BTreeMap::new(), self.router.watch_map());
@@ -82,7 +68,7 @@ impl Reconciler {
                 silent_since.clear();
                 self.router.map().version == 0
             };
-            self.clock.sleep(BUSY).await;
+            self.router.clock.sleep(BUSY).await;
             if !is_busy {
                 self.router.within(IDLE, maps.changed()).await;
             }
@@ -136,7 +122,8 @@ impl Reconciler {
         let moving: BTreeSet<_> = moving.map(|(group, _)| group).collect();
         let asked: Vec<_> = map.nodes.keys().map(|node| self.ask(*node, &moving)).collect();
         let reports = join_all(asked).await;
-        let (mut survey, now, earlier) = (Survey::default(), self.clock.now(), std::mem::take(silent_since));
+        let (mut survey, now, earlier) =
+            (Survey::default(), self.router.clock.now(), std::mem::take(silent_since));
         for (&node, report) in map.nodes.keys().zip(reports) {
             let Some(NodeReport { hosted, led }) = report else {
                 let since = earlier.get(&node).copied().unwrap_or(now);
@@ -155,22 +142,19 @@ impl Reconciler {
     }
 
     async fn ask(&self, node: NodeId, moving: &BTreeSet<GroupId>) -> Option<NodeReport> {
-        if node == self.router.me() {
+        if node == self.router.me {
             return Some(moves::report(&self.router, moving).await);
         }
-        self.router
-            .peers()
-            .send(node, &Message::Report { moving: moving.clone() }, STEP_WITHIN * 2)
-            .await
-            .ok()
+        let message = Message::Report { moving: moving.clone() };
+        self.router.peers.send(node, &message, STEP_WITHIN * 2).await.ok()
     }
 
     async fn send(&self, leader: NodeId, group: GroupId, since: Option<LogId>, step: Step) {
-        if leader == self.router.me() {
+        if leader == self.router.me {
             return moves::take_step(&self.router, group, since, step).await;
         }
         let message = Message::Step { group, since, step };
-        if let Err(error) = self.router.peers().send::<()>(leader, &message, STEP_WITHIN * 2).await {
+        if let Err(error) = self.router.peers.send::<()>(leader, &message, STEP_WITHIN * 2).await {
             tracing::debug!(group, %error, "a step of a move waits for the next round");
         }
     }
@@ -232,7 +216,7 @@ impl Reconciler {
             map.groups().filter(|(id, group)| group.target.is_some() && survey.groups.contains_key(id));
         for _ in moving.count()..MAX_MOVES {
             let Some(Move { group, from, to, target, .. }) =
-                placement::next_move(map, self.bugs, is_possible)
+                placement::next_move(map, self.router.bugs, is_possible)
             else {
                 return;
             };
@@ -304,6 +288,6 @@ impl Administration for Reconciler {
             AdminRequest::Split { partition } => self.splitter.request(partition.as_deref()).await?,
         }
         let map = self.router.map();
-        Ok(map.view(self.router.cluster(), placement::is_settled(&map, self.bugs)))
+        Ok(map.view(self.router.cluster(), placement::is_settled(&map, self.router.bugs)))
     }
 }

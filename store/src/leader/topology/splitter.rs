@@ -24,14 +24,15 @@ use crate::leader::protocol::control::{Control, Phase, SplitStep};
 use crate::leader::protocol::derived::FINISHED;
 use crate::leader::protocol::group::Role;
 use crate::leader::protocol::map::{Partition, PartitionMap, PartitionState};
-use crate::leader::protocol::operation::{Operation, Outcome};
+use crate::leader::protocol::operation::Operation;
 use crate::leader::protocol::table::{Entries, Table};
-use crate::leader::protocol::wire::{CATALOGUE, GroupId, partition_name};
+use crate::leader::protocol::wire::{GroupId, partition_name};
 use crate::leader::raft::raft_group::RaftGroup;
-use crate::leader::route::{Router, odd, unreadable};
+use crate::leader::route::{Router, unavailable, unreadable};
 use crate::leader::state_machine::changelog::RETENTION;
 use crate::leader::state_machine::seal::{Seal, is_backfilling};
-use crate::leader::state_machine::seeding::{blocking, median_of_bytes};
+use crate::leader::state_machine::seeding::median_of_bytes;
+use crate::leader::tables::Tables;
 use crate::leader::transactions::resolution;
 use crate::world::{Mono, World};
 
@@ -53,6 +54,7 @@ const PRESPLIT: Duration = Duration::from_secs(10);
 pub(crate) struct Splitter {
     world: World,
     router: Arc<Router>,
+    tables: Arc<Tables>,
     options: SplitOptions,
     /// The requests that each local replica has seen in the last [`POLL`].
     loads: Mutex<BTreeMap<GroupId, u64>>,
@@ -71,8 +73,13 @@ struct Watch {
 }
 
 impl Splitter {
-    pub(crate) fn new(world: &World, router: Arc<Router>, options: &SplitOptions) -> Self {
-        Self { world: world.clone(), router, options: options.clone(), loads: Mutex::default() }
+    pub(crate) fn new(
+        world: &World,
+        router: Arc<Router>,
+        tables: Arc<Tables>,
+        options: &SplitOptions,
+    ) -> Self {
+        Self { world: world.clone(), router, tables, options: options.clone(), loads: Mutex::default() }
     }
 
     /// Starts a split of the named partition, or of the busiest one that this node has a replica of.
@@ -261,8 +268,8 @@ impl Splitter {
         range: (u64, u64),
     ) -> Result<Option<u64>, BackendError> {
         let (rows, tables) = (member.state().rows(), member.state().entries());
-        let median = blocking(&self.world, move || median_of_bytes(&rows, &tables, range));
-        median.await.map_err(|error| unreadable(&error))
+        let median = self.world.blocking(move || median_of_bytes(&rows, &tables, range)).await;
+        median.ok_or_else(|| unavailable("the node is shutting down"))?.map_err(unreadable)
     }
 
     async fn log(&self, member: &RaftGroup, step: SplitStep) -> Result<bool, BackendError> {
@@ -273,13 +280,8 @@ impl Splitter {
     async fn seal(&self, member: &RaftGroup, at: u64) -> Result<(), BackendError> {
         let clock = &self.world.clock;
         // A sealed partition serves nothing until the catalogue has its children.
-        if !is_backfilling(&member.state().position()) && self.catalogue().await.is_ok() {
-            let is_sealed = tokio::select! {
-                biased;
-                outcome = self.drain(member, at) => outcome.is_ok(),
-                () = clock.sleep(DRAIN) => false,
-            };
-            if is_sealed {
+        if !is_backfilling(&member.state().position()) && self.tables.all().await.is_ok() {
+            if let Some(Ok(())) = self.router.within(DRAIN, self.drain(member, at)).await {
                 return self.publish(member).await;
             }
         }
@@ -295,7 +297,7 @@ impl Splitter {
         let aborts_from = clock.now() + GRACE;
         self.log(member, SplitStep::Drain).await?;
         loop {
-            let unfinished = member.state().unfinished().map_err(|error| unreadable(&error))?;
+            let unfinished = member.state().unfinished().map_err(unreadable)?;
             if unfinished.is_empty() && self.log(member, SplitStep::Seal { at }).await? {
                 return Ok(());
             }
@@ -369,22 +371,15 @@ impl Splitter {
     /// Tells a closed partition of deleted tables, indexes and streams.
     async fn prune(&self, member: &RaftGroup) -> Result<(), BackendError> {
         let tables = member.state().entries();
-        let copy = self.router.member(CATALOGUE).map(|catalogue| catalogue.state().entries());
+
         // The local copy may lack a table because it is behind, so it only says when to ask.
-        if deletions(&tables, &copy.unwrap_or_default()).is_empty() {
+        if deletions(&tables, &self.tables.copy()).is_empty() {
             return Ok(());
         }
-        for step in deletions(&tables, &*self.catalogue().await?) {
+        for step in deletions(&tables, &*self.tables.all().await?) {
             self.log(member, step).await?;
         }
         Ok(())
-    }
-
-    async fn catalogue(&self) -> Result<Arc<Entries>, BackendError> {
-        match self.router.route(CATALOGUE, Operation::Tables).await? {
-            Outcome::Tables(tables) => Ok(tables),
-            other => Err(odd(&other)),
-        }
     }
 }
 
@@ -405,7 +400,7 @@ fn children(map: &PartitionMap, parent: GroupId) -> impl Iterator<Item = GroupId
 }
 
 fn seal_of(member: &RaftGroup) -> Result<Option<Seal>, BackendError> {
-    Seal::of(&member.state().rows()).map_err(|error| unreadable(&error))
+    Seal::of(&member.state().rows()).map_err(unreadable)
 }
 
 fn size_of_table(entry: &Table) -> u64 {

@@ -32,7 +32,7 @@ use tokio::sync::oneshot;
 use super::resolution::{decide, end, settle};
 use crate::api::BackendError;
 use crate::api::backend::{Transacted, Transaction};
-use crate::bugs::{Bug, Bugs};
+use crate::bugs::Bug;
 use crate::item::KeyValue;
 use crate::leader::options::Options;
 use crate::leader::protocol::command::{Command, Reply};
@@ -48,7 +48,7 @@ use crate::mutation::{MutationRefused, MutationReply};
 use crate::world::{Mono, World};
 
 /// How often the leader of a partition looks for attempts that nobody ended.
-const LOOKS: Duration = Duration::from_millis(500);
+const POLL: Duration = Duration::from_millis(500);
 /// How long an attempt may take until others end it. Healthy ones take milliseconds.
 const STALLED: Duration = Duration::from_secs(2);
 /// How much longer than its window a token is remembered where it only points to: its request may have been slow.
@@ -65,8 +65,7 @@ pub(crate) struct Coordinator {
     /// How long a token is remembered, by the age of a group.
     keep: Duration,
     /// Attempts that took place and of which everybody has heard, by their home, which may forget them.
-    known: Mutex<BTreeMap<GroupId, Vec<AttemptId>>>,
-    bugs: Bugs,
+    settled: Mutex<BTreeMap<GroupId, Vec<AttemptId>>>,
 }
 
 /// An attempt as its coordinator sees it.
@@ -82,7 +81,7 @@ struct Attempt {
 }
 
 /// Why an attempt has no outcome.
-enum Setback {
+enum Failure {
     /// A partition does not know a table's number. Nothing happened.
     UnknownTable,
     /// A partition is splitting. Nothing happened.
@@ -90,14 +89,14 @@ enum Setback {
     Failed(BackendError),
 }
 
-impl From<BackendError> for Setback {
+impl From<BackendError> for Failure {
     fn from(error: BackendError) -> Self {
         Self::Failed(error)
     }
 }
 
 /// What partitions said to an attempt, in the order of the request.
-struct Answers {
+struct Votes {
     images: Vec<MutationReply>,
     refusals: Vec<Option<MutationRefused>>,
     /// Whether all partitions hold their items.
@@ -123,17 +122,11 @@ impl Watch {
 }
 
 impl Coordinator {
-    pub(crate) fn new(
-        world: &World,
-        router: Arc<Router>,
-        tables: Arc<Tables>,
-        options: &Options,
-        bugs: Bugs,
-    ) -> Self {
+    pub(crate) fn new(world: &World, router: Arc<Router>, tables: Arc<Tables>, options: &Options) -> Self {
         let numbers = Mutex::new(world.rng.stream("transactions"));
         // A group may count the time before a token came as if it had passed since; and clocks run up to 5 % fast.
         let keep = options.token_window * 105 / 100 + options.ages();
-        Self { world: world.clone(), router, tables, numbers, keep, known: Mutex::default(), bugs }
+        Self { world: world.clone(), router, tables, numbers, keep, settled: Mutex::default() }
     }
 
     /// A number that no other attempt has: random, and with the time, since a seed may repeat itself.
@@ -161,13 +154,13 @@ impl Coordinator {
         let (deadline, mut looks_up) = (self.router.deadline(), false);
         loop {
             let attempt = self.attempt(transaction, looks_up).await?;
-            match self.carry_on(&attempt, transaction.mutations.len()).await {
+            match self.execute(&attempt, transaction.mutations.len()).await {
                 Ok(outcome) => return Ok(outcome),
-                Err(Setback::Failed(error)) => return Err(error),
-                Err(Setback::Sealed) => self.router.await_map(deadline).await?,
+                Err(Failure::Failed(error)) => return Err(error),
+                Err(Failure::Sealed) => self.router.await_map(deadline).await?,
                 // The catalogue's leader knows the table's latest number.
-                Err(Setback::UnknownTable) if !looks_up => looks_up = true,
-                Err(Setback::UnknownTable) => {
+                Err(Failure::UnknownTable) if !looks_up => looks_up = true,
+                Err(Failure::UnknownTable) => {
                     let table = transaction.mutations.first().map(|mutation| mutation.table.clone());
                     return Err(BackendError::TableNotFound(table.unwrap_or_default()));
                 }
@@ -187,16 +180,12 @@ impl Coordinator {
         let home = steps.iter().find(|(_, (places, _))| places.contains(&0)).map(|(group, _)| *group);
         let home = home.unwrap_or_else(|| self.router.group_of(0));
         let keep_ms = u64::try_from(self.keep.as_millis()).unwrap_or(u64::MAX);
-        let token = transaction.token.as_ref();
+        let token = |text| Token { text, fingerprint: transaction.fingerprint(), keep_ms };
         Ok(Attempt {
             id: self.number(),
             home,
             guests: steps.keys().copied().filter(|group| *group != home).collect(),
-            token: token.map(|text| Token {
-                text: text.clone(),
-                fingerprint: transaction.fingerprint(),
-                keep_ms,
-            }),
+            token: transaction.token.clone().map(token),
             steps,
             at_ms: self.router.wall_ms(),
             with_images: transaction.with_images,
@@ -204,7 +193,7 @@ impl Coordinator {
     }
 
     /// Takes an attempt to its end.
-    async fn carry_on(self: &Arc<Self>, attempt: &Attempt, count: usize) -> Result<Transacted, Setback> {
+    async fn execute(self: &Arc<Self>, attempt: &Attempt, count: usize) -> Result<Transacted, Failure> {
         if let Some(token) = &attempt.token
             && !self.claim(attempt.home, token).await?
         {
@@ -213,7 +202,7 @@ impl Coordinator {
         let alone = attempt.guests.is_empty();
         let first = match self.prepare(attempt, attempt.home, false).await {
             // It may hold its items, but it will never be told that the attempt takes place.
-            Err(Setback::Failed(BackendError::Unknown(why))) if !alone => {
+            Err(Failure::Failed(BackendError::Unknown(why))) if !alone => {
                 return Err(BackendError::Unavailable(why).into());
             }
             first => first?,
@@ -221,7 +210,7 @@ impl Coordinator {
         match &first {
             Prepared::Done(images) => return Ok(Transacted::Done(images.clone())),
             Prepared::Repeated(earlier, guests) => {
-                self.tell(*earlier, attempt.home, guests).await?;
+                self.notify(*earlier, attempt.home, guests).await?;
                 return Ok(Transacted::Repeated);
             }
             Prepared::InProgress => return Ok(Transacted::InProgress),
@@ -231,40 +220,40 @@ impl Coordinator {
         let is_held = matches!(first, Prepared::Held(_));
         let asked = attempt.guests.iter().map(|guest| self.prepare(attempt, *guest, !is_held));
         let asked = join_all(asked).await;
-        let answers = match Answers::collect(attempt, count, first, asked) {
-            Ok(answers) if answers.all_hold => answers,
+        let votes = match Votes::collect(attempt, count, first, asked) {
+            Ok(votes) if votes.all_hold => votes,
             other => {
                 if is_held {
                     self.cancel(attempt).await;
                 }
-                return other.map(|answers| Transacted::Cancelled(answers.refusals));
+                return other.map(|votes| Transacted::Cancelled(votes.refusals));
             }
         };
         if !decide(&self.router, attempt.id, attempt.home, true).await? {
             let why = String::from("the transaction took too long and was cancelled");
             return Err(BackendError::Unavailable(why).into());
         }
-        if self.bugs.has(Bug::OldAfterCommit) {
+        if self.router.bugs.has(Bug::OldAfterCommit) {
             let (this, id, home, guests) = (self.clone(), attempt.id, attempt.home, attempt.guests.clone());
             self.world.spawn.task(Box::pin(async move {
                 this.world.clock.sleep(LATE).await;
-                drop(this.tell(id, home, &guests).await);
+                drop(this.notify(id, home, &guests).await);
             }));
         } else {
-            self.tell(attempt.id, attempt.home, &attempt.guests).await?;
+            self.notify(attempt.id, attempt.home, &attempt.guests).await?;
         }
-        if self.bugs.has(Bug::TransactionRepeated) {
+        if self.router.bugs.has(Bug::TransactionRepeated) {
             let (this, id, guests) = (self.clone(), attempt.id, attempt.guests.clone());
             self.world.spawn.task(Box::pin(async move {
                 this.world.clock.sleep(LATE).await;
                 drop(settle(&this.router, id, &guests, true).await);
             }));
         }
-        Ok(Transacted::Done(answers.images))
+        Ok(Transacted::Done(votes.images))
     }
 
     /// Asks the partition that a token points to whether it stands for this request. The home knows by itself.
-    async fn claim(&self, home: GroupId, token: &Token) -> Result<bool, Setback> {
+    async fn claim(&self, home: GroupId, token: &Token) -> Result<bool, Failure> {
         let group = self.router.group_of(KeyValue::S(token.text.clone()).partition_hash());
         if group == home {
             return Ok(true);
@@ -272,7 +261,7 @@ impl Coordinator {
         let keep_ms = token.keep_ms + u64::try_from(SLOW.as_millis()).unwrap_or(0);
         match self.router.propose(group, Command::Claim(Token { keep_ms, ..token.clone() })).await {
             Ok(Outcome::Applied(Reply::Claimed(is_so))) => Ok(is_so),
-            Ok(Outcome::Sealed) => Err(Setback::Sealed),
+            Ok(Outcome::Sealed) => Err(Failure::Sealed),
             Ok(other) => Err(odd(&other).into()),
             // Whatever became of it, no item was touched.
             Err(error) => Err(BackendError::Unavailable(error.to_string()).into()),
@@ -285,7 +274,7 @@ impl Coordinator {
         attempt: &Attempt,
         group: GroupId,
         is_question: bool,
-    ) -> Result<Prepared, Setback> {
+    ) -> Result<Prepared, Failure> {
         let is_home = group == attempt.home;
         let part = Part {
             attempt: attempt.id,
@@ -299,14 +288,19 @@ impl Coordinator {
         };
         match self.router.propose(group, Command::Prepare(Box::new(part))).await? {
             Outcome::Applied(Reply::Prepared(prepared)) => Ok(prepared),
-            Outcome::Applied(Reply::NoSuchTable) => Err(Setback::UnknownTable),
-            Outcome::Sealed => Err(Setback::Sealed),
+            Outcome::Applied(Reply::NoSuchTable) => Err(Failure::UnknownTable),
+            Outcome::Sealed => Err(Failure::Sealed),
             other => Err(odd(&other).into()),
         }
     }
 
     /// Tells the guests of an attempt that it took place. Its home may forget it then.
-    async fn tell(&self, attempt: AttemptId, home: GroupId, guests: &[GroupId]) -> Result<(), BackendError> {
+    async fn notify(
+        &self,
+        attempt: AttemptId,
+        home: GroupId,
+        guests: &[GroupId],
+    ) -> Result<(), BackendError> {
         if guests.is_empty() {
             return Ok(());
         }
@@ -315,17 +309,14 @@ impl Coordinator {
                 "it takes place, and not every partition has heard of it yet: {error}"
             ))
         })?;
-        self.known.lock().entry(home).or_default().push(attempt);
+        self.settled.lock().entry(home).or_default().push(attempt);
         Ok(())
     }
 
     /// Lets go of everything that an attempt holds. What this does not reach finds out by itself.
     async fn cancel(&self, attempt: &Attempt) {
         let decided = decide(&self.router, attempt.id, attempt.home, false);
-        let guests = attempt
-            .guests
-            .iter()
-            .map(|guest| settle(&self.router, attempt.id, std::slice::from_ref(guest), false));
+        let guests = attempt.guests.chunks(1).map(|guest| settle(&self.router, attempt.id, guest, false));
         let (decided, settled) = futures_util::future::join(decided, join_all(guests)).await;
         if let Some(error) = decided.err().or(settled.into_iter().find_map(Result::err)) {
             tracing::debug!(%error, "items stay held until their partitions ask");
@@ -335,10 +326,10 @@ impl Coordinator {
     /// Ends the attempts that others left in a partition, whenever this node leads it, for as long as it is polled.
     pub(crate) async fn finish(&self, member: &RaftGroup) {
         let group = member.id();
-        let presumes = self.bugs.has(Bug::PresumedCancelled);
+        let presumes = self.router.bugs.has(Bug::PresumedCancelled);
         let mut watch = Watch::default();
         loop {
-            self.world.clock.sleep(if presumes { LOOKS / 50 } else { LOOKS }).await;
+            self.world.clock.sleep(if presumes { POLL / 50 } else { POLL }).await;
             if member.status().role != Role::Leader {
                 watch = Watch::default();
                 continue;
@@ -346,13 +337,13 @@ impl Coordinator {
             let unfinished = match member.state().unfinished() {
                 Ok(unfinished) => unfinished,
                 Err(error) => {
-                    self.report(group, Err(unreadable(&error)));
+                    self.report(group, Err(unreadable(error)));
                     continue;
                 }
             };
             let now = self.world.clock.now();
             let stalled = watch.stalled(now, &unfinished);
-            let is_new = presumes && now - *watch.begin.get_or_insert(now) < LOOKS;
+            let is_new = presumes && now - *watch.begin.get_or_insert(now) < POLL;
             let (mut committed, mut aborted, mut resent) = (0, 0, 0);
             for (id, home) in &unfinished.held {
                 let outcome = if is_new && home.is_some() {
@@ -367,7 +358,7 @@ impl Coordinator {
                 self.report(group, outcome.map(drop));
             }
             for (id, guests) in unfinished.committed.iter().filter(|(id, _)| stalled.contains(id)) {
-                let outcome = self.tell(*id, group, guests).await;
+                let outcome = self.notify(*id, group, guests).await;
                 resent += usize::from(outcome.is_ok());
                 self.report(group, outcome);
             }
@@ -389,11 +380,11 @@ impl Coordinator {
 
     /// Tells homes what they need not remember any longer, for as long as it is polled. If that is lost, their leaders tell
     /// the guests once more.
-    pub(crate) async fn let_forget(&self) {
+    pub(crate) async fn forget_settled(&self) {
         loop {
-            self.world.clock.sleep(LOOKS).await;
-            let known = std::mem::take(&mut *self.known.lock());
-            let told = known.into_iter().map(|(home, attempts)| async move {
+            self.world.clock.sleep(POLL).await;
+            let settled = std::mem::take(&mut *self.settled.lock());
+            let told = settled.into_iter().map(|(home, attempts)| async move {
                 self.report(home, self.router.propose(home, Command::Forget(attempts)).await.map(drop));
             });
             join_all(told).await;
@@ -401,33 +392,33 @@ impl Coordinator {
     }
 }
 
-impl Answers {
+impl Votes {
     /// Puts together what the partitions said.
     fn collect(
         attempt: &Attempt,
         count: usize,
         home: Prepared,
-        guests: Vec<Result<Prepared, Setback>>,
-    ) -> Result<Self, Setback> {
-        let mut answers = Self {
+        guests: Vec<Result<Prepared, Failure>>,
+    ) -> Result<Self, Failure> {
+        let mut votes = Self {
             images: vec![MutationReply::default(); if attempt.with_images { count } else { 0 }],
             refusals: vec![None; count],
             all_hold: true,
         };
         let mut trouble = None;
-        answers.add(attempt, attempt.home, home);
+        votes.add(attempt, attempt.home, home);
         for (guest, answer) in attempt.guests.iter().zip(guests) {
             match answer {
-                Ok(answer) => answers.add(attempt, *guest, answer),
+                Ok(answer) => votes.add(attempt, *guest, answer),
                 // Nothing takes place that this coordinator has not decided.
-                Err(Setback::Failed(error)) => trouble = Some(BackendError::Unavailable(error.to_string())),
-                Err(setback) => return Err(setback),
+                Err(Failure::Failed(error)) => trouble = Some(BackendError::Unavailable(error.to_string())),
+                Err(failure) => return Err(failure),
             }
         }
-        let is_refused = answers.refusals.iter().any(Option::is_some);
+        let is_refused = votes.refusals.iter().any(Option::is_some);
         match trouble {
             Some(trouble) if !is_refused => Err(trouble.into()),
-            _ => Ok(answers),
+            _ => Ok(votes),
         }
     }
 

@@ -4,13 +4,12 @@
 //! to the second was so at every moment between them. If there was no such moment the reader is refused.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use futures_util::future::try_join_all;
 
 use crate::api::BackendError;
 use crate::api::backend::Together;
-use crate::bugs::{Bug, Bugs};
+use crate::bugs::Bug;
 use crate::item::PrimaryKey;
 use crate::leader::protocol::command::TableId;
 use crate::leader::protocol::operation::{Operation, Outcome};
@@ -18,18 +17,13 @@ use crate::leader::protocol::wire::{Look, Seen};
 use crate::leader::route::{Router, Split, odd};
 use crate::leader::tables::Tables;
 
-/// Reads items together.
-pub(crate) struct Reader {
-    router: Arc<Router>,
-    tables: Arc<Tables>,
-    bugs: Bugs,
+/// Serves TransactGetItems.
+pub(crate) struct Reader<'a> {
+    pub(crate) router: &'a Router,
+    pub(crate) tables: &'a Tables,
 }
 
-impl Reader {
-    pub(crate) fn new(router: Arc<Router>, tables: Arc<Tables>, bugs: Bugs) -> Self {
-        Self { router, tables, bugs }
-    }
-
+impl Reader<'_> {
     pub(crate) async fn read(&self, asked: &[(String, PrimaryKey)]) -> Result<Together, BackendError> {
         let mut keys = Vec::with_capacity(asked.len());
         for (table, key) in asked {
@@ -48,7 +42,7 @@ impl Reader {
     async fn attempt(&self, keys: &Split<(TableId, PrimaryKey)>) -> Result<Option<Together>, BackendError> {
         let Some(first) = self.look(keys, true).await? else { return Ok(None) };
         let mut conflicts: Vec<bool> = first.iter().map(|seen| seen.is_held).collect();
-        let looks_once = self.bugs.has(Bug::TornRead);
+        let looks_once = self.router.bugs.has(Bug::TornRead);
         // What one partition shows is as of one moment already.
         if keys.len() > 1 && !conflicts.contains(&true) && !looks_once {
             let Some(second) = self.look(keys, false).await? else { return Ok(None) };
